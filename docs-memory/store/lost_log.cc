@@ -1,10 +1,13 @@
 #include "docs-memory/store/lost_log.h"
 
+#include <algorithm>
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "docs-memory/store/store_log.h"
 #include "framework/base/status_macros.h"
 #include "framework/log/log_names.h"
+#include "framework/log/sync_mark.h"
 
 namespace lockstep::docs {
 namespace {
@@ -17,6 +20,18 @@ std::string AcceptancePath(const StoreOptions& options) {
 
 bool IsLogLost(const replica::RecoveredGroup& recovered, uint64_t applied) {
   return applied > 0 && recovered.entries.empty() && recovered.snapshot.index.value() == 0;
+}
+
+bool HasLostAllSegments(Fiber& fiber, runtime::Environment& environment,
+                        const StoreOptions& options) {
+  const std::string directory = options.directory + "/log";
+  const auto names = environment.disk.List(fiber, directory);
+  const auto is_segment = [](const std::string& name) {
+    return replica::SequenceOf(name).has_value();
+  };
+  if (!names.ok() || std::ranges::any_of(*names, is_segment)) return false;
+  const replica::LogIdentity identity{kStoreLogOwner, environment.node, environment.shard};
+  return replica::ReadSyncMark(fiber, environment.disk, directory, identity).batch > 0;
 }
 
 absl::Status CheckLogLossIsAccepted(Fiber& fiber, runtime::Disk& disk,
@@ -32,9 +47,10 @@ absl::Status CheckLogLossIsAccepted(Fiber& fiber, runtime::Disk& disk,
 
 absl::Status CheckMayReplaceLog(Fiber& fiber, runtime::Disk& disk, const StoreOptions& options) {
   absl::Status status = CheckLogLossIsAccepted(fiber, disk, options);
-  if (!status.ok())
-    disk.Remove(fiber, replica::PathIn(options.directory + "/log", replica::SegmentName(1)))
-        .IgnoreError();
+  if (status.ok()) return status;
+  replica::RemoveSyncMark(fiber, disk, options.directory + "/log").IgnoreError();
+  disk.Remove(fiber, replica::PathIn(options.directory + "/log", replica::SegmentName(1)))
+      .IgnoreError();
   return status;
 }
 

@@ -14,6 +14,9 @@ namespace lockstep::docs {
 
 // `applied` is the last log entry that the rows have.
 bool IsLogLost(const replica::RecoveredGroup& recovered, uint64_t applied);
+// Only the sync mark is left. That shows the loss even if no rows were flushed yet.
+bool HasLostAllSegments(Fiber& fiber, runtime::Environment& environment,
+                        const StoreOptions& options);
 
 // Returns DATA_LOSS unless the file exists. Changes nothing.
 absl::Status CheckLogLossIsAccepted(Fiber& fiber, runtime::Disk& disk, const StoreOptions& options);

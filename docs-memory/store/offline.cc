@@ -44,7 +44,8 @@ absl::StatusOr<std::unique_ptr<OfflineStore>> OfflineStore::Open(Fiber& fiber,
     auto examined =
         replica::ExamineLog(fiber, environment.disk, options.directory + "/log",
                             {kStoreLogOwner, environment.node, environment.shard}, options.cipher);
-    is_missing = absl::IsNotFound(examined.status());
+    is_missing =
+        absl::IsNotFound(examined.status()) || HasLostAllSegments(fiber, environment, options);
     if (!is_missing) {
       ASSIGN_OR_RETURN(log, std::move(examined));
     }

@@ -19,6 +19,7 @@
 #include "docs-memory/store/unit_of_work.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
+#include "framework/log/sync_mark.h"
 
 namespace lockstep::docs {
 namespace {
@@ -149,6 +150,11 @@ absl::Status Store::Core::Open(Fiber& fiber) {
 absl::Status Store::Core::Recover(Fiber& fiber) {
   replica::RecoveredGroup recovered;
   const auto on_durable = [this](raft::WriteId write) { writes_.OnDurable(write); };
+  const bool has_lost_segments = HasLostAllSegments(fiber, environment_, options_);
+  if (has_lost_segments) {
+    RETURN_IF_ERROR(CheckLogLossIsAccepted(fiber, environment_.disk, options_));
+    RETURN_IF_ERROR(replica::RemoveSyncMark(fiber, environment_.disk, options_.directory + "/log"));
+  }
   ASSIGN_OR_RETURN(log_, StoreLog::Open(fiber, environment_, options_, on_durable, &recovered));
   RETURN_IF_ERROR(rows_.Load(fiber));
   const StoreState& state = rows_.applier().state();
@@ -157,7 +163,7 @@ absl::Status Store::Core::Recover(Fiber& fiber) {
         "documents: the log begins behind entry ", recovered.snapshot.index.value(),
         ", but the rows are those of entry ", state.applied, ": files were lost or exchanged"));
   }
-  const bool is_log_lost = IsLogLost(recovered, state.applied);
+  const bool is_log_lost = has_lost_segments || IsLogLost(recovered, state.applied);
   if (is_log_lost) RETURN_IF_ERROR(CheckMayReplaceLog(fiber, environment_.disk, options_));
   ASSIGN_OR_RETURN(const uint64_t replayed, rows_.Replay(fiber, recovered.entries));
   // (A flush may have been faster than the log.)

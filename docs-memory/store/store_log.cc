@@ -7,6 +7,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/log/log_names.h"
 #include "framework/log/log_seal.h"
+#include "framework/log/sync_mark.h"
 
 namespace lockstep::docs {
 namespace {
@@ -30,6 +31,7 @@ replica::LogOptions LogOptionsOf(const StoreOptions& options) {
   log_options.zeros_ahead_bytes_max = options.log_segment_bytes / kZerosAheadPerSegment;
   // A prepared segment would take more space than most stores' documents.
   log_options.growing_bytes_max = options.log_segment_bytes / 2;
+  log_options.mark_sync_delay = replica::kMarkSyncDelay;
   log_options.cipher = options.cipher;
   return log_options;
 }
@@ -140,7 +142,8 @@ absl::Status StoreLog::RemoveOtherFiles(Fiber& fiber) {
 
 bool StoreLog::HasOldFiles(Fiber& fiber) const {
   const auto names = environment_.disk.List(fiber, options_.directory);
-  return names.ok() && names->size() > log_->stats().segments + kFilesAhead;
+  return names.ok() &&
+         names->size() > log_->stats().segments + kFilesAhead + replica::kSyncMarkNames.size();
 }
 
 }  // namespace lockstep::docs

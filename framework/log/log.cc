@@ -19,6 +19,7 @@
 #include "framework/log/log_segments.h"
 #include "framework/log/marks.h"
 #include "framework/log/mutants.h"
+#include "framework/log/sync_mark.h"
 #include "framework/wire/codec.h"
 
 namespace lockstep::replica {
@@ -136,7 +137,8 @@ class Log::Core final {
   bool is_anew_ = false;  // the batch is everything that there is
 
   SegmentKeeper keeper_;
-  fiber::Scope background_;  // last: its fibers use what is above
+  std::unique_ptr<SyncMarkWriter> mark_;  // may be null
+  fiber::Scope background_;               // last: its fibers use what is above
 };
 
 absl::Status Log::Core::Open(Fiber& fiber, std::map<GroupId, RecoveredGroup>* recovered) {
@@ -148,10 +150,22 @@ absl::Status Log::Core::Open(Fiber& fiber, std::map<GroupId, RecoveredGroup>* re
   ASSIGN_OR_RETURN(RecoveredLog log,
                    RecoverLog(fiber, disk, options_.directory, identity_, options_.cipher));
   RETURN_IF_ERROR(SetSegmentsAside(fiber, disk, options_.directory, log.outdated));
+  if (log.has_corrected_bit) {
+    environment_.trace.Emit(runtime::TraceLevel::kError, "log.bit_corrected",
+                            {{"batch", log.last_batch},
+                             {"advice", "nothing is lost; check this machine's disk and memory"}});
+  }
   segments_ = std::move(log.segments);
   last_batch_ = log.last_batch;
   opened_ = fiber.now();
   segments_.NoteOpened(opened_);
+  if (options_.mark_sync_delay > Duration(0)) {
+    mark_ = std::make_unique<SyncMarkWriter>(environment_, options_.directory, identity_);
+    mark_->Open(fiber);
+    // A recovered batch may be acknowledged now, even if it never was before.
+    for (const auto& [id, group] : segments_.groups()) mark_->SetBallot(id, group.hard_state);
+    mark_->Advance(last_batch_);
+  }
   // Never behind a tail of unknown history: each incarnation begins a segment of its own.
   ASSIGN_OR_RETURN(file_, keeper_.Take(fiber, segments_.newest() + 1));
   environment_.trace.Emit(runtime::TraceLevel::kInfo, "log.open",
@@ -196,6 +210,10 @@ void Log::Core::WriteAnew() {
 
 absl::Status Log::Core::Run(Fiber& fiber) {
   background_.Spawn("log.keeper", [this](Fiber& keeper) { keeper_.Run(keeper); });
+  if (mark_ != nullptr) {
+    background_.Spawn("log.mark",
+                      [this](Fiber& own) { mark_->Run(own, options_.mark_sync_delay); });
+  }
   for (;;) {
     while (queue_.empty() && !anew_wanted_ && !compactions_due_) work_.Wait(fiber);
     // As behind a slow device: more writes share the sync.
@@ -417,6 +435,12 @@ void Log::Core::NoteDurable() {
   }
   segments_.AddBytes(buffer_.size());
   for (const wire::GroupRecord& record : batch_) segments_.Note(record);
+  if (mark_ != nullptr) {
+    for (const wire::GroupRecord& record : batch_) {
+      if (record.hard_state) mark_->SetBallot(record.group, *record.hard_state);
+    }
+    mark_->Advance(last_batch_);
+  }
   ++stats_.batches;
   ++stats_.syncs;
   stats_.writes += batch_acks_.size();

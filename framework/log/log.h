@@ -73,6 +73,8 @@ struct LogOptions final {
   // drops several at once, and would otherwise delete them and fill new files with zeros. At most
   // an eighth of `kept_for_max` counts.
   Duration recycling_wait = Duration(0);
+  // How long after a batch the sync mark is synced (sync_mark.h). 0: none is written.
+  Duration mark_sync_delay = Duration(0);
 };
 
 struct LogStats final {

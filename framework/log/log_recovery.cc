@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "framework/log/flipped_bit.h"
 #include "framework/log/log_names.h"
 #include "framework/log/log_read.h"
 #include "framework/log/log_replay.h"
@@ -15,6 +16,7 @@
 #include "framework/log/log_seal.h"
 #include "framework/log/marks.h"
 #include "framework/log/mutants.h"
+#include "framework/log/sync_mark.h"
 #include "framework/wire/codec.h"
 
 namespace lockstep::replica {
@@ -48,7 +50,7 @@ class Recovery final {
       ASSIGN_OR_RETURN(SegmentBytes file, ReadSegmentFile(fiber, disk_, Path(sequences[i])));
       std::string& bytes = file.bytes;
       ASSIGN_OR_RETURN(const ScannedSegment segment,
-                       ScanSegment(identity_, sequences[i], log_.last_batch + 1, bytes));
+                       ScanAndCorrect(fiber, sequences[i], sequences, bytes));
       RETURN_IF_ERROR(CheckDamage(sequences[i], segment, file));
       // A header without a batch is where a crash left the first write of a segment. Keeping it
       // would leave a log that begins with nothing, once the older segments are dropped.
@@ -70,6 +72,7 @@ class Recovery final {
       return Damaged(Path(log_.segments.newest()), end_,
                      "the medium does not give back what may be there");
     }
+    RETURN_IF_ERROR(CheckEnd());
     RETURN_IF_ERROR(replay_.Finish());
     if (seals) RETURN_IF_ERROR(Seal(fiber, sequences));
     return std::move(log_);
@@ -79,7 +82,12 @@ class Recovery final {
   std::string Path(uint64_t sequence) const { return PathIn(directory_, SegmentName(sequence)); }
 
   absl::StatusOr<std::vector<uint64_t>> ListSegments(Fiber& fiber) {
-    ASSIGN_OR_RETURN(const std::vector<std::string> names, disk_.List(fiber, directory_));
+    ASSIGN_OR_RETURN(std::vector<std::string> names, disk_.List(fiber, directory_));
+    if (std::ranges::any_of(names, IsSyncMarkName)) {
+      synced_batch_ = ReadSyncMark(fiber, disk_, directory_, identity_).batch;
+      // If a writer is running, the mark must be older than the list.
+      ASSIGN_OR_RETURN(names, disk_.List(fiber, directory_));
+    }
     std::vector<uint64_t> sequences;
     for (const std::string& name : names) {
       if (const auto sequence = SequenceOf(name)) sequences.push_back(*sequence);
@@ -104,6 +112,41 @@ class Recovery final {
       if (!segment.batches.empty()) return i;
     }
     return size_t{0};
+  }
+
+  // Corrects only the log's last batch, because Seal rewrites only that segment.
+  absl::StatusOr<ScannedSegment> ScanAndCorrect(Fiber& fiber, uint64_t sequence,
+                                                const std::vector<uint64_t>& sequences,
+                                                std::string& bytes) {
+    ASSIGN_OR_RETURN(ScannedSegment segment,
+                     ScanSegment(identity_, sequence, log_.last_batch + 1, bytes));
+    if (!segment.begun || segment.later) return segment;
+    SegmentHeader header{};
+    std::memcpy(&header, bytes.data(), sizeof(header));
+    // FindRestart has passed it over, and it must not be replayed on top of older segments.
+    if (BeginsAnew(header, sequence) && sequence != sequences.front()) return segment;
+    const std::optional<std::string> batch = CorrectFlippedBit(
+        PlaceSeed(identity_, sequence, segment.end), std::string_view(bytes).substr(segment.end));
+    if (!batch) return segment;
+    if (sequence != sequences.back()) {
+      ASSIGN_OR_RETURN(const auto next,
+                       ReadSegmentStart(fiber, disk_, Path(sequence + 1), sizeof(header)));
+      if (next && next->find_first_not_of('\0') != std::string::npos) return segment;
+    }
+    marks::Reach({"log.bit_corrected"});
+    log_.has_corrected_bit = true;
+    bytes.replace(segment.end, batch->size(), *batch);
+    return ScanSegment(identity_, sequence, log_.last_batch + 1, bytes);
+  }
+
+  absl::Status CheckEnd() const {
+    if (log_.last_batch >= synced_batch_) return absl::OkStatus();
+    if (mutant::Enabled(mutant::kM22DamageTakenForTornTail)) return absl::OkStatus();
+    marks::Reach({"log.lost_end_found"});
+    return absl::DataLossError(absl::StrCat(
+        directory_, " has lost its end: batches ", log_.last_batch + 1, " to ", synced_batch_,
+        " were synced, but are damaged or missing (docs/operations/storage.md, \"The end of the "
+        "log\")"));
   }
 
   absl::Status CheckDamage(uint64_t sequence, const ScannedSegment& segment,
@@ -202,6 +245,7 @@ class Recovery final {
   uint64_t end_ = 0;          // of the batches in the newest begun segment so far
   std::string newest_bytes_;  // of that segment, up to there
   bool tail_unreadable_ = false;
+  uint64_t synced_batch_ = 0;  // by the sync mark
 };
 
 }  // namespace

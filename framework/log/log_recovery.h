@@ -24,16 +24,16 @@ struct RecoveredLog final {
   uint64_t last_batch = 0;
   uint64_t next_sequence = 1;      // of the segment to begin next; its file may exist, empty
   std::vector<uint64_t> outdated;  // segments from before a repair, of no meaning any more
+  bool has_corrected_bit = false;  // in the last batch
 };
 
 // Recovers the log in `directory`, which exists. On return everything that was recovered is
 // durable and the torn tail, if any, is cut off the file. Errors as Log::Open.
 //
 // Torn or rotten? A batch is written only after all earlier ones are durable. So a bad batch with
-// any later one behind it, or with a begun segment behind its own, was acknowledged: rot. A bad
-// batch with nothing behind it was being written when the node died: it is cut. (Rot of the very
-// last batch looks the same; its entries are then missing here, as after a lost disk, and Raft's
-// quorum has them.)
+// any later one behind it, or with a begun segment behind its own, was acknowledged: rot. So was a
+// batch that the sync mark covers (sync_mark.h). Any other bad batch was being written when the
+// node died, and is cut. One flipped bit in the last batch is corrected in either case.
 //
 // `cipher`: null if the log is not sealed. FAILED_PRECONDITION: it is, or is not, or by other keys.
 absl::StatusOr<RecoveredLog> RecoverLog(Fiber& fiber, runtime::Disk& disk,

@@ -18,6 +18,7 @@
 #include "framework/log/log_scan.h"
 #include "framework/log/log_seal.h"
 #include "framework/log/sealed_repair.h"
+#include "framework/log/sync_mark.h"
 #include "framework/wire/codec.h"
 
 namespace lockstep::replica {
@@ -52,7 +53,7 @@ class LogMender final {
     RETURN_IF_ERROR(CheckBallots());
     LogRepair repair;
     repair.kept_batches = prefix_.size();
-    repair.lost_batches = batches_.rbegin()->first + 1 - first_ - prefix_.size();
+    repair.lost_batches = std::max(LastKnown() + 1, first_) - first_ - prefix_.size();
     RETURN_IF_ERROR(WriteAnew());
     RETURN_IF_ERROR(SetSegmentsAside(fiber_, disk_, directory_, sequences_));
     for (const uint64_t sequence : sequences_) {
@@ -70,11 +71,19 @@ class LogMender final {
     }
     std::sort(sequences_.begin(), sequences_.end());
     for (const uint64_t sequence : sequences_) RETURN_IF_ERROR(ReadOne(sequence));
-    if (batches_.empty()) return absl::DataLossError("the log holds no intact batch");
-    if (!start_known_) first_ = batches_.begin()->first;
-    if (tail_unreadable_) return Unknown("its end cannot be read");
+    if (std::ranges::any_of(names, IsSyncMarkName))
+      mark_ = ReadSyncMark(fiber_, disk_, directory_, identity_);
+    if (sequences_.empty() || LastKnown() == 0)
+      return absl::DataLossError("the log holds no intact batch");
+    // Peers refuse a member whose batch numbers go back.
+    batch_max_ = std::max(batch_max_, mark_.batch);
+    if (!start_known_) first_ = batches_.empty() ? mark_.batch : batches_.begin()->first;
+    if (tail_unreadable_ && mark_.batch <= LastIntact()) return Unknown("its end cannot be read");
     return absl::OkStatus();
   }
+
+  uint64_t LastIntact() const { return batches_.empty() ? 0 : batches_.rbegin()->first; }
+  uint64_t LastKnown() const { return std::max(LastIntact(), mark_.batch); }
 
   absl::Status ReadOne(uint64_t sequence) {
     ASSIGN_OR_RETURN(const SegmentBytes file,
@@ -162,18 +171,22 @@ class LogMender final {
   // A vote that nobody remembers might be given again to somebody else. So every group's ballot has
   // to be told behind what is missing.
   absl::Status CheckBallots() {
-    const uint64_t intact_max = batches_.rbegin()->first;
     // One that has begun and nothing else behind it is torn, and was never acknowledged.
-    if (batch_max_ > intact_max + 1) return Unknown("its last batches are damaged");
+    if (batch_max_ > LastKnown() + 1) return Unknown("its last batches are damaged");
     for (const auto& [number, batch] : batches_) {
       for (const wire::GroupRecord& record : batch.records) {
         Ballot& ballot = ballots_[record.group];
         if (record.hard_state) ballot = {*record.hard_state, number};
       }
     }
+    for (const auto& [group, marked] : mark_.ballots) {
+      Ballot& ballot = ballots_[group];
+      if (ballot.batch < mark_.batch && ballot.state.term <= marked.term)
+        ballot = {marked, mark_.batch};
+    }
     const uint64_t untold = LastUntold();
     for (const auto& [group, ballot] : ballots_) {
-      if (untold == 0 || ballot.batch > untold) continue;
+      if (untold <= mark_.batch || ballot.batch > untold) continue;
       return Unknown(absl::StrCat(
           "batch ", untold, " is damaged, and nothing behind it tells of group ", group.value()));
     }
@@ -230,6 +243,7 @@ class LogMender final {
   bool start_known_ = false;
   bool tail_unreadable_ = false;
   uint64_t batch_max_ = 0;  // of all that were begun
+  SyncMark mark_;
   std::set<uint64_t> prefix_;
   std::map<GroupId, RecoveredGroup> groups_;  // as of the prefix
   std::map<GroupId, Ballot> ballots_;

@@ -20,10 +20,10 @@ struct LogRepair final {
 };
 
 // Cuts the log before its first damaged batch: what is left is the log as it was at an earlier
-// time. Term and vote of each group are those of the last intact batch that tells them, and say
-// that the group abstains until it has caught up (docs/decisions/0011). All this becomes one new
-// segment; the old ones are set aside under names that end in ".damaged" (those of the last repair
-// go). Suspends.
+// time. Term and vote of each group are those of the last intact batch that tells them, or of the
+// sync mark, and say that the group abstains until it has caught up (docs/decisions/0011). All this
+// becomes one new segment; the old ones are set aside under names that end in ".damaged" (those of
+// the last repair go). Suspends.
 //
 // `groups`: that the shard has. DATA_LOSS: a vote of one of them may have been lost, so that
 // nothing less than new data from the peers helps; nothing was changed then. FAILED_PRECONDITION:

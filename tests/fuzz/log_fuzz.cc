@@ -3,6 +3,7 @@
 //   elect GROUP              the next term; its entries replace the group's last one
 //   compact GROUP            nobody needs the group's entries any more
 //   restart                  a new process, and a new segment
+//   mark                     the same, and from now on the log writes its sync mark
 //   flip FILE OFFSET BITS    damage, of the files in order of their names
 //   cut FILE SIZE
 //   batch SEED               another batch with a good checksum, of records that nobody would write
@@ -70,7 +71,8 @@ class LogFuzz final {
     if (what == "batch") return AddBatch(BodyOf(numbers[0]));
     if (what == "body") return AddBatch(rest);
     if (files_) return;  // what is damaged is not written to
-    if (what == "restart") CHECK_OK(bench_.Start());
+    if (what == "mark") bench_.options.mark_sync_delay = Milliseconds(1);
+    if (what == "restart" || what == "mark") CHECK_OK(bench_.Start());
     if (what == "write") Write(1 + numbers[0] % kGroups, numbers[1] % 5);
     if (what == "elect") Elect(1 + numbers[0] % kGroups);
     if (what == "compact") Compact(1 + numbers[0] % kGroups);

@@ -1,5 +1,6 @@
 // Opening, maintenance, failure and closing, and what a store reports meanwhile.
 #include "docs-memory/store/offline.h"
+#include "framework/log/sync_mark.h"
 #include "tests/docs-memory/store/checked_store.h"
 
 namespace lockstep::docs {
@@ -14,7 +15,9 @@ class StoreLife : public CheckedStore, public StateObserver {
   static Operation Large(int id, size_t bytes) {
     return InsertOp("c", {Document{{"_id", id}, {"t", std::string(bytes, 'x')}}});
   }
-  size_t LogFiles() { return environment_->disk.List(fiber(), "docs/log")->size(); }
+  size_t LogFiles() {
+    return environment_->disk.List(fiber(), "docs/log")->size() - replica::kSyncMarkNames.size();
+  }
   absl::StatusOr<std::unique_ptr<OfflineStore>> Offline(
       OfflineStore::Log from = OfflineStore::Log::kReplayed) {
     return OfflineStore::Open(fiber(), *environment_, rows_, device_.options, from);

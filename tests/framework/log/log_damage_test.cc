@@ -103,14 +103,14 @@ TEST_P(LogDamageAnywhere, CutAnywhereItKeepsEveryWholeBatchBeforeTheCut) {
   }
 }
 
-TEST_P(LogDamageAnywhere, FlippedAnywhereItIsRefusedOrLosesNoMoreThanTheVeryLastBatch) {
+TEST_P(LogDamageAnywhere, GarbledAnywhereItIsRefusedOrLosesNoMoreThanTheVeryLastBatch) {
   const History history = SmallHistory(GetParam());
   size_t refused = 0;
   size_t cut = 0;
   for (const auto& [name, bytes] : history.files) {
     for (size_t i = 0; i < bytes.size(); ++i) {
       Files files = history.files;
-      files[name][i] = static_cast<char>(bytes[i] ^ (1 << (i % 8)));
+      files[name][i] = static_cast<char>(bytes[i] ^ (3 << (i % 7)));
       const auto state = StateOf(files);
       if (!state.ok()) {
         ASSERT_TRUE(absl::IsDataLoss(state.status())) << name << " " << i << state.status();
@@ -127,6 +127,21 @@ TEST_P(LogDamageAnywhere, FlippedAnywhereItIsRefusedOrLosesNoMoreThanTheVeryLast
   }
   EXPECT_GT(refused, 500u);
   EXPECT_GT(cut, 100u);
+}
+
+TEST_P(LogDamageAnywhere, OneFlippedBitInTheLastBatchIsCorrectedOnDisk) {
+  const History history = SmallHistory(GetParam());
+  const ScannedBatch& last = history.newest_batches.back();
+  const size_t end = last.offset + sizeof(BatchHeader) + last.body.size();
+  for (size_t i = last.offset; i < end; ++i) {
+    Files files = history.files;
+    files[history.newest][i] = static_cast<char>(history.newest_bytes[i] ^ (1 << (i % 8)));
+    LogBench bench;
+    bench.disk.SetContents(files);
+    ASSERT_TRUE(bench.Open().ok()) << i;
+    ASSERT_EQ(TextOf(bench.recovered), history.states.back()) << i;
+    ASSERT_EQ(bench.disk.Contents()[history.newest], history.newest_bytes.substr(0, end)) << i;
+  }
 }
 
 TEST_P(LogDamageAnywhere, EveryMissingOlderFileIsNoticed) {

@@ -133,6 +133,10 @@ class MemoryFile final : public runtime::File {
     Put(offset, data);
     return absl::OkStatus();
   }
+  absl::Status WriteToCache(uint64_t offset, absl::string_view data) override {
+    Put(offset, data);
+    return absl::OkStatus();
+  }
   absl::Status DataSync(Fiber& fiber) override {
     RETURN_IF_ERROR(Sync(disk_.Enter(fiber, "sync", path_)));
     return absl::OkStatus();
