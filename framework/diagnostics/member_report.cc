@@ -45,7 +45,8 @@ boost::json::array DivergencesAsJson(const replica::ShardCounts& counts) {
   for (const auto& [group, divergence] : counts.diverged) {
     all.push_back(boost::json::object{{"group", group.value()},
                                       {"message", AsUtf8(divergence.message)},
-                                      {"in_majority", divergence.is_in_majority}});
+                                      {"in_majority", divergence.is_in_majority},
+                                      {"conflict", divergence.is_conflict}});
   }
   return all;
 }

@@ -39,6 +39,9 @@ inline bool HasFinding(const Findings& findings, const std::string& check) {
   return std::ranges::count(findings, check, &Finding::check) > 0;
 }
 
+// The command that backs up a stopped member.
+std::string OfflineBackup(const Report& report, const std::string& file);
+
 }  // namespace lockstep::health
 
 #endif  // LOCKSTEP_FRAMEWORK_HEALTH_CHECKS_H_

@@ -28,6 +28,30 @@ bool HasAlarm(const Report& report, const std::string& alarm) {
   return std::ranges::count(report.alarms, alarm) > 0;
 }
 
+// Returns whether there is one. The usual repair of a divergence would not help then.
+bool CheckLogConflicts(const Survey& survey, Findings& findings) {
+  const size_t before = findings.size();
+  for (const Probe& probe : survey.examined) {
+    const Report& report = *probe.report;
+    const auto conflict =
+        std::ranges::find_if(report.divergences, &Report::Divergence::is_conflict);
+    if (conflict == report.divergences.end()) continue;
+    findings.push_back(
+        {kCritical,
+         "divergence",
+         report.name,
+         "it has stopped serving, and keeps its data: " + conflict->message,
+         {{"Stop the member, and save its side on its host.",
+           OfflineBackup(report, "conflict.backup")},
+          {"To keep the leader's side, remove the member. Then start it with a new --data-dir and "
+           "--join.",
+           "lockstep member remove " + ShellWord(report.id)},
+          {"To keep this member's side instead, stop all others and start it with "
+           "--force-new-cluster (docs/operations/storage.md, \"Conflicting logs\")."}}});
+  }
+  return findings.size() > before;
+}
+
 // Empty if the member keeps up.
 std::string Slowness(const Probe& probe) {
   if (probe.report->has_slow_fsync)
@@ -247,6 +271,7 @@ void CheckDivergence(const Survey& survey, Findings& findings) {
            "lockstep alarm list"},
           {"Then disarm the alarm.", "lockstep alarm disarm"}}});
   }
+  if (CheckLogConflicts(survey, findings)) return;
   for (const Probe& probe : survey.examined) {
     const Report& report = *probe.report;
     if (report.divergences.empty()) continue;

@@ -16,15 +16,6 @@ constexpr size_t kGroupsNamedMax = 5;
 constexpr char kHowToJoin[] =
     " --join replaces --initial-cluster, and needs --join-user while auth is enabled.";
 
-// The command that backs up a stopped member.
-std::string OfflineBackup(const Report& report, const std::string& file) {
-  const auto key = report.settings.find("encryption-key-file");
-  const bool is_encrypted = key != report.settings.end() && !key->second.empty();
-  return absl::StrCat("lockstep backup create ", ShellWord(file), " --data-dir ",
-                      ShellWord(report.data_dir),
-                      is_encrypted ? R"( --encryption-key-file "${DISK_KEY_FILE:?}")" : "");
-}
-
 // Clusters that do not know each other's addresses never meet.
 std::string SecondClusterOf(const Survey& survey, const Report& report) {
   if (!report.second_cluster.empty()) return report.second_cluster;
@@ -317,6 +308,14 @@ void CheckStalledGroups(const Survey& survey, Findings& findings) {
 }
 
 }  // namespace
+
+std::string OfflineBackup(const Report& report, const std::string& file) {
+  const auto key = report.settings.find("encryption-key-file");
+  const bool is_encrypted = key != report.settings.end() && !key->second.empty();
+  return absl::StrCat("lockstep backup create ", ShellWord(file), " --data-dir ",
+                      ShellWord(report.data_dir),
+                      is_encrypted ? R"( --encryption-key-file "${DISK_KEY_FILE:?}")" : "");
+}
 
 void CheckSecondCluster(const Survey& survey, Findings& findings) {
   for (const Probe& probe : survey.examined) {

@@ -116,7 +116,8 @@ Report ReportOf(JsonFields fields) {
                               one.Flag("voter"), one.Flag("connected")});
   }
   for (const JsonFields one : fields.List("divergences")) {
-    report.divergences.push_back({one.Text("message"), one.Flag("in_majority")});
+    report.divergences.push_back(
+        {one.Text("message"), one.Flag("in_majority"), one.Flag("conflict")});
   }
   for (const JsonFields one : fields.List("certificates")) {
     report.certificates.push_back({one.Text("use"), one.Text("file"), one.Text("key_file"),

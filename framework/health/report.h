@@ -29,6 +29,7 @@ struct Report final {
   struct Divergence final {
     std::string message;
     bool is_in_majority = false;
+    bool is_conflict = false;
   };
   struct Certificate final {
     std::string use;

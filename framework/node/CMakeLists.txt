@@ -4,7 +4,7 @@ lockstep_library(node
     shard.cc wildcard_network.cc
     backup/backup_file.cc backup/backup_service.cc backup/online_backup.cc backup/pins.cc backup/history_calls.cc backup/seed.cc
     admin_service.cc modules/callback_adapter.cc modules/exception_guard.cc modules/group.cc modules/group_modules.cc modules/module.cc
-    modules/outside_network.cc storage/file_purge.cc
+    modules/outside_network.cc storage/file_purge.cc storage/lost_tail.cc
     config/initial_cluster.cc config/node_config.cc config/node_settings.cc config/setting.cc config/tls_settings.cc config/urls.cc
     directory/group_records.cc directory/identity.cc directory/inspect.cc directory/outdated.cc directory/peer_records.cc
     directory/start_records.cc directory/twin_file.cc
@@ -36,7 +36,7 @@ lockstep_library(node
     freshest_state.h group_calls.h
     safety/census.h safety/copy_report.h safety/member_safety.h safety/rival_watch.h safety/running_members.h
     safety/history_report.h safety/rivalry.h
-    storage/file_purge.h storage/scrubber.h storage/storage_watch.h storage/store_care.h storage/store_reader.h storage/store_return.h
+    storage/file_purge.h storage/lost_tail.h storage/scrubber.h storage/storage_watch.h storage/store_care.h storage/store_reader.h storage/store_return.h
     threads/client_threads.h threads/forwarded_call.h threads/forwarded_http.h threads/forwarded_stream.h
     threads/port_dispatcher.h threads/relay.h threads/thread_port.h threads/view_lender.h threads/view_source.h
     threads/thread_service.h

@@ -12,12 +12,14 @@
 #include "framework/log/log_recovery.h"
 #include "framework/log/log_repair.h"
 #include "framework/log/sealed_repair.h"
+#include "framework/log/sync_mark.h"
 #include "framework/members/agreement.h"
 #include "framework/node/directory/identity.h"
 #include "framework/node/directory/outdated.h"
 #include "framework/node/mutants.h"
 #include "framework/node/peers/clock_report.h"
 #include "framework/node/storage/file_purge.h"
+#include "framework/node/storage/lost_tail.h"
 #include "framework/raft/configuration.h"
 #include "framework/replica/outcome_journal.h"
 #include "framework/replica/store_space.h"
@@ -74,10 +76,15 @@ absl::StatusOr<std::unique_ptr<Shard>> Shard::Open(Fiber& fiber, runtime::Enviro
     shard->options_.groups.push_back(one.group);
   shard->options_.log.cluster = shard->options_.cluster;
   shard->options_.log.directory = absl::StrCat(shard->options_.directory, "/log");
+  if (shard->options_.log.mark_sync_delay == Duration(0))
+    shard->options_.log.mark_sync_delay = kMarkSyncDelay;
   RETURN_IF_ERROR(shard->OpenLog(fiber));
   if (shard->options_.records_outcomes) {
     shard->journal_ = std::make_unique<OutcomeJournal>(environment, shard->options_.directory);
     shard->journal_->Load(fiber);
+    for (const GroupId id : shard->options_.groups) shard->recovered_.try_emplace(id);
+    RETURN_IF_ERROR(CheckLogCoversOutcomes(shard->recovered_, *shard->journal_,
+                                           shard->options_.directory, shard->HasOtherVoter()));
     shard->journal_->Maintain(fiber);
   }
   shard->exchange_ = std::make_unique<SnapshotExchange>(
@@ -380,6 +387,7 @@ void Shard::SaveState(Fiber& fiber, MonoTime deadline) {
   fiber::Scope scope(environment_.scheduler);
   scope.Spawn("shard.save", [&](Fiber& saving) {
     if (journal_ != nullptr) journal_->Maintain(saving);
+    FlushSyncMark(saving, environment_.disk, options_.log.directory).IgnoreError();
     flushed = has_diverged ? absl::AbortedError("the state has diverged") : store_.Flush(saving);
     done.Set();
   });

@@ -100,6 +100,7 @@ class Raft final {
   ~Raft();
 
   // A message arrived from a peer. Stale, misdirected or unexpected ones have no effect.
+  // REQUIRES: it does not contradict a committed entry or the known leader (conflict.h).
   [[nodiscard]] Effects Step(Message message);
   // One tick of time passed. Groups that are told the same number of the tick (not 0) send their
   // heartbeats at the same ticks, so that these can travel together.

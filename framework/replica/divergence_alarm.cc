@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "framework/raft/conflict.h"
 #include "framework/replica/dormancy.h"
 #include "framework/replica/refusal_notice.h"
 #include "framework/replica/replay_check.h"
@@ -29,8 +30,52 @@ void DivergenceAlarm::Arm(HashHistory& history, raft::Index confirmed) {
   if (check_->outvoted().index != 0) UpdateDivergence();
 }
 
+void DivergenceAlarm::RecallConflicts() {
+  if (journal_ == nullptr) return;
+  // A repaired log may have older entries in the place of those that were applied.
+  if (!replica_.raft().hard_state().abstains)
+    applied_before_ = journal_->LastApplied(replica_.group());
+  const LogConflict conflict = journal_->ConflictOf(replica_.group());
+  if (conflict.index > raft::Index(0)) RaiseConflict(conflict);
+}
+
+bool DivergenceAlarm::Admits(const raft::Message& message) {
+  if (has_conflict()) return false;
+  // The core ignores these.
+  if (message.to != replica_.id() || message.from == replica_.id()) return true;
+  const std::optional<raft::Conflict> found =
+      raft::FindConflict(replica_.raft(), message, applied_before_);
+  if (!found) return true;
+  if (!found->is_proven) return false;
+  const LogConflict conflict{found->index, replica_.ids().NodeOf(message.from)};
+  if (journal_ != nullptr) journal_->SetConflict(replica_.group(), conflict);
+  RaiseConflict(conflict);
+  replica_.Step(replica_.Core().Withdraw());
+  return false;
+}
+
+void DivergenceAlarm::RaiseConflict(const LogConflict& conflict) {
+  const std::string message = absl::StrCat(
+      "group ", replica_.group().value(), ": the log of member ",
+      absl::Hex(replica_.environment_.node.value()), " conflicts with that of the leader ",
+      absl::Hex(conflict.leader.value()), " at or before index ", conflict.index.value(),
+      "; each side may have acknowledged writes that the other lacks");
+  divergence_ = Divergence{
+      .index = conflict.index, .message = message, .is_serving = false, .is_conflict = true};
+  replica_.environment_.trace.Emit(
+      runtime::TraceLevel::kError, "replica.conflict",
+      {{"group", replica_.group().value()},
+       {"index", conflict.index.value()},
+       {"error", message},
+       {"advice",
+        "this member keeps its data and has stopped serving; run lockstep doctor, and choose a "
+        "side (docs/operations/storage.md, \"Conflicting logs\")"}});
+  if (replica_.observer_ != nullptr)
+    replica_.observer_->OnDivergenceAlarm(replica_.group(), message);
+}
+
 void DivergenceAlarm::CompareStates(Fiber& fiber) {
-  if (check_ == nullptr || !replay_.refusal().ok()) return;
+  if (check_ == nullptr || has_conflict() || !replay_.refusal().ok()) return;
   if (replica_.dormancy_->has_discarded_state() && divergence_) {
     check_->Forget();
     UpdateDivergence();
@@ -52,7 +97,7 @@ void DivergenceAlarm::CompareStates(Fiber& fiber) {
 }
 
 void DivergenceAlarm::ReceiveStateReport(NodeId from, const wire::StateReport& report) {
-  if (replica_.is_dormant() || !replay_.refusal().ok()) return;
+  if (replica_.is_dormant() || has_conflict() || !replay_.refusal().ok()) return;
   if (const auto outcomes = ReadRefusalNotice(report))
     return replay_.Learn(*outcomes, replica_.raft());
   if (check_ != nullptr) {

@@ -1,4 +1,5 @@
-// DivergenceAlarm: acts on the verdict of the DivergenceCheck, and stops a replica from serving.
+// DivergenceAlarm: stops a replica from serving, on the verdict of the DivergenceCheck or when a
+// leader contradicts its committed entries.
 #ifndef LOCKSTEP_FRAMEWORK_REPLICA_DIVERGENCE_ALARM_H_
 #define LOCKSTEP_FRAMEWORK_REPLICA_DIVERGENCE_ALARM_H_
 
@@ -7,6 +8,7 @@
 #include <set>
 
 #include "framework/replica/divergence_check.h"
+#include "framework/replica/outcome_journal.h"
 #include "framework/replica/replica.h"
 
 namespace lockstep::replica {
@@ -14,7 +16,16 @@ namespace lockstep::replica {
 // Owned by the Replica.
 class DivergenceAlarm final {
  public:
-  DivergenceAlarm(Replica& replica, ReplayCheck& replay) : replica_(replica), replay_(replay) {}
+  // `journal` may be null.
+  DivergenceAlarm(Replica& replica, ReplayCheck& replay, OutcomeJournal* journal)
+      : replica_(replica), replay_(replay), journal_(journal) {}
+
+  // Takes over what earlier processes knew of conflicts. REQUIRES: the replica has its core.
+  void RecallConflicts();
+  // False if the message must not reach the core (framework/raft/conflict.h).
+  bool Admits(const raft::Message& message);
+  // The replica then takes no part in Raft, so that neither side overwrites the other.
+  bool has_conflict() const { return divergence_ && divergence_->is_conflict; }
 
   // Begins to compare hashes. `confirmed`: what the previous process knew.
   void Arm(HashHistory& history, raft::Index confirmed);
@@ -35,9 +46,12 @@ class DivergenceAlarm final {
 
  private:
   void UpdateDivergence();
+  void RaiseConflict(const LogConflict& conflict);
 
   Replica& replica_;
   ReplayCheck& replay_;
+  OutcomeJournal* const journal_;
+  raft::Index applied_before_;  // by earlier processes
   std::unique_ptr<DivergenceCheck> check_;
   std::optional<Divergence> divergence_;
   std::set<ReplicaId> withheld_snapshots_;

@@ -15,6 +15,9 @@ namespace {
 // A file is replaced once it has grown by this much and has doubled.
 constexpr uint64_t kJournalGrowthBytes = uint64_t{4} << 20;
 
+// Further facts about a group are stored as the run of this id, which older programs carry along.
+GroupId NotesIdOf(GroupId group) { return GroupId(group.value() ^ (uint64_t{1} << 63)); }
+
 }  // namespace
 
 OutcomeJournal::OutcomeJournal(runtime::Environment& environment, std::string shard_directory)
@@ -96,6 +99,35 @@ void OutcomeJournal::SetRun(GroupId group, const LastRun& run) {
                  known.run.outvoted != run.outvoted;
   known.run = run;
   Record(group, known.end(), {});
+}
+
+LastRun OutcomeJournal::NotesOn(GroupId group) const {
+  const auto notes = groups_.find(NotesIdOf(group));
+  return notes == groups_.end() ? LastRun() : notes->second.run;
+}
+
+void OutcomeJournal::NoteLearned(GroupId group, raft::Index index) {
+  LastRun notes = NotesOn(group);
+  notes.confirmed = std::max(notes.confirmed, index.value());
+  SetRun(NotesIdOf(group), notes);
+}
+
+raft::Index OutcomeJournal::LastApplied(GroupId group) const {
+  const auto known = groups_.find(group);
+  if (known == groups_.end() || known->second.outcomes.empty()) return raft::Index(0);
+  const raft::Index last = known->second.end() - 1;
+  return last.value() > NotesOn(group).confirmed ? last : raft::Index(0);
+}
+
+void OutcomeJournal::SetConflict(GroupId group, const LogConflict& conflict) {
+  LastRun notes = NotesOn(group);
+  notes.outvoted = {conflict.index.value(), conflict.leader.value()};
+  SetRun(NotesIdOf(group), notes);
+}
+
+LogConflict OutcomeJournal::ConflictOf(GroupId group) const {
+  const OutvotedState stored = NotesOn(group).outvoted;
+  return {raft::Index(stored.index), NodeId(stored.hash)};
 }
 
 void OutcomeJournal::Note(const absl::Status& status) {

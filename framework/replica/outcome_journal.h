@@ -17,6 +17,12 @@
 
 namespace lockstep::replica {
 
+// A leader has contradicted the entries that this replica has committed.
+struct LogConflict final {
+  raft::Index index;  // 0: there is none
+  NodeId leader;
+};
+
 // Owned by the Shard. Methods with a Fiber suspend, and only one of them runs at a time.
 class OutcomeJournal final {
  public:
@@ -33,12 +39,19 @@ class OutcomeJournal final {
   // See GroupOutcomes::ReplaceFrom.
   void Record(GroupId group, raft::Index from, std::span<const EntryOutcome> added);
   void SetRun(GroupId group, const LastRun& run);
+  // The outcomes up to `index` may be a peer's, of entries that this log does not have.
+  void NoteLearned(GroupId group, raft::Index index);
+  // This replica has applied its own log at least up to here.
+  raft::Index LastApplied(GroupId group) const;
+  void SetConflict(GroupId group, const LogConflict& conflict);
+  LogConflict ConflictOf(GroupId group) const;
   // The log no longer has these entries.
   void DropUpTo(GroupId group, raft::Index index) { groups_[group].DropUpTo(index); }
   // Whether the file has all that was recorded.
   bool is_complete() const { return is_complete_; }
 
  private:
+  LastRun NotesOn(GroupId group) const;
   absl::Status ReadFiles(Fiber& fiber);
   absl::Status ReadFile(Fiber& fiber, const std::string& path);
   absl::Status BeginFile(Fiber& fiber);

@@ -149,6 +149,7 @@ void ReplayCheck::Learn(const GroupOutcomes& theirs, const raft::Raft& log) {
     if (own && refusal_.ok()) Compare(log.EntryAt(index), *own, theirs, false).IgnoreError();
   }
   if (merged.empty() || has_accepted_) return;
+  parts_.journal->NoteLearned(parts_.group, index - 1);
   for (; index < known_->end(); ++index) merged.push_back(known_->outcomes[index - known_->first]);
   parts_.journal->Record(parts_.group, from, merged);
 }

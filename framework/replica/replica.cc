@@ -132,7 +132,7 @@ Replica::Replica(Parts parts, const ReplicaOptions& options)
   machine_->SetTrace(environment_.trace);
   replay_ = std::make_unique<ReplayCheck>(ReplayCheck::Parts{
       options_.group, *machine_, options_.replay, environment_.trace, parts.journal});
-  alarm_ = std::make_unique<DivergenceAlarm>(*this, *replay_);
+  alarm_ = std::make_unique<DivergenceAlarm>(*this, *replay_, parts.journal);
   dormancy_ = std::make_unique<Dormancy>(*this);
   if (options_.log_bytes_retained == 0) options_.log_bytes_retained = limits::kLogBytesRetained;
   CHECK(options_.is_hosted || ids().are_node_ids());
@@ -196,6 +196,7 @@ absl::StatusOr<std::unique_ptr<Replica>> Replica::Open(Fiber& fiber, Parts parts
                        replica->stamping_ != nullptr);
   }
   if (options.hashes_state) replica->alarm_->Arm(*replica->applier_->hashes(), confirmed);
+  replica->alarm_->RecallConflicts();
   return replica;
 }
 
@@ -524,7 +525,9 @@ std::vector<RequestNumber> NumbersOf(const std::vector<wire::ForwardItem>& items
 raft::ProposeRefusal Replica::AppendRequests(wire::Forward forward, std::optional<int64_t> stamp) {
   std::vector<wire::ForwardItem>& items = forward.items;
   std::erase_if(items, [&](const wire::ForwardItem& item) {
-    return (!versions_->MayPropose(item.payload) && !founding_->Covers(item.payload)) ||
+    // Once in the log, a malformed request would abort every member.
+    return !DecodeEnvelope(*item.payload) ||
+           (!versions_->MayPropose(item.payload) && !founding_->Covers(item.payload)) ||
            ReopensClosedSession(item.payload, forward.session_term, applier_->sessions(),
                                 applier_->loaded_term(), *raft_);
   });
@@ -599,7 +602,7 @@ void Replica::ReceiveForwardRefused(const wire::ForwardRefused& refused) {
 }
 
 void Replica::Receive(raft::Message message) {
-  if (is_dormant() || is_sealed_) return;
+  if (is_dormant() || is_sealed_ || !alarm_->Admits(message)) return;
   if (observer_ != nullptr) observer_->OnReceive(options_.group, message);
   // As a network that is too slow: the leader's window stays closed until it is sent again.
   if (backlog_->MustHoldOff(message)) return;
@@ -656,7 +659,7 @@ void Replica::LeaveIfFull() {
 }
 
 void Replica::Tick(uint64_t number) {
-  if (is_dormant()) return;
+  if (is_dormant() || alarm_->has_conflict()) return;
   if (versions_->AllowsShortcuts()) raft_->EnableShortcuts();
   Step(Core().Tick(number));
   // Gives it a time to continue from if the voters' clocks part.
@@ -700,7 +703,7 @@ HeldBytes Replica::held() const {
 }
 
 absl::Status Replica::CompactLog(Fiber& fiber, LogPressure pressure, bool is_shard_due) {
-  if (is_dormant()) return dormancy_->DiscardStateIfDue(fiber);
+  if (is_dormant() && !alarm_->has_conflict()) return dormancy_->DiscardStateIfDue(fiber);
   ASSIGN_OR_RETURN(const bool wants_flush, backlog_->Compact(fiber, pressure, is_shard_due));
   proposals_.OnLogCut();
   return wants_flush ? StartFlushIfThereIsSpace(store_) : absl::OkStatus();

@@ -160,6 +160,7 @@ struct Divergence final {
   std::string message;          // names the members, the index, the command and the key
   bool is_in_majority = false;  // a majority of the voters has or had this replica's state
   bool is_serving = true;       // false: this replica refuses commands and queries
+  bool is_conflict = false;     // they have committed different entries
 
   bool operator==(const Divergence&) const = default;
 };

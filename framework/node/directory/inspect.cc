@@ -76,6 +76,8 @@ class Inspection final {
     const absl::StatusOr<RecoveredLog> log =
         ExamineLog(fiber_, disk_, directory, identity, cipher_);
     if (!log.ok()) return Say(true, directory, std::string(log.status().message()));
+    if (log->has_corrected_bit)
+      Say(true, directory, "its last batch has a flipped bit, which the next start corrects");
     for (const auto& [id, group] : log->groups) {
       report_.groups.push_back(
           {id, group.hard_state, group.snapshot.index, group.snapshot.index + group.entries.size(),

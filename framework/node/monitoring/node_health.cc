@@ -41,6 +41,11 @@ edge::HttpResponse HealthAnswer(const std::string& ailment,
 
 // These pages need no login, so they show neither the command nor the key.
 std::string DivergenceInBrief(GroupId group, const Divergence& divergence) {
+  if (divergence.is_conflict) {
+    return absl::StrCat("the log of group ", group.value(),
+                        " conflicts with the leader's at index ", divergence.index.value(),
+                        "; run lockstep doctor to choose a side");
+  }
   return absl::StrCat("replicas of group ", group.value(), " differ at index ",
                       divergence.index.value(), "; see replica.diverged in the log");
 }
@@ -124,8 +129,9 @@ std::string NodeHealth::Ailment(Fiber& fiber, const std::vector<std::string>& ex
       if (!Has(excluded, alarm)) return absl::StrCat("ALARM ", alarm);
     }
     for (const auto& [group, divergence] : Divergences(fiber)) {
-      if (divergence.is_in_majority || Has(excluded, "DIVERGED")) continue;
-      return "ALARM DIVERGED: " + DivergenceInBrief(group, divergence);
+      const char* const alarm = divergence.is_conflict ? "CONFLICT" : "DIVERGED";
+      if (divergence.is_in_majority || Has(excluded, alarm)) continue;
+      return absl::StrCat("ALARM ", alarm, ": ", DivergenceInBrief(group, divergence));
     }
   }
   const RivalWatch* const rivals = client_.local().rivals;

@@ -6,7 +6,7 @@ lockstep_library(raft_test_support
   DEPS lockstep_raft)
 
 lockstep_test(raft_test
-  SOURCES cluster_test.cc configuration_test.cc flow_test.cc leadership_test.cc lease_test.cc log_test.cc paper_test.cc
+  SOURCES cluster_test.cc configuration_test.cc conflict_test.cc flow_test.cc leadership_test.cc lease_test.cc log_test.cc paper_test.cc
           pending_writes_test.cc progress_test.cc quiescence_test.cc read_index_test.cc shortcuts_test.cc snapshot_test.cc votes_test.cc
   DEPS lockstep_raft_test_support lockstep_raft)
 
