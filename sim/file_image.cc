@@ -146,6 +146,13 @@ void FileImage::FinishSync(const SyncPoint& point) {
   durable_size_ = point.size;
 }
 
+void FileImage::WriteBack() {
+  uint64_t newest = settled_;
+  for (const uint64_t index : dirty_)
+    newest = std::max(newest, pages_[index].unsynced.back().written);
+  FinishSync(BeginSync(newest));
+}
+
 void FileImage::FailSync(const SyncPoint& point, SyncErrorMode mode, World& world, uint64_t key) {
   ForgetSync(point.sequence);
   for (auto at = dirty_.begin(); at != dirty_.end();) {

@@ -64,6 +64,8 @@ class FileImage final {
   // It failed: of the pages that it covers, some were written (drawn), the others fare as `mode`
   // says.
   void FailSync(const SyncPoint& point, SyncErrorMode mode, World& world, uint64_t key);
+  // The kernel writes all dirty pages without being asked.
+  void WriteBack();
   // Whoever waited for it is gone; nothing is known.
   void AbandonSync(const SyncPoint& point);
 

@@ -5,7 +5,7 @@
 #include <string_view>
 
 #include "framework/base/check.h"
-#include "framework/log/log_format.h"
+#include "sim/cluster/log_damage.h"
 
 namespace lockstep::sim {
 namespace {
@@ -18,18 +18,6 @@ bool IsOfState(std::string_view path) {
 bool IsKeptTwice(std::string_view path) {
   return path.ends_with("/IDENTITY") || path.ends_with("/PEERS") || path.ends_with("/STARTS") ||
          path.ends_with("/GROUPS");
-}
-
-// Whether no batch begins behind the sector: it may hold a part of the last one.
-bool HitsLastBatch(const SimDiskCore& disk, const SimDiskCore::DamageSite& log, uint64_t sector) {
-  std::string image = disk.SyncedImage(log.path).value_or("");
-  image.resize(std::min<size_t>(image.size(), log.end));  // (A recycled file has old ones behind.)
-  const size_t behind = (sector + 1) * kSectorBytes;
-  for (const uint32_t magic : {replica::kBatchMagic, replica::kSealedBatchMagic}) {
-    const std::string_view bytes(reinterpret_cast<const char*>(&magic), sizeof(magic));
-    if (image.find(bytes, behind) != std::string::npos) return false;
-  }
-  return true;
 }
 
 }  // namespace
@@ -95,10 +83,16 @@ void Atlas::Misdirect(size_t target) {
 bool Atlas::Damage(size_t target, uint64_t count) {
   CHECK(MaySpoil(target));
   SimDiskCore& disk = nodes_[target]->disk();
-  const std::vector<SimDiskCore::DamageSite> sites = disk.DamageSites();
+  const std::vector<SimDiskCore::DamageSite> sites = PrepareDamageSites(disk);
   if (sites.empty()) return false;
   Draws& draws = world_.draws();
   const uint64_t key = KeyOf(target, count);
+  if (draws.Chance("atlas.log_end", key, kMillion / 4) &&
+      EraseEndOfLog(disk, count, draws.Range("atlas.log_end_bytes", key, 1, 4096, 1))) {
+    hurt_[target] = true;
+    if (++log_damages_[target] > 1) spoiled_[target] = true;
+    return true;
+  }
   const SimDiskCore::DamageSite& site =
       sites[draws.Range("atlas.file", key, 0, sites.size() - 1, 0) % sites.size()];
   const uint64_t offset = draws.Range("atlas.offset", key, 0, site.end - 1, 0) % site.end;
@@ -111,10 +105,6 @@ bool Atlas::Damage(size_t target, uint64_t count) {
                            : SimDiskCore::Damage::kFlipBit,
              bit);
   hurt_[target] = true;
-  // An unreadable last batch may have been torn, or have held a vote: nobody can tell.
-  if (unreadable && IsOfLog(site.path) && HitsLastBatch(disk, site, offset / kSectorBytes)) {
-    spoiled_[target] = true;
-  }
   // The batch behind the log's first damage tells every vote that may be lost with it; a second
   // damage may hit just that one.
   if (IsOfLog(site.path)) ++log_damages_[target];

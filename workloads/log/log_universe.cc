@@ -13,6 +13,7 @@
 #include "framework/log/log_names.h"
 #include "framework/log/log_repair.h"
 #include "framework/log/log_scrub.h"
+#include "sim/cluster/log_damage.h"
 #include "sim/profile_text.h"
 #include "sim/sim_network.h"
 #include "sim/sim_node.h"
@@ -60,6 +61,7 @@ class LogUniverse final {
     options_.growing_bytes_max = options_.segment_bytes >> random_.Below(4);
     options_.prewrite_chunk_bytes = 8192;
     options_.prewrite_pause = Microseconds(500);
+    options_.mark_sync_delay = Milliseconds(20);
     options_.no_space_pause = Milliseconds(5);
     options_.zeros_ahead_bytes_max = random_.Below(2) * 8192;
     for (uint64_t group = 1 + random_.Below(3); group > 0; --group) groups_[GroupId(group)];
@@ -130,11 +132,19 @@ class LogUniverse final {
     Later(Milliseconds(30), [this] { node_.disk().set_capacity(world_.rates().capacity_bytes); });
   }
   void Damage() {
-    const std::vector<SimDiskCore::DamageSite> sites = node_.disk().DamageSites();
-    if (damage_ || sites.empty()) return;
+    if (damage_) return;
+    const std::vector<SimDiskCore::DamageSite> sites = PrepareDamageSites(node_.disk());
+    if (sites.empty()) return;
+    if (random_.Below(4) == 0 && EraseEndOfLog(node_.disk(), 0, 1 + random_.Below(4096))) {
+      damage_ = SimDiskCore::Damage::kLostWrite;
+      return Die();
+    }
     const SimDiskCore::DamageSite& site = sites[random_.Below(sites.size())];
     damage_ = static_cast<SimDiskCore::Damage>(random_.Below(3));
-    node_.disk().Spoil(site.path, random_.Below(site.end), *damage_, 0);
+    // The next batch would hide that it was the last one.
+    const bool hits_end = random_.Below(3) == 0;
+    node_.disk().Spoil(site.path, hits_end ? site.end - 1 : random_.Below(site.end), *damage_, 0);
+    if (hits_end) Die();
   }
   void Heal() {
     is_healed_ = true;
