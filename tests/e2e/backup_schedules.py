@@ -241,7 +241,7 @@ def progress_shows_only_on_a_terminal(tools, directory):
             check(text.count(erase + "restored ") >= 2 and " %" + erase in text, repr(text))
             shutil.rmtree(new.nodes[0].data_dir)
         start(tools, new)
-        rules.write_text("sync */log/* SLOW 1\n")
+        rules.write_text("sync */log/*.log SLOW 1\n")
         text = on_terminal(admin_command(tools, new.nodes, "import", "etcd-live", "http://" + node.client), "\n")
         check(erase + "copied 1 keys  [###" in text, repr(text))
 

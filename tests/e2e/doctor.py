@@ -155,7 +155,7 @@ def a_slow_leader(tools, directory):
     with Cluster(with_failing_files(tools, rules) + tools.serve, 3, directory, extra=["--election-timeout=4000"]) as cluster:
         start_healthy(tools, cluster)
         leader = tools.leader(cluster.nodes)
-        rules.write_text("sync */%s/*/log/* SLOW 1\n" % leader.name)
+        rules.write_text("sync */%s/*/log/*.log SLOW 1\n" % leader.name)
         admin(tools, [leader], "put", "k", "v")
         repair(tools, directory, await_finding(tools, leader, "slow_member", leader.name)["repair"][:1])
         wait_until("another leader", lambda: tools.leader(cluster.nodes) not in (leader, None))
