@@ -48,6 +48,8 @@ function(lockstep_e2e name)
 endfunction()
 
 lockstep_e2e(compare_etcd)
+lockstep_e2e(parity)
+set_tests_properties(e2e_parity PROPERTIES TIMEOUT 900)
 lockstep_e2e(side_by_side)
 lockstep_e2e(auth)
 lockstep_e2e(lease_outages)

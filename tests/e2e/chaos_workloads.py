@@ -4,6 +4,7 @@ Each load has the history as Jepsen writes it, as JSON, and `lockstep check` jud
 """
 
 import base64
+import contextlib
 import http.client
 import itertools
 import json
@@ -14,7 +15,6 @@ import time
 
 from support import check, wait_until
 
-THREADS = 5
 TIMEOUT = 3.0  # of a call, in seconds
 PAUSE = 0.05  # after a failure
 
@@ -41,13 +41,14 @@ class Gateway:
     # gRPC's codes of refusals: invalid, not found, exhausted, precondition, out of range.
     REFUSALS = (3, 5, 8, 9, 11)
 
-    def __init__(self, endpoints, number):
+    def __init__(self, endpoints, number, timeout=TIMEOUT):
         self.endpoints = endpoints
         self.number = number
+        self.timeout = timeout
 
     def connect(self):
         host, port = self.endpoints[self.number % len(self.endpoints)].split(":")
-        connection = http.client.HTTPConnection(host, int(port), timeout=TIMEOUT)
+        connection = http.client.HTTPConnection(host, int(port), timeout=self.timeout)
         try:
             connection.connect()
         except OSError as error:
@@ -68,10 +69,18 @@ class Gateway:
             connection.close()
         if answer.status == 200:
             return body
+        message = body.get("message") or body["error"]  # Debian's etcd 3.5 has only the first
         if body.get("code") in self.REFUSALS:
-            raise Refused(body["error"])
+            raise Refused(message)
         self.number += 1
-        raise Unknown(body["error"])
+        raise Unknown(message)
+
+    def watch(self, **create):
+        """Yields events until the stream breaks, ends or is silent for the timeout."""
+        with contextlib.suppress(Refused, OSError, http.client.HTTPException, ValueError), contextlib.closing(self.connect()) as connection:
+            connection.request("POST", "/v3/watch", json.dumps({"create_request": create}))
+            for line in connection.getresponse():
+                yield from json.loads(line).get("result", {}).get("events", [])
 
     def read(self, keys):
         """Values and revisions of the keys, all of one moment; what is not there has revision 0."""
@@ -93,6 +102,8 @@ class Workload:
     """Threads that make operations until finish. Subclasses say what one is."""
 
     model = ()  # what `lockstep check` has to know
+    clients = 5
+    pause_max = 0.02  # between operations, in seconds
 
     def __init__(self, tools, cluster, directory, seed):
         self.tools = tools
@@ -105,7 +116,8 @@ class Workload:
         self.processes = itertools.count()
         self.values = itertools.count(1)
         self.failure = None
-        self.threads = [threading.Thread(target=self.run, args=(i, random.Random(seed * 1000 + i)), daemon=True) for i in range(THREADS)]
+        self.threads = [threading.Thread(target=self.run, args=(i, random.Random(seed * 1000 + i)), daemon=True)
+                        for i in range(self.clients)]
         for thread in self.threads:
             thread.start()
 
@@ -135,7 +147,7 @@ class Workload:
                 self.counts[counted] += 1
                 if kind == "info":
                     process = next(self.processes)  # who does not know what happened is not heard of again
-            time.sleep(rng.uniform(0, 0.02) if kind == "ok" else PAUSE)
+            self.is_over.wait(rng.uniform(0, self.pause_max) + (0 if kind == "ok" else PAUSE))
 
     def finish(self):
         self.kill()
@@ -251,19 +263,11 @@ class Watch(Workload):
         gateway = Gateway(self.endpoints, index)
         log = self.seen[index]
         while not (self.last and log and log[-1][0] >= self.last):
-            create = {"key": encode("watched/"), "range_end": encode("watched0"), "start_revision": log[-1][0] + 1 if log else 1}
-            try:
-                connection = gateway.connect()
-                connection.request("POST", "/v3/watch", json.dumps({"create_request": create}))
-                for line in connection.getresponse():
-                    for event in json.loads(line).get("result", {}).get("events", []):
-                        kv = event["kv"]
-                        log.append((int(kv["mod_revision"]), decode(kv["key"]), decode(kv["value"])))
-                    if self.last and log and log[-1][0] >= self.last:
-                        connection.close()
-                        return
-            except (Refused, OSError, http.client.HTTPException, ValueError):
-                pass
+            for event in gateway.watch(key=encode("watched/"), range_end=encode("watched0"), start_revision=log[-1][0] + 1 if log else 1):
+                kv = event["kv"]
+                log.append((int(kv["mod_revision"]), decode(kv["key"]), decode(kv["value"])))
+                if self.last and log[-1][0] >= self.last:
+                    return
             self.breaks += 1
             gateway.number += 1
             time.sleep(PAUSE)

@@ -19,6 +19,8 @@ RESEND = 0.2  # what a lost segment costs, at least
 class Proxy(threading.Thread):
     """Listens at `port` of this machine and hands everything on to `target`."""
 
+    poll_seconds = 0.2  # how soon an idle thread notices `over`
+
     def __init__(self, port, target, seed, delay=0.0):
         super().__init__(daemon=True)
         self.target = target
@@ -32,7 +34,7 @@ class Proxy(threading.Thread):
         self.breaks = 0
         self.over = threading.Event()
         self.listener = socket.create_server(("127.0.0.1", port))
-        self.listener.settimeout(0.2)
+        self.listener.settimeout(self.poll_seconds)
 
     def run(self):
         while not self.over.is_set():
@@ -43,11 +45,15 @@ class Proxy(threading.Thread):
             threading.Thread(target=self.serve, args=(near,), daemon=True).start()
         self.listener.close()
 
+    def await_link(self, near):
+        """Blocks while the connection `near` is cut."""
+        while self.is_cut and not self.over.is_set():
+            time.sleep(0.02)
+
     def serve(self, near):
         far = None
         try:
-            while self.is_cut and not self.over.is_set():
-                time.sleep(0.02)
+            self.await_link(near)
             far = socket.create_connection(self.target, timeout=1)
             self.carry(near, far)
         except OSError:
@@ -65,12 +71,11 @@ class Proxy(threading.Thread):
             ready.register(near, selectors.EVENT_READ, far)
             ready.register(far, selectors.EVENT_READ, near)
             while not self.over.is_set():
-                if self.is_cut:
-                    time.sleep(0.02)
-                    continue
-                for key, _ in ready.select(travelling[0][0] - time.monotonic() if travelling else 0.2):
-                    if self.is_cut:  # since the wait began
-                        break
+                self.await_link(near)
+                for key, _ in ready.select(travelling[0][0] - time.monotonic() if travelling else self.poll_seconds):
+                    self.await_link(near)
+                    if self.over.is_set():
+                        return
                     piece = key.fileobj.recv(PIECE)
                     if not piece:
                         ready.unregister(key.fileobj)
