@@ -92,9 +92,10 @@ func main() {
 		"failover":         failover,
 		"kubernetes-setup": setUpKubernetes,
 		"kubernetes":       runKubernetes,
+		"apiserver":        loadAPIServer,
 	}[flag.Arg(0)]
 	if workload == nil || *endpoints == "" || *keyCount < 4 || *nodeCount < 1 {
-		log.Fatal("usage: etcd_load -endpoints LIST [FLAGS] fill|put|txn|update|watched-update|get|mixed|list|long-list|delay|failover|kubernetes-setup|kubernetes")
+		log.Fatal("usage: etcd_load -endpoints LIST [FLAGS] fill|put|txn|update|watched-update|get|mixed|list|long-list|delay|failover|kubernetes-setup|kubernetes|apiserver")
 	}
 	must(json.NewEncoder(os.Stdout).Encode(workload()))
 }

@@ -1,0 +1,168 @@
+package main
+
+import (
+	"bufio"
+	"fmt"
+	"log"
+	"math"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	counterSpace  = "default"
+	informerCount = 2
+	retryPause    = 200 * time.Millisecond
+)
+
+// What happened between two lines of standard input. An update belongs to the phase in which it is acknowledged.
+type phase struct {
+	name                         string
+	start, end                   time.Time
+	updates, watches, deliveries samples
+}
+
+type acknowledgement struct {
+	sent, at time.Time
+	phase    *phase
+}
+
+// Counts up in one Lease object. Each update names the resource version of the one before.
+type updater struct {
+	object       lease
+	acknowledged map[int]acknowledgement
+	lost, failed int
+}
+
+// Retries until the object has the next count, so that the latency includes the failed attempts.
+func (u *updater) increment(api *apiClient) {
+	next := u.object
+	next.Spec.Count++
+	for deadline := time.Now().Add(4 * requestTimeout); time.Now().Before(deadline); {
+		stored, err := api.update(next)
+		if err != nil {
+			u.failed++
+			time.Sleep(retryPause)
+			stored, err = api.get(next)
+		}
+		if err != nil {
+			continue
+		}
+		u.observe(stored)
+		if stored.Spec.Count == next.Spec.Count {
+			return
+		}
+		next.Metadata.Version = stored.Metadata.Version
+	}
+	log.Fatal("the API server takes no more updates of ", next.Metadata.Name)
+}
+
+func (u *updater) observe(stored lease) {
+	if stored.Spec.Count < u.object.Spec.Count {
+		u.lost += u.object.Spec.Count - stored.Spec.Count
+	}
+	u.object = stored
+}
+
+func (u *updater) run(api *apiClient, current *atomic.Pointer[phase]) {
+	for last := current.Load(); last != nil; last = current.Load() {
+		start := time.Now()
+		u.increment(api)
+		if now := current.Load(); now != nil {
+			last = now
+		}
+		last.updates.record(start, nil)
+		u.acknowledged[u.object.Spec.Count] = acknowledgement{start, time.Now(), last}
+	}
+}
+
+func startEach(count int, task func(int)) *sync.WaitGroup {
+	var group sync.WaitGroup
+	group.Add(count)
+	for i := 0; i < count; i++ {
+		go func(index int) {
+			defer group.Done()
+			task(index)
+		}(i)
+	}
+	return &group
+}
+
+func followPhases(current *atomic.Pointer[phase]) (phases []*phase) {
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		next := &phase{name: lines.Text(), start: time.Now()}
+		current.Swap(next).end = next.start
+		phases = append(phases, next)
+	}
+	current.Swap(nil).end = time.Now()
+	return phases
+}
+
+// Records the lag of each event behind the acknowledgement of its update, and counts the updates that had no event.
+func (u *updater) matchEvents(arrivals map[objectCount]time.Time) (missed int) {
+	for count, ack := range u.acknowledged {
+		if arrival, found := arrivals[objectCount{u.object.Metadata.Name, count}]; found {
+			ack.phase.watches.latencies = append(ack.phase.watches.latencies, arrival.Sub(ack.at))
+			ack.phase.deliveries.latencies = append(ack.phase.deliveries.latencies, arrival.Sub(ack.sent))
+		} else {
+			missed++
+		}
+	}
+	return missed
+}
+
+func (p *phase) report(figures results) {
+	updates, watches := p.updates.summary(), p.watches.summary()
+	figures[p.name+": updates per second"] = updates["count"] / p.end.Sub(p.start).Seconds()
+	figures[p.name+": request to event p99 ms"] = p.deliveries.summary()["p99_ms"]
+	for _, percentile := range []string{"p50", "p99"} {
+		figures[p.name+": update "+percentile+" ms"] = updates[percentile+"_ms"]
+		figures[p.name+": watch lag "+percentile+" ms"] = math.Max(0, watches[percentile+"_ms"])
+	}
+}
+
+// Loads the kube-apiserver at -endpoints until standard input is closed. Each line there starts a phase of that name.
+func loadAPIServer() results {
+	api := newAPIClient(requestTimeout)
+	api.mustList(counterSpace) // connects once, before all workers would
+	updaters := make([]updater, *workerCount)
+	startEach(len(updaters), func(i int) {
+		updaters[i] = updater{object: api.mustCreate(counterSpace, fmt.Sprint("counter-", i)), acknowledged: map[int]acknowledgement{}}
+	}).Wait()
+	informers := make([]*informer, informerCount)
+	for i := range informers {
+		informers[i] = startInformer()
+	}
+	election := startElection(api)
+	var current atomic.Pointer[phase]
+	current.Store(&phase{name: "warm-up"})
+	running := startEach(len(updaters), func(i int) { updaters[i].run(api, &current) })
+	ready()
+	phases := followPhases(&current)
+	running.Wait()
+
+	figures := results{"leader changes": float64(election.changes.Load())}
+	stored := map[string]lease{}
+	for _, object := range api.mustList(counterSpace).Items {
+		stored[object.Metadata.Name] = object
+	}
+	api.mustCreate(counterSpace, lastObject)
+	for _, informer := range informers {
+		informer.await()
+		figures["relists by informers"] += float64(informer.relists)
+		for i := range updaters {
+			figures["missed events"] += float64(updaters[i].matchEvents(informer.arrivals))
+		}
+	}
+	for _, u := range updaters {
+		u.observe(stored[u.object.Metadata.Name])
+		figures["lost updates"] += float64(u.lost)
+		figures["retried updates"] += float64(u.failed)
+	}
+	for _, p := range phases {
+		p.report(figures)
+	}
+	return figures
+}
