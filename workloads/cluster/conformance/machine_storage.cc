@@ -84,7 +84,7 @@ bool IsCrossChecked(const MachineScript& script, Column column, const std::strin
                     bool exists) {
   if (column != Column::kIndex)
     return column == Column::kHistory || key.front() == kv::kUserKeyPrefix;
-  if (key.front() != kv::kRevisionPrefix) return !key.starts_with("li");
+  if (key.front() != kv::kRevisionPrefix) return !key.starts_with("li") && !key.starts_with("lg");
   return !exists || kv::DecodeRevisionKey(key)->main >= script.compacted();
 }
 
