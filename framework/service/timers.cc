@@ -23,7 +23,7 @@ constexpr char kTickLeftWork[] = "more";
 
 constexpr Duration kTickPause = Milliseconds(10);
 constexpr Duration kTickTimeout = Seconds(5);
-// A leader that is later than this for a tick was paused or had no quorum.
+// A leader that is later than this for its next step was paused or had no quorum.
 constexpr Duration kTickOverdueMax = Seconds(1);
 // A new leader loses the time since the last tick.
 constexpr Duration kCheckpointMin = Milliseconds(250);
@@ -183,6 +183,10 @@ class Ticker final {
     const bool has_pending = Rows(fiber, *view).GetNumber(kLastTimerKey) >= clock.pending_from;
     view.reset();
     const MonoTime now = leader_.environment().clock.Monotonic();
+    // Nobody can reset a timer during a stall, so that time does not count.
+    if (const MonoTime due = std::exchange(step_due_, now);
+        due < now && now - due > kTickOverdueMax)
+      ticked_at_ = ticked_at_ + (now - due - kTickOverdueMax);
     if (std::exchange(ticks_, clock.ticks) != clock.ticks) {
       ticked_at_ = now;
       has_ticked_ = false;
@@ -190,12 +194,10 @@ class Ticker final {
     const MonoTime next = NextTick(clock, dated);
     marks::Sometimes(!has_ticked_ && clock.due_from != kNeverDue, {"timers.inherited"});
     if (!has_pending && now < next) {
+      step_due_ = next;
       leader_.AwaitApplied(fiber, seen_index + 1, next);
       return false;
     }
-    // Nobody could reset a timer meanwhile, so that time does not count.
-    if (const MonoTime due = std::max(next, ticked_at_); due < now && now - due > kTickOverdueMax)
-      ticked_at_ = ticked_at_ + (now - due);
     const std::string tick = Pack(clock.ticks, (now - ticked_at_).count(), seen_index);
     ASSIGN_OR_RETURN(
         const std::string result,
@@ -224,6 +226,7 @@ class Ticker final {
   uint64_t ticks_ = UINT64_MAX;  // none was seen
   // When this node made the last tick, or else when it first saw it.
   MonoTime ticked_at_;
+  MonoTime step_due_ = kNoDeadline;
   bool has_ticked_ = false;  // the last tick was this leader's
 };
 
