@@ -14,6 +14,7 @@
 #include "kv/api/quota/raised_alarms.h"
 #include "kv/api/snapshot_messages.h"
 #include "kv/proto/rpc.pb.h"
+#include "kv/state/auth/auth_requests.h"
 
 namespace lockstep::kv {
 namespace {
@@ -46,17 +47,28 @@ bool IsVersion(absl::string_view text) {
 }
 
 // What ails this member's replica.
-std::vector<std::string> ErrorsOf(const absl::StatusOr<ReplicaStatus>& node, NodeId self) {
+std::vector<std::string> ErrorsOf(const absl::StatusOr<ReplicaStatus>& node, Caller& caller,
+                                  const Call& call) {
   if (!node.ok()) return {std::string(node.status().message())};
   std::vector<std::string> errors;
-  if (node->divergence) errors.push_back(node->divergence->message);
+  if (node->divergence) {
+    // The message names a key, and Status needs no login.
+    const Reply user =
+        caller.Query(call, CommandKind::kAuthFacts, EncodeAuthRequest(AuthOp::kIsUser, ""),
+                     Caller::LocalDeadline(call.fiber));
+    errors.push_back(user.ok()
+                         ? node->divergence->message
+                         : absl::StrCat("replicas have diverged at index ",
+                                        node->divergence->index.value(), "; run lockstep doctor"));
+  }
   if (node->awaits_state) {
     errors.emplace_back("the state of this member is being fetched from the leader");
   }
   if (node->abstains) {
     errors.emplace_back("the log of this member lost a part and has no vote meanwhile");
   }
-  if (node->no_space) errors.push_back(absl::StrCat("memberID:", self.value(), " alarm:NOSPACE "));
+  if (node->no_space)
+    errors.push_back(absl::StrCat("memberID:", caller.self().value(), " alarm:NOSPACE "));
   return errors;
 }
 
@@ -141,7 +153,7 @@ bool MaintenanceService::CatchUpForStatus(const Call& call) {
   constexpr Duration kWaitMax = Seconds(1);
   Fiber& fiber = call.fiber;
   const auto node = caller_.group().Status(fiber, Caller::LocalDeadline(fiber));
-  if (!ErrorsOf(node, caller_.self()).empty() || node->leader == NodeId(0)) return false;
+  if (!ErrorsOf(node, caller_, call).empty() || node->leader == NodeId(0)) return false;
   const Duration wait = std::min(kWaitMax, (caller_.Deadline(call) - fiber.now()) / 2);
   return caller_.CatchUp(fiber, fiber.now() + wait).ok();
 }
@@ -157,7 +169,7 @@ GrpcStatus MaintenanceService::Status(const Call& call) {
     caller_.FillHeader(fiber, *status.mutable_header());
   }
   const auto node = caller_.group().Status(fiber, Caller::LocalDeadline(fiber));
-  const std::vector<std::string> errors = ErrorsOf(node, caller_.self());
+  const std::vector<std::string> errors = ErrorsOf(node, caller_, call);
   // A member whose state is lost says so.
   if (!state.ok() && errors.empty()) return state.status();
   status.set_version(version_);
