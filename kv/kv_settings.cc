@@ -71,7 +71,7 @@ std::vector<Setting> KvTable(KvSettings& settings) {
       {"auth-token", &settings.auth_token, "Auth token type: simple, or jwt,OPTION=...",
        [](const Setting& row) { return ParseAuthToken(row.text()).status(); }},
       {"auth-token-ttl", &settings.auth_token_ttl,
-       "Lifetime of simple tokens in seconds; 0: until the password changes",
+       "Seconds that an unused simple token lasts; 0: until the password changes",
        Setting::Between(0, kTokenTtlMax)},
       {"bcrypt-cost", &settings.bcrypt_cost, "bcrypt cost for new passwords, 4 to 31"},
       {"audit-log", &settings.audit_log,

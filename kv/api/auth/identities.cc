@@ -1,5 +1,6 @@
 #include "kv/api/auth/identities.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/escaping.h"
@@ -95,17 +96,25 @@ TokenScope Identities::Scope() const {
 std::optional<Identity> Identities::ReadToken(absl::string_view token) {
   if (token.empty()) return std::nullopt;
   const std::string_view text(token.data(), token.size());
+  // As in etcd, each use of a simple token restarts its TTL on this member.
+  const bool slides = json_tokens_ == nullptr && token_ttl_ > Duration(0);
   auto proven = proven_.find(text);
   if (proven == proven_.end()) {
     std::optional<TokenClaims> claims =
         json_tokens_ == nullptr ? kv::ReadToken(text, facts_.token_key)
                                 : json_tokens_->Read(text, environment_.clock.Wall(), Scope());
     if (!claims || claims->user.empty()) return std::nullopt;
+    if (slides && proven_.size() >= kProvenMax()) {
+      const auto expiry = [](const auto& entry) { return entry.second.until.ns; };
+      proven_.erase(std::ranges::min_element(proven_, {}, expiry));
+    }
     if (proven_.size() >= kProvenMax()) proven_.clear();
     proven = proven_.emplace(text, *std::move(claims)).first;
   }
-  const TokenClaims& claims = proven->second;
+  TokenClaims& claims = proven->second;
   if (claims.until == WallTime() || environment_.clock.Wall() < claims.until) {
+    if (slides && claims.until != WallTime())
+      claims.until = std::max(claims.until, environment_.clock.Wall() + token_ttl_);
     return Identity{claims.user, claims.revision};
   }
   proven_.erase(proven);

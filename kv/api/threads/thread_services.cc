@@ -95,8 +95,9 @@ class KvThreadFactory final : public replica::ThreadServiceFactory {
 }  // namespace
 
 void ServeOnClientThreads(edge::GrpcRegistry& registry, Services& services, ThreadOptions options) {
-  // The users' rates, the audit log and the two callbacks belong to shard 0.
+  // The users' rates, the tokens' last uses, the audit log and the two callbacks belong to shard 0.
   if (options.service.user_rate_max > 0) return;
+  if (options.service.token_ttl > Duration(0) && options.service.json_tokens == nullptr) return;
   options.service.current_quota_bytes = nullptr;
   options.service.on_snapshot = nullptr;
   const bool has_audit_log = std::exchange(options.service.has_audit_log, false);

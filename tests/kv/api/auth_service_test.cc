@@ -185,7 +185,9 @@ TEST_F(AuthServiceTest, TokensMayExpire) {
   Show(LogIn("root", "r"));
   environment_.clock.wall = environment_.clock.wall + Seconds(59);
   EXPECT_EQ(Put("a"), "");
-  environment_.clock.wall = environment_.clock.wall + Seconds(2);
+  environment_.clock.wall = environment_.clock.wall + Seconds(59);
+  EXPECT_EQ(Put("a"), "") << "each use restarts the TTL";
+  environment_.clock.wall = environment_.clock.wall + Seconds(61);
   EXPECT_EQ(Put("a"), bad_token_);
 }
 

@@ -107,6 +107,10 @@ void TokenLifetime(ApiScript& api) {
   api.host(follower).clock().StepWall(Seconds(ttl - 5));
   api.Succeed("KV/Range", RangeOf("k"));
   api.host(follower).clock().StepWall(Seconds(6));
+  if (api.settings.json_tokens == nullptr) {
+    api.Succeed("KV/Range", RangeOf("k"));  // a simple token expires only when it is not used
+    api.host(follower).clock().StepWall(Seconds(ttl + 1));
+  }
   api.Refused("KV/Range", RangeOf("k"), kv::kInvalidAuthToken);
   api.Send(renewals, Numbers(1));
   api.Expect(api.Next<pb::LeaseKeepAliveResponse>(renewals).ttl(), 60);
