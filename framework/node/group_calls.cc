@@ -7,6 +7,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/edge/group_protocol.h"
 #include "framework/node/group_service.h"
+#include "framework/node/main_group_news.h"
 #include "framework/node/safety/rival_watch.h"
 #include "framework/replica/keyed_results.h"
 
@@ -65,6 +66,7 @@ absl::StatusOr<std::optional<Duration>> StalenessOfCall(const edge::GrpcRequest&
 }
 
 absl::Status CatchUpForCall(Fiber& fiber, const edge::GrpcRequest& request, GroupClient& client) {
+  RETURN_IF_ERROR(AwaitFirstState(fiber, client, QuorumDeadline(fiber, request)));
   ASSIGN_OR_RETURN(const std::optional<Duration> staleness, StalenessOfCall(request));
   if (!staleness) return absl::OkStatus();
   return client.CatchUp(fiber, QuorumDeadline(fiber, request), *staleness);

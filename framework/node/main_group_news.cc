@@ -10,6 +10,10 @@
 namespace lockstep::replica {
 namespace {
 
+bool MayFound(const NodeOptions& options) {
+  return options.is_new_cluster || options.may_be_new_cluster;
+}
+
 void AnnounceVersions(runtime::Environment& environment, ShardDirectory& directory,
                       ClusterVersions agreed) {
   for (ShardId shard(0); shard.value() < directory.shard_count(); ++shard) {
@@ -32,9 +36,10 @@ std::shared_ptr<const FoundingOptions> MainGroupFounding(runtime::Environment& e
                                                          ShardDirectory& directory,
                                                          const NodeOptions& options) {
   auto founding = std::make_shared<FoundingOptions>();
-  founding->founds = options.is_new_cluster || options.may_be_new_cluster;
+  founding->founds = MayFound(options);
   founding->raises_machine = std::ranges::any_of(options.modules, &ModuleSpec::predates_versions);
-  if (options.describe_hosted || !options.groups.empty() || !options.more_groups.empty()) {
+  if (founding->founds || options.describe_hosted || !options.groups.empty() ||
+      !options.more_groups.empty()) {
     founding->on_agreed = [&environment, &directory](ClusterVersions agreed) {
       AnnounceVersions(environment, directory, agreed);
     };
@@ -50,6 +55,21 @@ std::shared_ptr<const FoundingOptions> FurtherGroupFounding(const ShardDirectory
     return ClusterVersions{slot.main_protocol_version, slot.main_machine_version};
   };
   return founding;
+}
+
+void InitializeMainVersions(const NodeOptions& options, ShardDirectory::Slot& slot) {
+  if (!MayFound(options) && slot.main_protocol_version == 0)
+    slot.main_protocol_version = wire::kProtocolVersionMin;
+}
+
+absl::Status AwaitFirstState(Fiber& fiber, GroupClient& group, MonoTime deadline) {
+  const ShardDirectory::Slot& slot = group.local();
+  if (slot.shard == nullptr || slot.main_protocol_version > 0) return absl::OkStatus();
+  return group.Ask(fiber, deadline, [deadline](Fiber& serving, Replica& replica) {
+    // A member that has lost its state refuses the read by itself.
+    return replica.CheckReadable().ok() ? replica.AwaitFounding(serving, deadline)
+                                        : absl::OkStatus();
+  });
 }
 
 void AnnounceDepartures(runtime::Environment& environment, ShardDirectory& directory,

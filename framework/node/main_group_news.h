@@ -1,7 +1,7 @@
 // What a node's other shards and groups need to know of its main group: the agreed versions, and
 // the removed members that are still handing over their replicas.
 //
-// The results borrow the arguments, and belong to the shard of `environment`. Nothing suspends.
+// The results borrow the arguments, and belong to the shard of `environment`.
 #ifndef LOCKSTEP_FRAMEWORK_NODE_MAIN_GROUP_NEWS_H_
 #define LOCKSTEP_FRAMEWORK_NODE_MAIN_GROUP_NEWS_H_
 
@@ -17,6 +17,12 @@ std::shared_ptr<const FoundingOptions> MainGroupFounding(runtime::Environment& e
                                                          const NodeOptions& options);
 std::shared_ptr<const FoundingOptions> FurtherGroupFounding(const ShardDirectory::Slot& slot,
                                                             bool has_main_machine);
+
+// Before any group of the slot's shard is opened.
+void InitializeMainVersions(const NodeOptions& options, ShardDirectory::Slot& slot);
+// For a client's serializable read or watch. Suspends while this node has applied nothing of its
+// cluster, because it would answer from an empty store. Errors as Replica::AwaitFounding.
+absl::Status AwaitFirstState(Fiber& fiber, GroupClient& group, MonoTime deadline);
 
 // Shard 0 carries the calls between nodes, so it must reach a removed member until the main group
 // has released it, even if they share no group there. `main` is on the shard of `environment`.

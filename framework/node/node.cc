@@ -345,6 +345,7 @@ class NodeShard final {
   }
 
   absl::Status OpenGroups(Fiber& fiber) {
+    InitializeMainVersions(options_, slot_);
     for (const GroupOptions& one : groups_) {
       if (directory_.ShardOf(one.group) != environment_.shard) continue;
       RETURN_IF_ERROR(OpenGroup(fiber, one));

@@ -25,8 +25,9 @@ absl::Status NotFoundedInTime() {
       "no leader told this member the cluster's versions in time: start a majority of the members");
 }
 
-bool HasBeenUsed(const MemberList& list) {
-  return list.version > 0 || std::ranges::any_of(list.members, &Member::has_started);
+bool HasRegistration(const MemberList& list) {
+  return std::ranges::any_of(list.members,
+                             [](const Member& one) { return !one.directories.empty(); });
 }
 
 }  // namespace
@@ -42,7 +43,7 @@ Founding::Founding(Replica& replica, const ReplicaOptions& options, VersionAgree
 }
 
 absl::Status Founding::Load(Fiber& fiber) {
-  if (options_.founds && !HasBeenUsed(*applier_.members())) {
+  if (options_.founds && !HasRegistration(*applier_.members())) {
     ASSIGN_OR_RETURN(const machine::History history,
                      machine::ReadHistory(fiber, *replica_.Snapshot()));
     is_restored_ = history.is_restored();
@@ -53,7 +54,10 @@ absl::Status Founding::Load(Fiber& fiber) {
 
 void Founding::OnApplied() {
   if (is_pending()) {
-    if (options_.founds && !is_restored_ && !HasBeenUsed(*applier_.members())) return;
+    // Older programs may be members of a cluster that was restored at an older version.
+    const bool may_be_new = is_restored_ ? applier_.agreed_version() >= kAdoptionVersion
+                                         : applier_.members()->version == 0;
+    if (options_.founds && may_be_new && !HasRegistration(*applier_.members())) return;
     agreed_.Set();
     founded_.Set();
   }
@@ -85,7 +89,7 @@ absl::Status Founding::AgreeOnVersions(Fiber& fiber) {
   if (!is_pending()) return absl::OkStatus();
   if (!LeadsWithWholeLog()) return absl::AbortedError("another member leads now");
   const MonoTime deadline = fiber.now() + kFoundingTimeout;
-  chosen_protocol_ = versions_.CommonProtocolVersion();
+  chosen_protocol_ = is_restored_ ? applier_.agreed_version() : versions_.CommonProtocolVersion();
   if (chosen_protocol_ > applier_.agreed_version())
     RETURN_IF_ERROR(replica_.ProposeAgreement(fiber, EncodeVersion(chosen_protocol_), deadline));
   CHECK_GE(applier_.agreed_version(), chosen_protocol_);
@@ -112,8 +116,8 @@ ClusterVersions Founding::MissingVersions() const {
 }
 
 absl::Status Founding::AdoptClusterVersions(Fiber& fiber, MonoTime deadline) {
-  while (options_.cluster_versions().protocol == 0 &&
-         applier_.agreed_version() < replica_options_.protocol_version_max) {
+  // A group that is in use must not depend on this node's replica of the main group.
+  while (options_.cluster_versions().protocol == 0 && applier_.sessions().size() == 0) {
     if (fiber.now() >= deadline) return NotFoundedInTime();
     fiber.SleepUntil(std::min(deadline, fiber.now() + kFoundingPollPause));
   }

@@ -5,6 +5,7 @@
 
 #include "framework/base/status_macros.h"
 #include "framework/calls/call_format.h"
+#include "framework/node/main_group_news.h"
 #include "framework/node/timeouts.h"
 #include "framework/service/rows.h"
 #include "framework/service/service_format.h"
@@ -58,6 +59,7 @@ absl::StatusOr<std::string> LocalGroup::Read(Fiber& fiber, GroupCall call, MonoT
   if (call.staleness_ns)
     RETURN_IF_ERROR(client().CatchUp(fiber, deadline, Duration(*call.staleness_ns)));
   if (call.is_of_client) {
+    RETURN_IF_ERROR(replica::AwaitFirstState(fiber, client(), deadline));
     if (!is_version_set_) is_version_set_ = SetFirstVersion(fiber, deadline).ok();
     RETURN_IF_ERROR(Start(fiber, deadline));
   }

@@ -5,6 +5,7 @@
 
 #include "framework/base/check.h"
 #include "framework/base/limits.h"
+#include "framework/node/main_group_news.h"
 #include "framework/node/node.h"
 #include "framework/node/timeouts.h"
 #include "framework/runtime/timeline.h"
@@ -80,6 +81,8 @@ GrpcStatus Caller::Read(const Call& call, CommandKind kind, Consistency consiste
     GrpcStatus caught_up = CatchUp(call.fiber, deadline, *staleness);
     if (!caught_up.ok()) return caught_up;
   }
+  const absl::Status has_state = replica::AwaitFirstState(call.fiber, group_, deadline);
+  if (!has_state.ok()) return ToGrpcStatus(has_state);
   // Only now, as what waits for a leader takes no memory.
   auto status = ReadWhole(call, is_lookup, [&](size_t bytes_max) -> std::optional<GrpcStatus> {
     Reply reply = QueryCapped(call, kind, MessageOf(call), bytes_max, deadline);

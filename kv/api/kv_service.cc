@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "framework/node/main_group_news.h"
 #include "framework/runtime/timeline.h"
 #include "kv/api/errors.h"
 #include "kv/api/mutants.h"
@@ -93,6 +94,9 @@ GrpcStatus KvService::RangeStream(const Call& call, edge::GrpcServerStream& stre
   }
   if (const Verdict verdict = CheckRange(range)) return ToGrpcStatus(*verdict);
   runtime::NoteKeys(call.fiber, range.key(), range.range_end());
+  const absl::Status has_state =
+      replica::AwaitFirstState(call.fiber, caller_.group(), caller_.Deadline(call));
+  if (!has_state.ok()) return ToGrpcStatus(has_state);
   return StreamRange(caller_, call, std::move(range), stream);
 }
 

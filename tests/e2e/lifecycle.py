@@ -7,12 +7,17 @@ import pathlib
 from any_service import admin, admin_command
 from docs_sync import Hub
 from support import Cluster, check, main, run, wait_until
+from value_migration import gauge
 
 
 def once(tools, nodes, *words):
     done = run(admin_command(tools, nodes, *words))
     check(done.returncode == 0, f"{words[:4]}: {done.stderr}")
     return done.stdout
+
+
+def versions(node):
+    return [gauge(node.client, name) for name in ("agreed_protocol_version", "machine_version")]
 
 
 def two_founders_of_a_hub_have_every_feature(tools, directory):
@@ -39,19 +44,22 @@ def two_founders_of_a_hub_have_every_feature(tools, directory):
 def two_founders_of_a_store_have_every_feature(tools, directory):
     with Cluster(tools.serve, 3, directory) as cluster:
         *founders, late = cluster.nodes
-        for node in founders:
-            node.start()
+        founders[0].start()
+        wait_until("the status", lambda: "error" not in tools.status(founders[0]))
+        alone = run([tools.lockstep, "get", "key", "--consistency=s", "--command-timeout=1s", "--endpoints", founders[0].client])
+        check(alone.returncode != 0, "a member that has never had a quorum answers from its empty store")
+        founders[1].start()
         tools.await_leader(founders)
-        once(tools, founders, "lease", "grant", "60")
-        status = tools.status(founders[1])
+        once(tools, founders[:1], "lease", "grant", "60")
+        first = versions(founders[0])
         once(tools, founders, "admin", "partitions", "create", "--split-at", "m")
         once(tools, founders, "admin", "config", "set", "partitions/replication-factor", "3")
         once(tools, founders, "ranges", "put", "key", "value")
         late.start()
         check("value" in admin(tools, [late], "ranges", "get", "key"), "the late founder lacks the key")
         admin(tools, cluster.nodes, "upgrade", "finish")
-        upgraded = tools.status(wait_until("a leader", lambda: tools.leader(cluster.nodes)))
-        check(all(status[name] == upgraded[name] for name in ("protocol_version", "machine_version")), (status, upgraded))
+        upgraded = versions(wait_until("a leader", lambda: tools.leader(cluster.nodes)))
+        check(first == upgraded, (first, upgraded))
 
 
 def remove_a_running_member(tools, directory, shards, factor):

@@ -53,6 +53,8 @@ absl::StatusOr<BorrowedView> ViewLender::Pin(Fiber& fiber, const Request& reques
     return absl::FailedPreconditionError("this node knows no leader");
   if (options.catches_up)
     RETURN_IF_ERROR(replica->CatchUp(fiber, request.deadline, options.max_staleness));
+  if (slot_.main_protocol_version == 0 && replica->CheckReadable().ok())
+    RETURN_IF_ERROR(replica->AwaitFounding(fiber, request.deadline));
   RETURN_IF_ERROR(slot_.CheckNotSetBack(*replica));
   RETURN_IF_ERROR(replica->CheckReadable());
   std::unique_ptr<machine::StoreView> view = replica->Snapshot();

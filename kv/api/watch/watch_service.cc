@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "framework/node/main_group_news.h"
+#include "kv/api/errors.h"
 #include "kv/api/watch/watch_admission.h"
 
 namespace lockstep::kv {
@@ -19,6 +21,9 @@ void WatchService::AddTo(Gate& gate) {
 }
 
 edge::GrpcStatus WatchService::Watch(const Call& call, edge::GrpcServerStream& stream) {
+  const absl::Status has_state =
+      replica::AwaitFirstState(call.fiber, caller_.group(), caller_.Deadline(call));
+  if (!has_state.ok()) return ToGrpcStatus(has_state);
   WatchStreamOptions options;
   options.needs_leader = NeedsLeader(call);
   options.admission = AdmitReaders(caller_, call.request);
