@@ -44,6 +44,8 @@ def disadvantages(ours, theirs):
 def print_run(seed, ours, theirs):
     plan = make_plan(seed)
     print(f"seed {seed}, round trip {plan.round_trip_ms} ms: " + "; ".join(map(str, [*plan.faults, plan.damage])))
+    if ours.is_overloaded or theirs.is_overloaded:
+        print("  the machine was overloaded, so the waits mean little: lower --jobs")
     for label, outcome in (("FAIL ", ours), ("etcd ", theirs)):
         for kind, description in outcome.violations.items():
             print(f"  {label} {kind}: {description}")
@@ -53,6 +55,7 @@ def print_run(seed, ours, theirs):
 
 def summarize(outcomes):
     rows = {"acknowledged writes": sum(one.writes for one in outcomes),
+            "runs on an overloaded machine": sum(one.is_overloaded for one in outcomes),
             "runs with a violation": sum(bool(one.violations) for one in outcomes)}
     waits = {}
     for outcome in outcomes:

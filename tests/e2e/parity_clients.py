@@ -280,3 +280,6 @@ class Sessions:
         for lease in held:
             self.clients.persist("lease/revoke", ID=lease.id)
         self.clients.finish("the released lock", self.contender)
+        # Grants that timed out left leases, whose timers would keep a damaged write from being the last in the log.
+        for lease in self.clients.persist("lease/leases").get("leases", []):
+            self.clients.persist("lease/revoke", ID=lease["ID"])

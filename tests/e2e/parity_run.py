@@ -13,6 +13,7 @@ from support import Cluster, Failure
 
 CALM_SECONDS = 1.5
 SELF_REPAIR_SECONDS = 15
+LATE_WAKEUP_SECONDS = 0.25
 
 
 class Server(NamedTuple):
@@ -26,6 +27,7 @@ class Outcome(NamedTuple):
     waits: dict  # seconds, by measure and fault
     losses: dict  # counts of what a slow machine can cause too, by measure and fault
     writes: int
+    is_overloaded: bool
 
 
 def longest_gap(times, start, end):
@@ -102,7 +104,7 @@ class Run:
         self.waits["intact members serve after disk damage", str(damage)] = self.await_service(intact)
         is_serving = False
         with contextlib.suppress(Failure):
-            self.clients.until("the damaged member", lambda: not damaged.alive() or self.writers.put(damaged), SELF_REPAIR_SECONDS)
+            self.clients.until("the damaged member", lambda: not damaged.alive() or self.writers.put(damaged, 5), SELF_REPAIR_SECONDS)
             is_serving = damaged.alive()
         self.losses["damaged members that stay out of service", str(damage)] += not is_serving
         return self.cluster.nodes if is_serving else intact
@@ -129,12 +131,23 @@ class Run:
         self.clients.check_members()
 
 
+def wakes_late(is_over):
+    """Whether the machine is too busy to measure waits."""
+    start = time.monotonic()
+    while not is_over.wait(PAUSE):
+        if time.monotonic() - start > PAUSE + LATE_WAKEUP_SECONDS:
+            return True
+        start = time.monotonic()
+    return False
+
+
 def run_seed(tools, server, directory, seed):
     cluster = Cluster(server.command, len(ROLES), directory, token=f"parity-{seed}", is_proxied=True)
     with Links(cluster, make_plan(seed).round_trip_ms) as links, Clients(cluster.nodes, server.liveness_seconds) as clients, cluster:
         run = Run(cluster, links, clients)
+        overload = clients.spawn(wakes_late, clients.is_over)
         try:
             run.run(tools, directory, seed)
         except Failure as failure:
             clients.violations["no recovery"] = str(failure)
-    return Outcome(clients.violations, run.waits, run.losses, len(run.writers.writes) if run.writers else 0)
+    return Outcome(clients.violations, run.waits, run.losses, len(run.writers.writes) if run.writers else 0, overload.result())
