@@ -53,15 +53,20 @@ ClientOptions WithoutCredentials(ClientOptions options) {
 }
 
 absl::Status CheckImportExposesNothing(Fiber& fiber, Client& source, Client& target) {
-  if (source.options().user.empty() && source.options().certificate_file.empty())
-    return absl::OkStatus();
+  const bool shows_certificate = !source.options().certificate_file.empty();
+  if (source.options().user.empty() && !shows_certificate) return absl::OkStatus();
+  kv::SteadyClient from(source, "the source " + source.endpoints().front());
+  kv::SteadyClient to(target, "the target " + target.endpoints().front());
+  RETURN_IF_ERROR(kv::CheckTargetHasUsers(fiber, from, to));
+  if (!shows_certificate) return absl::OkStatus();
   ASSIGN_OR_RETURN(const auto anonymous_source,
                    Client::Open(fiber, source.loop(), WithoutCredentials(source.options())));
   ASSIGN_OR_RETURN(const auto anonymous_target,
                    Client::Open(fiber, target.loop(), WithoutCredentials(target.options())));
-  kv::SteadyClient from(*anonymous_source, "the source " + source.endpoints().front());
-  kv::SteadyClient to(*anonymous_target, "the target " + target.endpoints().front());
-  return kv::CheckTargetIsProtected(fiber, from, to, !target.options().certificate_file.empty());
+  kv::SteadyClient anonymous_from(*anonymous_source, from.name());
+  kv::SteadyClient anonymous_to(*anonymous_target, to.name());
+  return kv::CheckTargetIsProtected(fiber, anonymous_from, anonymous_to,
+                                    !target.options().certificate_file.empty());
 }
 
 int Copy(Fiber& fiber, Client& target, const ImportLiveFlags& flags) {

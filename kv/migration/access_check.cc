@@ -1,6 +1,8 @@
 #include "kv/migration/access_check.h"
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "framework/base/status_macros.h"
 #include "kv/proto/rpc.pb.h"
 
 namespace lockstep::kv {
@@ -16,7 +18,37 @@ edge::GrpcResult TryToRead(Fiber& fiber, SteadyClient& cluster) {
   return answer.last;
 }
 
+absl::StatusOr<bool> IsAuthEnabled(Fiber& fiber, SteadyClient& cluster) {
+  etcdserverpb::AuthStatusResponse auth;
+  absl::Status asked =
+      cluster.Call(fiber, "/etcdserverpb.Auth/AuthStatus", etcdserverpb::AuthStatusRequest(), auth);
+  if (asked.ok()) return auth.enabled();
+  if (absl::IsPermissionDenied(asked)) return true;
+  if (!absl::IsUnimplemented(asked)) return asked;
+  // etcd 3.4 tells only how it refuses a login.
+  etcdserverpb::AuthenticateResponse login;
+  asked = cluster.Call(fiber, "/etcdserverpb.Auth/Authenticate",
+                       etcdserverpb::AuthenticateRequest(), login);
+  if (absl::IsUnimplemented(asked) || absl::StrContains(asked.message(), "is not enabled"))
+    return false;
+  if (!absl::IsInvalidArgument(asked)) RETURN_IF_ERROR(asked);
+  return true;
+}
+
 }  // namespace
+
+absl::Status CheckTargetHasUsers(Fiber& fiber, SteadyClient& source, SteadyClient& target) {
+  ASSIGN_OR_RETURN(const bool at_source, IsAuthEnabled(fiber, source));
+  if (!at_source) return absl::OkStatus();
+  ASSIGN_OR_RETURN(const bool at_target, IsAuthEnabled(fiber, target));
+  if (at_target) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      absl::StrCat(source.name(), " has authentication enabled, but ", target.name(),
+                   " would serve all keys to every client. The import does not copy users: add "
+                   "them and their roles to the target, run "
+                   "`lockstep auth enable` there and pass --user. Or use `lockstep snapshot "
+                   "restore`, which keeps them"));
+}
 
 absl::Status CheckTargetIsProtected(Fiber& fiber, SteadyClient& anonymous_source,
                                     SteadyClient& anonymous_target, bool target_has_certificate) {
@@ -30,12 +62,11 @@ absl::Status CheckTargetIsProtected(Fiber& fiber, SteadyClient& anonymous_source
   const edge::GrpcResult source = TryToRead(fiber, anonymous_source);
   if (source.ok()) return absl::OkStatus();
   if (!target.ok()) return anonymous_target.Named(client::StatusOf(target));
-  return absl::FailedPreconditionError(absl::StrCat(
-      anonymous_source.name(), " requires authentication (", source.message, "), but ",
-      anonymous_target.name(),
-      " serves its keys to anybody. The import does not copy users: add them to the target, run "
-      "`lockstep auth enable` there and pass --user, or start it with --client-cert-auth and pass "
-      "--cert. `lockstep snapshot restore` keeps the users"));
+  return absl::FailedPreconditionError(
+      absl::StrCat(anonymous_source.name(), " requires authentication (", source.message, "), but ",
+                   anonymous_target.name(),
+                   " serves its keys to anybody. Start it with --client-cert-auth and pass --cert, "
+                   "or run `lockstep auth enable` there and pass --user"));
 }
 
 }  // namespace lockstep::kv

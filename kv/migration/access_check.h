@@ -7,12 +7,16 @@
 
 namespace lockstep::kv {
 
-// Tries to read from both clusters through clients that have no user and no certificate. That works
-// with every release of etcd, and with every kind of credential.
-// `target_has_certificate`: the import itself shows one, so a failed connection means a refusal.
-// FAILED_PRECONDITION: the target lets anybody read, and the source does not. Suspends.
+// For a source that asks for certificates. Tries to read from both clusters through clients that
+// have no user and no certificate. `target_has_certificate`: the import itself shows one, so a
+// failed connection means a refusal. FAILED_PRECONDITION: the target lets anybody read, and the
+// source does not. Suspends.
 absl::Status CheckTargetIsProtected(Fiber& fiber, SteadyClient& anonymous_source,
                                     SteadyClient& anonymous_target, bool target_has_certificate);
+
+// Client certificates at the target do not replace the source's users and roles.
+// FAILED_PRECONDITION: only the source has authentication enabled. Suspends.
+absl::Status CheckTargetHasUsers(Fiber& fiber, SteadyClient& source, SteadyClient& target);
 
 }  // namespace lockstep::kv
 

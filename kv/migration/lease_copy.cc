@@ -1,5 +1,6 @@
 #include "kv/migration/lease_copy.h"
 
+#include <algorithm>
 #include <iterator>
 #include <set>
 #include <utility>
@@ -9,6 +10,7 @@
 #include "client/stream.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
+#include "framework/fiber/parallel.h"
 #include "kv/proto/rpc.pb.h"
 
 namespace lockstep::kv {
@@ -19,7 +21,25 @@ constexpr Duration kRenewalTimeout = Seconds(5);
 // Renewals that are on their way at a time.
 constexpr limits::Tunable<size_t> kTogether{"migration.renewals_in_flight", 64, 1, 4};
 
+absl::StatusOr<etcdserverpb::LeaseTimeToLiveResponse> ReadLease(Fiber& fiber, SteadyClient& cluster,
+                                                                int64_t id,
+                                                                bool with_keys = false) {
+  etcdserverpb::LeaseTimeToLiveRequest request;
+  request.set_id(id);
+  request.set_keys(with_keys);
+  etcdserverpb::LeaseTimeToLiveResponse lease;
+  RETURN_IF_ERROR(cluster.Call(fiber, "/etcdserverpb.Lease/LeaseTimeToLive", request, lease));
+  return lease;
+}
+
 }  // namespace
+
+void LeaseCopy::Granted::NoteSourceTtl(int64_t seconds, MonoTime now) {
+  const Duration left = ttl - (now - renewed);
+  idle_until.reset();
+  // The seconds are rounded down, and Renew runs only once in a while.
+  if (left >= Seconds(seconds + 1) + kPause) idle_until = now + left / 3;
+}
 
 bool LeaseCopy::IsDue(MonoTime now) const { return !granted_.empty() && now - looked_ >= kPause; }
 
@@ -30,10 +50,7 @@ bool LeaseCopy::IsLost(const absl::Status& status) {
 absl::StatusOr<int64_t> LeaseCopy::Ensure(Fiber& fiber, int64_t id) {
   if (id == 0 || is_unsupported_) return 0;
   if (granted_.contains(id)) return id;
-  etcdserverpb::LeaseTimeToLiveRequest ask;
-  ask.set_id(id);
-  etcdserverpb::LeaseTimeToLiveResponse lease;
-  RETURN_IF_ERROR(source_.Call(fiber, "/etcdserverpb.Lease/LeaseTimeToLive", ask, lease));
+  ASSIGN_OR_RETURN(const auto lease, ReadLease(fiber, source_, id));
   // A lease in its last second has a TTL of 0, and may still be renewed.
   if (lease.ttl() < 0 || lease.grantedttl() <= 0) return 0;  // the next changes delete its keys
   etcdserverpb::LeaseGrantRequest grant;
@@ -49,13 +66,15 @@ absl::StatusOr<int64_t> LeaseCopy::Ensure(Fiber& fiber, int64_t id) {
     return 0;
   }
   if (granted.ok()) {
-    granted_[id] = {Seconds(lease.grantedttl()), asked};
+    granted_[id] = {Seconds(lease.grantedttl()), asked, fiber.now()};
+    granted_[id].NoteSourceTtl(lease.ttl(), fiber.now());
+    grant_revisions_[id] = answer.header().revision();
     return id;
   }
   if (!absl::StrContains(granted.message(), "lease already exists")) return granted;
   // From an earlier run: nobody knows how much time it has left, so it is renewed first.
   const Duration ttl = Seconds(lease.grantedttl());
-  granted_[id] = {ttl, asked + -ttl};
+  granted_[id] = {ttl, asked + -ttl, fiber.now()};
   return id;
 }
 
@@ -67,7 +86,45 @@ std::vector<int64_t> LeaseCopy::Stale(MonoTime now) const {
   return ids;
 }
 
-absl::Status LeaseCopy::Renew(Fiber& fiber) {
+void LeaseCopy::DropIdle(Fiber& fiber, std::vector<int64_t>& ids) {
+  std::erase_if(ids, [&](int64_t id) { return granted_.at(id).idle_until > fiber.now(); });
+  for (const int64_t id : ids) granted_.at(id).idle_until.reset();
+  // Renewing matters more, so a slow source is not asked about the rest.
+  const MonoTime end = fiber.now() + kPause / 2;
+  const size_t readers = std::min(ids.size(), kTogether());
+  fiber::RunInParallel(fiber, "migration.leases", readers, [&](Fiber& own, size_t first) {
+    for (size_t i = first; i < ids.size() && own.now() < end; i += readers) {
+      const auto lease = ReadLease(own, source_, ids[i]);
+      if (lease.ok()) granted_.at(ids[i]).NoteSourceTtl(lease->ttl(), own.now());
+    }
+  });
+  std::erase_if(ids, [&](int64_t id) { return granted_.at(id).idle_until.has_value(); });
+}
+
+absl::StatusOr<bool> LeaseCopy::IsHeldInTarget(Fiber& fiber, int64_t id) {
+  const auto found = granted_.find(id);
+  if (found == granted_.end()) return false;
+  Granted& granted = found->second;
+  if (!granted.is_held_in_target && granted.idle_until &&
+      fiber.now() >= granted.next_holder_check) {
+    const Duration explained =
+        std::max(Duration(0), granted.ttl - (fiber.now() - granted.confirmed));
+    ASSIGN_OR_RETURN(const auto lease, ReadLease(fiber, target_, id));
+    granted.is_held_in_target = Seconds(lease.ttl() - 1) > explained;
+    granted.next_holder_check = fiber.now() + kPause;
+  }
+  return granted.is_held_in_target;
+}
+
+absl::StatusOr<bool> LeaseCopy::HasEndedSince(Fiber& fiber, int64_t id, int64_t revision) {
+  if (id == 0) return false;
+  const auto grant = grant_revisions_.find(id);
+  if (grant != grant_revisions_.end() && grant->second >= revision) return true;
+  ASSIGN_OR_RETURN(const auto lease, ReadLease(fiber, target_, id));
+  return lease.grantedttl() <= 0;
+}
+
+absl::Status LeaseCopy::Renew(Fiber& fiber, bool is_last) {
   looked_ = fiber.now();
   if (granted_.empty()) return absl::OkStatus();
   etcdserverpb::LeaseLeasesResponse living;
@@ -85,6 +142,7 @@ absl::Status LeaseCopy::Renew(Fiber& fiber) {
   }
   std::vector<int64_t> stale = Stale(fiber.now());
   std::erase_if(stale, [&](int64_t id) { return !ids.contains(id); });
+  if (!is_last) DropIdle(fiber, stale);
   if (stale.empty()) return absl::OkStatus();
   client::Stream stream(target_.connection(), "/etcdserverpb.Lease/LeaseKeepAlive");
   // Whatever fails here is tried again by the next call: a lease outlives several of them.
@@ -105,6 +163,7 @@ absl::Status LeaseCopy::Renew(Fiber& fiber) {
     }
     if (answer.ttl() > 0) {
       granted_[answer.id()].renewed = asked;
+      granted_[answer.id()].confirmed = fiber.now();
     } else {
       // It ended in the target, and its keys with it. The last comparison brings them back.
       granted_.erase(answer.id());
@@ -115,11 +174,9 @@ absl::Status LeaseCopy::Renew(Fiber& fiber) {
 
 // The source's events delete the copied keys. Any others belong to a client of the target.
 absl::StatusOr<bool> LeaseCopy::RevokeIfUnused(Fiber& fiber, int64_t id) {
-  etcdserverpb::LeaseTimeToLiveRequest ask;
-  ask.set_id(id);
-  ask.set_keys(true);
-  etcdserverpb::LeaseTimeToLiveResponse lease;
-  RETURN_IF_ERROR(target_.Call(fiber, "/etcdserverpb.Lease/LeaseTimeToLive", ask, lease));
+  ASSIGN_OR_RETURN(const bool is_held, IsHeldInTarget(fiber, id));
+  if (is_held) return false;
+  ASSIGN_OR_RETURN(const auto lease, ReadLease(fiber, target_, id, /*with_keys=*/true));
   if (!lease.keys().empty()) return false;
   etcdserverpb::LeaseRevokeRequest request;
   request.set_id(id);
@@ -127,6 +184,7 @@ absl::StatusOr<bool> LeaseCopy::RevokeIfUnused(Fiber& fiber, int64_t id) {
   const absl::Status revoked =
       target_.Call(fiber, "/etcdserverpb.Lease/LeaseRevoke", request, answer);
   if (!absl::IsNotFound(revoked)) RETURN_IF_ERROR(revoked);
+  grant_revisions_.erase(id);
   return true;
 }
 

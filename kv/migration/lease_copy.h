@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -33,7 +34,14 @@ class LeaseCopy final {
   bool IsDue(MonoTime now) const;
   // Renews what the source still has and revokes the others once they have no keys. REQUIRES: no
   // write that needs a lease of Ensure is still to be sent.
-  absl::Status Renew(Fiber& fiber);
+  // A lease that nobody renews in the source is left to run down too, except in the last call.
+  absl::Status Renew(Fiber& fiber, bool is_last = false);
+
+  // Whether the lease's holder has moved: it runs down in the source, and has more time in the
+  // target than the import gave it.
+  absl::StatusOr<bool> IsHeldInTarget(Fiber& fiber, int64_t id);
+  // Whether the lease has ended in the target since that revision, even if it was granted again.
+  absl::StatusOr<bool> HasEndedSince(Fiber& fiber, int64_t id, int64_t revision);
 
   // Whether a write was refused because its lease had ended in the target. Forget, and everything
   // is granted again.
@@ -43,19 +51,28 @@ class LeaseCopy final {
  private:
   struct Granted final {
     Duration ttl{0};
-    MonoTime renewed;
+    MonoTime renewed;      // at the earliest
+    MonoTime confirmed{};  // at the latest
+    // Set while the lease outlasts the source's: when to look at that again.
+    std::optional<MonoTime> idle_until{};
+    MonoTime next_holder_check{};
+    bool is_held_in_target = false;
+
+    void NoteSourceTtl(int64_t seconds, MonoTime now);
   };
 
   // Those that have lived a third of their time.
   std::vector<int64_t> Stale(MonoTime now) const;
-  // False: it still has keys in the target.
+  void DropIdle(Fiber& fiber, std::vector<int64_t>& ids);
+  // False: it still has keys or a holder in the target.
   absl::StatusOr<bool> RevokeIfUnused(Fiber& fiber, int64_t id);
 
   SteadyClient& source_;
   SteadyClient& target_;
   const std::function<void(std::string)> say_;
-  std::map<int64_t, Granted> granted_;  // by id
-  MonoTime looked_;                     // when Renew was called last
+  std::map<int64_t, Granted> granted_;          // by id
+  MonoTime looked_;                             // when Renew was called last
+  std::map<int64_t, int64_t> grant_revisions_;  // by id; outlives Forget
   bool is_unsupported_ = false;
 };
 

@@ -144,8 +144,8 @@ absl::StatusOr<LiveCopy::Compared> LiveCopy::MakeEqual(Fiber& fiber) {
       ++compared.keys;
       history_.NoteVersion(*want, wanted.revision());
     }
-    const bool is_own =
-        order < 0 ? keys_.Observe(want->key(), nullptr) : keys_.Observe(have->key(), have);
+    ASSIGN_OR_RETURN(const bool is_own, order < 0 ? keys_.Observe(fiber, want->key(), nullptr)
+                                                  : keys_.Observe(fiber, have->key(), have));
     if (is_own && order > 0) {
       batch.Delete(have->key());
       ++compared.deleted;
@@ -250,6 +250,7 @@ absl::Status LiveCopy::Run(Fiber& fiber, fiber::Event& stopped) {
     }
     RETURN_IF_ERROR(copied.status());
     if (stopped.is_set() && copied->put + copied->deleted == 0) {
+      RETURN_IF_ERROR(leases_.Renew(fiber, /*is_last=*/true));
       RETURN_IF_ERROR(keys_.CheckNoneIsForeign());
       say_(
           absl::StrCat("all ", copied->keys, " keys are equal, as of revision ", copied->revision));

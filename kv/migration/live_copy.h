@@ -86,7 +86,7 @@ class LiveCopy final {
   std::function<void(uint64_t, uint64_t)> show_;
   LeaseCopy leases_;
   SourceHistory history_{source_};
-  TargetKeys keys_{say_};
+  TargetKeys keys_{leases_, say_};
   uint64_t changes_ = 0;
   MonoTime said_;
 };

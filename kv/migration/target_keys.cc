@@ -2,6 +2,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "framework/base/status_macros.h"
 #include "kv/proto/rpc.pb.h"
 
 namespace lockstep::kv {
@@ -16,11 +17,15 @@ std::string QuoteKey(const std::string& key) {
 
 }  // namespace
 
-bool TargetKeys::Observe(const std::string& key, const mvccpb::KeyValue* found) {
+absl::StatusOr<bool> TargetKeys::Observe(Fiber& fiber, const std::string& key,
+                                         const mvccpb::KeyValue* found) {
   if (IsForeign(key)) return false;
   const auto own = own_.find(key);
   if (found == nullptr) {
-    if (own == own_.end() || own->second.may_expire) {
+    if (own == own_.end()) return true;
+    ASSIGN_OR_RETURN(const bool has_expired,
+                     leases_.HasEndedSince(fiber, own->second.lease, own->second.revision));
+    if (has_expired) {
       NoteDeletion(key);
       return true;
     }
@@ -28,26 +33,33 @@ bool TargetKeys::Observe(const std::string& key, const mvccpb::KeyValue* found) 
     NotePut(key, found->mod_revision(), found->lease());
     return true;
   }
+  MarkForeign(key);
+  return false;
+}
+
+absl::Status TargetKeys::CheckHolder(Fiber& fiber, const std::string& key) {
+  const auto own = own_.find(key);
+  if (own == own_.end()) return absl::OkStatus();
+  ASSIGN_OR_RETURN(const bool is_held, leases_.IsHeldInTarget(fiber, own->second.lease));
+  if (is_held) MarkForeign(key);
+  return absl::OkStatus();
+}
+
+void TargetKeys::MarkForeign(const std::string& key) {
   if (foreign_.empty()) {
-    say_(absl::StrCat("warning: another client has changed ", QuoteKey(key),
+    say_(absl::StrCat("warning: another client has changed or renewed ", QuoteKey(key),
                       " in the target. The import leaves such keys alone, and will exit with 1"));
   }
   foreign_.insert(key);
   own_.erase(key);
-  return false;
 }
 
 void TargetKeys::Guard(const std::string& key, etcdserverpb::Compare& compare) const {
   const auto own = own_.find(key);
   compare.set_key(key);
   compare.set_target(etcdserverpb::Compare::MOD);
-  if (own != own_.end() && own->second.may_expire) {
-    compare.set_result(etcdserverpb::Compare::LESS);
-    compare.set_mod_revision(own->second.revision + 1);
-  } else {
-    compare.set_result(etcdserverpb::Compare::EQUAL);
-    compare.set_mod_revision(own == own_.end() ? 0 : own->second.revision);
-  }
+  compare.set_result(etcdserverpb::Compare::EQUAL);
+  compare.set_mod_revision(own == own_.end() ? 0 : own->second.revision);
 }
 
 absl::Status TargetKeys::CheckNoneIsForeign() const {

@@ -11,6 +11,8 @@
 
 #include "absl/container/btree_map.h"
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "kv/migration/lease_copy.h"
 
 namespace etcdserverpb {
 class Compare;
@@ -21,10 +23,11 @@ class KeyValue;
 
 namespace lockstep::kv {
 
-// Holds every key of the copy in memory, without its value.
+// Holds every key of the copy in memory, without its value. Borrows the leases.
 class TargetKeys final {
  public:
-  explicit TargetKeys(std::function<void(std::string)> say) : say_(std::move(say)) {}
+  TargetKeys(LeaseCopy& leases, std::function<void(std::string)> say)
+      : leases_(leases), say_(std::move(say)) {}
 
   // The import may replace what was written up to this revision of the target.
   void Begin(int64_t revision) { began_ = revision; }
@@ -33,11 +36,13 @@ class TargetKeys final {
   bool IsForeign(const std::string& key) const { return foreign_.contains(key); }
 
   // A read of the target found this version; null: none. Returns whether the import may change it.
-  bool Observe(const std::string& key, const mvccpb::KeyValue* found);
+  absl::StatusOr<bool> Observe(Fiber& fiber, const std::string& key, const mvccpb::KeyValue* found);
+  // Call it before deleting a key: it becomes foreign if a client renews its lease in the target.
+  absl::Status CheckHolder(Fiber& fiber, const std::string& key);
   // Fills in a comparison that fails if another client has changed the key.
   void Guard(const std::string& key, etcdserverpb::Compare& compare) const;
   void NotePut(const std::string& key, int64_t revision, int64_t lease) {
-    own_[key] = {revision, lease != 0};
+    own_[key] = {revision, lease};
   }
   void NoteDeletion(const std::string& key) { own_.erase(key); }
 
@@ -47,9 +52,12 @@ class TargetKeys final {
  private:
   struct Own final {
     int64_t revision = 0;
-    bool may_expire = false;
+    int64_t lease = 0;
   };
 
+  void MarkForeign(const std::string& key);
+
+  LeaseCopy& leases_;
   const std::function<void(std::string)> say_;
   int64_t began_ = 0;
   absl::btree_map<std::string, Own> own_;

@@ -16,18 +16,20 @@ constexpr size_t kTxnBytesMax = 1 << 20;
 }  // namespace
 
 void WriteBatch::Put(std::string key, std::string value, int64_t lease) {
-  if (keys_.IsForeign(key)) return;
   bytes_ += key.size() + value.size();
   writes_[std::move(key)] = Value{std::move(value), lease};
 }
 
 void WriteBatch::Delete(std::string key) {
-  if (keys_.IsForeign(key)) return;
   bytes_ += key.size();
   writes_[std::move(key)] = std::nullopt;
 }
 
 absl::Status WriteBatch::Flush(Fiber& fiber) {
+  for (const auto& [key, value] : writes_) {
+    if (!value) RETURN_IF_ERROR(keys_.CheckHolder(fiber, key));
+  }
+  std::erase_if(writes_, [&](const auto& write) { return keys_.IsForeign(write.first); });
   while (!writes_.empty()) RETURN_IF_ERROR(SendSome(fiber));
   bytes_ = 0;
   return absl::OkStatus();
@@ -74,8 +76,9 @@ absl::Status WriteBatch::Reconcile(Fiber& fiber, const std::string& key) {
   } else if (found != nullptr && wanted && found->value() == wanted->bytes &&
              found->lease() == wanted->lease) {
     NoteWritten(key, found->mod_revision());
-  } else if (!keys_.Observe(key, found)) {
-    writes_.erase(key);
+  } else {
+    ASSIGN_OR_RETURN(const bool is_own, keys_.Observe(fiber, key, found));
+    if (!is_own) writes_.erase(key);
   }
   return absl::OkStatus();
 }

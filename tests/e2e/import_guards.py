@@ -115,6 +115,10 @@ def keys_behind_a_certificate_are_not_copied_into_the_open(tools, directory):
             check_end(process, 1, "--client-cert-auth")
         check(holds(target), "a key was exposed")
         import_all(tools, source, closed, *at_source, *shown)
+        for line in ("user add root:p", "user grant-role root root", "auth enable"):
+            check(run([tools.lockstep, *line.split(), "--endpoints", source.client, *shown]).returncode == 0, line)
+        with importing(tools, source, closed, *at_source, *shown, "--source-user=root:p", "--replace") as process:
+            check_end(process, 1, "does not copy users")
 
 
 @with_etcd

@@ -213,7 +213,7 @@ void MigrationBesideAClient(ApiScript& api) {
   api.Start();
   for (const int64_t id : {1, 2, 3}) api.Succeed("Lease/LeaseGrant", LeaseOf(id, 600));
   api.Put("leased", "v", 3);
-  api.Put("deleted");
+  api.Put("deleted", "v", api.Between(0, 1));
   CopyEndpoints from(api, kCopySource), to(api, kCopyTarget);
   to.answers_to_lose = api.Between(0, 3);
   kv::SteadyClient source(from, "source"), target(to, "target");
@@ -246,6 +246,36 @@ void MigrationBesideAClient(ApiScript& api) {
   expected.erase("deleted");
   api.Require(ValuesAt(api, kCopyTarget) == expected,
               "the client's changes, over the source's keys");
+}
+
+// The holder of one lease moves early, and that of another dies. Both expire in the source.
+void MigrationOfAMovedHolder(ApiScript& api) {
+  api.Start();
+  api.Start();
+  const int64_t ttl = api.Between(20, 24);
+  for (const int64_t id : {1, 2}) {
+    api.Succeed("Lease/LeaseGrant", LeaseOf(id, ttl));
+    api.Put(absl::StrCat("lock", id), "v", id);
+  }
+  CopyEndpoints from(api, kCopySource), to(api, kCopyTarget);
+  kv::SteadyClient source(from, "source"), target(to, "target");
+  kv::LiveCopy copy(source, target, [](const std::string&) {});
+  fiber::Event stopped;
+  absl::Status ended;
+  fiber::Scope scope(api.environment().scheduler);
+  scope.Spawn("conformance.copy", [&](Fiber& fiber) { ended = copy.Run(fiber, stopped); });
+  WaitAndRenew(api, api.Between(2, 9));
+  api.node = kCopyTarget;
+  for (int round = 0; round < 5; ++round) {
+    api.Succeed("Lease/LeaseKeepAlive", Numbers(kRenewedLease));
+    api.Sleep(Seconds(ttl) / 3);
+  }
+  stopped.Set();
+  while (scope.size() > 0) WaitAndRenew(api, 1);
+  api.Require(absl::StrContains(ended.message(), "('lock1')"),
+              "an error that names the lock, not " + ended.ToString());
+  const auto values = ValuesAt(api, kCopyTarget);
+  api.Require(values.size() == 1 && values.contains("lock1"), "only the lock that is still held");
 }
 
 // Another cluster answers in the source's place, perhaps with its id and a higher revision.
@@ -290,6 +320,8 @@ void MigrationOfProtectedKeys(ApiScript& api) {
   }
   CopyEndpoints from(api, kCopySource), to(api, kCopyTarget);
   kv::SteadyClient source(from, "source"), target(to, "target");
+  api.Expect(kv::CheckTargetHasUsers(api.fiber(), source, target).ok(),
+             is_target_protected || !is_source_protected);
   api.Expect(kv::CheckTargetIsProtected(api.fiber(), source, target, false).ok(),
              is_target_protected || !is_source_protected);
 }
@@ -301,6 +333,7 @@ std::vector<ApiScenario> MigrationScenarios() {
           {"migration of an old lease", MigrationOfAnOldLease},
           {"migration with errors", MigrationWithErrors},
           {"migration beside a client", MigrationBesideAClient},
+          {"migration of a moved holder", MigrationOfAMovedHolder},
           {"migration from a replaced source", MigrationFromAReplacedSource},
           {"migration of protected keys", MigrationOfProtectedKeys}};
 }
