@@ -150,7 +150,7 @@ void MaintenanceService::AddOwnAlarms(Fiber& fiber, const ReplicaStatus& node,
 // ---- Status: also answered by a member that lags or has no leader.
 
 bool MaintenanceService::CatchUpForStatus(const Call& call) {
-  constexpr Duration kWaitMax = Seconds(1);
+  constexpr Duration kWaitMax = Milliseconds(500);  // probes often give up after a second
   Fiber& fiber = call.fiber;
   const auto node = caller_.group().Status(fiber, Caller::LocalDeadline(fiber));
   if (!ErrorsOf(node, caller_, call).empty() || node->leader == NodeId(0)) return false;
