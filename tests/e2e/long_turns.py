@@ -6,17 +6,23 @@ import http.client
 import itertools
 import json
 import os
+import sys
 
 from large_results import encode, must, post, prefix, put
 from operators import await_writes, running
-from real_etcd import with_etcd
+from real_etcd import SOURCE, with_etcd
 from support import Cluster, LoopTurns, check, main
+
+sys.path.append(os.path.join(SOURCE, "bench"))
+from raw_grpc import OK, SUCCESS, field, grpc_call, put_op  # noqa: E402
+
+TXN_OP = 4
 
 
 @contextlib.contextmanager
 def responsive_node(tools, directory):
     # The election timeout also sets how long a request may take.
-    with running(tools, 1, directory, extra=["--max-txn-ops=2000", "--election-timeout=30000"]) as (node,):
+    with running(tools, 1, directory, extra=["--max-txn-ops=1024", "--election-timeout=30000"]) as (node,):
         yield node
         must(node, "kv/put", key=encode("last"))
         LoopTurns.check([node.log_path], cpu_ms_max=1000)
@@ -32,8 +38,8 @@ def delete_from(key):
     return {"request_delete_range": {"key": encode(key), "range_end": encode("\0")}}
 
 
-def nested(operations):
-    return {"request_txn": {"success": operations}}
+def nested(transaction):
+    return field(SUCCESS, field(TXN_OP, transaction))
 
 
 def next_events(watch):
@@ -69,14 +75,15 @@ def many_watchers_meet_a_large_revision(tools, directory):
 
 def transactions_nest_deeply(tools, directory):
     with responsive_node(tools, directory) as node:
-        operations = [nested([put("n/%x" % (i * 200 + j)) for j in range(200)]) for i in range(200)]
-        for level in range(8):
-            operations = [nested(operations), put("n/level%d" % level)]
-        must(node, "kv/txn", success=operations)
+        transaction = b"".join(nested(b"".join(put_op(b"n/%x" % (i * 200 + j), b"") for j in range(200))) for i in range(300))
+        for level in range(40):
+            transaction = nested(transaction) + put_op(b"n/level%d" % level, b"")
+        headers = grpc_call(node.client, "KV/Txn", transaction)
+        check(OK in headers, headers)
         every_key = {**prefix("n"), "target": "VERSION", "version": 1}
         newest = {"request_range": {**prefix("n"), "sort_target": "MOD", "sort_order": "DESCEND", "limit": 1}}
         answer = must(node, "kv/txn", compare=[every_key] * 10, success=[newest] * 3)
-        check([one["response_range"]["count"] for one in answer["responses"]] == ["40008"] * 3, "keys are missing")
+        check([one["response_range"]["count"] for one in answer["responses"]] == ["60040"] * 3, "keys are missing")
 
 
 @with_etcd

@@ -41,7 +41,11 @@ class Gone final {
     }
     return keys_.emplace(key).second;
   }
-  void Take(Gone& nested) { keys_.merge(nested.keys_); }
+  void Take(Gone& nested) {
+    // Or each level of nesting would move all keys again.
+    if (keys_.size() < nested.keys_.size()) keys_.swap(nested.keys_);
+    keys_.merge(nested.keys_);
+  }
 
  private:
   const Gone* before_;
