@@ -72,7 +72,7 @@ def measure(contender: Contender) -> Figures:
     stores = ["http://" + node.client for node in contender.cluster.nodes]
     with tempfile.TemporaryDirectory() as directory, apiserver(options.kubernetes, "kube-apiserver", directory, stores) as server:
         command = [options.generator, "--endpoints=127.0.0.1:6443", f"--cacert={directory}/certs/apiserver.crt",
-                   f"--workers={options.keys}", "apiserver"]
+                   f"--workers={options.keys}", f"--rate={options.rate}", "apiserver"]
         initializations = cache_initializations(directory)
         with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as generator:
             assert generator.stdin is not None and generator.stdout is not None
@@ -92,6 +92,7 @@ def main() -> None:
     parser = make_parser(__doc__, keys=400, seconds=15, rounds=1)
     parser.add_argument("--round-trip-ms", type=float, default=40, help="added between any two members")
     parser.add_argument("--outage-seconds", type=positive, default=6, help="time without a quorum")
+    parser.add_argument("--rate", type=float, default=0, help="updates per second that the workers aim for; 0: no limit")
     options = parser.parse_args()
     options.kubernetes = fetch("fetch_kubernetes.sh", options.build)
     enter_namespace("--net", "ip link set lo up")

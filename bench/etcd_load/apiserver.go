@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log"
 	"math"
+	"math/rand"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -15,6 +16,8 @@ const (
 	counterSpace  = "default"
 	informerCount = 2
 	retryPause    = 200 * time.Millisecond
+	// Below the API server's limit of streams, beyond which each waiting request would dial.
+	workersPerConnection = 50
 )
 
 // What happened between two lines of standard input. An update belongs to the phase in which it is acknowledged.
@@ -75,6 +78,10 @@ func (u *updater) run(api *apiClient, current *atomic.Pointer[phase]) {
 		}
 		last.updates.record(start, nil)
 		u.acknowledged[u.object.Spec.Count] = acknowledgement{start, time.Now(), last}
+		if *totalRate > 0 { // at random intervals, so that the workers do not stay in step
+			interval := 2 * rand.Float64() * float64(*workerCount) / *totalRate
+			time.Sleep(time.Duration(interval*float64(time.Second)) - time.Since(start))
+		}
 	}
 }
 
@@ -126,10 +133,15 @@ func (p *phase) report(figures results) {
 // Loads the kube-apiserver at -endpoints until standard input is closed. Each line there starts a phase of that name.
 func loadAPIServer() results {
 	api := newAPIClient(requestTimeout)
-	api.mustList(counterSpace) // connects once, before all workers would
+	connections := make([]*apiClient, *workerCount/workersPerConnection+1)
+	for i := range connections {
+		connections[i] = newAPIClient(requestTimeout)
+		connections[i].mustList(counterSpace) // connects once, before each of its workers would
+	}
 	updaters := make([]updater, *workerCount)
 	startEach(len(updaters), func(i int) {
-		updaters[i] = updater{object: api.mustCreate(counterSpace, fmt.Sprint("counter-", i)), acknowledged: map[int]acknowledgement{}}
+		object := connections[i/workersPerConnection].mustCreate(counterSpace, fmt.Sprint("counter-", i))
+		updaters[i] = updater{object: object, acknowledged: map[int]acknowledgement{}}
 	}).Wait()
 	informers := make([]*informer, informerCount)
 	for i := range informers {
@@ -138,7 +150,7 @@ func loadAPIServer() results {
 	election := startElection(api)
 	var current atomic.Pointer[phase]
 	current.Store(&phase{name: "warm-up"})
-	running := startEach(len(updaters), func(i int) { updaters[i].run(api, &current) })
+	running := startEach(len(updaters), func(i int) { updaters[i].run(connections[i/workersPerConnection], &current) })
 	ready()
 	phases := followPhases(&current)
 	running.Wait()
