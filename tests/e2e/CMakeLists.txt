@@ -52,7 +52,6 @@ lockstep_e2e(parity)
 set_tests_properties(e2e_parity PROPERTIES TIMEOUT 900)
 lockstep_e2e(side_by_side)
 lockstep_e2e(auth)
-lockstep_e2e(lease_outages)
 lockstep_e2e(gateway)
 lockstep_e2e(encryption wrong_keys_and_flags_change_nothing backups_and_recoveries_stay_encrypted a_hub_is_encrypted)
 add_test(NAME e2e_key_changes COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/encryption.py ${CMAKE_BINARY_DIR}
@@ -63,7 +62,7 @@ lockstep_e2e(failover clients_of_keys_and_partitions clients_of_a_typed_service 
 add_test(NAME e2e_hub_failover COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/failover.py ${CMAKE_BINARY_DIR} clients_of_a_hub)
 set_tests_properties(e2e_hub_failover PROPERTIES LABELS e2e TIMEOUT 300)
 # These need Debian's Python modules, which another interpreter on the path does not see.
-foreach(name client_threads grpc_health guards large_reads request_fields)
+foreach(name client_threads grpc_health guards large_reads lease_outages request_fields)
   add_test(NAME e2e_${name} COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/${name}.py ${CMAKE_BINARY_DIR})
   set_tests_properties(e2e_${name} PROPERTIES LABELS e2e TIMEOUT 600)
 endforeach()

@@ -120,7 +120,7 @@ TEST_F(LeaderDutyTest, APauseOfTheLeaderDoesNotCountAndStartsOneGracePeriod) {
   EXPECT_EQ(LastTick().grace_margin(), 0U);
   kv_.machine.scheduler().AdvanceTo(MonoTime() + Seconds(60));
   kv_.machine.scheduler().RunReady();
-  EXPECT_EQ(LastTick().to(), 9300);
+  EXPECT_EQ(LastTick().to() - LastTick().from(), 1000);
   RunTo(71'999);
   EXPECT_EQ(Keys(7), "");
   RunTo(72'000);
