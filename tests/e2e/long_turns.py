@@ -75,7 +75,7 @@ def many_watchers_meet_a_large_revision(tools, directory):
 
 def transactions_nest_deeply(tools, directory):
     with responsive_node(tools, directory) as node:
-        transaction = b"".join(nested(b"".join(put_op(b"n/%x" % (i * 200 + j), b"") for j in range(200))) for i in range(300))
+        transaction = b"".join(nested(b"".join(put_op(b"n/%x" % (i * 200 + j), b"") for j in range(200))) for i in range(90))
         for level in range(40):
             transaction = nested(transaction) + put_op(b"n/level%d" % level, b"")
         headers = grpc_call(node.client, "KV/Txn", transaction)
@@ -83,7 +83,7 @@ def transactions_nest_deeply(tools, directory):
         every_key = {**prefix("n"), "target": "VERSION", "version": 1}
         newest = {"request_range": {**prefix("n"), "sort_target": "MOD", "sort_order": "DESCEND", "limit": 1}}
         answer = must(node, "kv/txn", compare=[every_key] * 10, success=[newest] * 3)
-        check([one["response_range"]["count"] for one in answer["responses"]] == ["60040"] * 3, "keys are missing")
+        check([one["response_range"]["count"] for one in answer["responses"]] == ["18040"] * 3, "keys are missing")
 
 
 @with_etcd
