@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
+#include "framework/log/flipped_bit.h"
 #include "framework/log/log_read.h"
 #include "framework/log/log_scan.h"
 #include "framework/log/log_seal.h"
@@ -41,6 +42,16 @@ std::string HeaderWithoutData(std::string_view bytes) {
   if (!replica::IsIntact(header) && start.find_first_not_of('\0') != std::string::npos)
     start.assign(sizeof(header), '\1');
   return start;
+}
+
+// Recovery could correct it, but not after the batch was converted as a corrupt one.
+void CorrectLastBatch(const replica::LogIdentity& identity, uint64_t sequence, std::string& bytes) {
+  const auto segment = replica::ScanSegment(identity, sequence, 0, bytes);
+  if (!segment.ok() || !segment->begun || segment->later) return;
+  const auto batch =
+      replica::CorrectFlippedBit(replica::PlaceSeed(identity, sequence, segment->end),
+                                 std::string_view(bytes).substr(segment->end));
+  if (batch) bytes.replace(segment->end, batch->size(), *batch);
 }
 
 class SegmentBuilder final {
@@ -98,8 +109,9 @@ class SegmentBuilder final {
 
 absl::Status ConvertSegment(Fiber& fiber, const FileRewriter& rewriter, const std::string& path,
                             const replica::LogIdentity& identity, uint64_t sequence) {
-  ASSIGN_OR_RETURN(const replica::SegmentBytes file,
+  ASSIGN_OR_RETURN(replica::SegmentBytes file,
                    replica::ReadSegmentFile(fiber, rewriter.disk(), path));
+  CorrectLastBatch(identity, sequence, file.bytes);
   ASSIGN_OR_RETURN(const replica::SegmentParts parts,
                    replica::ScanParts(identity, sequence, file.bytes));
   // The disk may return those bytes later, so their key must not be dropped. All batches of a

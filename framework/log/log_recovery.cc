@@ -145,8 +145,8 @@ class Recovery final {
     marks::Reach({"log.lost_end_found"});
     return absl::DataLossError(absl::StrCat(
         directory_, " has lost its end: batches ", log_.last_batch + 1, " to ", synced_batch_,
-        " were synced, but are damaged or missing (docs/operations/storage.md, \"The end of the "
-        "log\")"));
+        " were synced, but are damaged or missing (only without peers, deleting SYNCED.* there "
+        "accepts the loss: see docs/operations/storage.md, \"The end of the log\")"));
   }
 
   absl::Status CheckDamage(uint64_t sequence, const ScannedSegment& segment,

@@ -78,15 +78,15 @@ absl::StatusOr<std::unique_ptr<Shard>> Shard::Open(Fiber& fiber, runtime::Enviro
   shard->options_.log.directory = absl::StrCat(shard->options_.directory, "/log");
   if (shard->options_.log.mark_sync_delay == Duration(0))
     shard->options_.log.mark_sync_delay = kMarkSyncDelay;
+  const std::string& directory = shard->options_.directory;
+  shard->journal_ = std::make_unique<OutcomeJournal>(environment, directory);
+  if (!shard->options_.records_outcomes) shard->journal_->KeepOnlyConflicts();
+  shard->journal_->Load(fiber);
+  const ShardOutcomes& outcomes = shard->journal_->groups();
+  RETURN_IF_ERROR(CheckUnmarkedLog(fiber, environment, shard->options_.log, outcomes, directory));
   RETURN_IF_ERROR(shard->OpenLog(fiber));
-  if (shard->options_.records_outcomes) {
-    shard->journal_ = std::make_unique<OutcomeJournal>(environment, shard->options_.directory);
-    shard->journal_->Load(fiber);
-    for (const GroupId id : shard->options_.groups) shard->recovered_.try_emplace(id);
-    RETURN_IF_ERROR(CheckLogCoversOutcomes(shard->recovered_, *shard->journal_,
-                                           shard->options_.directory, shard->HasOtherVoter()));
-    shard->journal_->Maintain(fiber);
-  }
+  RETURN_IF_ERROR(CheckLogCoversOutcomes(shard->recovered_, outcomes, directory));
+  shard->journal_->Maintain(fiber);
   shard->exchange_ = std::make_unique<SnapshotExchange>(
       SnapshotExchange::Parts{environment, store, shard->snapshots_, *shard->log_,
                               shard->transport_,
@@ -193,9 +193,7 @@ absl::Status Shard::Run(Fiber& fiber) {
   if (options_.divergence_check_interval > Duration(0)) {
     work_->Spawn("shard.compare", [&](Fiber& comparing) { CompareStates(comparing); });
   }
-  if (journal_ != nullptr) {
-    work_->Spawn("shard.journal", [this](Fiber& own) { MaintainJournal(own); });
-  }
+  work_->Spawn("shard.journal", [this](Fiber& own) { MaintainJournal(own); });
   failed_.Wait(fiber);
   work_.reset();
   if (failure_ == Outdated()) (void)Condemn(fiber, admission_.starts().file());
@@ -386,7 +384,7 @@ void Shard::SaveState(Fiber& fiber, MonoTime deadline) {
   fiber::Event done;
   fiber::Scope scope(environment_.scheduler);
   scope.Spawn("shard.save", [&](Fiber& saving) {
-    if (journal_ != nullptr) journal_->Maintain(saving);
+    journal_->Maintain(saving);
     FlushSyncMark(saving, environment_.disk, options_.log.directory).IgnoreError();
     flushed = has_diverged ? absl::AbortedError("the state has diverged") : store_.Flush(saving);
     done.Set();
@@ -467,7 +465,7 @@ ShardCounts Shard::counts() const {
   const LogStats log = log_->stats();
   counts.log_bytes = log.bytes_written;
   counts.slow_sync_until = log.slow_sync_until;
-  counts.lacks_outcomes = journal_ != nullptr && !journal_->is_complete();
+  counts.lacks_outcomes = options_.records_outcomes && !journal_->is_complete();
   counts.late_heartbeats = late_heartbeats_;
   counts.peers = transport_.counts();
   for (const auto& [id, replica] : groups_) {

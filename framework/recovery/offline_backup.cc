@@ -15,6 +15,7 @@
 #include "framework/node/directory/group_records.h"
 #include "framework/node/encryption/node_cipher.h"
 #include "framework/node/encryption/sealed_disk.h"
+#include "framework/node/storage/lost_tail.h"
 #include "framework/raft/configuration.h"
 #include "framework/recovery/log_tail.h"
 #include "framework/replica/outcome_journal.h"
@@ -118,6 +119,12 @@ absl::Status StoppedMember::OpenShard(Fiber& fiber, const NodeOptions& options, 
   RETURN_IF_ERROR(records.Load(fiber));
   OutcomeJournal journal(environment_, path);
   if (options.replay.is_guarded) journal.Load(fiber);
+  const absl::Status covers = CheckLogCoversOutcomes(log.groups, journal.groups(), path);
+  // Not an error: this may be the best copy that is left.
+  if (!covers.ok()) {
+    environment_.trace.Emit(runtime::TraceLevel::kError, "recovery.log_incomplete",
+                            {{"error", covers.message()}});
+  }
   std::map<GroupId, std::optional<HostedGroup>> found;
   // If the log files are lost, only the store has the first group.
   if (options.group.value() % manifest_.shards == shard.value()) found[options.group];

@@ -34,7 +34,7 @@ void DivergenceAlarm::RecallConflicts() {
   if (journal_ == nullptr) return;
   // A repaired log may have older entries in the place of those that were applied.
   if (!replica_.raft().hard_state().abstains)
-    applied_before_ = journal_->LastApplied(replica_.group());
+    applied_before_ = LastApplied(journal_->groups(), replica_.group());
   const LogConflict conflict = journal_->ConflictOf(replica_.group());
   if (conflict.index > raft::Index(0)) RaiseConflict(conflict);
 }

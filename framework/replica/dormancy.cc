@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "framework/base/status_macros.h"
+#include "framework/replica/divergence_alarm.h"
 
 namespace lockstep::replica {
 namespace {
@@ -58,7 +59,9 @@ absl::Status Dormancy::DiscardStateIfDue(Fiber& fiber) {
 
 void Dormancy::RewriteDormantLog() {
   const MonoTime now = replica_.environment_.scheduler.now();
-  if (stage_ != Stage::kDiscarded || now < next_rewrite_) return;
+  // The entries of either are never applied, and would pin the shard's oldest segment.
+  const bool is_frozen = stage_ == Stage::kDiscarded || replica_.alarm_->has_conflict();
+  if (!is_frozen || now < next_rewrite_) return;
   if (replica_.raft_->last_index() == replica_.raft_->snapshot().index) return;
   next_rewrite_ = now + kDormantRewritePause;
   if (auto whole = replica_.effects_->WholeLog())

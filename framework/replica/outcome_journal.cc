@@ -18,7 +18,48 @@ constexpr uint64_t kJournalGrowthBytes = uint64_t{4} << 20;
 // Further facts about a group are stored as the run of this id, which older programs carry along.
 GroupId NotesIdOf(GroupId group) { return GroupId(group.value() ^ (uint64_t{1} << 63)); }
 
+LastRun NotesOn(const ShardOutcomes& groups, GroupId group) {
+  const auto notes = groups.find(NotesIdOf(group));
+  return notes == groups.end() ? LastRun() : notes->second.run;
+}
+
+absl::Status ReadJournalFile(Fiber& fiber, runtime::Disk& disk, const std::string& path,
+                             ShardOutcomes& groups) {
+  ASSIGN_OR_RETURN(const auto file, disk.Open(fiber, path, runtime::OpenMode::kRead));
+  ASSIGN_OR_RETURN(const uint64_t size, file->Size(fiber));
+  std::string bytes(size, '\0');
+  RETURN_IF_ERROR(file->Read(fiber, 0, absl::MakeSpan(bytes)).status());
+  ReadOutcomeRecords(bytes, groups);
+  return absl::OkStatus();
+}
+
+absl::Status ReadJournalFiles(Fiber& fiber, runtime::Disk& disk, const std::string& directory,
+                              ShardOutcomes& groups, uint64_t& newest) {
+  ASSIGN_OR_RETURN(const std::vector<std::string> names, disk.List(fiber, directory));
+  absl::Status status;
+  for (const std::string& name : names) {
+    uint64_t sequence = 0;
+    if (!absl::SimpleAtoi(name, &sequence)) continue;
+    newest = std::max(newest, sequence);
+    status.Update(ReadJournalFile(fiber, disk, PathIn(directory, name), groups));
+  }
+  return status;
+}
+
 }  // namespace
+
+absl::Status ReadOutcomeJournal(Fiber& fiber, runtime::Disk& disk,
+                                const std::string& shard_directory, ShardOutcomes& groups) {
+  uint64_t newest = 0;
+  return ReadJournalFiles(fiber, disk, PathIn(shard_directory, "outcomes"), groups, newest);
+}
+
+raft::Index LastApplied(const ShardOutcomes& groups, GroupId group) {
+  const auto known = groups.find(group);
+  if (known == groups.end() || known->second.outcomes.empty()) return raft::Index(0);
+  const raft::Index last = known->second.end() - 1;
+  return last.value() > NotesOn(groups, group).confirmed ? last : raft::Index(0);
+}
 
 OutcomeJournal::OutcomeJournal(runtime::Environment& environment, std::string shard_directory)
     : environment_(environment),
@@ -26,32 +67,13 @@ OutcomeJournal::OutcomeJournal(runtime::Environment& environment, std::string sh
       directory_(PathIn(shard_directory_, "outcomes")) {}
 
 void OutcomeJournal::Load(Fiber& fiber) {
-  const absl::Status status = ReadFiles(fiber);
+  const absl::Status status =
+      ReadJournalFiles(fiber, environment_.disk, directory_, groups_, sequence_);
   if (!absl::IsNotFound(status)) Note(status);
 }
 
-absl::Status OutcomeJournal::ReadFiles(Fiber& fiber) {
-  ASSIGN_OR_RETURN(const std::vector<std::string> names, environment_.disk.List(fiber, directory_));
-  absl::Status status;
-  for (const std::string& name : names) {
-    uint64_t sequence = 0;
-    if (!absl::SimpleAtoi(name, &sequence)) continue;
-    sequence_ = std::max(sequence_, sequence);
-    status.Update(ReadFile(fiber, PathIn(directory_, name)));
-  }
-  return status;
-}
-
-absl::Status OutcomeJournal::ReadFile(Fiber& fiber, const std::string& path) {
-  ASSIGN_OR_RETURN(const auto file, environment_.disk.Open(fiber, path, runtime::OpenMode::kRead));
-  ASSIGN_OR_RETURN(const uint64_t size, file->Size(fiber));
-  std::string bytes(size, '\0');
-  RETURN_IF_ERROR(file->Read(fiber, 0, absl::MakeSpan(bytes)).status());
-  ReadOutcomeRecords(bytes, groups_);
-  return absl::OkStatus();
-}
-
 void OutcomeJournal::Maintain(Fiber& fiber) {
+  if (!is_written_) return;
   if (!is_complete_ || offset_ > 2 * head_bytes_ + kJournalGrowthBytes) Note(BeginFile(fiber));
   if (is_complete_ && std::exchange(wants_sync_, false)) Note(file_->DataSync(fiber));
   if (is_complete_) has_warned_ = false;
@@ -101,32 +123,21 @@ void OutcomeJournal::SetRun(GroupId group, const LastRun& run) {
   Record(group, known.end(), {});
 }
 
-LastRun OutcomeJournal::NotesOn(GroupId group) const {
-  const auto notes = groups_.find(NotesIdOf(group));
-  return notes == groups_.end() ? LastRun() : notes->second.run;
-}
-
 void OutcomeJournal::NoteLearned(GroupId group, raft::Index index) {
-  LastRun notes = NotesOn(group);
+  LastRun notes = NotesOn(groups_, group);
   notes.confirmed = std::max(notes.confirmed, index.value());
   SetRun(NotesIdOf(group), notes);
 }
 
-raft::Index OutcomeJournal::LastApplied(GroupId group) const {
-  const auto known = groups_.find(group);
-  if (known == groups_.end() || known->second.outcomes.empty()) return raft::Index(0);
-  const raft::Index last = known->second.end() - 1;
-  return last.value() > NotesOn(group).confirmed ? last : raft::Index(0);
-}
-
 void OutcomeJournal::SetConflict(GroupId group, const LogConflict& conflict) {
-  LastRun notes = NotesOn(group);
+  is_written_ = true;
+  LastRun notes = NotesOn(groups_, group);
   notes.outvoted = {conflict.index.value(), conflict.leader.value()};
   SetRun(NotesIdOf(group), notes);
 }
 
 LogConflict OutcomeJournal::ConflictOf(GroupId group) const {
-  const OutvotedState stored = NotesOn(group).outvoted;
+  const OutvotedState stored = NotesOn(groups_, group).outvoted;
   return {raft::Index(stored.index), NodeId(stored.hash)};
 }
 

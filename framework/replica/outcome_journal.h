@@ -23,10 +23,20 @@ struct LogConflict final {
   NodeId leader;
 };
 
+// Reads a shard's journal into `groups`, as far as it can. NOT_FOUND: there is none.
+absl::Status ReadOutcomeJournal(Fiber& fiber, runtime::Disk& disk,
+                                const std::string& shard_directory, ShardOutcomes& groups);
+// The replica has applied its own log at least up to here.
+raft::Index LastApplied(const ShardOutcomes& groups, GroupId group);
+
 // Owned by the Shard. Methods with a Fiber suspend, and only one of them runs at a time.
 class OutcomeJournal final {
  public:
   OutcomeJournal(runtime::Environment& environment, std::string shard_directory);
+
+  // Nobody will record outcomes, so no file is written until there is a conflict.
+  void KeepOnlyConflicts() { records_outcomes_ = is_written_ = false; }
+  bool records_outcomes() const { return records_outcomes_; }
 
   // Reads what earlier processes have recorded. Changes no file.
   void Load(Fiber& fiber);
@@ -41,8 +51,7 @@ class OutcomeJournal final {
   void SetRun(GroupId group, const LastRun& run);
   // The outcomes up to `index` may be a peer's, of entries that this log does not have.
   void NoteLearned(GroupId group, raft::Index index);
-  // This replica has applied its own log at least up to here.
-  raft::Index LastApplied(GroupId group) const;
+  const ShardOutcomes& groups() const { return groups_; }
   void SetConflict(GroupId group, const LogConflict& conflict);
   LogConflict ConflictOf(GroupId group) const;
   // The log no longer has these entries.
@@ -51,9 +60,6 @@ class OutcomeJournal final {
   bool is_complete() const { return is_complete_; }
 
  private:
-  LastRun NotesOn(GroupId group) const;
-  absl::Status ReadFiles(Fiber& fiber);
-  absl::Status ReadFile(Fiber& fiber, const std::string& path);
   absl::Status BeginFile(Fiber& fiber);
   void Note(const absl::Status& status);
 
@@ -68,6 +74,8 @@ class OutcomeJournal final {
   bool is_complete_ = false;
   bool has_warned_ = false;
   bool wants_sync_ = false;
+  bool records_outcomes_ = true;
+  bool is_written_ = true;
   std::string buffer_;
 };
 

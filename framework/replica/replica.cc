@@ -130,8 +130,10 @@ Replica::Replica(Parts parts, const ReplicaOptions& options)
   window_ = std::make_unique<WriteWindow>(
       options.proposals, dynamic_cast<WindowObserver*>(PremisesOf(observer_, options.group)));
   machine_->SetTrace(environment_.trace);
-  replay_ = std::make_unique<ReplayCheck>(ReplayCheck::Parts{
-      options_.group, *machine_, options_.replay, environment_.trace, parts.journal});
+  const bool records = parts.journal != nullptr && parts.journal->records_outcomes();
+  replay_ = std::make_unique<ReplayCheck>(ReplayCheck::Parts{options_.group, *machine_,
+                                                             options_.replay, environment_.trace,
+                                                             records ? parts.journal : nullptr});
   alarm_ = std::make_unique<DivergenceAlarm>(*this, *replay_, parts.journal);
   dormancy_ = std::make_unique<Dormancy>(*this);
   if (options_.log_bytes_retained == 0) options_.log_bytes_retained = limits::kLogBytesRetained;

@@ -134,17 +134,30 @@ def a_lone_member_refuses_until_the_loss_is_accepted(tools, directory):
         shard = Path(node.data_dir, "shard-0")
         cut_value(newest_segment(shard / "log"))
         for evidence in ("were synced", "has applied entry"):
+            check(evidence in " ".join(run([tools.lockstep, "inspect", node.data_dir]).stdout.split()), "inspect misses it")
+            before = newest_segment(shard / "log").read_bytes()
             refused = run(node.command)
+            check(newest_segment(shard / "log").read_bytes() == before, "the refusal changed the log")
             check(refused.returncode == 1 and evidence in refused.stderr, refused.stderr)
             remove_mark(shard / "log")
         shutil.rmtree(shard / "outcomes")
         node.start()
         await_value(tools, node, "older")
+        check(tools.put(node, "k", VALUE).returncode == 0, "a put failed")
+        node.kill()
+        # One bit is no loss, even if the log is encrypted before it is recovered.
+        flip_bit(newest_segment(shard / "log"))
+        key = Path(directory, "key")
+        key.write_text(os.urandom(32).hex())
+        node.command += ["--encryption-key-file", str(key)]
+        node.start()
+        await_value(tools, node, VALUE)
 
 
 def a_document_store_refuses_too(tools, directory):
     def insert(number):
         return run([tools.lockstep, "docs", "import", directory + "/store", "c", "-"], '{"_id":%d}\n' % number)
+    run([tools.lockstep, "docs", "init", directory + "/store"])
     check(insert(1).returncode == 0, "no store")
     log = Path(directory, "store/docs/log")
     garble_header(newest_segment(log))
@@ -166,12 +179,12 @@ def enter_conflict(tools, cluster, stop):
     shard = Path(holder.data_dir, "shard-0")
     cut_value(newest_segment(shard / "log"))
     remove_mark(shard / "log")
-    shutil.rmtree(shard / "outcomes")
+    shutil.rmtree(shard / "outcomes", ignore_errors=True)
     holder.start()
     late.start()
     wait_until("the other side writes", lambda: tools.put(late, "k", "rival").returncode == 0)
     # The old leader may refuse the member that lost data, and would then never hear it lead.
-    run([tools.lockstep, "move-leader", tools.status(late)["member_id"], "--endpoints", holder.client + "," + late.client])
+    run([tools.lockstep, "move-leader", "%x" % tools.status(late)["member_id"], "--endpoints", holder.client + "," + late.client])
     wait_until("the intact follower leads", lambda: tools.leader([late]))
     if stop == signal.SIGKILL:
         leader.kill()
@@ -190,11 +203,11 @@ def check_conflict(tools, node):
 
 
 def a_conflict_outlasts_a_restart_and_its_side_can_be_chosen(tools, directory):
-    with Cluster(tools.serve, 3, directory) as cluster:
+    with Cluster(tools.serve, 3, directory, extra=["--divergence-check-interval", "0"]) as cluster:
         kept, other = enter_conflict(tools, cluster, signal.SIGSTOP)
         check(tools.get(other, "k", "s") == "rival", "the other side lost its write")
         for node in cluster.nodes:
-            node.kill()
+            node.terminate()
         kept.start()
         check_conflict(tools, kept)
         check(kept.terminate() == 0, "no graceful stop")

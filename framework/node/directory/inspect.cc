@@ -13,6 +13,7 @@
 #include "framework/members/keys.h"
 #include "framework/node/encryption/sealed_directory.h"
 #include "framework/node/snapshots/snapshot_transfer.h"
+#include "framework/node/storage/lost_tail.h"
 #include "framework/replica/client_sessions.h"
 #include "framework/replica/row_segments.h"
 #include "framework/replica/snapshot_store.h"
@@ -76,6 +77,10 @@ class Inspection final {
     const absl::StatusOr<RecoveredLog> log =
         ExamineLog(fiber_, disk_, directory, identity, cipher_);
     if (!log.ok()) return Say(true, directory, std::string(log.status().message()));
+    ShardOutcomes outcomes;
+    ReadOutcomeJournal(fiber_, disk_, options_.directory, outcomes).IgnoreError();
+    const absl::Status covers = CheckLogCoversOutcomes(log->groups, outcomes, options_.directory);
+    if (!covers.ok()) Say(true, directory, std::string(covers.message()));
     if (log->has_corrected_bit)
       Say(true, directory, "its last batch has a flipped bit, which the next start corrects");
     for (const auto& [id, group] : log->groups) {

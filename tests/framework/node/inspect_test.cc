@@ -57,10 +57,9 @@ TEST_F(InspectTest, TellsWhatIsThere) {
   EXPECT_EQ(report.groups[0].log_end, raft::Index(3));
 }
 
-TEST_F(InspectTest, FindsAFlippedBitAnywhereButInTheLastBatch) {
+TEST_F(InspectTest, FindsAFlippedBitInAnyBatch) {
   const std::string intact = Log();
-  const size_t last = intact.rfind("LSBH");
-  for (size_t i = 64; i < last; i += 7) {
+  for (size_t i = 64; i <= intact.find_last_not_of('\0'); i += 7) {
     Log()[i] = static_cast<char>(intact[i] ^ 4);
     EXPECT_TRUE(Inspect().is_damaged()) << i;
     Log() = intact;
