@@ -46,6 +46,7 @@ class ClientReach final : public health::Reach {
   }
 
   bool IsLeaderless(const std::string& endpoint) const { return leaderless_.contains(endpoint); }
+  bool HasConflict(const std::string& endpoint) const { return conflicting_.contains(endpoint); }
 
  private:
   absl::StatusOr<std::unique_ptr<Client>> Open(Fiber& fiber, const std::string& endpoint,
@@ -63,6 +64,7 @@ class ClientReach final : public health::Reach {
     const std::string page =
         client.ok() ? (*client)->GetPage(fiber, 0, "/metrics").value_or("") : "";
     if (absl::StrContains(page, "\nlockstep_has_leader 0\n")) leaderless_.insert(endpoint);
+    if (absl::StrContains(page, "\nlockstep_conflict_index{")) conflicting_.insert(endpoint);
     return !page.empty();
   }
 
@@ -70,6 +72,7 @@ class ClientReach final : public health::Reach {
   // By endpoint and request. The requests to one member share a login and a timeout.
   std::map<std::pair<std::string, std::string>, absl::StatusOr<std::unique_ptr<Client>>> clients_;
   std::set<std::string> leaderless_;
+  std::set<std::string> conflicting_;
 };
 
 }  // namespace
@@ -78,8 +81,10 @@ health::Survey SurveyCluster(Fiber& fiber, Client& client) {
   ClientReach reach(client);
   health::Survey survey =
       health::TakeSurvey(fiber, reach, client.loop().devices().clock, client.endpoints());
-  for (health::Probe& probe : survey.failed)
+  for (health::Probe& probe : survey.failed) {
     probe.is_leaderless = reach.IsLeaderless(probe.endpoint);
+    probe.has_conflict = reach.HasConflict(probe.endpoint);
+  }
   return survey;
 }
 

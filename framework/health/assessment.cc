@@ -67,6 +67,10 @@ Assessment Assess(const Survey& survey, const AssessOptions& options) {
   CheckSecondCluster(survey, findings);
   // All other advice assumes that the members belong together.
   if (!findings.empty()) return assessment;
+  // Nor may it lead anyone to discard a side of a conflict.
+  CheckLogConflicts(survey, findings);
+  for (Finding& finding : findings) AddConnectionFlags(options.connection_flags, finding);
+  if (!findings.empty()) return assessment;
   CheckMembership(survey, findings);
   CheckClocks(survey, findings);
   CheckDivergence(survey, findings);

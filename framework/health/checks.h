@@ -16,6 +16,7 @@ using Findings = std::vector<Finding>;
 void CheckMember(const Report& report, const AssessOptions& options, Findings& findings);
 void CheckSpeed(const Survey& survey, Findings& findings);
 void CheckClocks(const Survey& survey, Findings& findings);
+void CheckLogConflicts(const Survey& survey, Findings& findings);
 void CheckDivergence(const Survey& survey, Findings& findings);
 
 // configuration_checks.cc

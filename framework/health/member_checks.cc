@@ -28,28 +28,18 @@ bool HasAlarm(const Report& report, const std::string& alarm) {
   return std::ranges::count(report.alarms, alarm) > 0;
 }
 
-// Returns whether there is one. The usual repair of a divergence would not help then.
-bool CheckLogConflicts(const Survey& survey, Findings& findings) {
-  const size_t before = findings.size();
-  for (const Probe& probe : survey.examined) {
-    const Report& report = *probe.report;
-    const auto conflict =
-        std::ranges::find_if(report.divergences, &Report::Divergence::is_conflict);
-    if (conflict == report.divergences.end()) continue;
-    findings.push_back(
-        {kCritical,
-         "divergence",
-         report.name,
-         "it has stopped serving, and keeps its data: " + conflict->message,
-         {{"Stop the member, and save its side on its host.",
-           OfflineBackup(report, "conflict.backup")},
-          {"To keep the leader's side, remove the member. Then start it with a new --data-dir and "
-           "--join.",
-           "lockstep member remove " + ShellWord(report.id)},
-          {"To keep this member's side instead, stop all others and start it with "
-           "--force-new-cluster (docs/operations/storage.md, \"Conflicting logs\")."}}});
-  }
-  return findings.size() > before;
+Finding ConflictFinding(const std::string& name, const std::string& id, const std::string& cause,
+                        const std::string& backup) {
+  return {kCritical,
+          "divergence",
+          name,
+          "it has stopped serving, and keeps its data: " + cause,
+          {{"Stop the member, and save its side on its host.", backup},
+           {"To keep the leader's side, remove the member. Then start it with a new --data-dir and "
+            "--join.",
+            id.empty() ? "" : "lockstep member remove " + ShellWord(id)},
+           {"To keep this member's side instead, stop all others and start it with "
+            "--force-new-cluster (docs/operations/storage.md, \"Conflicting logs\")."}}};
 }
 
 // Empty if the member keeps up.
@@ -248,6 +238,30 @@ void CheckClocks(const Survey& survey, Findings& findings) {
        {{"Where the clock is wrong, turn on time synchronization.", "timedatectl set-ntp true"}}});
 }
 
+void CheckLogConflicts(const Survey& survey, Findings& findings) {
+  for (const Probe& probe : survey.examined) {
+    const Report& report = *probe.report;
+    const auto conflict =
+        std::ranges::find_if(report.divergences, &Report::Divergence::is_conflict);
+    if (conflict == report.divergences.end()) continue;
+    findings.push_back(ConflictFinding(report.name, report.id, conflict->message,
+                                       OfflineBackup(report, "conflict.backup")));
+  }
+  // A member whose main group does not serve cannot check a login, and so gives no report.
+  for (const Probe& probe : survey.failed) {
+    if (!probe.has_conflict) continue;
+    std::string id;
+    for (const Report::Member& member : survey.members) {
+      if (survey.FailureOf(member) == &probe) id = member.id;
+    }
+    findings.push_back(
+        ConflictFinding(id.empty() ? probe.endpoint : survey.NameOf(id), id,
+                        "its log conflicts with the leader's, and each side may have acknowledged "
+                        "writes that the other lacks; see replica.conflict in its log",
+                        R"(lockstep backup create conflict.backup --data-dir "${DATA_DIR:?}")"));
+  }
+}
+
 void CheckDivergence(const Survey& survey, Findings& findings) {
   const auto any = [&](const auto& predicate) {
     return std::ranges::any_of(survey.examined,
@@ -271,7 +285,6 @@ void CheckDivergence(const Survey& survey, Findings& findings) {
            "lockstep alarm list"},
           {"Then disarm the alarm.", "lockstep alarm disarm"}}});
   }
-  if (CheckLogConflicts(survey, findings)) return;
   for (const Probe& probe : survey.examined) {
     const Report& report = *probe.report;
     if (report.divergences.empty()) continue;

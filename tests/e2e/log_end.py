@@ -220,7 +220,9 @@ def a_conflict_outlasts_a_restart_and_its_side_can_be_chosen(tools, directory):
 
 def a_killed_leader_still_knows_what_it_had_committed(tools, directory):
     with Cluster(tools.serve, 3, directory) as cluster:
-        enter_conflict(tools, cluster, signal.SIGKILL)
+        _, other = enter_conflict(tools, cluster, signal.SIGKILL)
+        advice = run([tools.lockstep, "doctor", "--endpoints", other.client]).stdout
+        check("conflict.backup" in advice and "lockstep member remove" in advice, advice)
 
 
 if __name__ == "__main__":

@@ -72,6 +72,11 @@ void AddDivergences(const std::map<GroupId, Divergence>& groups, edge::MetricTex
     text.Gauge("lockstep_divergence_index", "The first entry that is known to differ",
                divergence.index.value(), {{"group", std::to_string(group.value())}});
   }
+  for (const auto& [group, divergence] : groups) {
+    if (!divergence.is_conflict) continue;
+    text.Gauge("lockstep_conflict_index", "Where a leader contradicted this node's committed log",
+               divergence.index.value(), {{"group", std::to_string(group.value())}});
+  }
 }
 
 const NodeOptions& DefaultNodeOptions() {
