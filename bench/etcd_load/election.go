@@ -25,23 +25,44 @@ func startElection(api *apiClient) *election {
 	return e
 }
 
-func (e *election) campaign(name string, known lease) {
-	api := newAPIClient(electionRenewDeadline / 2)
+type candidate struct {
+	api     *apiClient
+	name    string
+	known   lease
+	changed time.Time // when it first saw that version
+}
+
+func (c *candidate) observe(stored lease, err error) bool {
+	if err == nil && stored.Metadata.Version != c.known.Metadata.Version {
+		c.known, c.changed = stored, time.Now()
+	}
+	return err == nil
+}
+
+func (c *candidate) claim() bool {
+	next := c.known
+	next.Spec.Holder = c.name
+	next.Spec.Count++
+	return c.observe(c.api.update(next))
+}
+
+// The leader reads the object only if its update fails.
+func (c *candidate) acquireOrRenew() bool {
+	if c.known.Spec.Holder == c.name && c.claim() {
+		return true
+	}
+	if !c.observe(c.api.get(c.known)) {
+		return false
+	}
+	holder := c.known.Spec.Holder
+	return (holder == "" || holder == c.name || time.Since(c.changed) >= electionLeaseDuration) && c.claim()
+}
+
+func (e *election) campaign(name string, object lease) {
+	c := candidate{newAPIClient(electionRenewDeadline / 2), name, object, time.Now()}
 	var deadline *time.Timer
-	for changed := time.Now(); ; time.Sleep(electionRetryPeriod) {
-		stored, err := api.get(known)
-		if err != nil {
-			continue
-		}
-		if stored.Metadata.Version != known.Metadata.Version {
-			known, changed = stored, time.Now()
-		}
-		if stored.Spec.Holder != "" && stored.Spec.Holder != name && time.Since(changed) < electionLeaseDuration {
-			continue
-		}
-		stored.Spec.Holder = name
-		stored.Spec.Count++
-		if _, err := api.update(stored); err != nil {
+	for ; ; time.Sleep(electionRetryPeriod) {
+		if !c.acquireOrRenew() {
 			continue
 		}
 		if deadline != nil {
