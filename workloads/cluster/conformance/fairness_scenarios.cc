@@ -27,7 +27,7 @@ void AwaitAllCalls(ApiScript& api, const fiber::Scope& calls) {
     api.Require(api.fiber().now() < deadline, "all calls end");
 }
 
-// The leader hears its followers only once in each pause, so many updates wait together.
+// The leader's links carry one direction at a time, so many updates wait together.
 void WatchBesideUpdates(ApiScript& api) {
   static constexpr Duration kCommitPause = Milliseconds(80);
   static constexpr int64_t kUpdatesPerKey = 3;
@@ -35,14 +35,19 @@ void WatchBesideUpdates(ApiScript& api) {
   api.node = api.Leader();
   const auto watch = api.Open("Watch/Watch", WatchOf("k", "l"));
   api.Next(watch);
-  const int64_t keys = api.Between(80, 120);
-  const std::string value(1500 + api.Below(1500), 'v');
+  const int64_t keys = api.Between(70, 90);
+  const std::string value(1000 + api.Below(100), 'v');
   std::map<int64_t, MonoTime> answered_at;
   fiber::Scope links(api.environment().scheduler);
   links.Spawn("conformance.links", [&](Fiber& fiber) {
-    for (;; fiber.SleepFor(kCommitPause)) {
-      for (const size_t follower : {api.node % 3 + 1, (api.node + 1) % 3 + 1})
-        api.network().Clog(api.host(follower).host(), api.host(api.node).host(), kCommitPause);
+    const auto leader = api.host(api.node).host();
+    for (bool holds_replies = true;; holds_replies = !holds_replies) {
+      for (const size_t id : {api.node % 3 + 1, (api.node + 1) % 3 + 1}) {
+        const auto follower = api.host(id).host();
+        api.network().Clog(holds_replies ? follower : leader, holds_replies ? leader : follower,
+                           kCommitPause / 2);
+      }
+      fiber.SleepFor(kCommitPause / 2);
     }
   });
   fiber::Scope updates(api.environment().scheduler);
@@ -55,8 +60,10 @@ void WatchBesideUpdates(ApiScript& api) {
         revision = api.Succeed("KV/Txn", update).header().revision();
         answered_at[revision] = fiber.now();
         // The write window may hold later ones back for one more commit.
-        api.Require(fiber.now() - sent < (i == 0 ? 3 : 5) * kCommitPause / 2,
-                    "an update waits for its commit, and not for memory");
+        api.Require(
+            fiber.now() - sent < (i == 0 ? 2 : 5) * kCommitPause / 2,
+            absl::StrCat("an update waits only for its commit, but answer ", answered_at.size(),
+                         " took ", (fiber.now() - sent) / Milliseconds(1), " ms"));
       }
     });
   }
