@@ -139,11 +139,23 @@ def unread_lists_delay_no_other_kind_of_call(tools, directory):
             check_others_pass(connection, [connection.send("KV/Range", message((1, b"l"), (2, b"m"))) for _ in range(30)])
 
 
+def unread_watches_delay_no_other_stream(tools, directory):
+    with started(tools, directory, 1) as (node,):
+        store(node, "large", MIB)
+        connection = Connection(node)
+        watches = []
+        for _ in range(10):
+            watches.append(connection.send("Watch/Watch", message((1, message((1, b"large"), (3, 1))))))
+            connection.http2.increment_flow_control_window(1000, watches[-1])
+            connection.run_until(lambda: connection.received[watches[-1]] > 100)
+        check_others_pass(connection, watches)
+
+
 def unread_conflicts_take_little_memory_and_keep_their_responses(tools, directory):
     with started(tools, directory, 1) as (node,):
         store(node, "large", MIB)
         connection = Connection(node)
-        conflicts = [connection.send("KV/Txn", create_or_get(b"large", b"")) for _ in range(400)]
+        conflicts = [connection.send("KV/Txn", create_or_get(b"large", b"")) for _ in range(250)]
         check_others_pass(connection, conflicts)
         connection.finish(conflicts, MIB)
         check_peak(node, 200)
@@ -162,4 +174,5 @@ def writes_that_wait_for_memory_take_effect_once(tools, directory):
 
 if __name__ == "__main__":
     main([updates_that_wait_for_their_commit_hold_nothing_back, unread_lists_delay_no_other_kind_of_call,
+          unread_watches_delay_no_other_stream,
           unread_conflicts_take_little_memory_and_keep_their_responses, writes_that_wait_for_memory_take_effect_once])

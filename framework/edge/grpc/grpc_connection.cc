@@ -31,6 +31,20 @@ constexpr limits::Tunable<size_t> kQueuedPartBytes{"grpc.queued_part_bytes", siz
 constexpr Duration kLinger = Seconds(1);
 constexpr Duration kInflationPause = Milliseconds(1);
 
+// When a client has used up its request memory, the methods with few calls share a little more.
+size_t RequestBytesForRareMethods(const GrpcBudget& server) {
+  const size_t free = server.requests.free_bytes();
+  return free - std::min(free, server.requests.bytes_max() * 5 / 32);
+}
+
+bool IsRareMethod(const GrpcServerSession& session, const GrpcMethod& method) {
+  constexpr size_t kRareCallsMax = 32;
+  size_t count = 0;
+  return std::ranges::none_of(session.calls(), [&](const auto& call) {
+    return call->open() && &call->method() == &method && ++count > kRareCallsMax;
+  });
+}
+
 }  // namespace
 
 // The handler's side of a call. Recycled with it.
@@ -44,6 +58,16 @@ class GrpcConnection::CallRun final : public ServerCallAttachment, public Stream
 
   void OnTurn() override { connection.SpawnRun(*this); }
   void OnTooLate() override { connection.Refuse(*this); }
+
+  // Other calls can keep the connection busy for ever, so each stream is timed by itself.
+  void ResetIfStalled(MonoTime now) {
+    const size_t queued = connection.session_.queued_bytes(call);
+    if (std::exchange(checked_bytes, queued) != queued || queued == 0) moved_at = now;
+    if (now - moved_at <= connection.options_.stall_timeout) return;
+    moved_at = now;
+    connection.session_.BreakHttp(call);
+    connection.WakeWriter();
+  }
 
   GrpcConnection& connection;
   ServerCall& call;
@@ -59,6 +83,8 @@ class GrpcConnection::CallRun final : public ServerCallAttachment, public Stream
   std::unique_ptr<OpenStream> open;
   std::unique_ptr<GrpcStreamKeeper> keeper;
   Link wants_room;
+  size_t checked_bytes = 0;  // queued at the last ResetIfStalled
+  MonoTime moved_at;
 };
 
 // On the stack of the call's fiber.
@@ -110,7 +136,10 @@ class GrpcConnection::OpenStream final : public GrpcOpenStream {
       connection_.session_.NotifyWhenWritable(call_);
       return false;
     }
-    if (bytes <= kSmallMessageBytes() || !connection_.lanes_->are_streams_full()) return true;
+    const ResponseLanes& lanes = *connection_.lanes_;
+    if (bytes <= kSmallMessageBytes() || !lanes.are_streams_full() ||
+        lanes.MayExceedStreamLane(bytes))
+      return true;
     connection_.TellOfRoomLater(run_);
     return false;
   }
@@ -258,7 +287,9 @@ void GrpcConnection::Serve(Fiber& fiber, absl::string_view already_read) {
 void GrpcConnection::LimitRequests() {
   const size_t own = session_.request_bytes();
   const size_t own_max = options_.limits.request_bytes_max;
-  session_.SetRequestBytesMax(std::min(own_max, own + budget_.request_bytes_free()),
+  const size_t free =
+      std::max(budget_.request_bytes_free(), RequestBytesForRareMethods(budget_.server()));
+  session_.SetRequestBytesMax(std::min(own_max, own + free),
                               std::min(own_max / 4 * 3, own + budget_.begun_bytes_free()));
 }
 
@@ -370,7 +401,9 @@ void GrpcConnection::Start(ServerCall& call) {
   if (!call.open()) return;  // reset or aborted within the same bytes
   CHECK(!run.scope.has_value());
   if (call.method().streaming == nullptr) {
-    if (budget_.request_bytes_free() < kRunningCallBytes) {
+    if (budget_.request_bytes_free() < kRunningCallBytes &&
+        (RequestBytesForRareMethods(budget_.server()) < kRunningCallBytes ||
+         !IsRareMethod(session_, call.method()))) {
       return Refuse(run);
     }
     run.is_counted = true;
@@ -498,6 +531,7 @@ void GrpcConnection::RunHttp(Fiber& fiber, ServerCall& call) {
 
 void GrpcConnection::EndRun(CallRun& run) {
   run.is_endless = false;
+  run.checked_bytes = 0;
   run.scope.reset();
   run.lease = {};
   budget_.streams().Leave(run);
@@ -559,6 +593,11 @@ void GrpcConnection::AwaitClient(Fiber& fiber) {
   if (stalled >= options_.stall_timeout && is_full) {
     state_.broken = true;
     return;
+  }
+  if (lanes_->IsStreamLaneFull()) {
+    for (const auto& call : session_.calls()) {
+      if (call->open()) RunOf(*call).ResetIfStalled(fiber.now());
+    }
   }
   to_write_.Wait(fiber, fiber.now() + std::max(options_.stall_timeout - stalled, kStallPause));
 }

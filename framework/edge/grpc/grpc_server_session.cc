@@ -362,7 +362,9 @@ bool GrpcServerSession::Hold(ServerCall& call) {
   request_bytes_ += held - call.held_bytes_;
   call.held_bytes_ = held;
   // A flood of other requests must not end a watch or a lease's keep-alives.
-  if (call.method_->streaming != nullptr && held <= kUncountedBytesMax.usual()) return true;
+  if (call.method_->streaming != nullptr && call.reader_.HasMessage() &&
+      held <= kUncountedBytesMax.usual())
+    return true;
   // A light client's small request may arrive in two reads, and must not fail for that.
   const bool is_light = request_bytes_ <= kUncountedBytesMax();
   return request_bytes_ <= (begins && !is_light ? begun_bytes_max_ : request_bytes_max_);

@@ -23,7 +23,18 @@ void ResponseLanes::Settle(const GrpcServerSession& session) {
 }
 
 void ResponseLanes::AwaitStart(Fiber& fiber, bool is_streaming) {
-  (is_streaming ? streams_ : unreserved_).budget.Acquire(fiber, 0, kNoDeadline);
+  if (!is_streaming) {
+    unreserved_.budget.Acquire(fiber, 0, kNoDeadline);
+  } else if (IsStreamLaneFull()) {
+    // Waiting for the lane would let unread watches hold up a new stream of keep-alives.
+    server_.overflow.Acquire(fiber, 0, kNoDeadline);
+  }
+}
+
+bool ResponseLanes::MayExceedStreamLane(size_t bytes) const {
+  const MemoryBudget& overflow = server_.overflow;
+  return !IsServerFullForStreams() && overflow.free_bytes() >= bytes + overflow.bytes_max() / 2 &&
+         streams_.budget.used_bytes() < 4 * streams_.budget.bytes_max();
 }
 
 bool ResponseLanes::is_blocked() const {

@@ -28,6 +28,9 @@ class ResponseLanes final {
   // Whether streams must hold their messages back, and a wait until that may have changed.
   bool are_streams_full() const { return IsStreamLaneFull() || IsServerFullForStreams(); }
   void AwaitStreamRoom(Fiber& fiber);
+  // Whether a stream with nothing queued may write although others have filled the lane.
+  bool MayExceedStreamLane(size_t bytes) const;
+  bool IsStreamLaneFull() const;
 
  private:
   friend class BudgetedRoom;
@@ -39,7 +42,6 @@ class ResponseLanes final {
     MemoryLease queued{budget, 0};
   };
 
-  bool IsStreamLaneFull() const;
   bool IsServerFullForStreams() const;
 
   GrpcBudget& server_;

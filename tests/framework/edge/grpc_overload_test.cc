@@ -299,6 +299,47 @@ TEST_F(GrpcOverload, AFloodOfRequestsEndsNoStreamOfItsConnection) {
   EXPECT_TRUE(Run([&] { return !echoed.empty(); }));
 }
 
+TEST_F(GrpcOverload, AFloodOfOneMethodLeavesRoomForAnotherOnItsConnection) {
+  GrpcServerOptions options;
+  options.budget.request_bytes_max = kMebibyte;
+  options.budget.message_bytes_max = 1000;
+  Start(options);
+  GrpcChannel channel(scheduler_, network_, kOverloadedAddress, {});
+  fiber::Scope calls(scheduler_);
+  for (int i = 0; i < 200; ++i)
+    calls.Spawn("flood", [&](Fiber& fiber) { channel.Call(fiber, "/t.T/Hold", ""); });
+  Run([] { return false; }, Milliseconds(10));
+  EXPECT_LT(calls.size(), 200u);
+  bool is_served = false;
+  calls.Spawn("other",
+              [&](Fiber& fiber) { is_served = channel.Call(fiber, "/t.T/Echo", "x").ok(); });
+  EXPECT_TRUE(Run([&] { return is_served; }, Seconds(1)));
+}
+
+TEST_F(GrpcOverload, UnreadStreamsAreResetAlthoughTheirConnectionIsBusy) {
+  registry_.AddStreaming("/t.T/Feed",
+                         [](Fiber& fiber, const GrpcRequest&, GrpcServerStream& stream) {
+                           for (int i = 0; i < 100; ++i)
+                             stream.Write(fiber, std::string(kMebibyte, 'x'));
+                           return GrpcStatus();
+                         });
+  Start();
+  users_.Spawn("client", [&](Fiber& fiber) {
+    const auto stream = *network_.Dial(fiber, kOverloadedAddress, kNoDeadline);
+    std::string bytes = wire::Hello(/*window=*/10);
+    uint32_t id = 1;
+    for (; id < 20; id += 2) bytes += wire::Request(id, "/t.T/Feed", "");
+    for (; stream->Write(fiber, bytes).ok(); id += 2) {
+      fiber.SleepFor(Seconds(2));
+      bytes = wire::Request(id, "/t.T/Echo", "");
+    }
+  });
+  Run([] { return false; }, Seconds(20));
+  EXPECT_GT(server_->budget().streamed.used_bytes(), 8 * kMebibyte);
+  EXPECT_TRUE(Run([&] { return server_->budget().streamed.used_bytes() == 0; }, Seconds(20)));
+  EXPECT_EQ(server_->connections(), 1u);
+}
+
 TEST_F(GrpcOverload, PingsAreNoExcuseForNotReading) {
   Start();
   users_.Spawn("pings", [&](Fiber& fiber) {
