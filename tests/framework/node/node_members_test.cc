@@ -219,6 +219,29 @@ TEST_F(NodeMembersTest, OtherClustersShardsAndNodesAreNotMeant) {
   EXPECT_EQ(RefusalOf(hello), HelloRefusal::kNotMeant);
 }
 
+TEST_F(NodeMembersTest, AnotherHistoryIsRefusedEvenAsAGuest) {
+  members_.SetHistory(5);
+  wire::Hello hello = From(9, 99);
+  EXPECT_EQ(RefusalOf(hello), HelloRefusal::kNone);
+  hello.history = 7;
+  EXPECT_EQ(RefusalOf(hello), HelloRefusal::kOtherCluster);
+  hello.history = 0;
+  hello.expected_directory = kOwnDirectory + 1;
+  EXPECT_EQ(RefusalOf(hello), HelloRefusal::kOtherCluster);
+  EXPECT_TRUE(members_.Admit(hello).fatal.ok());
+}
+
+TEST_F(NodeMembersTest, OnlyItsOwnHistoryStopsThisNode) {
+  const std::string of_older_release = "node 1 was removed when this cluster was recovered";
+  EXPECT_TRUE(members_.Heard({HelloRefusal::kRemoved, of_older_release, {}}).ok());
+  members_.SetHistory(5);
+  for (const HelloRefusal refusal : {HelloRefusal::kRemoved, HelloRefusal::kOtherDirectory}) {
+    EXPECT_TRUE(members_.Heard({refusal, {}, {}, 0}).ok());
+    EXPECT_TRUE(members_.Heard({refusal, {}, {}, 7}).ok());
+    EXPECT_FALSE(members_.Heard({refusal, {}, {}, 5}).ok());
+  }
+}
+
 TEST_F(NodeMembersTest, AnOlderListHasNoEffect) {
   EXPECT_FALSE(members_.SetList(std::make_shared<const MemberList>(InitialList({})),
                                 NodeMembers::Source::kOwnGroup));

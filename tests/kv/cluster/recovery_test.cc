@@ -195,13 +195,13 @@ TEST_F(Recovery, AFullDiskFailsTheRecoveryAndLosesNothing) {
   }
 }
 
-TEST_F(Recovery, OldMembersStopWhenTheyMeetTheSurvivor) {
+TEST_F(Recovery, OldMembersStayApartWhenTheyMeetTheSurvivor) {
   BankCluster bank(4, 2);
   LoseQuorumUnderLoad(bank);
   ASSERT_EQ(Run(bank.node(1), Force(bank.options(1))), absl::OkStatus());
   for (const int id : {1, 2, 3}) bank.Start(id);
   bank.world().RunFor(Seconds(10));
-  for (const int id : {2, 3}) EXPECT_TRUE(replica::WasRemoved(bank.ended(id))) << bank.ended(id);
+  for (const int id : {2, 3}) EXPECT_EQ(bank.ended(id), absl::OkStatus());
   ExpectAllAcknowledged(bank, 1);
 }
 

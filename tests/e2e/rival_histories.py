@@ -1,0 +1,218 @@
+#!/usr/bin/python3
+"""Two histories of one cluster meet: both keep their data, both report it, and the doctor's advice ends the report."""
+
+import http.client
+import json
+import os
+import re
+import signal
+
+from backup import member_flags
+from support import Cluster, Node, Tools, check, main, run, wait_until
+
+
+def must(tools: Tools, *words: str) -> str:
+    done = run([tools.lockstep, *words])
+    check(done.returncode == 0, f"{words}: {done.stdout}{done.stderr}")
+    return done.stdout
+
+
+def page(node: Node, path: str) -> tuple[int, str]:
+    check(node.alive(), node.name + " has exited")
+    connection = http.client.HTTPConnection(node.client, timeout=30)
+    try:
+        connection.request("GET", path)
+        response = connection.getresponse()
+        return response.status, response.read().decode()
+    except OSError as error:
+        return 0, str(error)
+    finally:
+        connection.close()
+
+
+def bring_up(*nodes: Node) -> None:
+    for node in nodes:
+        node.start()
+    wait_until("ready nodes", lambda: all(page(node, "/readyz")[0] == 200 for node in nodes), 60)
+
+
+def set_aside(suffix: str, *nodes: Node) -> None:
+    for node in nodes:
+        node.kill()
+        os.rename(node.data_dir, node.data_dir + suffix)
+
+
+def force(node: Node) -> None:
+    node.command.append("--force-new-cluster")
+    bring_up(node)
+    node.command.pop()
+
+
+def write(tools: Tools, node: Node, keys: str) -> None:
+    for key in keys:
+        must(tools, "put", key, "v", "--endpoints", node.client, "--command-timeout", "30s")
+
+
+def await_keys(tools: Tools, node: Node, keys: str) -> None:
+    words = ("get", "", "--prefix", "--keys-only", "--consistency=s", "--endpoints", node.client)
+    wait_until(f"exactly the keys {keys} at {node.name}", lambda: must(tools, *words).split() == list(keys))
+
+
+def cluster_id(tools: Tools, node: Node) -> str:
+    return "%x" % json.loads(must(tools, "get", "a", "--consistency=s", "-w", "json", "--endpoints", node.client))["header"]["cluster_id"]
+
+
+def finding(tools: Tools, node: Node) -> dict:
+    found = json.loads(run([tools.lockstep, "doctor", "-w", "json", "--endpoints", node.client]).stdout)["findings"]
+    return next((one for one in found if one["check"] == "second_cluster" and one["member"] == node.name), {})
+
+
+def await_report(tools: Tools, writes: dict[Node, int]) -> None:
+    """`writes` has one node of each side."""
+    for node, other in (list(writes), reversed(writes)):
+        counts = [str(writes[node]), str(writes[other])]
+        wait_until(f"the counts {counts} at {node.name}",
+                   lambda: re.findall(r"applied (\d+) write", page(node, "/health?verbose&serializable=true")[1]) == counts, 60)
+        ids = {cluster_id(tools, one) for one in writes}
+        problem = finding(tools, node).get("problem", "")
+        check(len(ids) == 2 and all(one in problem for one in ids), f"{ids}: {problem}")
+
+
+def keep(tools: Tools, cluster: Cluster, kept: Node, asked: Node, keys: str) -> None:
+    """Does what the doctor says at `asked`."""
+    (advice,) = (step["text"] for step in finding(tools, asked)["repair"] if "keep cluster " + cluster_id(tools, kept) in step["text"])
+    dropped = [node for node in cluster.nodes if node.name in re.findall("stop (.*?) and move", advice)[0]]
+    set_aside(".dropped", *dropped)
+    if "--force-new-cluster" in advice:
+        kept.kill()
+        force(kept)
+    for command in re.findall("`lockstep (.*?)`", advice):
+        must(tools, *command.split())
+    for node in dropped:
+        at = node.command.index("--initial-cluster")
+        node.command[at:at + 2] = ["--join", (re.findall("`--join (.*?)`", advice) or ["http://" + kept.client])[0]]
+        bring_up(node)
+    wait_until("the end of the report", lambda: not finding(tools, kept) and page(kept, "/health")[0] == 200, 60)
+    write(tools, kept, "z")
+    for node in dropped:
+        await_keys(tools, node, keys + "z")
+        check(cluster_id(tools, node) == cluster_id(tools, kept), "a member that joined shows another id")
+
+
+def two_empty_members_are_another_cluster(tools: Tools, directory: str) -> None:
+    with Cluster(tools.serve, 3, directory) as cluster:
+        first, second, intact = cluster.nodes
+        bring_up(*cluster.nodes)
+        write(tools, intact, "abc")
+        before = cluster_id(tools, intact)
+        intact.terminate()
+        set_aside(".unmounted", first, second)
+        bring_up(first, second)
+        check(cluster_id(tools, first) != before, "an empty store has the old id")
+        write(tools, first, "x")
+        intact.start()
+        await_report(tools, {intact: 3, first: 1})
+        check(cluster_id(tools, intact) == before, "a restart has changed the id")
+        check(all("SECOND CLUSTER" in page(node, "/health")[1] for node in (first, intact)), "a side is called healthy")
+        await_keys(tools, second, "x")
+        keep(tools, cluster, intact, first, "abc")
+
+
+def a_forced_member_does_not_end_the_majority(tools: Tools, directory: str) -> None:
+    with Cluster(tools.serve, 3, directory) as cluster:
+        cluster.set_shards(3)
+        forced, *majority = cluster.nodes
+        bring_up(*cluster.nodes)
+        write(tools, forced, "a")
+        forced.terminate()
+        write(tools, majority[0], "bc")
+        for node in majority:
+            node.process.send_signal(signal.SIGSTOP)
+        force(forced)
+        for node in majority:
+            node.process.send_signal(signal.SIGCONT)
+        await_report(tools, {forced: 0, majority[0]: 2})
+        wait_until("an unready stale side", lambda: "[-]single_cluster" in page(forced, "/readyz")[1])
+        check(tools.put(forced, "x", "v", "1s").returncode != 0, "the stale side takes writes")
+        write(tools, majority[1], "d")
+        await_keys(tools, forced, "a")
+        keep(tools, cluster, majority[0], forced, "abcd")
+
+
+def a_returning_majority_does_not_end_the_forced_member(tools: Tools, directory: str) -> None:
+    with Cluster(tools.serve, 3, directory) as cluster:
+        forced, *majority = cluster.nodes
+        bring_up(*cluster.nodes)
+        write(tools, forced, "a")
+        for node in cluster.nodes:
+            node.kill()
+        force(forced)
+        write(tools, forced, "b")
+        for node in majority:
+            node.start()
+        for node in majority:
+            await_report(tools, {node: 0, forced: 1})
+            check(tools.put(node, "x", "v", "1s").returncode != 0, "the stale side takes writes")
+        write(tools, forced, "c")
+        keep(tools, cluster, forced, majority[0], "abc")
+
+
+def two_forced_members_find_each_other(tools: Tools, directory: str) -> None:
+    with Cluster(tools.serve, 3, directory) as cluster:
+        first, second, _ = cluster.nodes
+        bring_up(first, second)
+        write(tools, first, "a")
+        first.kill()
+        second.kill()
+        force(first)
+        write(tools, first, "bc")
+        first.kill()
+        force(second)
+        write(tools, second, "x")
+        bring_up(first)
+        await_report(tools, {first: 2, second: 1})
+        keep(tools, cluster, second, second, "ax")
+
+
+def restored_members_outlast_a_leftover(tools: Tools, directory: str) -> None:
+    for kind, save in (("backup", "create"), ("snapshot", "save")):
+        os.mkdir(f"{directory}/{kind}")
+        with Cluster(tools.serve, 3, f"{directory}/{kind}") as cluster:
+            first, second, leftover = cluster.nodes
+            path = f"{directory}/{kind}/file"
+            bring_up(*cluster.nodes)
+            write(tools, first, "a")
+            must(tools, kind, save, path, "--endpoints", first.client)
+            # The leftover is of the original cluster, or of an earlier restore of the same file.
+            for restored in ([] if kind == "backup" else [cluster.nodes]) + [[first, second]]:
+                write(tools, leftover, "xy")
+                leftover.terminate()
+                set_aside(f".{len(restored)}", *restored)
+                for node in restored:
+                    must(tools, kind, "restore", path, *member_flags(node))
+                bring_up(*restored)
+            leftover.start()
+            await_report(tools, {leftover: 2, first: 0})
+            write(tools, first, "b")
+            await_keys(tools, leftover, "axy")
+            keep(tools, cluster, first, leftover, "ab")
+
+
+def an_upgraded_cluster_keeps_its_id(tools: Tools, directory: str) -> None:
+    for version in "78":
+        os.mkdir(f"{directory}/{version}")
+        with Cluster(tools.serve, 1, f"{directory}/{version}", extra=["--max-protocol-version", version]) as cluster:
+            (node,) = cluster.nodes
+            bring_up(node)
+            write(tools, node, "a")
+            before = cluster_id(tools, node)
+            node.terminate()
+            del node.command[-2:]
+            bring_up(node)
+            must(tools, "upgrade", "finish", "--endpoints", node.client)
+            write(tools, node, "b")
+            check(cluster_id(tools, node) == before, "the upgrade has changed the id")
+
+
+main([two_empty_members_are_another_cluster, a_forced_member_does_not_end_the_majority, a_returning_majority_does_not_end_the_forced_member,
+      two_forced_members_find_each_other, restored_members_outlast_a_leftover, an_upgraded_cluster_keeps_its_id])
