@@ -2,8 +2,12 @@
 
 #include <cstring>
 
+#include "framework/members/upkeep_flag.h"
+
 namespace lockstep::replica {
 namespace {
+
+constexpr uint64_t kUpkeepBit = uint64_t{1} << 63;  // of acked_below
 
 // Little-endian hosts only, as everything that Debian runs RocksDB on.
 void PutU64(std::string* out, uint64_t value) {
@@ -23,13 +27,21 @@ uint64_t GetU64(std::string_view bytes, size_t at) {
 std::string EncodeEnvelope(const Envelope& envelope) {
   std::string out;
   out.reserve(kEnvelopeHeaderBytes + envelope.command.size());
-  out.push_back(static_cast<char>(envelope.kind));
+  const bool is_upkeep = envelope.kind == kUpkeepCommand;
+  out.push_back(static_cast<char>(is_upkeep ? EnvelopeKind::kCommand : envelope.kind));
   PutU64(&out, envelope.session.value());
   PutU64(&out, envelope.number.value());
-  PutU64(&out, envelope.kind == EnvelopeKind::kRegister ? envelope.owner.value()
-                                                        : envelope.acked_below.value());
+  PutU64(&out, envelope.kind == EnvelopeKind::kRegister
+                   ? envelope.owner.value()
+                   : envelope.acked_below.value() | (is_upkeep ? kUpkeepBit : 0));
   out.append(envelope.command);
   return out;
+}
+
+bool HasUpkeepFlag(std::string_view payload) {
+  return payload.size() >= kEnvelopeHeaderBytes &&
+         payload.front() == static_cast<char>(EnvelopeKind::kCommand) &&
+         (GetU64(payload, 17) & kUpkeepBit) != 0;
 }
 
 std::optional<Envelope> DecodeEnvelope(std::string_view payload) {
@@ -49,7 +61,7 @@ std::optional<Envelope> DecodeEnvelope(std::string_view payload) {
   if (envelope.kind == EnvelopeKind::kRegister) {
     envelope.owner = NodeId(GetU64(payload, 17));
   } else {
-    envelope.acked_below = RequestNumber(GetU64(payload, 17));
+    envelope.acked_below = RequestNumber(GetU64(payload, 17) & ~kUpkeepBit);
   }
   envelope.command = payload.substr(kEnvelopeHeaderBytes);
   return envelope;

@@ -1,6 +1,7 @@
 #include "framework/members/history_keeper.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "framework/base/checksum.h"
 #include "framework/base/status_macros.h"
@@ -34,11 +35,14 @@ void HistoryKeeper::BeginIfDue(const raft::Entry& entry, const Envelope& envelop
   WriteLineage(lineage_, store);
 }
 
-void HistoryKeeper::Count(const raft::Entry& entry, uint32_t agreed_version,
-                          machine::StoreTransaction& store) {
+void HistoryKeeper::Count(const raft::Entry& entry, uint32_t agreed_version) {
   if (agreed_version < kLineageVersion || IsServiceCommand(entry)) return;
   lineage_.CountOtherEntry(entry);
-  WriteLineage(lineage_, store);
+  has_counted_ = true;
+}
+
+void HistoryKeeper::FinishBatch(machine::StoreTransaction& store) {
+  if (std::exchange(has_counted_, false)) WriteLineage(lineage_, store);
 }
 
 void HistoryKeeper::ApplyRelease(std::string_view command, machine::StoreTransaction& store) {

@@ -26,7 +26,8 @@ class HistoryKeeper final {
   void BeginIfDue(const raft::Entry& entry, const Envelope& envelope, uint32_t agreed_version,
                   const MemberList& members, machine::StoreTransaction& store);
   // For each entry, after it was applied.
-  void Count(const raft::Entry& entry, uint32_t agreed_version, machine::StoreTransaction& store);
+  void Count(const raft::Entry& entry, uint32_t agreed_version);
+  void FinishBatch(machine::StoreTransaction& store);
   uint64_t tag() const { return HistoryTag(history_, lineage_); }
   // Ignores the other commands of kAgree envelopes.
   void ApplyRelease(std::string_view command, machine::StoreTransaction& store);
@@ -34,6 +35,7 @@ class HistoryKeeper final {
  private:
   machine::History history_;
   Lineage lineage_;
+  bool has_counted_ = false;  // in this batch
 };
 
 // Ends the history of restored rows after `last_index`. An outbox that was held stays so. Suspends.

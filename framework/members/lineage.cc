@@ -5,7 +5,7 @@
 
 #include "framework/base/checksum.h"
 #include "framework/base/status_macros.h"
-#include "framework/members/envelope.h"
+#include "framework/members/upkeep_flag.h"
 
 namespace lockstep::replica {
 namespace {
@@ -37,7 +37,9 @@ void Lineage::CountOtherEntry(const raft::Entry& entry) {
 }
 
 bool IsServiceCommand(const raft::Entry& entry) {
-  if (entry.kind != raft::EntryKind::kCommand || entry.payload == nullptr) return false;
+  if (entry.kind != raft::EntryKind::kCommand || entry.payload == nullptr ||
+      HasUpkeepFlag(*entry.payload))
+    return false;
   return entry.payload->starts_with(static_cast<char>(EnvelopeKind::kCommand)) ||
          entry.payload->starts_with(static_cast<char>(EnvelopeKind::kKeyed));
 }

@@ -41,6 +41,7 @@ struct Lineage final {
   void CountOtherEntry(const raft::Entry& entry);
 };
 
+// False for the entries of Raft and the framework, and for a service's own upkeep.
 bool IsServiceCommand(const raft::Entry& entry);
 
 void EncodeLineage(const Lineage& lineage, MemberWriter& out);

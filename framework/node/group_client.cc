@@ -90,7 +90,7 @@ ClusterId GroupClient::PublicCluster(ClusterId configured) const {
 
 absl::StatusOr<std::string> GroupClient::Propose(Fiber& fiber, std::string command,
                                                  MonoTime deadline, machine::Purpose purpose) {
-  if (purpose == machine::Purpose::kRequest) RETURN_IF_ERROR(CheckTakesWrites(*this));
+  if (purpose != machine::Purpose::kUpkeep) RETURN_IF_ERROR(CheckTakesWrites(*this));
   return Ask(
       fiber, deadline,
       [command = std::move(command), deadline, purpose](Fiber& serving, Replica& replica) mutable {

@@ -291,7 +291,7 @@ absl::Status Applier::ApplyBatch(Fiber& fiber) {
     } else if (entry.kind == raft::EntryKind::kConfiguration) {
       reached.configuration = *entry.configuration;
     }
-    history_->Count(entry, agreed_version(), *store);
+    history_->Count(entry, agreed_version());
     unfinished_ = entry.index + 1;
     reached.index = entry.index;
     reached.term = entry.term;
@@ -318,6 +318,7 @@ absl::Status Applier::ApplyBatch(Fiber& fiber) {
   }
   sessions_.FinishBatch(*store);
   members_.FinishBatch(*store);
+  history_->FinishBatch(*store);
   if (hashes_ != nullptr) hashes_->FinishBatch(*store);
   if (parts_.replay != nullptr) parts_.replay->FinishBatch(reached.index, *store);
   const std::string meta = wire::EncodeSnapshotMeta(reached);

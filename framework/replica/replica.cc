@@ -14,6 +14,7 @@
 #include "framework/members/agreement.h"
 #include "framework/members/envelope.h"
 #include "framework/members/keys.h"
+#include "framework/members/upkeep_flag.h"
 #include "framework/raft/configuration.h"
 #include "framework/replica/apply_failure.h"
 #include "framework/replica/divergence_alarm.h"
@@ -404,6 +405,8 @@ absl::StatusOr<std::string> Replica::ProposeAs(Fiber& fiber, EnvelopeKind kind, 
     RETURN_IF_ERROR(versions_->CheckVersionOf(fiber, *inner, deadline));
   }
   RETURN_IF_ERROR(versions_->AgreeOnSize(fiber, command.size(), deadline));
+  if (is_upkeep && kind == EnvelopeKind::kCommand && agreed_version() >= kUpkeepFlagVersion)
+    kind = kUpkeepCommand;
   Proposals::Predictor predict;
   if (purpose == machine::Purpose::kUrgent) {
     predict = [this](const Envelope& request) -> std::optional<std::string> {

@@ -133,6 +133,10 @@ absl::Status RivalDrill::Serve(Side& side) {
   RETURN_IF_ERROR(Write(side, world_.draws().Range("drill.rival_writes", 0, 0, 2, 1)));
   for (const size_t host : side.hosts) {
     RETURN_IF_ERROR(OnHost(host, [](Fiber& fiber, replica::GroupClient& group) {
+      // Upkeep must not count as a write.
+      RETURN_IF_ERROR(
+          group.Propose(fiber, "", fiber.now() + kRivalDrillTimeout, machine::Purpose::kUpkeep)
+              .status());
       return group.CatchUp(fiber, fiber.now() + kRivalDrillTimeout);
     }));
     RETURN_IF_ERROR(Await("an id of its own", [&] { return IdAt(host) != kRivalDrillCluster; }));
@@ -203,8 +207,12 @@ absl::Status RivalDrill::Split(Side& older, Side& newer) {
 }
 
 absl::Status RivalDrill::CheckSide(const Side& side, const Side& other) {
-  const bool is_stale =
-      side.writes == 0 && other.writes > 0 && (other.has_quorum || mistake_ == Mistake::kTwoEmpty);
+  // The other side was made from the cluster that host 2 still belongs to.
+  const bool is_ancestor =
+      side.hosts.front() == 2 && (mistake_ == Mistake::kForced || mistake_ == Mistake::kLeftover);
+  const bool is_stale = is_ancestor ? !side.has_quorum && side.writes <= other.writes
+                                    : side.writes == 0 && other.writes > 0 &&
+                                          (other.has_quorum || mistake_ == Mistake::kTwoEmpty);
   for (const size_t host : side.hosts) {
     if (IdAt(host) != IdAt(side.hosts.front()) || IdAt(host) == IdAt(other.hosts.front()))
       return absl::InternalError("the cluster id does not tell the sides apart");

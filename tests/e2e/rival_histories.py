@@ -123,6 +123,7 @@ def a_forced_member_does_not_end_the_majority(tools: Tools, directory: str) -> N
         cluster.set_shards(3)
         forced, *majority = cluster.nodes
         bring_up(*cluster.nodes)
+        must(tools, "lease", "grant", "3600", "--endpoints", forced.client)  # its upkeep is no write
         write(tools, forced, "a")
         forced.terminate()
         write(tools, majority[0], "bc")

@@ -82,7 +82,7 @@ void RivalWatch::NoteOwnState(Fiber& fiber) {
   if (!history.ok() || !status.ok()) return;
   is_restored_ = history->is_restored();
   const bool serves = status->leader != NodeId() && status->applied > raft::Index();
-  if (serves && !finding_.yields) ++served_rounds_;
+  if (serves && !has_yielded_) ++served_rounds_;
 }
 
 HistoryReport RivalWatch::ReportSelf(Fiber& fiber) {
@@ -205,6 +205,7 @@ void RivalWatch::Publish(Fiber& fiber, Rivalry finding, const runtime::Address& 
   const bool is_news = finding_.problem.empty() || finding.yields != finding_.yields;
   finding_ = std::move(finding);
   found_at_ = fiber.now();
+  has_yielded_ |= finding_.yields;
   if (is_news) {
     environment_.trace.Emit(runtime::TraceLevel::kError, "bootstrap.second_cluster",
                             {{"reason", finding_.Describe()}});

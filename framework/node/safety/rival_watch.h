@@ -51,6 +51,7 @@ class RivalWatch final {
   MonoTime next_search_;
   int served_rounds_ = 0;
   bool is_restored_ = false;
+  bool has_yielded_ = false;  // then a restart of the rival does not establish this node
   fiber::Event has_looked_;
 };
 

@@ -70,16 +70,19 @@ bool IsStaleBeside(const RivalSide& side, const RivalSide& other) {
   if (!other.HasQuorum() && !AreFoundedTwice(side, other)) return false;
   const uint64_t own = ClientWrites(side, other);
   const uint64_t theirs = ClientWrites(other, side);
-  if (own == 0 && theirs > 0) return true;
-  // Members that were given up for lost have come back.
-  return !side.report.is_established && own <= theirs &&
-         DescendsFrom(other.report, AncestorKeyOf(side.report));
+  // Members that were given up for lost give way if they come back, but not if they have served all
+  // along.
+  if (DescendsFrom(other.report, AncestorKeyOf(side.report)))
+    return !(side.report.is_established && side.HasQuorum()) && own <= theirs;
+  return own == 0 && theirs > 0;
 }
 
 bool MustYieldTo(const RivalSide& own, const RivalSide& rival, bool is_auto) {
   if (IsStaleBeside(own, rival)) return true;
   if (!is_auto || IsStaleBeside(rival, own) ||
       DescendsFrom(rival.report, AncestorKeyOf(own.report)))
+    return false;
+  if (rival.report.first() != nullptr && ClientWrites(own, rival) > ClientWrites(rival, own))
     return false;
   return IsAutoCreated(own.report.cluster) || rival.HasQuorum();
 }

@@ -26,7 +26,7 @@ struct RivalSide final {
   bool HasQuorum() const;
 };
 
-// The commands of a service, including its own upkeep, such as the expiry of a lease.
+// The commands of clients (IsServiceCommand).
 struct WritesSinceParting final {
   uint64_t first_group = 0;
   uint64_t other_groups = 0;

@@ -39,6 +39,7 @@ TEST(RivalryTest, CountsReachAcrossSeveralRecoveries) {
 }
 
 TEST(RivalryTest, AReturningMajorityYieldsUnlessItWroteMore) {
+  EXPECT_FALSE(Yields(ServingSide(3, 10), ForcedSide(5)));
   RivalSide majority = ServingSide(3, 12);
   EXPECT_FALSE(Yields(majority, ForcedSide(5)));
   EXPECT_TRUE(JudgeRivalry(majority, ForcedSide(5), false).fails_health);
@@ -61,8 +62,9 @@ TEST(RivalryTest, AnAutoCreatedMajorityDoesNotYieldToItsForcedMember) {
   RivalSide majority = ServingSide(3, 12);
   majority.report.cluster.list.initial.emplace_back().id = NodeId(1);
   majority.report.cluster.cluster = AutoCreatedCluster(NodeId(1));
-  EXPECT_FALSE(JudgeRivalry(majority, ForcedSide(1), true).yields);
-  EXPECT_TRUE(JudgeRivalry(majority, ServingSide(9, 1), true).yields);
+  EXPECT_FALSE(JudgeRivalry(majority, ForcedSide(9), true).yields);
+  EXPECT_FALSE(JudgeRivalry(majority, ServingSide(9, 1), true).yields);
+  EXPECT_TRUE(JudgeRivalry(majority, ServingSide(9, 20), true).yields);
 }
 
 }  // namespace
