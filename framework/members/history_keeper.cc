@@ -28,10 +28,13 @@ void HistoryKeeper::BeginIfDue(const raft::Entry& entry, const Envelope& envelop
   history_.first_index = entry.index.value();
   history_.first_time = {entry.timestamp_ns};
   machine::WriteHistory(history_, store);
+  if (agreed_version < kLineageVersion) return;
   // A cluster that has served before it came to this version keeps its id.
-  if (agreed_version < kLineageVersion || (members.version > 0 && !history_.is_restored())) return;
-  lineage_.names_cluster = true;
-  if (lineage_.forks.empty() && !is_old) lineage_.other_entries = entry.index.value() - 1;
+  lineage_.names_cluster = members.version == 0 || history_.is_restored();
+  // Not by the version: a recovery replays the founding under a later list without directories.
+  const bool is_unused = std::ranges::none_of(members.members, &Member::has_started);
+  if (is_unused && lineage_.forks.empty() && !is_old)
+    lineage_.other_entries = entry.index.value() - 1;
   WriteLineage(lineage_, store);
 }
 

@@ -133,11 +133,9 @@ absl::Status RivalDrill::Serve(Side& side) {
   RETURN_IF_ERROR(Write(side, world_.draws().Range("drill.rival_writes", 0, 0, 2, 1)));
   for (const size_t host : side.hosts) {
     RETURN_IF_ERROR(OnHost(host, [](Fiber& fiber, replica::GroupClient& group) {
-      // Upkeep must not count as a write.
-      RETURN_IF_ERROR(
-          group.Propose(fiber, "", fiber.now() + kRivalDrillTimeout, machine::Purpose::kUpkeep)
-              .status());
-      return group.CatchUp(fiber, fiber.now() + kRivalDrillTimeout);
+      // This also catches the host up. Upkeep must not count as a write.
+      const MonoTime deadline = fiber.now() + kRivalDrillTimeout;
+      return group.Propose(fiber, "", deadline, machine::Purpose::kUpkeep).status();
     }));
     RETURN_IF_ERROR(Await("an id of its own", [&] { return IdAt(host) != kRivalDrillCluster; }));
   }

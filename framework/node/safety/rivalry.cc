@@ -16,11 +16,15 @@ uint64_t AncestorKeyOf(const HistoryReport& side) {
   return AncestorKey(side.cluster.cluster, side.tag);
 }
 
+// A recovery that replays the founding cannot tell whether that has named the cluster.
+bool IsSameAncestor(uint64_t key, uint64_t other) { return (key | 1) == (other | 1); }
+
 const Lineage::Fork* FindFork(const HistoryReport& side, GroupId id, uint64_t ancestor) {
   const auto group = side.groups.find(id);
   if (group == side.groups.end()) return nullptr;
   const std::vector<Lineage::Fork>& forks = group->second.lineage.forks;
-  const auto fork = std::ranges::find(forks, ancestor, &Lineage::Fork::ancestor);
+  const auto fork = std::ranges::find_if(
+      forks, [&](const Lineage::Fork& one) { return IsSameAncestor(one.ancestor, ancestor); });
   return fork == forks.end() ? nullptr : &*fork;
 }
 
@@ -34,7 +38,7 @@ std::optional<uint64_t> NewestCommonAncestor(const HistoryReport& side,
   if (side.first() == nullptr) return std::nullopt;
   std::optional<uint64_t> newest;
   for (const Lineage::Fork& fork : side.first()->lineage.forks) {
-    if (fork.ancestor == AncestorKeyOf(other) || DescendsFrom(other, fork.ancestor))
+    if (IsSameAncestor(fork.ancestor, AncestorKeyOf(other)) || DescendsFrom(other, fork.ancestor))
       newest = fork.ancestor;
   }
   return newest;
