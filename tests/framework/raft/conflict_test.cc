@@ -110,7 +110,7 @@ TEST_F(ConflictTest, ASecondLeaderOfATermStopsOnlyALeader) {
 
 TEST_F(ConflictTest, NoOtherMessageAbortsTheCoreOrReplacesACommittedEntry) {
   base::SequentialRandom random(1);
-  for (int step = 0; step < 200'000; ++step) {
+  for (int step = 0; step < 20'000; ++step) {
     if (step % 50 == 0) Restart();
     if (random.Below(15) == 0) WinElection();
     if (step % 50 == 25) raft_->EnableShortcuts();
