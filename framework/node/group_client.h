@@ -138,6 +138,8 @@ class GroupClient {
   // A client of another group of this node.
   GroupClient Of(GroupId other) const { return {environment_, directory_, other}; }
 
+  // False on a client thread, which has neither of the next two.
+  bool is_on_shard() const { return environment_.shard.value() < directory_.shard_count(); }
   // What runs on this client's shard.
   const ShardDirectory::Slot& local() const { return directory_.slot(environment_.shard); }
   // Those of this client's shard. REQUIRES: it is up, as it is for every fiber of a service.

@@ -63,12 +63,13 @@ void InitializeMainVersions(const NodeOptions& options, ShardDirectory::Slot& sl
 }
 
 absl::Status AwaitFirstState(Fiber& fiber, GroupClient& group, MonoTime deadline) {
-  const ShardDirectory::Slot& slot = group.local();
-  if (slot.shard == nullptr || slot.main_protocol_version > 0) return absl::OkStatus();
+  if (group.is_on_shard() &&
+      (group.local().shard == nullptr || group.local().main_protocol_version > 0))
+    return absl::OkStatus();
   return group.Ask(fiber, deadline, [deadline](Fiber& serving, Replica& replica) {
     // A member that has lost its state refuses the read by itself.
-    return replica.CheckReadable().ok() ? replica.AwaitFounding(serving, deadline)
-                                        : absl::OkStatus();
+    if (replica.is_hosted() || !replica.CheckReadable().ok()) return absl::OkStatus();
+    return replica.AwaitFounding(serving, deadline);
   });
 }
 
