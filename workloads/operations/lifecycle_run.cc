@@ -16,6 +16,7 @@
 #include "framework/edge/http/http_client.h"
 #include "framework/node/admin_service.h"
 #include "framework/node/node.h"
+#include "framework/node/safety/member_safety.h"
 #include "kv/cluster/proto/admin.pb.h"
 #include "kv/cluster/system_node.h"
 #include "lockstep/client.h"
@@ -174,13 +175,15 @@ class LifecycleOperator final {
     std::erase(members_, pod);
     replica::MemberStep step{replica::MemberStep::Kind::kRemove, {}};
     step.member.id = hosts_[pod]->id();
+    edge::Metadata metadata;
+    metadata.Add(replica::kRemovalMetadata, replica::kHandOverRemoval);
     // A removal is refused while a move leaves too few copies.
     for (const MonoTime end = fiber.now() + kRemovalTimeout; hosts_[pod]->running();) {
-      const edge::GrpcResult result =
-          Call(fiber, replica::kChangeMembersMethod, replica::EncodeMemberChange({{step}}));
+      const edge::GrpcResult result = Call(fiber, replica::kChangeMembersMethod,
+                                           replica::EncodeMemberChange({{step}}), metadata);
       if (fiber.now() >= end) {
-        return absl::DeadlineExceededError(absl::StrCat("a removal does not end: ", PodName(pod),
-                                                        Setting(), absl::CEscape(result.response)));
+        return absl::DeadlineExceededError(
+            absl::StrCat("a removal does not end: ", PodName(pod), Setting(), result.response));
       }
       RETURN_IF_ERROR(CheckKeys(fiber));
       fiber.SleepFor(Seconds(1));
@@ -227,10 +230,11 @@ class LifecycleOperator final {
                                                   .discovers_members = false});
   }
 
-  edge::GrpcResult Call(Fiber& fiber, const std::string& method, const std::string& request) {
+  edge::GrpcResult Call(Fiber& fiber, const std::string& method, const std::string& request,
+                        const edge::Metadata& metadata = {}) {
     edge::GrpcChannel channel(fiber.scheduler(), desk_.environment(ShardId(0)).network,
                               ClientAddress(AnyMember()));
-    return channel.Call(fiber, method, request, {fiber.now() + kLifecycleCallTimeout});
+    return channel.Call(fiber, method, request, {fiber.now() + kLifecycleCallTimeout, metadata});
   }
 
   absl::StatusOr<std::string> Post(Fiber& fiber, size_t pod, const std::string& path,
