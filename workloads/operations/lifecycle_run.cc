@@ -234,7 +234,7 @@ class LifecycleOperator final {
                         const edge::Metadata& metadata = {}) {
     edge::GrpcChannel channel(fiber.scheduler(), desk_.environment(ShardId(0)).network,
                               ClientAddress(AnyMember()));
-    return channel.Call(fiber, method, request, {fiber.now() + kLifecycleCallTimeout, metadata});
+    return channel.Call(fiber, method, request, {fiber.now() + kLifecycleCallTimeout, &metadata});
   }
 
   absl::StatusOr<std::string> Post(Fiber& fiber, size_t pod, const std::string& path,
