@@ -33,6 +33,7 @@ void WatchBesideUpdates(ApiScript& api) {
   static constexpr int64_t kUpdatesPerKey = 3;
   api.Start(3);
   api.node = api.Leader();
+  api.Put("large", std::string(70'000, 'v'));
   const auto watch = api.Open("Watch/Watch", WatchOf("k", "l"));
   api.Next(watch);
   const int64_t keys = api.Between(70, 90);
@@ -67,6 +68,11 @@ void WatchBesideUpdates(ApiScript& api) {
       }
     });
   }
+  api.Sleep(kCommitPause / 8);
+  const auto replay = api.Open("Watch/Watch", WatchOf("large", "", 1));
+  api.Next(replay);
+  api.Next(replay);
+  api.Require(answered_at.empty(), "a large event overtakes the updates that wait");
   for (int64_t left = keys * kUpdatesPerKey; left > 0;) {
     const pb::WatchResponse response = api.Next(watch);
     left -= response.events_size();
