@@ -253,7 +253,7 @@ std::optional<checkers::Violation> Cluster::CheckRecovery() {
   for (auto& member : members_) member->may_boot = false;
   for (auto& node : nodes_) node->PowerLoss();
   if (status.ok()) status = recovery_->Recover(*workloads_.front());
-  if (status.ok() && world_.draws().Chance("drill.rivals", 0, kMillion / 3)) {
+  if (status.ok() && world_.draws().Chance("drill.rivals", 0, kMillion / 2)) {
     rivals_ = std::make_unique<RivalDrill>(world_);
     status = rivals_->Run();
     if (!status.ok()) return checkers::Violation{"rival histories", status.ToString(), "cluster"};
