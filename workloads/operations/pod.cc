@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
 #include "framework/diagnostics/health_module.h"
+#include "framework/node/peers/peer_schemes.h"
 #include "framework/recovery/offline_backup.h"
 #include "kv/cluster/system_node.h"
 #include "server/bootstrap/auto_bootstrap.h"
@@ -23,8 +24,10 @@ absl::Status Bootstrap(Fiber& fiber, runtime::Environment& environment,
     return connection;
   };
   fiber::Event never;
-  return server::Bootstrap(
-      fiber, {environment.network, environment.random, environment.trace, never, connect}, config);
+  replica::PeerNetwork peers(environment.network, environment.network,
+                             replica::PeerNetwork::NoCertificates());
+  return server::Bootstrap(fiber, {peers, environment.random, environment.trace, never, connect},
+                           config);
 }
 
 // The pod has --force-new-cluster by mistake. After the refusal, the operator removes the flag.
