@@ -308,7 +308,9 @@ void Shard::KeepRecords(Fiber& fiber) {
     fiber.SleepFor(kProgressPause);
     FollowLeaders();
     const uint64_t batch = log_->last_batch();
-    if (std::exchange(told, batch) != batch) {
+    // Without groups nothing else reveals a dead connection, and shard 0 meets rivals by redialing.
+    const bool keeps_alive = groups_.empty() && environment_.shard == ShardId(0);
+    if (std::exchange(told, batch) != batch || keeps_alive) {
       // (Progress goes before it.)
       for (const auto& [peer, address] : admission_.members().Addresses()) {
         transport_.Send(peer, wire::Frame(wire::RaftMessages{}));
