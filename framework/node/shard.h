@@ -220,7 +220,7 @@ class Shard final : private PeerHandler, public PeerLink {
   PeerTransport transport_;
   NodeCalls calls_{environment_, transport_};
   std::unique_ptr<Log> log_;
-  std::unique_ptr<OutcomeJournal> journal_;  // null without ShardOptions::records_outcomes
+  std::unique_ptr<OutcomeJournal> journal_;
   std::unique_ptr<Scrubber> scrubber_;
   std::unique_ptr<SnapshotExchange> exchange_;
   bool log_failed_ = false;
