@@ -308,8 +308,11 @@ void Shard::KeepRecords(Fiber& fiber) {
     fiber.SleepFor(kProgressPause);
     FollowLeaders();
     const uint64_t batch = log_->last_batch();
-    // Without groups nothing else reveals a dead connection, and shard 0 meets rivals by redialing.
-    const bool keeps_alive = groups_.empty() && environment_.shard == ShardId(0);
+    // Only a write reveals a dead connection. Shard 0 meets rivals by redialing, and carries the
+    // calls between nodes, also to peers with which it shares no group.
+    const auto is_hosted = [](const auto& one) { return one.second->is_hosted(); };
+    const bool keeps_alive =
+        environment_.shard == ShardId(0) && std::ranges::all_of(groups_, is_hosted);
     if (std::exchange(told, batch) != batch || keeps_alive) {
       // (Progress goes before it.)
       for (const auto& [peer, address] : admission_.members().Addresses()) {
