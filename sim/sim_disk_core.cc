@@ -238,7 +238,10 @@ runtime::Space SimDiskCore::FreeSpace() const {
 
 absl::StatusOr<size_t> SimDiskCore::Read(const InodeRef& file, uint64_t offset,
                                          absl::Span<char> into) {
-  if (world_.draws().Chance("disk.read_error", file->key, world_.rates().read_error_ppm)) {
+  // A tape names a read by its number. After a change of the code, that read may be one of the
+  // final checks, which run on healed disks.
+  const uint64_t error_ppm = world_.rates().read_error_ppm;
+  if (world_.draws().Chance("disk.read_error", file->key, error_ppm) && error_ppm > 0) {
     world_.CountFault(FaultClass::kReadError);
     return absl::DataLossError(absl::StrCat("read error at ", offset));
   }
