@@ -173,6 +173,8 @@ def a_slow_disk_shows(tools, directory):
         cluster.start()
         node = cluster.nodes[0]
         tools.await_leader(cluster.nodes, 60)
+        # On this disk, the entries that found the cluster would use up the put's time on the server.
+        wait_until("the first read", lambda: health(node)[0] == 200, 60)
         check(tools.put(node, "k", "v", "20s").returncode == 0, "a put failed")
         check('"event":"log.slow_sync"' in node.log(), "the log does not tell of the disk")
         status, told = health(node, "?verbose")

@@ -253,7 +253,7 @@ def rot_one(rng, tools, cluster, number):
         path = rng.choice(sorted(files))
         what = os.path.relpath(path, node.data_dir)
         with open(path, "r+b") as file:
-            # Not in what was written last, which could not be told from a write that power loss cut.
+            # The second half of a segment is often unused. log_end.py corrupts the last batch.
             place = rng.randrange(os.path.getsize(path) // 2)
             file.seek(place)
             byte = file.read(1)[0]

@@ -82,9 +82,11 @@ def follow_the_runbook(book):
     book.expect("tuesday", first)
     book.expect("tuesday", second)
     third.start()
-    wait_until("the old member stops", lambda: not third.alive())
-    check("was removed from the cluster" in third.log(), third.log()[-1000:])
+    wait_until("both sides report the other", lambda: all("bootstrap.second_cluster" in node.log() for node in (first, third)), 60)
     book.write("wednesday", second)
+    stale = book.call("kv", "get", "e", "--command-timeout", "1s", offset=5, nodes=[third])
+    check(stale.returncode != 0, "the old member serves: " + stale.stdout)
+    check(third.alive(), "the old member has exited: " + third.log()[-1000:])
     check(book.ok("admin", "meta", "list", *ROOT, nodes=[first]).count("_/cluster/nodes/") == 2, "the catalog lists old members")
 
     for node in book.nodes:
