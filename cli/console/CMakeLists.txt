@@ -44,7 +44,7 @@ find_package(Boost 1.81 REQUIRED COMPONENTS json)
 lockstep_library(console
   SOURCES cluster.cc cluster_api.cc cluster_health.cc console.cc key_tree.cc load_survey.cc origin.cc service_api.cc sessions.cc store_api.cc
   HEADERS assets.h cluster.h cluster_api.h cluster_health.h console.h key_tree.h load_survey.h options.h origin.h service_api.h sessions.h store_api.h
-  DEPS lockstep_access lockstep_console_assets lockstep_base lockstep_calls lockstep_fiber lockstep_runtime lockstep_edge lockstep_gateway lockstep_health lockstep_net lockstep_node
+  DEPS lockstep_access lockstep_console_assets lockstep_base lockstep_calls lockstep_fiber lockstep_runtime lockstep_edge lockstep_gateway lockstep_health lockstep_members lockstep_net lockstep_node
     lockstep_server lockstep_server_proto lockstep_telemetry lockstep_top_proto lockstep_kv_gateway lockstep_kv_proto lockstep_system_proto
     lockstep_docs_bson lockstep_docs_store lockstep_docs_blocking lockstep_docs_command
   LIBS absl::status absl::statusor absl::strings Boost::json)

@@ -7,6 +7,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/edge/host_names.h"
 #include "framework/fiber/sync.h"
+#include "framework/members/lineage.h"
 #include "framework/node/config/urls.h"
 #include "server/admin/admin.pb.h"
 
@@ -162,8 +163,11 @@ absl::StatusOr<std::string> Cluster::Node::Ask(Fiber& fiber, std::string_view me
 void Cluster::Probe(Fiber& fiber, Node& node) const {
   node.status = node.Ask(fiber, "/etcdserverpb.Maintenance/Status");
   const auto status = ParsedOrEmpty<adminpb::StatusResponse>(node.status.value_or(""));
-  const uint64_t ours = ParsedOrEmpty<adminpb::MemberListResponse>(members_).header().cluster_id();
-  if (!node.is_configured && status.has_header() && status.header().cluster_id() != ours) {
+  const ClusterId ours(ParsedOrEmpty<adminpb::MemberListResponse>(members_).header().cluster_id());
+  const ClusterId theirs(status.header().cluster_id());
+  // A joining member shows the configured id until it has the cluster's state.
+  const bool is_ours = replica::IsPublicIdOf(ours, theirs) || replica::IsPublicIdOf(theirs, ours);
+  if (!node.is_configured && status.has_header() && !is_ours) {
     node.status = absl::FailedPreconditionError("this address belongs to another cluster");
   }
   node.has_leader = node.status.ok() && status.leader() != 0;
