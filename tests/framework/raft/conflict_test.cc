@@ -11,7 +11,7 @@
 namespace lockstep::raft {
 namespace {
 
-class ConflictTest : public testing::Test {
+class ConflictTest : public ::testing::Test {
  protected:
   ConflictTest() { Restart(); }
 
