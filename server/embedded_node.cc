@@ -14,6 +14,7 @@
 #include "absl/strings/str_join.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "framework/node/safety/rival_watch.h"
 #include "lockstep/module.h"
 #include "lockstep/node.h"
 #include "server/config/service_plan.h"
@@ -244,10 +245,14 @@ absl::StatusOr<std::string> Node::Propose(std::string command, Duration timeout)
 }
 
 absl::StatusOr<std::string> Node::Query(std::string request, Duration timeout) {
-  return runner_->Call<std::string>(timeout, [&](Fiber& fiber, replica::GroupClient& client,
-                                                 MonoTime deadline) {
-    return client.Query(fiber, std::move(request), replica::Consistency::kLinearizable, deadline);
-  });
+  return runner_->Call<std::string>(timeout,
+                                    [&](Fiber& fiber, replica::GroupClient& client,
+                                        MonoTime deadline) -> absl::StatusOr<std::string> {
+                                      RETURN_IF_ERROR(replica::CheckTakesWrites(client));
+                                      return client.Query(fiber, std::move(request),
+                                                          replica::Consistency::kLinearizable,
+                                                          deadline);
+                                    });
 }
 
 absl::StatusOr<Node::State> Node::GetState() {

@@ -69,6 +69,7 @@ absl::Status CatchUpForCall(Fiber& fiber, const edge::GrpcRequest& request, Grou
   RETURN_IF_ERROR(AwaitFirstState(fiber, client, QuorumDeadline(fiber, request)));
   ASSIGN_OR_RETURN(const std::optional<Duration> staleness, StalenessOfCall(request));
   if (!staleness) return absl::OkStatus();
+  RETURN_IF_ERROR(CheckTakesWrites(client));
   return client.CatchUp(fiber, QuorumDeadline(fiber, request), *staleness);
 }
 

@@ -128,7 +128,16 @@ absl::StatusOr<raft::Index> GroupClient::AwaitApplied(Fiber& fiber, raft::Index 
 }
 
 absl::StatusOr<ReplicaStatus> GroupClient::Status(Fiber& fiber, MonoTime deadline) {
-  return Ask(fiber, deadline, [](Fiber&, Replica& replica) { return replica.status(); });
+  return Ask(fiber, deadline,
+             [is_for_clients = !is_on_shard(), &slot = directory_.slot(directory_.ShardOf(group_))](
+                 Fiber&, Replica& replica) {
+               ReplicaStatus status = replica.status();
+               // A client thread cannot ask the RivalWatch, and must end the streams that require a
+               // leader.
+               if (is_for_clients && slot.rivals != nullptr && slot.rivals->finding().yields)
+                 status.leader = NodeId(0);
+               return status;
+             });
 }
 
 absl::StatusOr<raft::Term> GroupClient::Term(Fiber& fiber, MonoTime deadline) {

@@ -5,6 +5,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "framework/node/safety/rival_watch.h"
 #include "framework/runtime/timeline.h"
 #include "kv/api/members.h"
 #include "kv/api/quota/space.h"
@@ -182,7 +183,8 @@ bool Gate::LacksPermission(const edge::GrpcStatus& status) const {
 
 bool Gate::HasLeader(Fiber& fiber) {
   const auto status = caller_.group().Status(fiber, Caller::LocalDeadline(fiber));
-  return status.ok() && status->leader != NodeId(0);
+  return status.ok() && status->leader != NodeId(0) &&
+         replica::CheckTakesWrites(caller_.group()).ok();
 }
 
 }  // namespace lockstep::kv

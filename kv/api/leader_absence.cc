@@ -1,5 +1,6 @@
 #include "kv/api/leader_absence.h"
 
+#include "framework/node/safety/rival_watch.h"
 #include "framework/node/timeouts.h"
 
 namespace lockstep::kv {
@@ -12,7 +13,8 @@ constexpr int kMissingMax = 3;  // election timeouts; as etcd
 bool LeaderAbsence::Lasts(Fiber& fiber) {
   fiber.SleepFor(election_timeout_);
   const auto status = group_.Status(fiber, fiber.now() + replica::kLocalTimeout);
-  const bool has_leader = status.ok() && status->leader != NodeId(0);
+  const bool has_leader =
+      status.ok() && status->leader != NodeId(0) && replica::CheckTakesWrites(group_).ok();
   missing_ = has_leader ? 0 : missing_ + 1;
   return missing_ >= kMissingMax;
 }

@@ -141,7 +141,7 @@ def a_forced_member_does_not_end_the_majority(tools: Tools, directory: str) -> N
 
 
 def a_returning_majority_does_not_end_the_forced_member(tools: Tools, directory: str) -> None:
-    with Cluster(tools.serve, 3, directory) as cluster:
+    with Cluster(tools.serve, 3, directory, extra=lambda name: ["--client-threads", "1" if name == "n3" else "0"]) as cluster:
         forced, *majority = cluster.nodes
         bring_up(*cluster.nodes)
         write(tools, forced, "a")
@@ -154,6 +154,12 @@ def a_returning_majority_does_not_end_the_forced_member(tools: Tools, directory:
         for node in majority:
             await_report(tools, {node: 0, forced: 1})
             check(tools.put(node, "x", "v", "1s").returncode != 0, "the stale side takes writes")
+        tools.await_leader(majority)
+        for node in majority:
+            read = run([tools.lockstep, "get", "b", "--endpoints", node.client, "--command-timeout", "1s"])
+            check(read.returncode != 0, "the stale side answers a linearizable read")
+            await_keys(tools, node, "a")
+            must(tools, "backup", "create", node.data_dir + ".backup", "--endpoints", node.client)
         write(tools, forced, "c")
         keep(tools, cluster, forced, majority[0], "abc")
 

@@ -220,7 +220,7 @@ void RivalWatch::Publish(Fiber& fiber, Rivalry finding, const runtime::Address& 
 }
 
 absl::Status CheckTakesWrites(const GroupClient& group) {
-  const RivalWatch* const rivals = group.local().rivals;
+  const RivalWatch* const rivals = group.is_on_shard() ? group.local().rivals : nullptr;
   if (rivals == nullptr || !rivals->finding().yields) return absl::OkStatus();
   return absl::FailedPreconditionError(rivals->finding().problem);
 }

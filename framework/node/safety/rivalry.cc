@@ -206,7 +206,7 @@ Rivalry JudgeRivalry(const RivalSide& own, const RivalSide& rival, bool is_auto)
                    HaveCommonAncestor(own.report, rival.report) ? "Counted since they parted: "
                                                                 : "Counted since each began: ",
                    DescribeSide(own, rival), "; ", DescribeSide(rival, own), ". ",
-                   rivalry.yields ? "This node refuses writes. " : "",
+                   rivalry.yields ? "This node refuses writes and linearizable reads. " : "",
                    "Either may have the only copy of some writes: keep all data directories "
                    "(docs/operations/membership.md, \"Two clusters\").");
   rivalry.choices = {ChoiceOf(own, rival), ChoiceOf(rival, own)};
