@@ -6,6 +6,7 @@ import json
 import os
 import re
 import signal
+import time
 
 from backup import member_flags
 from support import Cluster, Node, Tools, check, main, run, wait_until
@@ -160,6 +161,10 @@ def a_returning_majority_does_not_end_the_forced_member(tools: Tools, directory:
             check(read.returncode != 0, "the stale side answers a linearizable read")
             await_keys(tools, node, "a")
             must(tools, "backup", "create", node.data_dir + ".backup", "--endpoints", node.client)
+        forced.kill()
+        time.sleep(7)  # longer than any other rival is remembered
+        check(tools.put(majority[0], "x", "v", "1s").returncode != 0, "the stale side takes writes while the other is down")
+        bring_up(forced)
         write(tools, forced, "c")
         keep(tools, cluster, forced, majority[0], "abc")
 

@@ -24,6 +24,8 @@ constexpr Duration kRivalTimeout = Seconds(1);
 constexpr Duration kRivalMemory = Seconds(5);
 constexpr Duration kRivalSearchPause = Seconds(2);
 constexpr int kRoundsToEstablish = 4;
+constexpr char kRivalRestartAdvice[] =
+    " Restart the kept members once the others are stopped: they give way until then.";
 
 bool ListsAddress(const MemberList& list, const runtime::Address& address) {
   return std::ranges::any_of(list.members, [&](const Member& member) {
@@ -41,6 +43,16 @@ absl::StatusOr<HistoryReport::Group> ReportLineage(Fiber& fiber, Replica& replic
   ASSIGN_OR_RETURN(const raft::SnapshotMeta applied, wire::DecodeSnapshotMeta(*row));
   ASSIGN_OR_RETURN(Lineage lineage, ReadLineage(fiber, *view));
   return HistoryReport::Group{applied.index, {applied.timestamp_ns}, std::move(lineage)};
+}
+
+// A majority that came back after its cluster was recovered without it, and lacks newer writes.
+bool IsSupersededBy(const RivalSide& side, const RivalSide& recovered) {
+  if (side.report.is_established || !side.HasQuorum() || !recovered.report.is_restored ||
+      !HaveCommonAncestor(side.report, recovered.report))
+    return false;
+  const WritesSinceParting ours = CountWrites(side.report, recovered.report);
+  const WritesSinceParting theirs = CountWrites(recovered.report, side.report);
+  return ours.first_group + ours.other_groups < theirs.first_group + theirs.other_groups;
 }
 
 }  // namespace
@@ -138,6 +150,7 @@ void RivalWatch::RunRound(Fiber& fiber) {
   const RivalSide own = Survey(fiber, ReportSelf(fiber), answers);
   Rivalry worst;
   runtime::Address worst_address;
+  bool is_superseded = false;
   Addresses judged;
   for (const auto& [address, report] : suspects) {
     if (judged.contains(address) || own.report.IsOfSameHistory(report)) continue;
@@ -150,8 +163,14 @@ void RivalWatch::RunRound(Fiber& fiber) {
       continue;
     worst = std::move(one);
     worst_address = address;
+    is_superseded = worst.yields && IsSupersededBy(own, other);
+    if (is_superseded) worst.choices.front() += kRivalRestartAdvice;
+    if (IsSupersededBy(other, own)) worst.choices.back() += kRivalRestartAdvice;
   }
-  if (!worst.problem.empty()) Publish(fiber, std::move(worst), worst_address);
+  if (worst.problem.empty()) return;
+  Publish(fiber, std::move(worst), worst_address);
+  // An outage of the recovered cluster must not hand its clients to this one.
+  if (is_superseded) found_at_ = kNoDeadline;
 }
 
 RivalWatch::Reports RivalWatch::Ask(Fiber& fiber, const Addresses& addresses) {
