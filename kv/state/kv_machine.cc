@@ -435,6 +435,8 @@ absl::StatusOr<std::string> KvMachine::Query(Fiber& fiber, std::string_view requ
       return EncodeResponse(hash_checks_.reports());
     case CommandKind::kHashPart:
       return QueryHashPart(fiber, view, body);
+    case CommandKind::kLeaseRenew:
+      return lessor_.Promise(fiber, body, view);
     case CommandKind::kMayRenew:
       return QueryMayRenew(fiber, auth_, actor, body, view);
     case CommandKind::kUserSpace:

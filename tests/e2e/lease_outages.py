@@ -89,6 +89,26 @@ def all_members_restart(tools, directory):
             node.start()
 
 
+def a_leader_without_a_quorum_answers_a_renewal(tools, directory):
+    with Cluster(tools.serve, 3, directory) as cluster:
+        cluster.start()
+        tools.await_leader(cluster.nodes)
+        leader = wait_until("a leader", lambda: tools.leader(cluster.nodes))
+        followers = [node for node in cluster.nodes if node is not leader]
+        must(leader, "lease/grant", ID=HELD, TTL=TTL)
+        for node in followers:
+            node.kill()
+        sent = time.monotonic()
+        renewed = call(leader, "lease/keepalive", ID=HELD)
+        check(renewed.get("result", {}).get("TTL") == str(TTL), "the renewal: %s" % renewed)
+        leader.kill()  # with the only copy of the renewal
+        for node in followers:
+            node.start()
+        wait_until("a new leader", lambda: serves(followers[0]))
+        wait_until("the lease to expire", lambda: seconds_left(followers[0], HELD) < 0, timeout=60)
+        check(time.monotonic() - sent >= TTL, "the lease expired before its promised time")
+
+
 def elections_do_not_keep_an_abandoned_lease(tools, directory):
     with Cluster(tools.serve, 3, directory) as cluster:
         cluster.start()
@@ -105,4 +125,5 @@ def elections_do_not_keep_an_abandoned_lease(tools, directory):
 
 
 if __name__ == "__main__":
-    main([the_quorum_is_lost, all_members_pause, all_members_restart, elections_do_not_keep_an_abandoned_lease])
+    main([the_quorum_is_lost, all_members_pause, all_members_restart, a_leader_without_a_quorum_answers_a_renewal,
+          elections_do_not_keep_an_abandoned_lease])

@@ -120,6 +120,7 @@ class KvModel final {
   std::map<std::string, std::shared_ptr<std::vector<Version>>> keys_;
   std::map<int64_t, Lease> leases_;
   int64_t lease_time_ = 0;
+  int64_t margin_end_ = 0;  // the lease time of the latest outage, plus its margin
   int64_t revision_ = 1;
   int64_t compacted_ = -1;
 };

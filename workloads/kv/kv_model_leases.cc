@@ -76,7 +76,11 @@ ModelAnswer KvModel::LeaseTick(const internal::LeaseTick& tick, int64_t ended_ke
   lease_time_ = tick.to();
   std::vector<std::pair<int64_t, int64_t>> due;
   for (auto& [id, lease] : leases_) {
-    if (!lease.from) lease.from = tick.until();
+    if (!lease.from) {
+      lease.from = tick.until();
+      const int64_t grace_end = margin_end_ + std::min<int64_t>(lease.ttl, 150) * 1000;
+      lease.extension = std::max<int64_t>(0, grace_end - lease.end());
+    }
     if (tick.grace_margin() > 0) {
       const int64_t grace = std::min<int64_t>(lease.ttl, 150) * 1000 + tick.grace_margin();
       const int64_t missing = std::max<int64_t>(0, lease_time_ + grace - lease.end());
@@ -84,6 +88,7 @@ ModelAnswer KvModel::LeaseTick(const internal::LeaseTick& tick, int64_t ended_ke
     }
     if (lease.end() <= lease_time_) due.emplace_back(lease.end(), id);
   }
+  if (tick.grace_margin() > 0) margin_end_ = lease_time_ + tick.grace_margin();
   std::sort(due.begin(), due.end());
   int64_t work = 0;
   for (const auto& [end, id] : due) {

@@ -11,6 +11,7 @@
 #include "kv/proto/lease_commands.pb.h"
 #include "kv/proto/rpc.pb.h"
 #include "kv/state/auth/auth_refusals.h"
+#include "kv/state/lease/lease_grace.h"
 #include "kv/state/lease/renewal_prediction.h"
 
 namespace lockstep::kv {
@@ -19,6 +20,10 @@ namespace {
 // Of one command: some milliseconds to apply, and less than any limit of a request.
 constexpr limits::Tunable<int> kRenewalsMax{"lease.renewal_batch", 10'000, 1, 3};
 constexpr Duration kUndecidedPause = Milliseconds(20);
+// How long a renewal may take before a leader tries to answer without it.
+constexpr Duration kPromiseDelay = Milliseconds(100);
+// An answered renewal stays queued, so early answers must not remove the backpressure.
+constexpr size_t kPromiseBatchesMax = 16;
 
 }  // namespace
 
@@ -58,7 +63,7 @@ LeaseRenewals::Ticket LeaseRenewals::Add(const Asker& asker, int64_t lease) {
   const int place = batch->request.ids_size();
   batch->request.add_ids(lease);
   batch->askers[asker].push_back(place);
-  Ticket ticket{batch, place, lease};
+  Ticket ticket{batch, place, lease, caller_.environment().scheduler.now()};
   if (!std::exchange(is_running_, true)) {
     scope_.Spawn("kv.lease_renewals", [this](Fiber& fiber) { Run(fiber); });
   }
@@ -71,6 +76,10 @@ edge::GrpcStatus LeaseRenewals::Await(Fiber& fiber, const Asker& asker, Ticket t
   const MonoTime deadline = fiber.now() + timeout_;
   for (bool has_caught_up = false;; ticket = Add(asker, ticket.lease)) {
     Batch& batch = *ticket.batch;
+    if (!batch.is_done.Wait(fiber, ticket.asked_at + kPromiseDelay) &&
+        TryPromise(fiber, asker, ticket.lease, response)) {
+      return {};
+    }
     batch.is_done.Wait(fiber);
     if (!batch.status.ok()) return batch.status;
     if (const auto refused = batch.refused.find(ticket.place); refused != batch.refused.end()) {
@@ -88,6 +97,34 @@ edge::GrpcStatus LeaseRenewals::Await(Fiber& fiber, const Asker& asker, Ticket t
       return {};
     }
   }
+}
+
+bool LeaseRenewals::TryPromise(Fiber& fiber, const Asker& asker, int64_t lease,
+                               etcdserverpb::LeaseKeepAliveResponse& response) {
+  if (waiting_.size() > kPromiseBatchesMax) return false;
+  const MonoTime deadline = Caller::LocalDeadline(fiber);
+  const auto status = caller_.group().Status(fiber, deadline);
+  // An entry that is not applied yet may revoke the lease.
+  if (!status.ok() || status->applied < status->commit) return false;
+  if (status->leader != caller_.self() && status->leader != NodeId(0)) return false;
+  Batch alone;
+  alone.request.add_ids(lease);
+  alone.askers[asker].push_back(0);
+  Judge(fiber, alone, deadline);
+  if (!alone.refused.empty()) return false;
+
+  const bool has_recent_grant =
+      granted_at_ && fiber.now() - *granted_at_ <= Milliseconds(LeaseGrace::kMarginMin);
+  etcdserverpb::LeaseKeepAliveRequest request;
+  request.set_id(lease);
+  const std::string body = (has_recent_grant ? '\1' : '\0') + request.SerializeAsString();
+  const Reply reply = caller_.Query(
+      fiber, EncodeCommandFor(Actor::Node(), CommandKind::kLeaseRenew, body), deadline);
+  etcdserverpb::LeaseKeepAliveResponse promise;
+  if (!reply.ok() || !Parse(reply.response(), promise) || promise.ttl() == 0) return false;
+  response = std::move(promise);
+  caller_.FillHeader(fiber, *response.mutable_header());
+  return true;
 }
 
 void LeaseRenewals::Run(Fiber& fiber) {

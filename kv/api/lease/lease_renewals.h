@@ -8,6 +8,7 @@
 #include <deque>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "framework/base/time.h"
@@ -42,6 +43,7 @@ class LeaseRenewals final {
     std::shared_ptr<Batch> batch;
     int place = 0;
     int64_t lease = 0;
+    MonoTime asked_at{};
   };
 
   // `agree`: see LeaseService::Agree. `timeout`: of a command.
@@ -56,10 +58,16 @@ class LeaseRenewals final {
   // Suspends until it is known what came of it. OK: `response` says it, with a complete header; a
   // lease that does not exist has no time to live. Refused: whoever asked may not write all keys of
   // the lease, or is no user.
+  // If the renewal is slow to commit, a leader may answer first (decision 130).
   edge::GrpcStatus Await(Fiber& fiber, const Asker& asker, Ticket ticket,
                          etcdserverpb::LeaseKeepAliveResponse& response);
+  // A grant has succeeded, which proves that there was a quorum after `proposed_at`.
+  void OnGranted(MonoTime proposed_at) { granted_at_ = proposed_at; }
 
  private:
+  // True: the lease will last for the TTL in `response`, even if its renewal never commits.
+  bool TryPromise(Fiber& fiber, const Asker& asker, int64_t lease,
+                  etcdserverpb::LeaseKeepAliveResponse& response);
   // Until there is nothing more to renew.
   void Run(Fiber& fiber);
   void Renew(Fiber& fiber, Batch& batch);
@@ -70,6 +78,7 @@ class LeaseRenewals final {
   std::function<edge::GrpcStatus(Fiber&, MonoTime)> agree_;
   Duration timeout_;
   std::deque<std::shared_ptr<Batch>> waiting_;  // the last may have room
+  std::optional<MonoTime> granted_at_;
   bool is_running_ = false;
   fiber::Scope scope_;
 };

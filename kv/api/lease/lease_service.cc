@@ -88,8 +88,10 @@ GrpcStatus LeaseService::Grant(const Call& call, etcdserverpb::LeaseGrantRequest
   if (GrpcStatus agreed = Agree(call.fiber, caller_.Deadline(call)); !agreed.ok()) return agreed;
   request.set_ttl(std::max(request.ttl(), ttl_min_));
   if (request.id() == 0) request.set_id(DrawId());
+  const MonoTime proposed_at = call.fiber.now();
   const Reply reply = caller_.Propose(call, CommandKind::kLeaseGrant, request.SerializeAsString());
   if (!reply.ok()) return reply.status();
+  renewals_.OnGranted(proposed_at);
   return Parse(reply.response(), *response) ? GrpcStatus() : ToGrpcStatus(kMalformed);
 }
 

@@ -14,14 +14,17 @@ inline constexpr uint32_t kLeaseGraceVersion = 9;
 struct LeaseGrace final {
   // gRPC clients wait up to 120 s, plus 20% of jitter, between attempts to connect.
   static constexpr int64_t kReconnectMax = 150'000;
+  // Every leader's margin is at least this, whatever its settings. Lessor::Promise relies on it.
+  static constexpr int64_t kMarginMin = 2000;
 
   int64_t resumed_at = 0;  // 0: there was no outage
   int64_t margin = 0;
 
-  // When a lease expires that was last renewed at `since` and would otherwise expire at `end`.
+  // When a lease expires that would otherwise expire at `end`.
   // The grace period starts no later than `end`, so any number of outages add at most one period.
-  int64_t Extend(int64_t since, int64_t ttl, int64_t end) const {
-    if (since >= resumed_at) return end;
+  // A renewal does not cut the period short, because the previous leader may have promised it.
+  int64_t Extend(int64_t ttl, int64_t end) const {
+    if (resumed_at == 0) return end;
     return std::max(end, std::min(resumed_at, end) + std::min(ttl, kReconnectMax) + margin);
   }
 

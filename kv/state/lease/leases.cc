@@ -47,13 +47,19 @@ int64_t Leases::Ttl(int64_t id) const {
 
 int64_t Leases::EndOf(const Lease& lease) const {
   const int64_t ttl = lease.ttl * kMillisecondsPerSecond;
-  return grace_.Extend(lease.since, ttl, untils_.at(lease.since).time + ttl);
+  return grace_.Extend(ttl, untils_.at(lease.since).time + ttl);
 }
 
 std::optional<int64_t> Leases::End(int64_t id) const {
   const auto found = leases_.find(id);
   if (found == leases_.end() || found->second.since == time()) return std::nullopt;
   return EndOf(found->second);
+}
+
+std::optional<int64_t> Leases::OriginalEnd(int64_t id) const {
+  if (!End(id).has_value()) return std::nullopt;
+  const Lease& lease = leases_.at(id);
+  return untils_.at(lease.since).time + lease.ttl * kMillisecondsPerSecond;
 }
 
 std::optional<int64_t> Leases::FirstEnd() const {
@@ -126,7 +132,7 @@ void Leases::Advance(int64_t to, int64_t until, machine::StoreTransaction& store
   if (!fresh_.empty()) {
     untils_[time()] = {until, static_cast<int64_t>(fresh_.size())};
     PutLeaseUntil(time(), until, store);
-    for (const auto& [ttl, id] : fresh_) ends_.emplace(until + ttl * kMillisecondsPerSecond, id);
+    for (const auto& [ttl, id] : fresh_) ends_.emplace(EndOf({ttl, time()}), id);
     fresh_.clear();
   }
   SetTime(to, store);

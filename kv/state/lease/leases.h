@@ -48,6 +48,8 @@ class Leases final {
   int64_t Ttl(int64_t id) const;
   // The lease time at which it ends; nothing if it is fresh, or not there.
   std::optional<int64_t> End(int64_t id) const;
+  // The same without any grace period.
+  std::optional<int64_t> OriginalEnd(int64_t id) const;
   bool has_fresh() const { return !fresh_.empty(); }
   // The end of the lease that ends first, of those that are not fresh.
   std::optional<int64_t> FirstEnd() const;

@@ -70,6 +70,8 @@ absl::Status Lessor::Load(Fiber& fiber, const machine::StoreView& view) {
   fresh_since_ = until_ = leases_.time();
   had_outage_ = true;
   has_grace_ = false;
+  confirmed_at_.reset();
+  promised_until_.clear();
   changed_.WakeAll();
   return absl::OkStatus();
 }
@@ -80,6 +82,7 @@ absl::StatusOr<std::string> Lessor::Apply(Fiber& fiber, CommandKind kind, std::s
                                           machine::StoreTransaction& store,
                                           const machine::ApplyContext& context) {
   has_grace_ = context.protocol_version() >= kLeaseGraceVersion;
+  applied_term_ = context.term();
   switch (kind) {
     case CommandKind::kLeaseGrant:
       // An outage before the only lease does not matter. But a new leader may apply older grants.
@@ -133,6 +136,7 @@ absl::StatusOr<std::string> Lessor::Renew(std::string_view body, machine::StoreT
   response.mutable_ttls()->Reserve(request->ids_size());
   for (const int64_t id : request->ids()) {
     const int64_t ttl = leases_.Renew(id, store);
+    promised_until_.erase(id);
     response.add_ttls(ttl);
     if (ttl > 0) ++counts_.leases_renewed;
   }
@@ -196,6 +200,7 @@ absl::StatusOr<int64_t> Lessor::End(Fiber& fiber, int64_t id, machine::StoreTran
     fiber.Yield();
   }
   leases_.Remove(id, store);
+  promised_until_.erase(id);
   ++counts_.leases_ended;
   counts_.deletes += static_cast<uint64_t>(deleted);
   return deleted;
@@ -253,6 +258,45 @@ absl::StatusOr<std::string> Lessor::QueryLeases(Fiber& fiber,
   return EncodeResponse(response);
 }
 
+// ---- Promises
+
+absl::StatusOr<std::string> Lessor::Promise(Fiber& fiber, std::string_view body,
+                                            const machine::StoreView& view) {
+  if (body.empty() || (body.front() != 0 && body.front() != 1))
+    return EncodeRefusal(kUnknownCommand);
+  const auto request = ParseMessage<etcdserverpb::LeaseKeepAliveRequest>(body.substr(1));
+  if (!request) return EncodeRefusal(kUnknownCommand);
+  ASSIGN_OR_RETURN(const Head head, ReadHead(fiber, view));
+  etcdserverpb::LeaseKeepAliveResponse response;
+  response.mutable_header()->set_revision(head.revision);
+  response.set_id(request->id());
+  if (CanPromise(request->id(), body.front() == 1, fiber.now())) {
+    response.set_ttl(leases_.Ttl(request->id()));
+    promised_until_[request->id()] = fiber.now() + Seconds(response.ttl());
+  }
+  return EncodeResponse(response);
+}
+
+// A later leader starts a grace period, and does so after our last committed command was proposed.
+// So the lease lasts for its TTL plus the margin from then.
+bool Lessor::CanPromise(int64_t id, bool has_recent_grant, MonoTime now) const {
+  if (!has_grace_ || applied_term_ != led_term_) return false;
+  if (!leases_.Has(id) || leases_.Ttl(id) * 1000 > LeaseGrace::kReconnectMax) return false;
+  const bool has_recent_tick =
+      confirmed_at_ && now - *confirmed_at_ <= Milliseconds(LeaseGrace::kMarginMin);
+  const std::optional<int64_t> end = leases_.OriginalEnd(id);
+  if (!end.has_value()) return has_recent_tick || has_recent_grant;
+  // Otherwise it has used a part of its grace period, or a tick in flight may expire it.
+  return has_recent_tick && *end > std::max(until_, attempts_.to);
+}
+
+bool Lessor::WouldBreakPromise(MonoTime now) const {
+  return std::ranges::any_of(promised_until_, [&](const auto& promise) {
+    const std::optional<int64_t> end = leases_.End(promise.first);
+    return now < promise.second && end.has_value() && *end <= clock_.Read(now);
+  });
+}
+
 // ---- The leader's duty
 
 MonoTime Lessor::NextTick() const {
@@ -291,6 +335,7 @@ bool Lessor::ProposeTick(Fiber& fiber, machine::Proposer& proposer, MonoTime due
   const MonoTime began = fiber.now();
   if (began - due > kTickLatenessMax) clock_.Limit(clock_.Read(due), began);
   had_outage_ |= pace.AddStall(began - due);
+  had_outage_ |= WouldBreakPromise(began);
   // Service ended before the next tick was due. The time until then counts, or frequent elections
   // would keep abandoned leases alive.
   if (had_outage_) clock_.Limit(leases_.time() + kRecordPause, began);
@@ -299,9 +344,11 @@ bool Lessor::ProposeTick(Fiber& fiber, machine::Proposer& proposer, MonoTime due
   tick.set_to(clock_.Read(began));
   tick.set_until(tick.to() + pace.allowance() / Milliseconds(1));
   if (had_outage_) {
-    tick.set_grace_margin(
-        static_cast<uint32_t>(kMarginElections * election_timeout_ / Milliseconds(1)));
+    const int64_t margin = kMarginElections * election_timeout_ / Milliseconds(1);
+    tick.set_grace_margin(static_cast<uint32_t>(std::max(margin, LeaseGrace::kMarginMin)));
   }
+  if (attempts_.from != tick.from()) attempts_ = {.from = tick.from(), .began = began};
+  attempts_.to = std::max(attempts_.to, tick.to());
   const auto outcome = proposer.Propose(fiber, EncodeCommand(CommandKind::kLeaseTick, tick),
                                         began + pace.patience());
   if (!outcome.ok()) {
@@ -317,6 +364,7 @@ bool Lessor::ProposeTick(Fiber& fiber, machine::Proposer& proposer, MonoTime due
   // A tick that was overtaken has done nothing.
   if (is_accepted && (has_grace_ ? !decoded->body.empty() : leases_.time() == tick.to()))
     had_outage_ = false;
+  if (is_accepted && !had_outage_) confirmed_at_ = attempts_.began;
   had_outage_ |= pace.AddStall(fiber.now() - began);
   pace.OnApplied(fiber.now() - began);
   return is_accepted;

@@ -4,9 +4,11 @@
 #define LOCKSTEP_KV_STATE_LEASE_LESSOR_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
+#include "absl/container/btree_map.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "framework/base/time.h"
@@ -57,6 +59,12 @@ class Lessor final {
   // kLeaseTimeToLive and kLeases. May suspend.
   absl::StatusOr<std::string> Query(Fiber& fiber, CommandKind kind, std::string_view body,
                                     const machine::StoreView& view, ResponseMeter* meter = nullptr);
+  // kLeaseRenew as a query: promises that a lease lasts for its TTL from now, even if no renewal
+  // commits (decision 130). `body` is a byte and a LeaseKeepAliveRequest. The byte is 1 if this
+  // replica has applied a grant that was proposed within LeaseGrace::kMarginMin.
+  // Answers a LeaseKeepAliveResponse, whose TTL is 0 if nothing is promised.
+  absl::StatusOr<std::string> Promise(Fiber& fiber, std::string_view body,
+                                      const machine::StoreView& view);
 
   // Proposes ticks for as long as this replica leads: soon after a grant or renewal, when a lease
   // ends, and now and then, so that a replica that starts anew knows about what time it is. None
@@ -82,6 +90,9 @@ class Lessor final {
   // A lease was granted or renewed.
   void NoteFresh(bool had_fresh, MonoTime now);
   int64_t SecondsLeft(int64_t id, MonoTime now) const;
+  bool CanPromise(int64_t id, bool has_recent_grant, MonoTime now) const;
+  // Whether a tick without a grace period would now expire a lease before its promised time.
+  bool WouldBreakPromise(MonoTime now) const;
   // Proposes the tick that was due at `due`. False if it was refused. Suspends.
   bool ProposeTick(Fiber& fiber, machine::Proposer& proposer, MonoTime due, TickPace& pace);
   // When the leader has to propose the next tick. REQUIRES: there are leases.
@@ -101,6 +112,17 @@ class Lessor final {
   int64_t until_ = 0;         // of the last tick
   int64_t fresh_since_ = 0;   // by clock_, while there are fresh leases
   fiber::WaitQueue changed_;  // NextTick may be earlier than it was
+
+  // This replica's latest attempts to advance lease time from one value.
+  struct TickAttempts final {
+    int64_t from = -1;
+    int64_t to = 0;    // the highest
+    MonoTime began{};  // the first
+  };
+  TickAttempts attempts_;
+  std::optional<MonoTime> confirmed_at_;  // when it proposed its last tick that took effect
+  uint64_t applied_term_ = 0;             // of the last lease command
+  absl::btree_map<int64_t, MonoTime> promised_until_;  // by lease, until it is renewed or ends
 };
 
 }  // namespace lockstep::kv

@@ -76,15 +76,17 @@ TEST_F(LessorTest, AnyNumberOfOutagesAddOneGracePeriod) {
   EXPECT_TRUE(List().empty());
 }
 
-TEST_F(LessorTest, ARenewalEndsTheGracePeriodAndASmallerMarginDoesNot) {
+TEST_F(LessorTest, NeitherARenewalNorASmallerMarginShortensTheGracePeriod) {
   Grant(7, 10);
   Grant(8, 10);
   TickTo(1000, /*grace_margin=*/5000);
   TickTo(1001, /*grace_margin=*/100);
   Renew({8});
   TickTo(2000);
-  TickTo(15'999);
-  EXPECT_EQ(List(), std::vector<int64_t>{7});
+  TickTo(16'000);
+  EXPECT_EQ(List(), (std::vector<int64_t>{7, 8}));
+  TickTo(16'001);
+  EXPECT_TRUE(List().empty());
 }
 
 TEST_F(LessorTest, ALongLeaseGetsOnlyTheTimeToReconnect) {

@@ -73,6 +73,14 @@ void LeaseKeepsItsAge(ApiScript& api) {
     const int64_t left = SecondsLeftOf(api, 2);
     api.Require(left > 570 && left <= 596, "the lease is at least four seconds old");
   }
+  // A leader without a quorum still answers for a lease that a grace period covers.
+  api.node = api.Leader();
+  api.Succeed("Lease/LeaseGrant", LeaseOf(3, 5));
+  api.Isolate(api.node);
+  const auto stream = api.Open("Lease/LeaseKeepAlive", Numbers(3));
+  api.Expect(api.Next<pb::LeaseKeepAliveResponse>(stream).ttl(), 5);
+  api.Send(stream, Numbers(1));
+  api.ExpectSilence(stream, Milliseconds(500));
 }
 
 // A holder may need a whole TTL to come back, however little was left when the outage began.

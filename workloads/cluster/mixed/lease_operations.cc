@@ -61,6 +61,9 @@ void KeepAlive(Turn& turn) {
     requests.push_back(request.SerializeAsString());
   }
   const Reply reply = turn.Stream(kLease + "LeaseKeepAlive", requests);
+  // A leader waits 100 ms, by its own clock, before it answers without a commit.
+  const bool was_slow = turn.stage.referee.now_ns() - reply.called_ns >=
+                        100 * (1'000'000 - turn.stage.referee.clocks.drift_ppm);
   turn.Require(!reply.ok() || reply.messages.size() == requests.size(), reply,
                "did not answer each renewal once");
   for (size_t i = 0; i < requests.size(); ++i) {
@@ -78,10 +81,13 @@ void KeepAlive(Turn& turn) {
       });
     }
     const auto response = Parse<pb::LeaseKeepAliveResponse>(reply.messages[i]);
-    const bool is_logged =
-        IsExplained(turn, {reply.during.first + 1, reply.during.last},
-                    [&](const State& state) { return Renews(state, id, response.ttl()); });
-    turn.Require(is_logged && response.id() == id, reply,
+    const Window during{reply.during.first + 1, reply.during.last};
+    const auto renews = [&](const State& state) { return Renews(state, id, response.ttl()); };
+    const bool is_backed = turn.ledger.Any(during, renews) ||
+                           (was_slow && turn.ledger.OnPromised(id, response.ttl(), reply.called_ns,
+                                                               reply.local.first)) ||
+                           IsExplained(turn, during, renews);
+    turn.Require(is_backed && response.id() == id, reply,
                  "acknowledged a renewal that is not in the log");
     turn.Require(
         turn.ledger.Any(reply.local, [&](const State& state) { return access(state).code == 0; }),

@@ -26,6 +26,7 @@ void LeaseOutages::OnEntry(Duration now, uint64_t term) {
   for (auto& [id, lease] : leases_) {
     lease.longest_silence = std::max(lease.longest_silence, now - now_);
     lease.saw_election |= term != term_;
+    if (lease.served_end <= now) rescue_until_ = now + kCountedSilenceMax;
   }
   if (leases_.empty()) graced_term_ = term;
   now_ = now;
@@ -36,19 +37,25 @@ void LeaseOutages::OnRenewed(int64_t id, Duration ttl) {
   leases_[id] = {.window = std::min(ttl, kReconnectWindowMax), .served_end = now_ + Shortest(ttl)};
 }
 
+void LeaseOutages::OnPromised(int64_t id, Duration called, Duration ttl) {
+  Duration& end = leases_.at(id).promised_end;
+  end = std::max(end, called + Shortest(ttl));
+}
+
 std::optional<std::string> LeaseOutages::OnTick(const kv::internal::LeaseTick& tick,
                                                 const std::map<int64_t, int64_t>& ttls,
                                                 bool is_calm) {
   const Duration allowance = Milliseconds(tick.until() - tick.to());
   const Duration in_flight = allowance + std::exchange(last_allowance_, allowance);
-  // Without faults, only a new leader has a reason.
-  const bool may_extend =
-      tick.grace_margin() > 0 && (std::exchange(graced_term_, term_) != term_ || !is_calm);
+  // Without faults, only a new leader has a reason, or one that may have promised a due lease.
+  const bool may_extend = tick.grace_margin() > 0 && (std::exchange(graced_term_, term_) != term_ ||
+                                                      !is_calm || now_ < rescue_until_);
+  if (may_extend) margin_end_ = std::max<int64_t>(margin_end_, tick.to() + tick.grace_margin());
   std::optional<std::string> verdict;
   for (auto& [id, lease] : leases_) {
     const Duration silence = Shortest(std::exchange(lease.longest_silence, {})) - in_flight;
     lease.served_end += std::max(Duration(0), silence - kCountedSilenceMax);
-    const Duration left = std::max(lease.served_end, lease.grace_end) - now_;
+    const Duration left = std::max({lease.served_end, lease.grace_end, lease.promised_end}) - now_;
     if (!ttls.contains(id)) {
       marks::Sometimes(lease.grace_end > lease.served_end, {"kv.lease_ended_after_grace"});
       if (left > Duration(0))
@@ -61,6 +68,8 @@ std::optional<std::string> LeaseOutages::OnTick(const kv::internal::LeaseTick& t
     if (had_outage && has_grace_)
       lease.grace_end = std::min(now_, lease.served_end) + Shortest(lease.window);
     if (may_extend) lease.grace_max = lease.window + Milliseconds(tick.grace_margin());
+    // A lease that is granted or renewed within the margin gets the rest of it.
+    lease.grace_max = std::max(lease.grace_max, Milliseconds(margin_end_ - tick.to()));
   }
   std::erase_if(leases_, [&](const auto& lease) { return !ttls.contains(lease.first); });
   return verdict;

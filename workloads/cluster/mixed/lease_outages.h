@@ -30,6 +30,11 @@ class LeaseOutages final {
   std::optional<std::string> OnTick(const kv::internal::LeaseTick& tick,
                                     const std::map<int64_t, int64_t>& ttls, bool is_calm);
 
+  // A renewal that was sent at `called` was answered, and may never be in the log.
+  void OnPromised(int64_t id, Duration called, Duration ttl);
+  // The true time in which the fastest clock counts `time`.
+  Duration Shortest(Duration time) const;
+
   // Whether the members have agreed on a protocol with grace periods.
   bool has_grace() const { return has_grace_; }
   void set_has_grace(bool has_grace) { has_grace_ = has_grace; }
@@ -42,18 +47,18 @@ class LeaseOutages final {
     Duration served_end{0};  // the earliest time at which it has had service for its TTL
     Duration grace_end{0};
     Duration grace_max{0};
+    Duration promised_end{0};
     // Since the last tick or renewal:
     Duration longest_silence{0};
     bool saw_election = false;
   };
 
-  // The true time in which the fastest clock counts `time`.
-  Duration Shortest(Duration time) const;
-
   const sim::ClockBudget& clocks_;
   std::map<int64_t, Lease> leases_;
   Duration now_{0};
   Duration last_allowance_{0};
+  int64_t margin_end_ = 0;    // in lease time
+  Duration rescue_until_{0};  // a lease was due a moment before
   uint64_t term_ = 0;
   uint64_t graced_term_ = 0;
   bool has_grace_ = false;

@@ -25,6 +25,8 @@ constexpr int64_t kLeaseRoundingNs = 20'000'000;
 constexpr int64_t kLeaseLateNs = 3'000'000'000;
 // The tick that a lease counts from and the tick that ends it, each as slow as LostTime allows.
 constexpr int64_t kLeaseTicksNs = 1'500'000'000;
+// For so long, a leader without a quorum may miss a revoke.
+constexpr int64_t kMissedRevokeNs = 2'000'000'000;
 
 template <typename Request>
 std::string Unhashed(AuthOp op, std::string_view body) {
@@ -168,6 +170,34 @@ void Ledger::TimeLeases(State& state, const Answer& answer) {
   }
   std::erase_if(state.safe_until_ns,
                 [&](const auto& lease) { return !ttls.contains(lease.first); });
+}
+
+bool Ledger::OnPromised(int64_t id, int64_t ttl, int64_t called_ns, size_t oldest) {
+  const int64_t missed_ns =
+      kMissedRevokeNs + kMissedRevokeNs / 1'000'000 * 2 * referee_.clocks.drift_ppm;
+  std::optional<size_t> last;  // that has the lease
+  for (size_t i = oldest; i <= position(); ++i) {
+    if (ttl == 0 || at(i).model.keys().LeaseTtls()[id] != ttl) continue;
+    // A leader whose clock stood still cannot know how old its state is.
+    if (referee_.clocks.freezes) return true;
+    if (i < position()) {
+      const State& next = at(i + 1);
+      if (next.applied_ns < called_ns - missed_ns) continue;
+      if (next.command.starts_with(static_cast<char>(CommandKind::kLeaseRevoke)) &&
+          !next.safe_until_ns.contains(id))
+        return true;
+    }
+    last = i;
+  }
+  if (!last) return false;
+  // One leader measures the margin, and another grants it. Their clocks may drift apart.
+  const int64_t from_ns = called_ns - (missed_ns - kMissedRevokeNs);
+  if (*last == position()) {
+    outages_.OnPromised(id, Nanoseconds(from_ns), Seconds(ttl));
+  } else if (at(*last + 1).applied_ns < from_ns + outages_.Shortest(Seconds(ttl)).count()) {
+    Fail("lease: not early", absl::StrCat("lease ", id, " expired before its promised time"));
+  }
+  return true;
 }
 
 void Ledger::OnLeaderWrote(int64_t called_ns, uint64_t term) {

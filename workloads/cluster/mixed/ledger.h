@@ -74,6 +74,10 @@ class Ledger final {
   // The leader has just acknowledged a write. While it does that promptly, it must also expire
   // leases on time. REQUIRES: clocks keep their bounds, and disks have space.
   void OnLeaderWrote(int64_t called_ns, uint64_t term);
+  // A node in a state from `oldest` on has answered a renewal that may never be in the log. False
+  // if no such lease existed shortly before the call. Otherwise it must last for `ttl` from the
+  // call.
+  bool OnPromised(int64_t id, int64_t ttl, int64_t called_ns, size_t oldest);
   void Fail(const std::string& oracle, const std::string& verdict) const;
 
   size_t position() const { return states_.size() - 1; }
