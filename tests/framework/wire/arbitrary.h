@@ -115,7 +115,9 @@ class Arbitrary final {
                      static_cast<uint32_t>(Number()),
                      Some<Start>([&] {
                        return Start{Number(), Number(), Number()};
-                     })};
+                     }),
+                     Number(),
+                     Below(2) == 1};
       case 1:
         return RaftMessages{Some<GroupMessage>([&] { return Message(); })};
       case 2:
@@ -144,11 +146,11 @@ class Arbitrary final {
       case 7:
         return SnapshotResult{Flag(), Bytes()};
       case 8:
-        return HelloAnswer{static_cast<HelloRefusal>(Below(7)), Bytes(), Bytes()};
+        return HelloAnswer{static_cast<HelloRefusal>(Below(7)), Bytes(), Bytes(), Number()};
       case 9:
         return SnapshotResume{Number(), Number(), Number()};
       case 10:
-        return Progress{Number(), static_cast<int64_t>(Number())};
+        return Progress{Number(), static_cast<int64_t>(Number()), Number()};
       case 12:
         return Question{GroupId(Number()), Number(), raft::Term(Number()), Number(),
                         NodeId(Number())};

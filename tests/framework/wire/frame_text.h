@@ -22,10 +22,10 @@ class FrameText final {
 
   void operator()(const Hello& f) {
     Line("hello", f.protocol_version, f.cluster, f.node, f.shard, static_cast<int>(f.purpose), f.to,
-         f.directory, f.expected_directory, f.address);
+         f.directory, f.expected_directory, f.address, f.history, f.wants_report);
     for (const Start& one : f.starts) Line("start", one.number, one.id, one.batch);
   }
-  void operator()(const Progress& f) { Line("progress", f.batch, f.wall_ns); }
+  void operator()(const Progress& f) { Line("progress", f.batch, f.wall_ns, f.history); }
   void operator()(const Question& f) {
     Line("question", f.group, f.id, f.term, f.count, f.replica);
   }
@@ -63,7 +63,7 @@ class FrameText final {
   void operator()(const SnapshotEnd& f) { Line("end", f.rows, f.checksum); }
   void operator()(const SnapshotResult& f) { Line("result", f.ok, f.error); }
   void operator()(const HelloAnswer& f) {
-    Line("hello answer", static_cast<int>(f.refusal), f.error, f.info);
+    Line("hello answer", static_cast<int>(f.refusal), f.error, f.info, f.history);
   }
 
   void operator()(const raft::VoteRequest& m) {
