@@ -180,7 +180,12 @@ absl::Status SlotManager::ListGroups(Fiber& fiber, MonoTime deadline,
 
 absl::StatusOr<int64_t> SlotManager::PrepareBackup(Fiber& fiber, MonoTime deadline) {
   RETURN_IF_ERROR(groups_.ReadMap(fiber, /*is_linearizable=*/true, deadline));
-  if (groups_.map().version == 0) return absl::UnavailableError("the slots are being created");
+  while (groups_.map().version == 0) {
+    if (fiber.now() + kMapLookPause >= deadline)
+      return absl::UnavailableError("the slots are being created");
+    fiber.SleepFor(kMapLookPause);
+    RETURN_IF_ERROR(groups_.ReadMap(fiber, /*is_linearizable=*/true, deadline));
+  }
   relay_.PauseAll(fiber);
   return std::max<int64_t>(1, groups_.environment().clock.Wall().ns);
 }
