@@ -74,6 +74,7 @@ void LeaseKeepsItsAge(ApiScript& api) {
     api.Require(left > 570 && left <= 596, "the lease is at least four seconds old");
   }
   // A leader without a quorum still answers for a lease that a grace period covers.
+  api.node = 1;
   api.node = api.Leader();
   api.Succeed("Lease/LeaseGrant", LeaseOf(3, 5));
   api.Isolate(api.node);
