@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "framework/base/limits.h"
+#include "framework/members/envelope.h"
 #include "tests/framework/replica/replica_group.h"
 
 namespace lockstep::replica {
@@ -151,7 +152,9 @@ TEST_F(GroupStamps, ADeposedLeaderRefusesWhatWaitsAndDrawsNoMore) {
 TEST_F(GroupStamps, TheBytesThatWaitForStampsAreBounded) {
   constexpr size_t kBytes = size_t{1} << 16;
   wire::Forward forward{ReplicaGroup::kId, SessionId(9), {}, {}};
-  forward.items = {{RequestNumber(1), std::make_shared<const std::string>(kBytes, '.')}};
+  const std::string command(kBytes - kEnvelopeHeaderBytes, '.');
+  const Envelope request{EnvelopeKind::kCommand, SessionId(9), RequestNumber(1), {}, {}, command};
+  forward.items = {{request.number, std::make_shared<const std::string>(EncodeEnvelope(request))}};
   delay_ = Milliseconds(50);
   HoldRefusals();
   group_.BeginProposal(1, "a");

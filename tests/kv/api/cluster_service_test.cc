@@ -15,7 +15,7 @@ TEST_F(ClusterServiceTest, MemberListHasNoRevision) {
   etcdserverpb::MemberListRequest request;
   request.set_linearizable(true);
   ASSERT_TRUE(Call("/etcdserverpb.Cluster/MemberList", request).ok());
-  EXPECT_TRUE(group_.has_caught_up);
+  EXPECT_EQ(group_.last_consistency, replica::Consistency::kLinearizable);
   const auto list = Parsed<etcdserverpb::MemberListResponse>();
   EXPECT_EQ(list.header().revision(), 0);
   EXPECT_EQ(list.header().member_id(), 22u);
