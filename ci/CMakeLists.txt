@@ -33,7 +33,7 @@ lockstep_check(check_unwinding e2e 120 ci/check_unwinding.sh
 set(sim $<TARGET_FILE:lockstep-sim>)
 lockstep_check(sim_fixed_seeds sim 1200
   ${sim} --short --workload kv --seed 1 --seeds ${LOCKSTEP_SEEDS_FIXED} --require-marks)
-lockstep_check(sim_default_seeds sim 1200 ${sim} --short --seed 7000101 --seeds 200 --require-marks)
+lockstep_check(sim_default_seeds sim 1200 ${sim} --short --seed 7000101 --seeds 300 --require-marks)
 lockstep_check(sim_found_seeds sim 600 ci/found_seeds.sh ${sim})
 lockstep_check(sim_fresh_seeds sim 1200 ci/fresh_seeds.sh ${sim} ${LOCKSTEP_SEEDS_FRESH} --workload kv)
 lockstep_check(sim_fresh_default_seeds sim 1200 ci/fresh_seeds.sh ${sim} 50)
