@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Many calls on one gRPC connection, as kube-apiserver makes them: none starves another, and memory stays bounded."""
 
 import collections
