@@ -524,7 +524,8 @@ def slots_keep_their_rows(tools, directory):
         with open_ledger(tools, directory, name) as cluster:
             node = cluster.nodes[0]
             if name == "restored":
-                restore_backup(tools, node, directory + "/ledger.backup")
+                done = run(node.command + ["--restore-from", directory + "/ledger.backup"])
+                check(done.returncode == 0, done.stderr)
             cluster.start()
             tools.await_leader(cluster.nodes)
             finish = [tools.lockstep, "upgrade", "finish", "--endpoints", cluster.endpoints()]
@@ -538,9 +539,8 @@ def a_hub_keeps_its_users_and_erasures(tools, directory):
     unpack("32f8073c", directory)
     with open_hub(tools, directory) as hub:
         hub.start()
-        tools.await_leader(hub.nodes)
         must_run(tools, "docs", "init", directory + "/phone")
-        check(sync_user(tools, directory, hub.nodes[0], "ann", "phone").returncode == 0, "Ann's token is refused")
+        wait_until("a sync with Ann's token", lambda: sync_user(tools, directory, hub.nodes[0], "ann", "phone").returncode == 0)
         check("E_ERASED" in sync_user(tools, directory, hub.nodes[0], "bob", "bob").stderr, "Bob's erasure is forgotten")
         notes = [answer_to(tools, directory, ["docs", "find", "{directory}/" + store, "notes", "{}"]) for store in ("phone", "bob")]
         check(notes == [[{"_id": "ann"}], []], notes)
