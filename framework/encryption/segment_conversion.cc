@@ -44,16 +44,6 @@ std::string HeaderWithoutData(std::string_view bytes) {
   return start;
 }
 
-// Recovery could correct it, but not after the batch was converted as a corrupt one.
-void CorrectLastBatch(const replica::LogIdentity& identity, uint64_t sequence, std::string& bytes) {
-  const auto segment = replica::ScanSegment(identity, sequence, 0, bytes);
-  if (!segment.ok() || !segment->begun || segment->later) return;
-  const auto batch =
-      replica::CorrectFlippedBit(replica::PlaceSeed(identity, sequence, segment->end),
-                                 std::string_view(bytes).substr(segment->end));
-  if (batch) bytes.replace(segment->end, batch->size(), *batch);
-}
-
 class SegmentBuilder final {
  public:
   SegmentBuilder(const FileRewriter& rewriter, const replica::LogIdentity& identity,
@@ -111,7 +101,9 @@ absl::Status ConvertSegment(Fiber& fiber, const FileRewriter& rewriter, const st
                             const replica::LogIdentity& identity, uint64_t sequence) {
   ASSIGN_OR_RETURN(replica::SegmentBytes file,
                    replica::ReadSegmentFile(fiber, rewriter.disk(), path));
-  CorrectLastBatch(identity, sequence, file.bytes);
+  // Recovery could correct it, but not after the batch was converted as a corrupt one.
+  if (const auto scanned = replica::ScanSegment(identity, sequence, 0, file.bytes); scanned.ok())
+    replica::CorrectLastBatch(identity, sequence, *scanned, file.bytes);
   ASSIGN_OR_RETURN(const replica::SegmentParts parts,
                    replica::ScanParts(identity, sequence, file.bytes));
   // The disk may return those bytes later, so their key must not be dropped. All batches of a

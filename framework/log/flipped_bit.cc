@@ -1,7 +1,9 @@
 #include "framework/log/flipped_bit.h"
 
 #include <cstring>
+#include <optional>
 #include <span>
+#include <string_view>
 
 #include "framework/log/log_format.h"
 
@@ -21,8 +23,6 @@ bool FlipUntil(std::span<std::byte> bytes, const Predicate& is_intact) {
   return false;
 }
 
-}  // namespace
-
 std::optional<std::string> CorrectFlippedBit(uint64_t place_seed, std::string_view bytes) {
   BatchHeader header{};
   if (bytes.size() < sizeof(header)) return std::nullopt;
@@ -40,6 +40,18 @@ std::optional<std::string> CorrectFlippedBit(uint64_t place_seed, std::string_vi
                                       FlipUntil(std::as_writable_bytes(std::span(body)), has_body);
   if (!is_corrected) return std::nullopt;
   return std::string(reinterpret_cast<const char*>(&header), sizeof(header)) + body;
+}
+
+}  // namespace
+
+bool CorrectLastBatch(const LogIdentity& identity, uint64_t sequence, const ScannedSegment& segment,
+                      std::string& bytes) {
+  if (!segment.begun || segment.later) return false;
+  const std::optional<std::string> batch = CorrectFlippedBit(
+      PlaceSeed(identity, sequence, segment.end), std::string_view(bytes).substr(segment.end));
+  // In place, because `segment` points into the bytes.
+  if (batch) batch->copy(bytes.data() + segment.end, batch->size());
+  return batch.has_value();
 }
 
 }  // namespace lockstep::replica

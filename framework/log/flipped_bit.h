@@ -4,17 +4,20 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <optional>
 #include <string>
-#include <string_view>
+
+#include "framework/log/log_scan.h"
 
 namespace lockstep::replica {
 
 // The search takes quadratic time, and runs on the loop.
 inline constexpr size_t kCorrectedBodyBytesMax = 4096;
 
-// The intact batch that differs from the start of `bytes` in exactly one bit, if there is one.
-std::optional<std::string> CorrectFlippedBit(uint64_t place_seed, std::string_view bytes);
+// Corrects the batch that follows the intact ones of `segment`, which is a scan of `bytes`, if it
+// is the last one there and differs from an intact batch in exactly one bit. False if nothing
+// changed.
+bool CorrectLastBatch(const LogIdentity& identity, uint64_t sequence, const ScannedSegment& segment,
+                      std::string& bytes);
 
 }  // namespace lockstep::replica
 

@@ -114,20 +114,17 @@ class Recovery final {
     return size_t{0};
   }
 
-  // Corrects only the log's last batch, because Seal rewrites only that segment.
+  // A correction counts only in the log's last batch, because Seal rewrites only that segment.
   absl::StatusOr<ScannedSegment> ScanAndCorrect(Fiber& fiber, uint64_t sequence,
                                                 const std::vector<uint64_t>& sequences,
                                                 std::string& bytes) {
     ASSIGN_OR_RETURN(ScannedSegment segment,
                      ScanSegment(identity_, sequence, log_.last_batch + 1, bytes));
-    if (!segment.begun || segment.later) return segment;
+    if (!CorrectLastBatch(identity_, sequence, segment, bytes)) return segment;
     SegmentHeader header{};
     std::memcpy(&header, bytes.data(), sizeof(header));
     // FindRestart has passed it over, and it must not be replayed on top of older segments.
     if (BeginsAnew(header, sequence) && sequence != sequences.front()) return segment;
-    const std::optional<std::string> batch = CorrectFlippedBit(
-        PlaceSeed(identity_, sequence, segment.end), std::string_view(bytes).substr(segment.end));
-    if (!batch) return segment;
     if (sequence != sequences.back()) {
       ASSIGN_OR_RETURN(const auto next,
                        ReadSegmentStart(fiber, disk_, Path(sequence + 1), sizeof(header)));
@@ -135,7 +132,6 @@ class Recovery final {
     }
     marks::Reach({"log.bit_corrected"});
     log_.has_corrected_bit = true;
-    bytes.replace(segment.end, batch->size(), *batch);
     return ScanSegment(identity_, sequence, log_.last_batch + 1, bytes);
   }
 
