@@ -15,10 +15,13 @@
 #include "absl/strings/str_split.h"
 #include "disk/directories.h"
 #include "disk/errno_status.h"
+#include "disk/file_birth.h"
 #include "disk/pinned_paths.h"
 #include "disk/posix_file.h"
 #include "framework/base/check.h"
+#include "framework/base/checksum.h"
 #include "framework/base/status_macros.h"
+#include "framework/runtime/file_origin.h"
 
 namespace lockstep::disk {
 namespace {
@@ -78,6 +81,25 @@ std::function<bool()> DeletionCheck(int fd, const PinnedPaths::Place& log_direct
   return [fd] { return IsUnlinked(fd); };
 }
 
+class FileWithOrigin final : public PosixFile, public runtime::FileOrigin {
+ public:
+  FileWithOrigin(runtime::Offload& offload, Lane lane, int fd, const std::string& path,
+                 std::function<bool()> is_deleted)
+      : PosixFile(offload, lane, fd, path, std::move(is_deleted)),
+        threads_(offload),
+        full_path_(path) {}
+
+  uint64_t Origin(Fiber& fiber) override {
+    std::string birth;
+    threads_.Run(fiber, Lane::kGeneral, [&] { birth = FileBirthBlocking(full_path_); });
+    return birth.empty() ? 0 : base::Checksum64(birth);
+  }
+
+ private:
+  runtime::Offload& threads_;
+  const std::string full_path_;
+};
+
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<PosixDisk>> PosixDisk::OpenBlocking(runtime::Offload& offload,
@@ -128,8 +150,8 @@ absl::StatusOr<std::unique_ptr<runtime::File>> PosixDisk::Open(Fiber& fiber,
     }
   });
   RETURN_IF_ERROR(StatusOf(error, mode == OpenMode::kCreate ? "create" : "open", path));
-  return std::make_unique<PosixFile>(offload_, LaneOf(path), std::exchange(opened.fd, -1),
-                                     FullPath(path), std::move(is_deleted));
+  return std::make_unique<FileWithOrigin>(offload_, LaneOf(path), std::exchange(opened.fd, -1),
+                                          FullPath(path), std::move(is_deleted));
 }
 
 absl::Status PosixDisk::Rename(Fiber& fiber, const std::string& from, const std::string& to) {

@@ -17,7 +17,7 @@ namespace lockstep::disk {
 // the next sync is a success though the data is gone. So after a failed sync every later one fails;
 // but where it found no space (RESOURCE_EXHAUSTED), cutting the file before all that was written
 // since the last good one ends that (docs/decisions/0037-want-of-space-at-a-data-sync.md).
-class PosixFile final : public runtime::File {
+class PosixFile : public runtime::File {
  public:
   // Takes over `fd`; `lane` is for WriteAndSync. That call fails with FAILED_PRECONDITION if
   // `is_deleted` returns true after the sync.

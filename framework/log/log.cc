@@ -161,7 +161,7 @@ absl::Status Log::Core::Open(Fiber& fiber, std::map<GroupId, RecoveredGroup>* re
   segments_.NoteOpened(opened_);
   if (options_.mark_sync_delay > Duration(0)) {
     mark_ = std::make_unique<SyncMarkWriter>(environment_, options_.directory, identity_);
-    mark_->Open(fiber);
+    mark_->Open(fiber, last_batch_);
     // A recovered batch may be acknowledged now, even if it never was before.
     for (const auto& [id, group] : segments_.groups()) mark_->SetBallot(id, group.hard_state);
     mark_->Advance(last_batch_);

@@ -26,6 +26,20 @@ absl::Status Damaged(absl::string_view path, uint64_t offset, absl::string_view 
   return absl::DataLossError(absl::StrCat(path, " at offset ", offset, ": ", what));
 }
 
+// Whether what follows the intact batches could come from copying the file while it was written.
+// The copy then has a size that the file once had, and sees a write in progress page by page.
+bool MayEndAsCopied(uint64_t place_seed, uint64_t end, std::string_view bytes) {
+  constexpr uint64_t kCachePageBytes = 4096;
+  if (bytes.size() % kLogAlignment != 0) return false;
+  BatchHeader header{};
+  if (bytes.size() < end + sizeof(header)) return true;
+  std::memcpy(&header, bytes.data() + end, sizeof(header));
+  // A recycled file may hold anything there.
+  if (header.checksum != HeaderChecksum(header, place_seed)) return true;
+  const uint64_t last = end + sizeof(header) + header.body_bytes - 1;
+  return last >= bytes.size() || last / kCachePageBytes != end / kCachePageBytes;
+}
+
 // Reads the segments in order, trusting nothing; changes files only once all of it made sense.
 class Recovery final {
  public:
@@ -52,6 +66,8 @@ class Recovery final {
       ASSIGN_OR_RETURN(const ScannedSegment segment,
                        ScanAndCorrect(fiber, sequences[i], sequences, bytes));
       RETURN_IF_ERROR(CheckDamage(sequences[i], segment, file));
+      may_end_as_copied_ &=
+          MayEndAsCopied(PlaceSeed(identity_, sequences[i], segment.end), segment.end, bytes);
       // A header without a batch is where a crash left the first write of a segment. Keeping it
       // would leave a log that begins with nothing, once the older segments are dropped.
       const bool is_empty = segment.batches.empty() && i > 0 && i + 1 == sequences.size();
@@ -84,7 +100,7 @@ class Recovery final {
   absl::StatusOr<std::vector<uint64_t>> ListSegments(Fiber& fiber) {
     ASSIGN_OR_RETURN(std::vector<std::string> names, disk_.List(fiber, directory_));
     if (std::ranges::any_of(names, IsSyncMarkName)) {
-      synced_batch_ = ReadSyncMark(fiber, disk_, directory_, identity_).batch;
+      mark_ = ReadSyncMark(fiber, disk_, directory_, identity_);
       // If a writer is running, the mark must be older than the list.
       ASSIGN_OR_RETURN(names, disk_.List(fiber, directory_));
     }
@@ -136,11 +152,12 @@ class Recovery final {
   }
 
   absl::Status CheckEnd() const {
-    if (log_.last_batch >= synced_batch_) return absl::OkStatus();
+    if (log_.last_batch >= mark_.batch) return absl::OkStatus();
+    if (mark_.is_copy && may_end_as_copied_ && log_.last_batch > 0) return absl::OkStatus();
     if (mutant::Enabled(mutant::kM22DamageTakenForTornTail)) return absl::OkStatus();
     marks::Reach({"log.lost_end_found"});
     return absl::DataLossError(absl::StrCat(
-        directory_, " has lost its end: batches ", log_.last_batch + 1, " to ", synced_batch_,
+        directory_, " has lost its end: batches ", log_.last_batch + 1, " to ", mark_.batch,
         " were synced, but are damaged or missing (only without peers, deleting SYNCED.* there "
         "accepts the loss: see docs/operations/storage.md, \"The end of the log\")"));
   }
@@ -241,7 +258,8 @@ class Recovery final {
   uint64_t end_ = 0;          // of the batches in the newest begun segment so far
   std::string newest_bytes_;  // of that segment, up to there
   bool tail_unreadable_ = false;
-  uint64_t synced_batch_ = 0;  // by the sync mark
+  bool may_end_as_copied_ = true;
+  SyncMark mark_;
 };
 
 }  // namespace

@@ -7,6 +7,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/log/log_names.h"
 #include "framework/log/log_read.h"
+#include "framework/runtime/file_origin.h"
 
 namespace lockstep::replica {
 namespace {
@@ -15,6 +16,7 @@ constexpr Duration kMarkRetryPause = Seconds(1);
 
 struct SyncMarkHeader final {
   uint64_t batch;
+  uint64_t origin;
   uint64_t ballot_count;
   uint64_t ballots_checksum;
   uint64_t checksum;  // of all before
@@ -28,6 +30,13 @@ struct StoredBallot final {
 
 // No segment has the sequence 0.
 uint64_t SyncMarkSeed(const LogIdentity& identity) { return PlaceSeed(identity, 0, 0); }
+
+bool HasOtherOrigin(Fiber& fiber, runtime::Disk& disk, const std::string& path, uint64_t origin) {
+  if (origin == 0) return false;
+  const auto file = disk.Open(fiber, path, runtime::OpenMode::kRead);
+  const uint64_t found = file.ok() ? runtime::OriginOf(fiber, **file) : 0;
+  return found != 0 && found != origin;
+}
 
 }  // namespace
 
@@ -46,6 +55,7 @@ std::optional<SyncMark> DecodeSyncMark(const LogIdentity& identity, std::string_
   if (header.ballots_checksum != base::Checksum64(bytes)) return std::nullopt;
   SyncMark mark;
   mark.batch = header.batch;
+  mark.origin = header.origin;
   for (; !bytes.empty(); bytes.remove_prefix(sizeof(StoredBallot))) {
     StoredBallot stored{};
     std::memcpy(&stored, bytes.data(), sizeof(stored));
@@ -63,7 +73,9 @@ SyncMark ReadSyncMark(Fiber& fiber, runtime::Disk& disk, const std::string& dire
     const absl::StatusOr<SegmentBytes> file = ReadSegmentFile(fiber, disk, PathIn(directory, name));
     if (!file.ok()) continue;
     std::optional<SyncMark> mark = DecodeSyncMark(identity, file->bytes);
-    if (mark && mark->batch > newest.batch) newest = *std::move(mark);
+    if (!mark || mark->batch <= newest.batch) continue;
+    newest = *std::move(mark);
+    newest.is_copy = HasOtherOrigin(fiber, disk, PathIn(directory, name), newest.origin);
   }
   return newest;
 }
@@ -92,8 +104,19 @@ SyncMarkWriter::SyncMarkWriter(runtime::Environment& environment, const std::str
     copies_[i].path = PathIn(directory, kSyncMarkNames[i]);
 }
 
-void SyncMarkWriter::Open(Fiber& fiber) {
+void SyncMarkWriter::Open(Fiber& fiber, uint64_t last_batch) {
   for (Copy& copy : copies_) copy.status = OpenCopy(fiber, copy);
+  if (copies_.front().origin == 0) return;
+  const SyncMark found = ReadSyncMark(fiber, environment_.disk, directory_, identity_);
+  if (!found.is_copy || found.batch <= last_batch) return;
+  environment_.trace.Emit(
+      runtime::TraceLevel::kWarning, "log.copied_while_written",
+      {{"last_batch", last_batch},
+       {"missing_batches", found.batch - last_batch},
+       {"advice",
+        "this copy lacks the last writes of its original; if that was not in use while it was "
+        "copied, the copy is incomplete or the original is damaged"}});
+  for (Copy& copy : copies_) copy.status = ResetCopy(fiber, copy);
 }
 
 absl::Status SyncMarkWriter::OpenCopy(Fiber& fiber, Copy& copy) {
@@ -101,6 +124,7 @@ absl::Status SyncMarkWriter::OpenCopy(Fiber& fiber, Copy& copy) {
   if (absl::IsNotFound(file.status()))
     file = environment_.disk.Open(fiber, copy.path, runtime::OpenMode::kCreate);
   ASSIGN_OR_RETURN(copy.file, std::move(file));
+  copy.origin = runtime::OriginOf(fiber, *copy.file);
   return absl::OkStatus();
 }
 
@@ -135,7 +159,7 @@ void SyncMarkWriter::Advance(uint64_t batch) {
     copy.ballots_checksum =
         base::Checksum64(std::string_view(bytes).substr(sizeof(SyncMarkHeader)));
   }
-  SyncMarkHeader header{batch, mark_.ballots.size(), copy.ballots_checksum, 0};
+  SyncMarkHeader header{batch, copy.origin, mark_.ballots.size(), copy.ballots_checksum, 0};
   header.checksum = HeaderChecksum(header, SyncMarkSeed(identity_));
   std::memcpy(bytes.data(), &header, sizeof(header));
   copy.status = copy.file->WriteToCache(0, bytes);

@@ -30,6 +30,9 @@ inline constexpr Duration kMarkSyncDelay = Milliseconds(250);
 struct SyncMark final {
   uint64_t batch = 0;                          // this one and all before it were durable
   std::map<GroupId, raft::HardState> ballots;  // only term and vote, as of that batch
+  uint64_t origin = 0;                         // runtime::OriginOf the file to which it was written
+  // It was read from another file. A copy of a running log may have a mark that is ahead of it.
+  bool is_copy = false;
 };
 
 bool IsSyncMarkName(std::string_view name);
@@ -48,8 +51,9 @@ class SyncMarkWriter final {
   SyncMarkWriter(runtime::Environment& environment, const std::string& directory,
                  const LogIdentity& identity);
 
-  // Creates the files if they are missing. The caller syncs the directory.
-  void Open(Fiber& fiber);
+  // Creates the files if they are missing, and empties copied ones that are ahead of the log. The
+  // caller syncs the directory.
+  void Open(Fiber& fiber, uint64_t last_batch);
   // Counts from the next Advance on.
   void SetBallot(GroupId group, const raft::HardState& state);
   // REQUIRES: the batch is durable.
@@ -62,6 +66,7 @@ class SyncMarkWriter final {
     std::string path;
     std::unique_ptr<runtime::File> file;
     absl::Status status;
+    uint64_t origin = 0;
     uint64_t ballots_checksum = 0;  // of those in the file
     bool has_ballots = false;
   };

@@ -83,7 +83,8 @@ absl::StatusOr<std::unique_ptr<Shard>> Shard::Open(Fiber& fiber, runtime::Enviro
   if (!shard->options_.records_outcomes) shard->journal_->KeepOnlyConflicts();
   shard->journal_->Load(fiber);
   const ShardOutcomes& outcomes = shard->journal_->groups();
-  RETURN_IF_ERROR(CheckUnmarkedLog(fiber, environment, shard->options_.log, outcomes, directory));
+  RETURN_IF_ERROR(
+      ReconcileOutcomes(fiber, environment, shard->options_.log, *shard->journal_, directory));
   RETURN_IF_ERROR(shard->OpenLog(fiber));
   RETURN_IF_ERROR(CheckLogCoversOutcomes(shard->recovered_, outcomes, directory));
   shard->journal_->Maintain(fiber);

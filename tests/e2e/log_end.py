@@ -171,6 +171,59 @@ def a_document_store_refuses_too(tools, directory):
     check(insert(3).returncode == 0, "the loss of all segments cannot be accepted")
 
 
+def copy_around(directory, write, later):
+    """Replaces the directory by a copy in which only the files that match `later` are from after `write`."""
+    copy = str(directory) + ".copy"
+    shutil.copytree(directory, copy)
+    write()
+    for pattern in later:
+        for path in Path(directory).rglob(pattern):
+            shutil.copy2(path, Path(copy, path.relative_to(directory)))
+    shutil.rmtree(directory)
+    os.rename(copy, directory)
+
+
+def a_copy_of_a_running_node_opens_and_is_guarded_again(tools, directory):
+    with Cluster(tools.serve, 1, directory) as cluster:
+        cluster.start()
+        tools.await_leader(cluster.nodes)
+        node = cluster.nodes[0]
+
+        def write_and_kill():
+            for _ in range(8):
+                check(tools.put(node, "k", VALUE).returncode == 0, "a put failed")
+            node.kill()
+        for later in (["SYNCED.*"], ["outcomes/*"], ["SYNCED.*", "outcomes/*"]):
+            check(tools.put(node, "k", "older").returncode == 0, "a put failed")
+            copy_around(node.data_dir, write_and_kill, later)
+            inspected = run([tools.lockstep, "inspect", node.data_dir])
+            check(inspected.returncode == 0 and "copy," in inspected.stdout, inspected.stdout)
+            for _ in range(2):
+                node.kill()
+                node.start()
+                await_value(tools, node, "older")
+        check(node.log().count("log.copied_while_written") == 2, node.log())
+        write_and_kill()
+        segment = newest_segment(node.data_dir + "/shard-0/log")
+        os.truncate(segment, batches(segment)[-2])
+        check("has lost its end" in run(node.command).stderr, "the loss went unnoticed")
+
+
+def a_copy_of_a_document_store_opens_unless_it_is_damaged(tools, directory):
+    store = directory + "/store"
+
+    def insert(number):
+        return run([tools.lockstep, "docs", "import", store, "c", "-"], '{"_id":%d}\n' % number)
+    run([tools.lockstep, "docs", "init", store])
+    check(insert(1).returncode == 0, "no store")
+    copy_around(store, lambda: insert(2), ["SYNCED.*"])
+    check(insert(2).returncode == 0, "the copy does not open")
+    copy_around(store, lambda: None, [])
+    segment = newest_segment(store + "/docs/log")
+    os.truncate(segment, batches(segment)[-1] - 21)
+    check("has lost its end" in insert(3).stderr, "the loss went unnoticed")
+
+
 def enter_conflict(tools, cluster, stop):
     """Destroys a write with all evidence of it at one follower. Returns the old leader, and a member of the other side."""
     cluster.start()
@@ -228,4 +281,5 @@ def a_killed_leader_still_knows_what_it_had_committed(tools, directory):
 if __name__ == "__main__":
     main([a_follower_with_a_bad_log_end_loses_no_write, nor_does_an_encrypted_one_with_two_shards,
           torn_writes_on_all_members_need_no_repair, a_lone_member_refuses_until_the_loss_is_accepted, a_document_store_refuses_too,
+          a_copy_of_a_running_node_opens_and_is_guarded_again, a_copy_of_a_document_store_opens_unless_it_is_damaged,
           a_conflict_outlasts_a_restart_and_its_side_can_be_chosen, a_killed_leader_still_knows_what_it_had_committed])

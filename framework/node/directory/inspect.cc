@@ -10,6 +10,7 @@
 #include "framework/log/log_read.h"
 #include "framework/log/log_recovery.h"
 #include "framework/log/log_scan.h"
+#include "framework/log/sync_mark.h"
 #include "framework/members/keys.h"
 #include "framework/node/encryption/sealed_directory.h"
 #include "framework/node/snapshots/snapshot_transfer.h"
@@ -80,7 +81,12 @@ class Inspection final {
     ShardOutcomes outcomes;
     ReadOutcomeJournal(fiber_, disk_, options_.directory, outcomes).IgnoreError();
     const absl::Status covers = CheckLogCoversOutcomes(log->groups, outcomes, options_.directory);
-    if (!covers.ok()) Say(true, directory, std::string(covers.message()));
+    const SyncMark mark = ReadSyncMark(fiber_, disk_, directory, identity);
+    if (mark.is_copy && (!covers.ok() || mark.batch > log->last_batch)) {
+      Say(false, directory, "it is a copy, and lacks the last writes of its original");
+    } else if (!covers.ok()) {
+      Say(true, directory, std::string(covers.message()));
+    }
     if (log->has_corrected_bit)
       Say(true, directory, "its last batch has a flipped bit, which the next start corrects");
     for (const auto& [id, group] : log->groups) {

@@ -5,41 +5,57 @@
 #include "framework/log/sync_mark.h"
 
 namespace lockstep::replica {
+namespace {
 
-absl::Status CheckLogCoversOutcomes(const std::map<GroupId, RecoveredGroup>& groups,
-                                    const ShardOutcomes& outcomes,
-                                    const std::string& shard_directory) {
+// The groups that have applied entries beyond their log, each with its last index.
+std::map<GroupId, raft::Index> LogsBehindOutcomes(const std::map<GroupId, RecoveredGroup>& groups,
+                                                  const ShardOutcomes& outcomes) {
+  std::map<GroupId, raft::Index> behind;
   const RecoveredGroup absent;
   for (const auto& [id, known] : outcomes) {
     const auto found = groups.find(id);
     const RecoveredGroup& group = found == groups.end() ? absent : found->second;
     const raft::Index last = group.snapshot.index + group.entries.size();
-    const raft::Index applied = LastApplied(outcomes, id);
-    if (group.hard_state.abstains || applied <= last) continue;
-    return absl::FailedPreconditionError(
-        absl::StrCat(shard_directory, "/log has lost its end: group ", id.value(),
-                     " has applied entry ", applied.value(), ", but its log ends at ", last.value(),
-                     "; keep this directory, and replace the member. If it is the only one, "
-                     "restore a backup, or move ",
-                     shard_directory,
-                     "/outcomes away to go on without those writes"
-                     " (docs/operations/storage.md, \"The end of the log\")"));
+    if (!group.hard_state.abstains && LastApplied(outcomes, id) > last) behind[id] = last;
   }
-  return absl::OkStatus();
+  return behind;
 }
 
-absl::Status CheckUnmarkedLog(Fiber& fiber, runtime::Environment& environment,
-                              const LogOptions& options, const ShardOutcomes& outcomes,
-                              const std::string& shard_directory) {
+}  // namespace
+
+absl::Status CheckLogCoversOutcomes(const std::map<GroupId, RecoveredGroup>& groups,
+                                    const ShardOutcomes& outcomes,
+                                    const std::string& shard_directory) {
+  const auto behind = LogsBehindOutcomes(groups, outcomes);
+  if (behind.empty()) return absl::OkStatus();
+  const auto [id, last] = *behind.begin();
+  const raft::Index applied = LastApplied(outcomes, id);
+  return absl::FailedPreconditionError(
+      absl::StrCat(shard_directory, "/log has lost its end: group ", id.value(),
+                   " has applied entry ", applied.value(), ", but its log ends at ", last.value(),
+                   "; keep this directory, and replace the member. If it is the only one, "
+                   "restore a backup, or move ",
+                   shard_directory,
+                   "/outcomes away to go on without those writes"
+                   " (docs/operations/storage.md, \"The end of the log\")"));
+}
+
+absl::Status ReconcileOutcomes(Fiber& fiber, runtime::Environment& environment,
+                               const LogOptions& options, OutcomeJournal& journal,
+                               const std::string& shard_directory) {
+  if (journal.groups().empty()) return absl::OkStatus();
   const LogIdentity identity{options.cluster, environment.node, environment.shard};
-  if (outcomes.empty() ||
-      ReadSyncMark(fiber, environment.disk, options.directory, identity).batch > 0)
-    return absl::OkStatus();
+  const SyncMark mark = ReadSyncMark(fiber, environment.disk, options.directory, identity);
+  if (mark.batch > 0 && !mark.is_copy) return absl::OkStatus();
   const absl::StatusOr<RecoveredLog> log =
       ExamineLog(fiber, environment.disk, options.directory, identity, options.cipher);
   // Recovery reports or repairs any other fault.
-  return log.ok() ? CheckLogCoversOutcomes(log->groups, outcomes, shard_directory)
-                  : absl::OkStatus();
+  if (!log.ok()) return absl::OkStatus();
+  if (!mark.is_copy) return CheckLogCoversOutcomes(log->groups, journal.groups(), shard_directory);
+  for (const auto& [id, last] : LogsBehindOutcomes(log->groups, journal.groups()))
+    journal.Record(id, last + 1, {});
+  journal.Maintain(fiber);
+  return absl::OkStatus();
 }
 
 }  // namespace lockstep::replica

@@ -17,10 +17,12 @@ absl::Status CheckLogCoversOutcomes(const std::map<GroupId, RecoveredGroup>& gro
                                     const ShardOutcomes& outcomes,
                                     const std::string& shard_directory);
 
-// The same for a log without a sync mark, before recovery cuts off what is left of its end.
-absl::Status CheckUnmarkedLog(Fiber& fiber, runtime::Environment& environment,
-                              const LogOptions& options, const ShardOutcomes& outcomes,
-                              const std::string& shard_directory);
+// Call it before recovery, which cuts off what is left of the log's end and replaces its sync mark.
+// Checks a log without a mark as above. In a copy, it drops the outcomes that were recorded after
+// the log was copied, because other entries will get their indexes.
+absl::Status ReconcileOutcomes(Fiber& fiber, runtime::Environment& environment,
+                               const LogOptions& options, OutcomeJournal& journal,
+                               const std::string& shard_directory);
 
 }  // namespace lockstep::replica
 
