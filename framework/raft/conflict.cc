@@ -28,8 +28,8 @@ std::optional<Conflict> ConflictOfAppend(const Raft& raft, Index commit,
 
 }  // namespace
 
-std::optional<Conflict> FindConflict(const Raft& raft, const Message& message,
-                                     Index applied_before) {
+std::optional<Conflict> FindConflict(const Raft& raft, const Message& message, Index applied_before,
+                                     std::span<const EntryId> covered) {
   const auto* append = std::get_if<AppendRequest>(&message.body);
   const auto* snapshot = std::get_if<InstallSnapshot>(&message.body);
   const bool is_from_leader =
@@ -39,6 +39,10 @@ std::optional<Conflict> FindConflict(const Raft& raft, const Message& message,
     return Conflict{raft.last_index(), raft.role() == Role::kLeader};
   const Index commit = std::clamp(applied_before, raft.commit(), raft.last_index());
   if (append != nullptr) return ConflictOfAppend(raft, commit, *append);
+  for (const EntryId& entry : covered) {
+    if (ContradictsCommitted(raft, commit, entry.index, entry.term))
+      return Conflict{entry.index, true};
+  }
   if (snapshot != nullptr &&
       ContradictsCommitted(raft, commit, snapshot->meta.index, snapshot->meta.term)) {
     return Conflict{snapshot->meta.index, true};

@@ -6,6 +6,7 @@
 #define LOCKSTEP_FRAMEWORK_RAFT_CONFLICT_H_
 
 #include <optional>
+#include <span>
 
 #include "framework/raft/raft.h"
 
@@ -18,10 +19,16 @@ struct Conflict final {
   bool is_proven = false;
 };
 
+struct EntryId final {
+  Index index;
+  Term term;
+};
+
 // `applied_before`: an earlier process applied the log up to here. The core may not know that,
 // because the commit index is not durable.
-std::optional<Conflict> FindConflict(const Raft& raft, const Message& message,
-                                     Index applied_before);
+// `covered`: for a snapshot, any of the entries that it stands for.
+std::optional<Conflict> FindConflict(const Raft& raft, const Message& message, Index applied_before,
+                                     std::span<const EntryId> covered = {});
 
 }  // namespace lockstep::raft
 

@@ -25,6 +25,7 @@
 #include "framework/replica/mutants.h"
 #include "framework/replica/replay_check.h"
 #include "framework/replica/store_space.h"
+#include "framework/replica/term_history.h"
 #include "framework/replica/time_jumps.h"
 #include "framework/wire/codec.h"
 
@@ -282,6 +283,8 @@ absl::Status Applier::ApplyBatch(Fiber& fiber) {
     bytes += entry.bytes();
     context.MoveTo(entry);
     AdvanceTime(context);
+    if (entry.term != reached.term && agreed_version() >= kTermHistoryVersion)
+      RecordTermStart(entry, reached.term, *store);
     std::string_view result;
     if (entry.kind == raft::EntryKind::kCommand) {
       ASSIGN_OR_RETURN(AppliedRequest request,

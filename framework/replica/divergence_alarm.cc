@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "framework/raft/conflict.h"
 #include "framework/replica/dormancy.h"
 #include "framework/replica/refusal_notice.h"
 #include "framework/replica/replay_check.h"
@@ -39,12 +38,12 @@ void DivergenceAlarm::RecallConflicts() {
   if (conflict.index > raft::Index(0)) RaiseConflict(conflict);
 }
 
-bool DivergenceAlarm::Admits(const raft::Message& message) {
+bool DivergenceAlarm::Admits(const raft::Message& message, std::span<const raft::EntryId> covered) {
   if (has_conflict()) return false;
   // The core ignores these.
   if (message.to != replica_.id() || message.from == replica_.id()) return true;
   const std::optional<raft::Conflict> found =
-      raft::FindConflict(replica_.raft(), message, applied_before_);
+      raft::FindConflict(replica_.raft(), message, applied_before_, covered);
   if (!found) return true;
   if (!found->is_proven) return false;
   const LogConflict conflict{found->index, replica_.ids().NodeOf(message.from)};

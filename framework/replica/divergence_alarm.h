@@ -6,7 +6,9 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <span>
 
+#include "framework/raft/conflict.h"
 #include "framework/replica/divergence_check.h"
 #include "framework/replica/outcome_journal.h"
 #include "framework/replica/replica.h"
@@ -20,10 +22,12 @@ class DivergenceAlarm final {
   DivergenceAlarm(Replica& replica, ReplayCheck& replay, OutcomeJournal* journal)
       : replica_(replica), replay_(replay), journal_(journal) {}
 
+  static DivergenceAlarm& Of(Replica& replica) { return *replica.alarm_; }
+
   // Takes over what earlier processes knew of conflicts. REQUIRES: the replica has its core.
   void RecallConflicts();
   // False if the message must not reach the core (framework/raft/conflict.h).
-  bool Admits(const raft::Message& message);
+  bool Admits(const raft::Message& message, std::span<const raft::EntryId> covered = {});
   // The replica then takes no part in Raft, so that neither side overwrites the other.
   bool has_conflict() const { return divergence_ && divergence_->is_conflict; }
 

@@ -5,9 +5,29 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "framework/base/status_macros.h"
+#include "framework/replica/divergence_alarm.h"
 #include "framework/replica/log_feed.h"
+#include "framework/replica/term_history.h"
 
 namespace lockstep::replica {
+namespace {
+
+// Raises the alarm if the staged snapshot would replace committed entries by others.
+absl::Status CheckTermHistory(Fiber& fiber, const SnapshotExchange::Parts& parts, NodeId from,
+                              const wire::SnapshotBegin& begin) {
+  ASSIGN_OR_RETURN(const auto covered, ReadTermHistory(fiber, parts.staged, begin));
+  Replica* const replica = parts.group(begin.group);
+  // Install refuses these.
+  if (replica == nullptr || replica->is_dormant() || replica->ids().NodeOf(begin.from) != from)
+    return absl::OkStatus();
+  const raft::Message message{begin.from, replica->id(), begin.term,
+                              raft::InstallSnapshot{begin.meta}};
+  if (DivergenceAlarm::Of(*replica).Admits(message, covered)) return absl::OkStatus();
+  return absl::FailedPreconditionError("the snapshot conflicts with this member's log");
+}
+
+}  // namespace
 
 void SnapshotExchange::Send(fiber::Scope& scope, GroupId group, NodeId to) {
   // The stream speaks for the leader of this term, or for nobody.
@@ -132,7 +152,10 @@ void SnapshotExchange::Receive(Fiber& fiber, const wire::Hello& from, runtime::S
   if (parts_.environment.fault_points.Fire("snapshot.refused")) {
     begin = absl::UnavailableError("not now");
   }
-  const absl::Status status = begin.ok() ? Install(from.node, *begin) : begin.status();
+  absl::Status status = begin.status();
+  if (status.ok() && from.protocol_version >= kTermHistoryVersion)
+    status = CheckTermHistory(fiber, parts_, from.node, *begin);
+  if (status.ok()) status = Install(from.node, *begin);
   parts_.environment.trace.Emit(runtime::TraceLevel::kInfo, "snapshot.received",
                                 {{"from", from.node.value()}, {"status", status.ToString()}});
   std::string answer;

@@ -101,6 +101,20 @@ TEST_F(ConflictTest, FollowsFromTheOrderOfTermsOutsideTheLog) {
   EXPECT_EQ(Verdict(InstallSnapshot{SnapshotOf(4, 3)}), "proven at 4");
 }
 
+TEST_F(ConflictTest, ShowsInTheEntriesThatASnapshotCovers) {
+  const auto conflicts = [&](uint64_t index, uint64_t term) {
+    const Message message{NodeId(2), NodeId(1), Term(3), InstallSnapshot{SnapshotOf(9, 3)}};
+    const std::vector<EntryId> covered = {{Index(index), Term(term)}};
+    return FindConflict(*raft_, message, Index(0), covered).value_or(Conflict()).is_proven;
+  };
+  EXPECT_TRUE(conflicts(2, 3));
+  EXPECT_TRUE(conflicts(5, 3));
+  EXPECT_TRUE(conflicts(7, 1));
+  EXPECT_FALSE(conflicts(1, 1));
+  EXPECT_FALSE(conflicts(5, 2));
+  EXPECT_FALSE(conflicts(6, 3)) << "entry 6 is not committed";
+}
+
 TEST_F(ConflictTest, ASecondLeaderOfATermStopsOnlyALeader) {
   Carry(raft_->Step({NodeId(3), NodeId(1), Term(3), Heartbeat{}}));
   EXPECT_EQ(Verdict(Heartbeat{}), "dropped at 6");
