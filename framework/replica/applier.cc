@@ -396,7 +396,7 @@ absl::StatusOr<AppliedRequest> Applier::ApplyCommand(Fiber& fiber, const raft::E
   AppliedRequest request;
   CHECK(entry.payload != nullptr) << "a command without payload at " << entry.index;
   const std::optional<Envelope> envelope = DecodeEnvelope(*entry.payload);
-  // Entries are made by this code and checksummed on the way: anything else is a broken invariant.
+  // Nothing else gets into the log (well_formed.h).
   CHECK(envelope.has_value()) << "entry " << entry.index << " holds no envelope";
   if (VersionNeeded(envelope->kind) > parts_.protocol_version_max) {
     return TooOldFor(VersionNeeded(envelope->kind), parts_.protocol_version_max);

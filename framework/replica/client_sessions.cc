@@ -115,7 +115,7 @@ absl::Status ClientSessions::LoadRow(Session& session, uint64_t row_number, std:
     AppendToRow(session, number, result);
     if (number < session.floor) continue;
     const uint64_t at = number - session.floor;
-    CHECK_LT(at, kWindowMax);
+    if (at >= kWindowMax) return absl::DataLossError("a row of results is malformed");
     if (session.results.size() <= at) session.results.resize(at + 1);
     session.results[at].emplace(result);
     session.result_bytes += result.size();

@@ -6,11 +6,13 @@
 #include "framework/replica/dormancy.h"
 #include "framework/replica/refusal_notice.h"
 #include "framework/replica/replay_check.h"
+#include "framework/replica/well_formed.h"
 
 namespace lockstep::replica {
 namespace {
 
 constexpr Duration kHashRestartTimeout = Seconds(1);
+constexpr Duration kMalformedReportPause = Seconds(10);
 
 const char* AdviceOn(const Divergence& divergence) {
   if (divergence.is_in_majority)
@@ -40,6 +42,10 @@ void DivergenceAlarm::RecallConflicts() {
 
 bool DivergenceAlarm::Admits(const raft::Message& message, std::span<const raft::EntryId> covered) {
   if (has_conflict()) return false;
+  if (!IsWellFormed(message)) {
+    ReportMalformed(message);
+    return false;
+  }
   // The core ignores these.
   if (message.to != replica_.id() || message.from == replica_.id()) return true;
   const std::optional<raft::Conflict> found =
@@ -51,6 +57,18 @@ bool DivergenceAlarm::Admits(const raft::Message& message, std::span<const raft:
   RaiseConflict(conflict);
   replica_.Step(replica_.Core().Withdraw());
   return false;
+}
+
+void DivergenceAlarm::ReportMalformed(const raft::Message& message) {
+  const MonoTime now = replica_.environment_.scheduler.now();
+  if (now < next_malformed_report_) return;
+  next_malformed_report_ = now + kMalformedReportPause;
+  replica_.environment_.trace.Emit(runtime::TraceLevel::kError, "replica.malformed_message",
+                                   {{"group", replica_.group().value()},
+                                    {"from", replica_.ids().NodeOf(message.from).value()},
+                                    {"advice",
+                                     "it was dropped; check that member's program and memory, and "
+                                     "replace the member if this repeats"}});
 }
 
 void DivergenceAlarm::RaiseConflict(const LogConflict& conflict) {

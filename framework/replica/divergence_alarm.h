@@ -26,7 +26,7 @@ class DivergenceAlarm final {
 
   // Takes over what earlier processes knew of conflicts. REQUIRES: the replica has its core.
   void RecallConflicts();
-  // False if the message must not reach the core (framework/raft/conflict.h).
+  // False if the message must not reach the core (framework/raft/conflict.h, well_formed.h).
   bool Admits(const raft::Message& message, std::span<const raft::EntryId> covered = {});
   // The replica then takes no part in Raft, so that neither side overwrites the other.
   bool has_conflict() const { return divergence_ && divergence_->is_conflict; }
@@ -50,12 +50,14 @@ class DivergenceAlarm final {
 
  private:
   void UpdateDivergence();
+  void ReportMalformed(const raft::Message& message);
   void RaiseConflict(const LogConflict& conflict);
 
   Replica& replica_;
   ReplayCheck& replay_;
   OutcomeJournal* const journal_;
   raft::Index applied_before_;  // by earlier processes
+  MonoTime next_malformed_report_;
   std::unique_ptr<DivergenceCheck> check_;
   std::optional<Divergence> divergence_;
   std::set<ReplicaId> withheld_snapshots_;

@@ -340,11 +340,14 @@ void Proposals::OnSnapshotInstalled(const ClientSessions& sessions) {
 
 void Proposals::Finish(Pending& pending, Admission admission, std::string result) {
   if (pending.done.is_set()) return;
-  // Its number is below the floor only if nobody waits for it, and too far only if our window
-  // is larger than the replicated one.
-  CHECK(admission == Admission::kNew || admission == Admission::kDuplicate)
-      << "a pending request was refused by its own session: " << static_cast<int>(admission);
-  pending.result = std::move(result);
+  if (admission == Admission::kNew || admission == Admission::kDuplicate) {
+    pending.result = std::move(result);
+  } else {
+    // Only a faulty peer's entry can move the session's window away from a pending request.
+    pending.result = absl::InternalError(
+        "the request was refused by its own session, and its outcome is unknown; restart this "
+        "member");
+  }
   pending.done.Set();
 }
 

@@ -31,6 +31,7 @@
 #include "framework/replica/replay_check.h"
 #include "framework/replica/store_space.h"
 #include "framework/replica/version_agreement.h"
+#include "framework/replica/well_formed.h"
 #include "framework/replica/write_window.h"
 #include "framework/runtime/timeline.h"
 #include "framework/wire/codec.h"
@@ -531,7 +532,7 @@ raft::ProposeRefusal Replica::AppendRequests(wire::Forward forward, std::optiona
   std::vector<wire::ForwardItem>& items = forward.items;
   std::erase_if(items, [&](const wire::ForwardItem& item) {
     // Once in the log, a malformed request would abort every member.
-    return !DecodeEnvelope(*item.payload) ||
+    return !IsWellFormedRequest(*item.payload) ||
            (!versions_->MayPropose(item.payload) && !founding_->Covers(item.payload)) ||
            ReopensClosedSession(item.payload, forward.session_term, applier_->sessions(),
                                 applier_->loaded_term(), *raft_);

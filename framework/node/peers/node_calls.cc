@@ -64,6 +64,8 @@ void NodeCalls::Send(NodeId to, wire::NodeCall call) {
 void NodeCalls::Reply(NodeId to, uint64_t id, absl::StatusOr<std::string> reply) {
   const auto code = static_cast<uint8_t>(reply.status().code());
   std::string body = reply.ok() ? std::move(*reply) : std::string(reply.status().message());
+  if (body.size() > kNodeCallBytesMax)
+    return Reply(to, id, absl::InternalError("the reply is too large for a call between nodes"));
   Send(to, {id, true, code, 0, std::move(body)});
 }
 

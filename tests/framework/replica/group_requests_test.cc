@@ -65,6 +65,43 @@ class GroupRequests : public testing::Test {
   ReplicaGroup group_;
 };
 
+std::vector<raft::Payload> MalformedRequests(SessionId session) {
+  Envelope keyed;
+  keyed.kind = EnvelopeKind::kKeyed;
+  keyed.session = session;
+  keyed.number = RequestNumber(9);
+  keyed.command = "\x01\x7f";
+  return {std::make_shared<const std::string>("short"),
+          std::make_shared<const std::string>(40, '\xee'),
+          std::make_shared<const std::string>(EncodeEnvelope(keyed))};
+}
+
+TEST_F(GroupRequests, MalformedOnesReachNoLog) {
+  ASSERT_EQ(group_.Propose(2, "a"), "a");
+  const Parcel seen = forward_;
+  wire::Forward forward = std::get<wire::Forward>(seen.content);
+  const raft::Index last = group_[1]->raft().last_index();
+  const raft::Term term = group_[1]->raft().term();
+  const auto append = [&](const raft::Entry& entry) {
+    group_[2]->Receive(
+        {NodeId(1), NodeId(2), term, raft::AppendRequest{last, term, last + 1, {entry}}});
+  };
+  for (const raft::Payload& payload : MalformedRequests(forward.session)) {
+    forward.items = {{RequestNumber(9), payload}};
+    group_[1]->ReceiveForward(NodeId(2), forward);
+    append({term, last + 1, raft::EntryKind::kCommand, 0, payload, nullptr});
+  }
+  auto joint = std::make_shared<raft::Configuration>();
+  joint->voters = joint->outgoing = joint->learners_next = {NodeId(1)};
+  append({term, last + 1, raft::EntryKind::kConfiguration, 0, nullptr, joint});
+  group_[2]->Receive({NodeId(1), NodeId(2), raft::Term(UINT64_MAX), raft::TimeoutNow{}});
+  group_.Settle();
+  EXPECT_EQ(group_[2]->raft().last_index(), last);
+  EXPECT_EQ(group_[2]->raft().term(), term);
+  EXPECT_EQ(group_[2].heard["replica.malformed_message"], 1);
+  EXPECT_EQ(group_.Propose(2, "b"), "ab");
+}
+
 TEST_F(GroupRequests, EveryNodeTakesWritesAndNoneNeedsTimeToPass) {
   const MonoTime began = group_.now();
   std::vector<std::string> events;
