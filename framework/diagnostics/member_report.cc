@@ -43,6 +43,8 @@ boost::json::array MembersAsJson(const replica::MemberList& list,
 boost::json::array DivergencesAsJson(const replica::ShardCounts& counts) {
   boost::json::array all;
   for (const auto& [group, divergence] : counts.diverged) {
+    // That is another member's conflict, and doctor must not advise replacing this one.
+    if (divergence.is_conflict && divergence.is_in_majority) continue;
     all.push_back(boost::json::object{{"group", group.value()},
                                       {"message", AsUtf8(divergence.message)},
                                       {"in_majority", divergence.is_in_majority},

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "framework/raft/configuration.h"
 #include "framework/replica/dormancy.h"
 #include "framework/replica/refusal_notice.h"
 #include "framework/replica/replay_check.h"
@@ -13,6 +14,8 @@ namespace {
 
 constexpr Duration kHashRestartTimeout = Seconds(1);
 constexpr Duration kMalformedReportPause = Seconds(10);
+constexpr Duration kPeerConflictShownFor = Seconds(5);
+constexpr uint32_t kConflictNoticeVersion = 9;  // of the peer protocol
 
 const char* AdviceOn(const Divergence& divergence) {
   if (divergence.is_in_majority)
@@ -91,8 +94,36 @@ void DivergenceAlarm::RaiseConflict(const LogConflict& conflict) {
     replica_.observer_->OnDivergenceAlarm(replica_.group(), message);
 }
 
+void DivergenceAlarm::AnnounceConflict(raft::Index index) {
+  wire::StateReport notice;
+  notice.group = replica_.group();
+  notice.keys_index = index;
+  for (const NodeId peer : raft::Members(replica_.ids().NodesOf(replica_.raft().configuration()))) {
+    if (peer != replica_.environment_.node &&
+        replica_.peers_.VersionOf(peer) >= kConflictNoticeVersion)
+      replica_.peers_.SendFrame(peer, notice);
+  }
+}
+
+void DivergenceAlarm::NotePeerConflict(NodeId peer, raft::Index index) {
+  // Without the rounds of the check, nothing would end the report.
+  if (check_ == nullptr || !replica_.raft().AllMembers().contains(replica_.ids().ReplicaAt(peer)))
+    return;
+  peer_conflict_until_ = replica_.environment_.scheduler.now() + kPeerConflictShownFor;
+  peer_conflict_ =
+      Divergence{.index = index,
+                 .message = absl::StrCat("group ", replica_.group().value(), ": the log of member ",
+                                         absl::Hex(peer.value()),
+                                         " conflicts with the leader's at or before index ",
+                                         index.value(), "; run lockstep doctor to choose a side"),
+                 .is_in_majority = true,
+                 .is_conflict = true};
+}
+
 void DivergenceAlarm::CompareStates(Fiber& fiber) {
-  if (check_ == nullptr || has_conflict() || !replay_.refusal().ok()) return;
+  if (fiber.now() >= peer_conflict_until_) peer_conflict_.reset();
+  if (divergence_ && divergence_->is_conflict) return AnnounceConflict(divergence_->index);
+  if (check_ == nullptr || !replay_.refusal().ok()) return;
   if (replica_.dormancy_->has_discarded_state() && divergence_) {
     check_->Forget();
     UpdateDivergence();
@@ -117,6 +148,8 @@ void DivergenceAlarm::ReceiveStateReport(NodeId from, const wire::StateReport& r
   if (replica_.is_dormant() || has_conflict() || !replay_.refusal().ok()) return;
   if (const auto outcomes = ReadRefusalNotice(report))
     return replay_.Learn(*outcomes, replica_.raft());
+  if (report.hashes.empty() && report.keys_index > raft::Index(0))
+    return NotePeerConflict(from, report.keys_index);
   if (check_ != nullptr) {
     check_->Receive(from, report);
     UpdateDivergence();

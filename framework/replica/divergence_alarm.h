@@ -39,7 +39,9 @@ class DivergenceAlarm final {
   // See Replica.
   void CompareStates(Fiber& fiber);
   void ReceiveStateReport(NodeId from, const wire::StateReport& report);
-  const std::optional<Divergence>& divergence() const { return divergence_; }
+  const std::optional<Divergence>& divergence() const {
+    return divergence_ ? divergence_ : peer_conflict_;
+  }
 
   bool IsServing() const { return !divergence_ || divergence_->is_serving; }
   absl::Status CheckServing() const;
@@ -51,6 +53,8 @@ class DivergenceAlarm final {
  private:
   void UpdateDivergence();
   void ReportMalformed(const raft::Message& message);
+  void AnnounceConflict(raft::Index index);
+  void NotePeerConflict(NodeId peer, raft::Index index);
   void RaiseConflict(const LogConflict& conflict);
 
   Replica& replica_;
@@ -60,6 +64,8 @@ class DivergenceAlarm final {
   MonoTime next_malformed_report_;
   std::unique_ptr<DivergenceCheck> check_;
   std::optional<Divergence> divergence_;
+  std::optional<Divergence> peer_conflict_;  // while that peer keeps announcing it
+  MonoTime peer_conflict_until_;
   std::set<ReplicaId> withheld_snapshots_;
 };
 

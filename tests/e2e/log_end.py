@@ -274,6 +274,9 @@ def a_conflict_outlasts_a_restart_and_its_side_can_be_chosen(tools, directory):
 def a_killed_leader_still_knows_what_it_had_committed(tools, directory):
     with Cluster(tools.serve, 3, directory) as cluster:
         _, other = enter_conflict(tools, cluster, signal.SIGKILL)
+        port = int(other.client.split(":")[1])
+        wait_until("the majority's warning", lambda: "conflicts with the leader's" in fetch(port, "/health?verbose")[1])
+        check('"health":"true"' in fetch(port, "/health")[1], "the majority is unhealthy")
         advice = run([tools.lockstep, "doctor", "--endpoints", other.client]).stdout
         check("conflict.backup" in advice and "lockstep member remove" in advice, advice)
 

@@ -41,6 +41,7 @@ edge::HttpResponse HealthAnswer(const std::string& ailment,
 
 // These pages need no login, so they show neither the command nor the key.
 std::string DivergenceInBrief(GroupId group, const Divergence& divergence) {
+  if (divergence.is_conflict && divergence.is_in_majority) return divergence.message;
   if (divergence.is_conflict) {
     return absl::StrCat("the log of group ", group.value(),
                         " conflicts with the leader's at index ", divergence.index.value(),

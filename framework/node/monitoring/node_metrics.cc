@@ -73,7 +73,7 @@ void AddDivergences(const std::map<GroupId, Divergence>& groups, edge::MetricTex
                divergence.index.value(), {{"group", std::to_string(group.value())}});
   }
   for (const auto& [group, divergence] : groups) {
-    if (!divergence.is_conflict) continue;
+    if (!divergence.is_conflict || divergence.is_in_majority) continue;
     text.Gauge("lockstep_conflict_index", "Where a leader contradicted this node's committed log",
                divergence.index.value(), {{"group", std::to_string(group.value())}});
   }
