@@ -257,6 +257,10 @@ std::optional<checkers::Violation> Cluster::CheckRecovery() {
     rivals_ = std::make_unique<RivalDrill>(world_);
     status = rivals_->Run();
     if (!status.ok()) return checkers::Violation{"rival histories", status.ToString(), "cluster"};
+  } else if (status.ok() && world_.draws().Chance("drill.conflict", 0, kMillion / 2)) {
+    rivals_ = std::make_unique<RivalDrill>(world_);
+    status = rivals_->RunConflict();
+    if (!status.ok()) return checkers::Violation{"log conflict", status.ToString(), "cluster"};
   }
   if (status.ok()) return std::nullopt;
   return checkers::Violation{"recovery", status.ToString(),

@@ -22,6 +22,9 @@ class RivalDrill final {
   // Checks that the sides have different ids, keep exactly their own writes, report each other
   // while both run, and that only a stale side refuses writes. Runs the world.
   absl::Status Run();
+  // Instead of Run: a disk forgets committed entries without a trace, so that two sides commit
+  // different ones. Checks that both keep their writes and report the conflict.
+  absl::Status RunConflict();
 
  private:
   enum class Mistake : uint8_t { kTwoEmpty, kForced, kTwoForced, kLeftover, kRestoredTwice };
@@ -51,6 +54,13 @@ class RivalDrill final {
   absl::Status SplitAndMeet();
   std::string ProblemAt(size_t host);
   ClusterId IdAt(size_t host);
+
+  // rival_drill_conflict.cc
+  replica::Replica* ReplicaAt(size_t host);
+  absl::Status Elect(size_t host, const Side& side);
+  absl::Status LoseCommittedEntries(Side& kept, Side& others);
+  absl::Status CheckConflict(const Side& kept, const Side& others);
+  absl::Status ConflictAndMeet();
 
   World& world_;
   const Mistake mistake_;

@@ -10,6 +10,7 @@
 #include "docs-memory/store/sync_reader.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "sim/cluster/log_damage.h"
 #include "workloads/documents/simulated_rows.h"
 
 namespace lockstep::docs {
@@ -83,7 +84,7 @@ class SyncEdge::Beginnings final : public StateObserver {
 };
 
 bool SyncEdge::Spoil(base::SequentialRandom& random) {
-  const auto sites = node_.disk().DamageSites();
+  const auto sites = sim::PrepareDamageSites(node_.disk());
   if (sites.empty()) return false;
   const auto& site = sites[random.Below(sites.size())];
   using Damage = sim::SimDiskCore::Damage;
