@@ -121,7 +121,9 @@ absl::Status Shard::OpenLog(Fiber& fiber) {
          {"set_aside", absl::StrJoin(repair.set_aside, " ")},
          {"advice",
           "nothing to do: what is lost comes from the leader; until then this node does "
-          "not vote; remove what was set aside when nobody needs it any more"}});
+          "not vote; remove what was set aside when nobody needs it any more. If the other voters "
+          "are no quorum, as in a cluster of two, and none leads, start an intact one with "
+          "--force-new-cluster (docs/operations/recovery.md)"}});
     recovered_.clear();
     log = Log::Open(fiber, environment_, options_.log, &recovered_);
   }

@@ -123,6 +123,23 @@ def torn_writes_on_all_members_need_no_repair(tools, directory):
             check("log.repaired" not in node.log(), node.name + " gave up its vote")
 
 
+def one_of_two_members_names_the_way_out(tools, directory):
+    with Cluster(tools.serve, 2, directory) as cluster:
+        cluster.start()
+        damaged, intact = cluster.nodes
+        wait_until("the value", lambda: tools.put(damaged, "k", VALUE).returncode == 0)
+        for node in cluster.nodes:
+            node.kill()
+        cut_value(newest_segment(damaged.data_dir + "/shard-0/log"))
+        cluster.start()
+        wait_until("the advice", lambda: "--force-new-cluster" in fetch(int(damaged.client.split(":")[1]), "/health?verbose")[1])
+        for node in cluster.nodes:
+            node.kill()
+        intact.command.append("--force-new-cluster")
+        intact.start()
+        await_value(tools, intact, VALUE)
+
+
 def a_lone_member_refuses_until_the_loss_is_accepted(tools, directory):
     with Cluster(tools.serve, 1, directory) as cluster:
         cluster.start()
@@ -282,7 +299,7 @@ def a_killed_leader_still_knows_what_it_had_committed(tools, directory):
 
 
 if __name__ == "__main__":
-    main([a_follower_with_a_bad_log_end_loses_no_write, nor_does_an_encrypted_one_with_two_shards,
+    main([a_follower_with_a_bad_log_end_loses_no_write, nor_does_an_encrypted_one_with_two_shards, one_of_two_members_names_the_way_out,
           torn_writes_on_all_members_need_no_repair, a_lone_member_refuses_until_the_loss_is_accepted, a_document_store_refuses_too,
           a_copy_of_a_running_node_opens_and_is_guarded_again, a_copy_of_a_document_store_opens_unless_it_is_damaged,
           a_conflict_outlasts_a_restart_and_its_side_can_be_chosen, a_killed_leader_still_knows_what_it_had_committed])

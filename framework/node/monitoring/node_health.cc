@@ -153,6 +153,13 @@ std::vector<std::string> NodeHealth::Warnings(Fiber& fiber) {
   const RivalWatch* const rivals = client_.local().rivals;
   if (rivals != nullptr && !rivals->finding().problem.empty())
     warnings.push_back(rivals->finding().Describe());
+  const auto status = client_.Status(fiber, fiber.now() + kLocalTimeout);
+  if (status.ok() && status->abstains && status->leader == NodeId(0) &&
+      status->configuration.voters.size() == 2) {
+    warnings.emplace_back(
+        "this member lost log entries and cannot vote; if the cluster has only one other voter, "
+        "stop both and start that one with --force-new-cluster (docs/operations/recovery.md)");
+  }
   const auto counts = client_.Counts(fiber, fiber.now() + kLocalTimeout);
   if (!counts.ok()) return warnings;
   for (const auto& [id, peer] : counts->peers) {
