@@ -40,7 +40,7 @@ using machine::Column;
 // Checksums are compared, and range tombstones are not looked for: there are none, and where
 // RocksDB 7.8 looks for them it loses the error of a read that fails at a file's border (its
 // merging iterator drops the child without asking for its status), goes on without the rows of that
-// file and says OK. Kept as tests/sim/tapes/walk_over_a_failed_read.tape.
+// file and says OK.
 rocksdb::ReadOptions Options() {
   rocksdb::ReadOptions options;
   CHECK(options.verify_checksums);

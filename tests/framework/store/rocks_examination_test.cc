@@ -8,6 +8,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <thread>
 #include <utility>
 
 #include "framework/store/rocks_store.h"
@@ -92,6 +93,39 @@ TEST_F(RocksExaminationTest, WhatIsWholeIsSaidToBeAndStaysAsItIs) {
   RocksStoreOptions other = options_;
   other.path += "-nothing";
   EXPECT_TRUE(absl::IsNotFound(RocksStore::Examine(other)));
+}
+
+TEST_F(RocksExaminationTest, AWalkReportsAFailedReadAtTheBorderOfTwoFiles) {
+  constexpr int kFiles = 14;
+  int reads_left = 0;
+  files_->fails = [&, walker = std::this_thread::get_id()](const std::string&, uint64_t from,
+                                                           uint64_t) {
+    return std::this_thread::get_id() == walker && from == 0 && --reads_left == 0;
+  };
+  options_.cache_bytes = 1;
+  RunInFiber([&](Fiber& fiber) {
+    const auto store = RocksStore::Open(fiber, options_);
+    CHECK_OK(store.status());
+    const auto group = (*store)->Group(GroupId(2));
+    // Files that do not overlap move to the next level as they are.
+    for (int i = 0; i < kFiles; ++i) {
+      Change(fiber, *group, [&](machine::StoreTransaction& t) {
+        t.Put(Column::kPrimary, std::to_string(100 + i), "v");
+      });
+      CHECK_OK((*store)->Flush(fiber));
+    }
+    int failures = 0;
+    for (int read = 1; read <= kFiles; ++read) {
+      reads_left = read;
+      const auto view = group->Snapshot();
+      const auto at = view->NewIterator(Column::kPrimary);
+      int rows = 0;
+      for (at->Seek(fiber, ""); at->Valid(); at->Next(fiber)) ++rows;
+      EXPECT_TRUE(rows == kFiles || !at->status().ok()) << rows << " rows, read " << read;
+      if (reads_left <= 0) ++failures;
+    }
+    EXPECT_GT(failures, 0);
+  });
 }
 
 TEST_F(RocksExaminationTest, AFlippedBitIsDamage) {
