@@ -25,11 +25,11 @@ class Deploys : public TestCluster, private machine::ApplyContext {
     machine_ = MakeTypedMachine(Handlers(*program_));
     return OutcomeOf(machine_->Load(*self, *rows_->Snapshot()));
   }
-  Outcome Apply(Body body) {
+  Outcome Apply(Body body, const std::string& command = kRunBody().bytes) {
     program_->body = std::move(body);
     batch_ = nullptr;
     batch_ = rows_->Begin();
-    const std::string result = machine_->Apply(*self, kRunBody().bytes, *this).value();
+    const std::string result = machine_->Apply(*self, command, *this).value();
     CHECK_OK(rows_->Commit(*self, std::move(batch_)));
     return Request<Empty>::Decode(result);
   }
@@ -93,6 +93,17 @@ class Deploys : public TestCluster, private machine::ApplyContext {
 template <typename Key, typename Value>
 auto Declaring(Table<Key, Value> table) {
   return [table](Service& service) { service.Declare(table); };
+}
+
+TEST_F(Deploys, AMalformedCommandOfTheFrameworkIsRefused) {
+  WithMoney([&] {
+    for (const std::string_view method :
+         {kTickCommand, kResolveCommand, kReceiveCommand, kSlotMapCommand, kOutcomesCommand,
+          kDeliveredCommand, kAcknowledgeCommand}) {
+      EXPECT_TRUE(Fails(Apply(nullptr, Command<std::string, Empty>{method}("\xff").bytes),
+                        "a malformed command"));
+    }
+  });
 }
 
 TEST_F(Deploys, AChangedOrRenamedTableIsRefusedWhileItHasRows) {
