@@ -18,6 +18,7 @@
 #include "framework/node/directory/outdated.h"
 #include "framework/node/mutants.h"
 #include "framework/node/peers/clock_report.h"
+#include "framework/node/peers/tick_counter.h"
 #include "framework/node/storage/file_purge.h"
 #include "framework/node/storage/lost_tail.h"
 #include "framework/raft/configuration.h"
@@ -445,12 +446,12 @@ void Shard::OnRefused(NodeId peer, const wire::HelloAnswer& answer) {
 
 void Shard::TickGroups(Fiber& fiber) {
   const Duration heartbeat = static_cast<int64_t>(options_.heartbeat_ticks) * options_.tick;
-  // A late tick is not made up for: Raft's timeouts may grow, never shrink.
+  TickCounter ticks(options_.tick, heartbeat);
   for (MonoTime last = fiber.now();; last = fiber.now()) {
     fiber.SleepFor(options_.tick);
     const bool is_late = fiber.now() - last > 2 * heartbeat;
     late_heartbeats_ += is_late && Leads() ? 1 : 0;
-    pulse_.Tick();
+    for (int64_t due = ticks.Advance(fiber.now() - last); due > 0; --due) pulse_.Tick();
   }
 }
 

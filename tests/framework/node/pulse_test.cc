@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "framework/node/peers/tick_counter.h"
 #include "framework/store/memory_store.h"
 #include "tests/framework/log/log_test_support.h"
 #include "tests/framework/replica/support.h"
@@ -188,6 +189,19 @@ TEST_F(PulseTest, GroupsSendTheirHeartbeatsAtTheSameTicksWheneverTheyBeganToLead
     EXPECT_EQ(speakers_, (std::set<uint64_t>{1, 2})) << i;
   }
   EXPECT_EQ(beats, 4);
+}
+
+TEST(TickCounter, LateWakeUpsDoNotStretchTimeouts) {
+  TickCounter counter(Milliseconds(10), Milliseconds(100));
+  int64_t ticks = 0;
+  for (int i = 0; i < 40; ++i) ticks += counter.Advance(Milliseconds(25));
+  EXPECT_EQ(ticks, 100);
+}
+
+TEST(TickCounter, AStallCountsAsOneHeartbeatInterval) {
+  TickCounter counter(Milliseconds(10), Milliseconds(100));
+  EXPECT_EQ(counter.Advance(Seconds(60)), 10);
+  EXPECT_EQ(counter.Advance(Milliseconds(10)), 1);
 }
 
 }  // namespace
