@@ -22,6 +22,8 @@ constexpr limits::Tunable<int> kRenewalsMax{"lease.renewal_batch", 10'000, 1, 3}
 constexpr Duration kUndecidedPause = Milliseconds(20);
 // How long a renewal may take before a leader tries to answer without it.
 constexpr Duration kPromiseDelay = Milliseconds(100);
+// The next leader may count the other half of its margin from before the grant.
+constexpr Duration kPromiseGrantAgeMax = Milliseconds(LeaseGrace::kMarginMin / 2);
 // An answered renewal stays queued, so early answers must not remove the backpressure.
 constexpr size_t kPromiseBatchesMax = 16;
 
@@ -113,8 +115,7 @@ bool LeaseRenewals::TryPromise(Fiber& fiber, const Asker& asker, int64_t lease,
   Judge(fiber, alone, deadline);
   if (!alone.refused.empty()) return false;
 
-  const bool has_recent_grant =
-      granted_at_ && fiber.now() - *granted_at_ <= Milliseconds(LeaseGrace::kMarginMin);
+  const bool has_recent_grant = granted_at_ && fiber.now() - *granted_at_ <= kPromiseGrantAgeMax;
   etcdserverpb::LeaseKeepAliveRequest request;
   request.set_id(lease);
   const std::string body = (has_recent_grant ? '\1' : '\0') + request.SerializeAsString();

@@ -29,8 +29,9 @@ constexpr int64_t kRecordPause = 1000;
 constexpr int64_t kQuorumCheckLead = 100;
 // A leader that is later than this for a tick was not serving renewals either.
 constexpr Duration kTickLatenessMax = Milliseconds(250);
-// etcd extends leases by one election timeout, after an election that takes at least another.
-constexpr int kMarginElections = 2;
+// How much of a grace period may have passed when its tick is applied. The other half of the margin
+// backs the promises that rest on a grant.
+constexpr int64_t kBackdatingMax = LeaseGrace::kMarginMin / 2;
 // How long a new leader waits if there may be no grace period, so that renewals that had no leader
 // come before its first tick.
 constexpr Duration kFirstTickPause = Milliseconds(300);
@@ -277,8 +278,8 @@ absl::StatusOr<std::string> Lessor::Promise(Fiber& fiber, std::string_view body,
   return EncodeResponse(response);
 }
 
-// A later leader starts a grace period, and does so after our last committed command was proposed.
-// So the lease lasts for its TTL plus the margin from then.
+// A later leader's grace period starts after our last committed tick was proposed, and at most
+// kBackdatingMax before our last grant. The lease lasts for its TTL plus the margin from then.
 bool Lessor::CanPromise(int64_t id, bool has_recent_grant, MonoTime now) const {
   if (!has_grace_ || applied_term_ != led_term_) return false;
   if (!leases_.Has(id) || leases_.Ttl(id) * 1000 > LeaseGrace::kReconnectMax) return false;
@@ -315,18 +316,22 @@ void Lessor::RunTicks(Fiber& fiber, machine::Proposer& proposer) {
   }
   TickPace pace;
   MonoTime earliest = fiber.now() + (had_outage_ && has_grace_ ? Duration(0) : kFirstTickPause);
+  bool was_backdated = false;  // the time since then is not stored yet
   while (true) {
     if (leases_.size() == 0) {
       changed_.Wait(fiber);
       earliest = std::max(earliest, fiber.now());
       continue;
     }
-    const MonoTime due = std::max(earliest, had_outage_ ? Later(leases_.time()) : NextTick());
+    const MonoTime due =
+        std::max(earliest, had_outage_ || was_backdated ? Later(leases_.time()) : NextTick());
     if (fiber.now() < due) {
       changed_.Wait(fiber, due);
       continue;
     }
+    const Duration allowance = pace.allowance();
     const bool is_accepted = ProposeTick(fiber, proposer, due, pace);
+    was_backdated = Milliseconds(until_ - leases_.time()) > allowance;
     earliest = fiber.now() + (is_accepted ? Duration(0) : kRefusedPause);
   }
 }
@@ -339,12 +344,17 @@ bool Lessor::ProposeTick(Fiber& fiber, machine::Proposer& proposer, MonoTime due
   // Service ended before the next tick was due. The time until then counts, or frequent elections
   // would keep abandoned leases alive.
   if (had_outage_) clock_.Limit(leases_.time() + kRecordPause, began);
+  const int64_t time = clock_.Read(began);
   internal::LeaseTick tick;
   tick.set_from(leases_.time());
-  tick.set_to(clock_.Read(began));
-  tick.set_until(tick.to() + pace.allowance() / Milliseconds(1));
+  tick.set_to(time);
+  tick.set_until(time + pace.allowance() / Milliseconds(1));
   if (had_outage_) {
-    const int64_t margin = kMarginElections * election_timeout_ / Milliseconds(1);
+    // Promises count from the last tick, so the grace period can too. That leaves one election
+    // timeout of its margin, which is what etcd adds.
+    const int64_t start = std::max({tick.from() + 1, until_, tick.until() - kBackdatingMax});
+    tick.set_to(std::min(time, start));
+    const int64_t margin = kBackdatingMax + election_timeout_ / Milliseconds(1);
     tick.set_grace_margin(static_cast<uint32_t>(std::max(margin, LeaseGrace::kMarginMin)));
   }
   if (attempts_.from != tick.from()) attempts_ = {.from = tick.from(), .began = began};
@@ -356,7 +366,7 @@ bool Lessor::ProposeTick(Fiber& fiber, machine::Proposer& proposer, MonoTime due
     fiber.SleepUntil(std::max(fiber.now(), began + kFailedPause));
     had_outage_ |= pace.AddStall(fiber.now() - began);
     pace.OnFailed();
-    if (leases_.time() == tick.from()) clock_.Limit(tick.to(), fiber.now());
+    if (leases_.time() == tick.from()) clock_.Limit(time, fiber.now());
     return true;
   }
   const auto decoded = DecodeOutcome(*outcome);

@@ -61,7 +61,7 @@ class Lessor final {
                                     const machine::StoreView& view, ResponseMeter* meter = nullptr);
   // kLeaseRenew as a query: promises that a lease lasts for its TTL from now, even if no renewal
   // commits (decision 130). `body` is a byte and a LeaseKeepAliveRequest. The byte is 1 if this
-  // replica has applied a grant that was proposed within LeaseGrace::kMarginMin.
+  // replica has applied a grant that was proposed within half of LeaseGrace::kMarginMin.
   // Answers a LeaseKeepAliveResponse, whose TTL is 0 if nothing is promised.
   absl::StatusOr<std::string> Promise(Fiber& fiber, std::string_view body,
                                       const machine::StoreView& view);

@@ -109,7 +109,7 @@ TEST_F(LeaderDutyTest, ANewLeaderCountsFromTheStoredTime) {
   TickTo(4000);
   RunTo(60'000);
   Lead();
-  EXPECT_EQ(RunTo(61'000), Times{60'300});
+  EXPECT_EQ(RunTo(61'000), (Times{60'300, 60'300}));
   EXPECT_EQ(LastTick().to(), 4300);
 }
 
@@ -118,12 +118,25 @@ TEST_F(LeaderDutyTest, APauseOfTheLeaderDoesNotCountAndStartsOneGracePeriod) {
   Grant(7, 10);
   RunTo(8500);
   EXPECT_EQ(LastTick().grace_margin(), 0U);
+  const int64_t before = LastTick().to();
   kv_.machine.scheduler().AdvanceTo(MonoTime() + Seconds(60));
   kv_.machine.scheduler().RunReady();
-  EXPECT_EQ(LastTick().to() - LastTick().from(), 1000);
-  RunTo(71'999);
+  EXPECT_EQ(LastTick().to(), before + 1000);
+  // As in etcd after an election: the TTL and one election timeout.
+  RunTo(71'000);
   EXPECT_EQ(Keys(7), "");
-  RunTo(72'000);
+  RunTo(71'050);
+  EXPECT_EQ(Keys(7), "-");
+}
+
+TEST_F(LeaderDutyTest, AQuickFailoverKeepsWhatThePreviousLeaderMayHavePromised) {
+  Grant(7, 10);
+  TickTo(4000);
+  Lead();
+  // It may have answered a renewal 2 s after that tick.
+  RunTo(12'000);
+  EXPECT_EQ(Keys(7), "");
+  RunTo(12'050);
   EXPECT_EQ(Keys(7), "-");
 }
 
@@ -177,7 +190,7 @@ TEST_F(LeaderDutyTest, LeaseTimeStandsStillWhileTheStoreIsCorrupt) {
   // A grant that is refused must not stop the clock.
   SetAlarm(etcdserverpb::NOSPACE, true);
   EXPECT_TRUE(Grant(8, 1).Is(kNoSpace));
-  EXPECT_EQ(RunTo(1900), Times{1800});
+  EXPECT_EQ(RunTo(1900), (Times{1800, 1800}));
   EXPECT_EQ(LastTick().to(), 500);
 }
 

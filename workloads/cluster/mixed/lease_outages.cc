@@ -11,7 +11,8 @@ namespace {
 
 // The promises of docs/kv.md.
 constexpr Duration kReconnectWindowMax = Seconds(150);
-constexpr Duration kCountedSilenceMax = Milliseconds(1300);
+constexpr Duration kCountedOutage = Seconds(1);
+constexpr Duration kCountedSilenceMax = kCountedOutage + Milliseconds(300);
 // The pause between two ticks, and a stall of each that is just too short for an outage.
 constexpr Duration kUnnoticedSilenceMax = Milliseconds(3500);
 constexpr Duration kOutageRounding = Milliseconds(20);
@@ -47,6 +48,11 @@ std::optional<std::string> LeaseOutages::OnTick(const kv::internal::LeaseTick& t
                                                 bool is_calm) {
   const Duration allowance = Milliseconds(tick.until() - tick.to());
   const Duration in_flight = allowance + std::exchange(last_allowance_, allowance);
+  // A tick that starts a grace period has the counted part of the outage after `to`.
+  const Duration backdated =
+      tick.grace_margin() == 0 ? Duration(0)
+                               : std::clamp(kCountedOutage - Milliseconds(tick.to() - tick.from()),
+                                            Duration(0), allowance);
   // Without faults, only a new leader has a reason, or one that may have promised a due lease.
   const bool may_extend = tick.grace_margin() > 0 && (std::exchange(graced_term_, term_) != term_ ||
                                                       !is_calm || now_ < rescue_until_);
@@ -54,7 +60,7 @@ std::optional<std::string> LeaseOutages::OnTick(const kv::internal::LeaseTick& t
   std::optional<std::string> verdict;
   for (auto& [id, lease] : leases_) {
     const Duration silence = Shortest(std::exchange(lease.longest_silence, {})) - in_flight;
-    lease.served_end += std::max(Duration(0), silence - kCountedSilenceMax);
+    lease.served_end += std::max(Duration(0), silence + backdated - kCountedSilenceMax);
     const Duration left = std::max({lease.served_end, lease.grace_end, lease.promised_end}) - now_;
     if (!ttls.contains(id)) {
       marks::Sometimes(lease.grace_end > lease.served_end, {"kv.lease_ended_after_grace"});
