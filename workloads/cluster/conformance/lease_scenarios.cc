@@ -112,6 +112,30 @@ void LeaseOutlastsOutage(ApiScript& api) {
   api.Expect(SecondsLeftOf(api, 2), -1);
 }
 
+// The next leader keeps the last promise of an isolated one, although it never sees the renewal.
+void LeaseOutlastsPromise(ApiScript& api) {
+  api.Start(3);
+  const size_t follower = api.Follower();
+  const size_t leader = api.node = api.Leader();
+  const int64_t ttl = api.Between(4, 6);
+  api.Succeed("Lease/LeaseGrant", LeaseOf(1, ttl));
+  api.Sleep(Milliseconds(api.Between(0, 2500)));
+  api.Isolate(leader);
+  const fiber::Scheduler& clock = api.environment().scheduler;
+  const MonoTime isolated = clock.now();
+  MonoTime promised = isolated;
+  const auto stream = api.Open("Lease/LeaseKeepAlive");
+  for (MonoTime sent = clock.now(); sent < isolated + Seconds(ttl); sent = clock.now()) {
+    api.Send(stream, Numbers(1));
+    if (!api.Poll(stream, Milliseconds(500))) break;
+    promised = sent + Seconds(ttl);
+  }
+  api.Require(promised > isolated, "an isolated leader answers a renewal");
+  api.node = follower;
+  api.Sleep(promised - clock.now());
+  api.Require(SecondsLeftOf(api, 1) >= 0, "the lease lasts as long as promised");
+}
+
 void LeaseExpiresAmidElections(ApiScript& api) {
   api.Start(3);
   const int64_t ttl = api.Between(2, 4);
@@ -178,6 +202,7 @@ std::vector<ApiScenario> LeaseScenarios() {
   return {{"lease timing", LeaseTiming},
           {"lease age", LeaseKeepsItsAge},
           {"lease outage", LeaseOutlastsOutage},
+          {"lease promise", LeaseOutlastsPromise},
           {"lease elections", LeaseExpiresAmidElections},
           {"election", ObservedElection}};
 }
