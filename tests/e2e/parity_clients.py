@@ -172,6 +172,7 @@ class Watchers:
         self.clients = clients
         self.events = {node: [] for node in clients.nodes}  # revision, key and value
         self.arrivals = {}  # by member and revision
+        self.breaks = {node: [] for node in clients.nodes}  # when a stream ended or was refused
         self.deletions = {}  # by key: when any watcher first saw it
         for node in clients.nodes:
             clients.spawn(self.run, node)
@@ -187,7 +188,14 @@ class Watchers:
                 self.events[node].append((revision, key, decode(event["kv"].get("value", ""))))
                 if event.get("type") == "DELETE":
                     self.deletions.setdefault(key, time.monotonic())
+            self.breaks[node].append(time.monotonic())
             time.sleep(PAUSE)
+
+    def lag(self, write, now):
+        """At the member that acknowledged the write. Once that has closed the stream, a client can resume at another."""
+        arrivals = {node: self.arrivals.get((node, write.revision), now) for node in self.events}
+        closed = next((one for one in self.breaks[write.node] if one >= write.acknowledged), now)
+        return min(arrivals[write.node], max(closed, min(arrivals.values()))) - write.acknowledged
 
     def verify(self, nodes, writes):
         last = max(write.revision for write in writes)
@@ -208,9 +216,9 @@ class Lease:
     is_held: bool
     ended: float = math.inf  # when a client first learned of its end
 
-    def service_seconds(self, outages):
+    def service_seconds(self, outages, detection=DETECTION_SECONDS):
         """An upper bound of the time that may count against the lease. A slow machine only raises it."""
-        excused = (min(end, self.ended) - max(start + DETECTION_SECONDS, self.renewed) for start, end in outages)
+        excused = (min(end, self.ended) - max(start + detection, self.renewed) for start, end in outages)
         return self.ended - self.renewed - sum(seconds for seconds in excused if seconds > 0)
 
 

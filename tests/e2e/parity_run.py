@@ -57,8 +57,7 @@ class Run:
         self.clients.check_members()
         return time.monotonic() - start
 
-    def run_fault(self, label, fault):
-        members = self.members_by_role()
+    def run_fault(self, label, fault, members):
         fault.inject(members, self.links)
         start = time.monotonic()
         time.sleep(fault.seconds)
@@ -72,8 +71,7 @@ class Run:
         when = "after an outage" if fault.is_outage() else "while a majority is up"
         self.waits[f"no write {when}", label] = longest_gap((write.acknowledged for write in self.writers.writes), start, end)
         self.waits[f"no read {when}", label] = longest_gap(self.writers.read_times, start, end)
-        lags = [self.watchers.arrivals.get((write.node, write.revision), end) - write.acknowledged
-                for write in self.writers.writes if write.acknowledged > start + 0.1]
+        lags = [self.watchers.lag(write, end) for write in self.writers.writes if write.acknowledged > start + 0.1]
         self.waits["watch lag", label] = max([0, *lags])
 
     def run_faults(self, faults):
@@ -81,15 +79,20 @@ class Run:
         abandoned = {}
         for number, fault in enumerate(faults, 1):
             label = f"fault {number}, {fault}"
+            members = self.members_by_role()
             abandoned[label] = sessions.grant("parity/abandoned", 2, is_held=False)
             sessions.is_backing_off = fault.is_outage()
-            self.run_fault(label, fault)
+            self.run_fault(label, fault, members)
             sessions.is_backing_off = False
             time.sleep(PAUSE)  # for a renewal before the next fault
         sessions.verify(self.outages)
         starts = [lease.renewed for lease in abandoned.values()]
         for (label, lease), end in zip(abandoned.items(), starts[1:] + [math.inf]):
-            self.waits["an abandoned lease of 2 s expires", label] = lease.ended - lease.renewed
+            # No server can tell this lease from one whose holder waits for the outage to end, so an early expiry is no advantage.
+            seconds = lease.service_seconds(self.outages, detection=0)
+            self.losses["abandoned leases cut short by an outage", label] += seconds < lease.ttl
+            if seconds >= lease.ttl:
+                self.waits["an abandoned lease of 2 s expires, not counting outages", label] = seconds
             for held in sessions.leases:
                 if held.is_held:
                     measure = f"{'locks' if held.key.startswith(LOCK) else 'leases'} lost, with a TTL of {held.ttl} s"
