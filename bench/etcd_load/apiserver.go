@@ -7,6 +7,8 @@ import (
 	"math"
 	"math/rand"
 	"os"
+	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -22,13 +24,15 @@ const (
 
 // What happened between two lines of standard input. An update belongs to the phase in which it is acknowledged.
 type phase struct {
-	name                         string
-	start, end                   time.Time
-	updates, watches, deliveries samples
+	name                                       string
+	rate                                       float64 // of all workers together; 0: no limit
+	start, end                                 time.Time
+	updates, watches, deliveries, storeWatches samples
 }
 
 type acknowledgement struct {
 	sent, at time.Time
+	version  string
 	phase    *phase
 }
 
@@ -77,9 +81,9 @@ func (u *updater) run(api *apiClient, current *atomic.Pointer[phase]) {
 			last = now
 		}
 		last.updates.record(start, nil)
-		u.acknowledged[u.object.Spec.Count] = acknowledgement{start, time.Now(), last}
-		if *totalRate > 0 { // at random intervals, so that the workers do not stay in step
-			interval := 2 * rand.Float64() * float64(*workerCount) / *totalRate
+		u.acknowledged[u.object.Spec.Count] = acknowledgement{start, time.Now(), u.object.Metadata.Version, last}
+		if last.rate > 0 { // at random intervals, so that the workers do not stay in step
+			interval := 2 * rand.Float64() * float64(*workerCount) / last.rate
 			time.Sleep(time.Duration(interval*float64(time.Second)) - time.Since(start))
 		}
 	}
@@ -99,7 +103,10 @@ func startEach(count int, task func(int)) *sync.WaitGroup {
 
 func followPhases(current *atomic.Pointer[phase]) (phases []*phase) {
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
-		next := &phase{name: lines.Text(), start: time.Now()}
+		number, name, _ := strings.Cut(lines.Text(), " ")
+		rate, err := strconv.ParseFloat(number, 64)
+		must(err)
+		next := &phase{name: name, rate: rate, start: time.Now()}
 		current.Swap(next).end = next.start
 		phases = append(phases, next)
 	}
@@ -120,17 +127,29 @@ func (u *updater) matchEvents(arrivals map[objectCount]time.Time) (missed int) {
 	return missed
 }
 
+func (u *updater) matchStoreEvents(arrivals map[string]time.Time) (missed int) {
+	for _, ack := range u.acknowledged {
+		if arrival, found := arrivals[ack.version]; found {
+			ack.phase.storeWatches.latencies = append(ack.phase.storeWatches.latencies, arrival.Sub(ack.at))
+		} else {
+			missed++
+		}
+	}
+	return missed
+}
+
 func (p *phase) report(figures results) {
 	updates, watches := p.updates.summary(), p.watches.summary()
 	figures[p.name+": updates per second"] = updates["count"] / p.end.Sub(p.start).Seconds()
 	figures[p.name+": request to event p99 ms"] = p.deliveries.summary()["p99_ms"]
+	figures[p.name+": watch lag at the store p99 ms"] = math.Max(0, p.storeWatches.summary()["p99_ms"])
 	for _, percentile := range []string{"p50", "p99"} {
 		figures[p.name+": update "+percentile+" ms"] = updates[percentile+"_ms"]
 		figures[p.name+": watch lag "+percentile+" ms"] = math.Max(0, watches[percentile+"_ms"])
 	}
 }
 
-// Loads the kube-apiserver at -endpoints until standard input is closed. Each line there starts a phase of that name.
+// Loads the kube-apiserver at -endpoints until standard input is closed. Each line there has the rate and the name of the next phase.
 func loadAPIServer() results {
 	api := newAPIClient(requestTimeout)
 	connections := make([]*apiClient, *workerCount/workersPerConnection+1)
@@ -147,9 +166,10 @@ func loadAPIServer() results {
 	for i := range informers {
 		informers[i] = startInformer()
 	}
+	awaitStoreEvents := watchStore()
 	election := startElection(api)
 	var current atomic.Pointer[phase]
-	current.Store(&phase{name: "warm-up"})
+	current.Store(&phase{name: "warm-up", rate: *totalRate})
 	running := startEach(len(updaters), func(i int) { updaters[i].run(connections[i/workersPerConnection], &current) })
 	ready()
 	phases := followPhases(&current)
@@ -168,7 +188,9 @@ func loadAPIServer() results {
 			figures["missed events"] += float64(updaters[i].matchEvents(informer.arrivals))
 		}
 	}
+	storeArrivals := awaitStoreEvents()
 	for _, u := range updaters {
+		figures["missed events"] += float64(u.matchStoreEvents(storeArrivals))
 		u.observe(stored[u.object.Metadata.Name])
 		figures["lost updates"] += float64(u.lost)
 		figures["retried updates"] += float64(u.failed)

@@ -20,6 +20,7 @@ const requestTimeout = 30 * time.Second
 
 var (
 	endpoints   = flag.String("endpoints", "", "HOST:PORT, with commas")
+	stores      = flag.String("stores", "", "endpoints of the store behind the API server")
 	caFile      = flag.String("cacert", "", "CA certificate; turns TLS on")
 	certFile    = flag.String("cert", "", "client certificate")
 	keyFile     = flag.String("key", "", "its private key")
