@@ -42,12 +42,12 @@ absl::Status CheckTargetHasUsers(Fiber& fiber, SteadyClient& source, SteadyClien
   if (!at_source) return absl::OkStatus();
   ASSIGN_OR_RETURN(const bool at_target, IsAuthEnabled(fiber, target));
   if (at_target) return absl::OkStatus();
-  return absl::FailedPreconditionError(
-      absl::StrCat(source.name(), " has authentication enabled, but ", target.name(),
-                   " would serve all keys to every client. The import does not copy users: add "
-                   "them and their roles to the target, run "
-                   "`lockstep auth enable` there and pass --user. Or use `lockstep snapshot "
-                   "restore`, which keeps them"));
+  return absl::FailedPreconditionError(absl::StrCat(
+      source.name(), " has authentication enabled, but ", target.name(),
+      " would serve all keys to every client. The import does not copy users. With the target's "
+      "--endpoints, run `lockstep user add root:PASSWORD`, `lockstep user grant-role root root` "
+      "and `lockstep auth enable`. Then import with --user root:PASSWORD, and add the other users "
+      "and roles. Or use `lockstep snapshot restore`, which keeps them"));
 }
 
 absl::Status CheckTargetIsProtected(Fiber& fiber, SteadyClient& anonymous_source,
@@ -62,11 +62,13 @@ absl::Status CheckTargetIsProtected(Fiber& fiber, SteadyClient& anonymous_source
   const edge::GrpcResult source = TryToRead(fiber, anonymous_source);
   if (source.ok()) return absl::OkStatus();
   if (!target.ok()) return anonymous_target.Named(client::StatusOf(target));
-  return absl::FailedPreconditionError(
-      absl::StrCat(anonymous_source.name(), " requires authentication (", source.message, "), but ",
-                   anonymous_target.name(),
-                   " serves its keys to anybody. Start it with --client-cert-auth and pass --cert, "
-                   "or run `lockstep auth enable` there and pass --user"));
+  return absl::FailedPreconditionError(absl::StrCat(
+      anonymous_source.name(), " requires authentication (", source.message, "), but ",
+      anonymous_target.name(),
+      " serves its keys to anybody. Start it with https client URLs, --cert-file, --key-file, "
+      "--trusted-ca-file and --client-cert-auth, and import with --cacert, --cert and --key. Or, "
+      "with the target's --endpoints, run `lockstep user add root:PASSWORD`, `lockstep user "
+      "grant-role root root` and `lockstep auth enable`, and import with --user root:PASSWORD"));
 }
 
 }  // namespace lockstep::kv

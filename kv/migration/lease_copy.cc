@@ -21,17 +21,6 @@ constexpr Duration kRenewalTimeout = Seconds(5);
 // Renewals that are on their way at a time.
 constexpr limits::Tunable<size_t> kTogether{"migration.renewals_in_flight", 64, 1, 4};
 
-absl::StatusOr<etcdserverpb::LeaseTimeToLiveResponse> ReadLease(Fiber& fiber, SteadyClient& cluster,
-                                                                int64_t id,
-                                                                bool with_keys = false) {
-  etcdserverpb::LeaseTimeToLiveRequest request;
-  request.set_id(id);
-  request.set_keys(with_keys);
-  etcdserverpb::LeaseTimeToLiveResponse lease;
-  RETURN_IF_ERROR(cluster.Call(fiber, "/etcdserverpb.Lease/LeaseTimeToLive", request, lease));
-  return lease;
-}
-
 }  // namespace
 
 void LeaseCopy::Granted::NoteSourceTtl(int64_t seconds, MonoTime now) {
@@ -50,9 +39,11 @@ bool LeaseCopy::IsLost(const absl::Status& status) {
 absl::StatusOr<int64_t> LeaseCopy::Ensure(Fiber& fiber, int64_t id) {
   if (id == 0 || is_unsupported_) return 0;
   if (granted_.contains(id)) return id;
+  const MonoTime read_at = fiber.now();
   ASSIGN_OR_RETURN(const auto lease, ReadLease(fiber, source_, id));
   // A lease in its last second has a TTL of 0, and may still be renewed.
   if (lease.ttl() < 0 || lease.grantedttl() <= 0) return 0;  // the next changes delete its keys
+  expiry_.NoteAlive(id, read_at + Seconds(lease.ttl()));
   etcdserverpb::LeaseGrantRequest grant;
   grant.set_id(id);
   grant.set_ttl(lease.grantedttl());
@@ -66,7 +57,7 @@ absl::StatusOr<int64_t> LeaseCopy::Ensure(Fiber& fiber, int64_t id) {
     return 0;
   }
   if (granted.ok()) {
-    granted_[id] = {Seconds(lease.grantedttl()), asked, fiber.now()};
+    granted_[id] = {Seconds(lease.grantedttl()), asked};
     granted_[id].NoteSourceTtl(lease.ttl(), fiber.now());
     grant_revisions_[id] = answer.header().revision();
     return id;
@@ -74,7 +65,7 @@ absl::StatusOr<int64_t> LeaseCopy::Ensure(Fiber& fiber, int64_t id) {
   if (!absl::StrContains(granted.message(), "lease already exists")) return granted;
   // From an earlier run: nobody knows how much time it has left, so it is renewed first.
   const Duration ttl = Seconds(lease.grantedttl());
-  granted_[id] = {ttl, asked + -ttl, fiber.now()};
+  granted_[id] = {ttl, asked + -ttl};
   return id;
 }
 
@@ -94,26 +85,14 @@ void LeaseCopy::DropIdle(Fiber& fiber, std::vector<int64_t>& ids) {
   const size_t readers = std::min(ids.size(), kTogether());
   fiber::RunInParallel(fiber, "migration.leases", readers, [&](Fiber& own, size_t first) {
     for (size_t i = first; i < ids.size() && own.now() < end; i += readers) {
+      const MonoTime asked = own.now();
       const auto lease = ReadLease(own, source_, ids[i]);
-      if (lease.ok()) granted_.at(ids[i]).NoteSourceTtl(lease->ttl(), own.now());
+      if (!lease.ok()) continue;
+      if (lease->ttl() > 0) expiry_.NoteAlive(ids[i], asked + Seconds(lease->ttl()));
+      granted_.at(ids[i]).NoteSourceTtl(lease->ttl(), own.now());
     }
   });
   std::erase_if(ids, [&](int64_t id) { return granted_.at(id).idle_until.has_value(); });
-}
-
-absl::StatusOr<bool> LeaseCopy::IsHeldInTarget(Fiber& fiber, int64_t id) {
-  const auto found = granted_.find(id);
-  if (found == granted_.end()) return false;
-  Granted& granted = found->second;
-  if (!granted.is_held_in_target && granted.idle_until &&
-      fiber.now() >= granted.next_holder_check) {
-    const Duration explained =
-        std::max(Duration(0), granted.ttl - (fiber.now() - granted.confirmed));
-    ASSIGN_OR_RETURN(const auto lease, ReadLease(fiber, target_, id));
-    granted.is_held_in_target = Seconds(lease.ttl() - 1) > explained;
-    granted.next_holder_check = fiber.now() + kPause;
-  }
-  return granted.is_held_in_target;
 }
 
 absl::StatusOr<bool> LeaseCopy::HasEndedSince(Fiber& fiber, int64_t id, int64_t revision) {
@@ -135,6 +114,10 @@ absl::Status LeaseCopy::Renew(Fiber& fiber, bool is_last) {
   for (auto lease = granted_.begin(); lease != granted_.end();) {
     if (ids.contains(lease->first)) {
       ++lease;
+      continue;
+    }
+    if (!expiry_.NoteGone(lease->first, fiber.now())) {
+      lease = granted_.erase(lease);
       continue;
     }
     ASSIGN_OR_RETURN(const bool is_revoked, RevokeIfUnused(fiber, lease->first));
@@ -163,7 +146,6 @@ absl::Status LeaseCopy::Renew(Fiber& fiber, bool is_last) {
     }
     if (answer.ttl() > 0) {
       granted_[answer.id()].renewed = asked;
-      granted_[answer.id()].confirmed = fiber.now();
     } else {
       // It ended in the target, and its keys with it. The last comparison brings them back.
       granted_.erase(answer.id());
@@ -174,8 +156,6 @@ absl::Status LeaseCopy::Renew(Fiber& fiber, bool is_last) {
 
 // The source's events delete the copied keys. Any others belong to a client of the target.
 absl::StatusOr<bool> LeaseCopy::RevokeIfUnused(Fiber& fiber, int64_t id) {
-  ASSIGN_OR_RETURN(const bool is_held, IsHeldInTarget(fiber, id));
-  if (is_held) return false;
   ASSIGN_OR_RETURN(const auto lease, ReadLease(fiber, target_, id, /*with_keys=*/true));
   if (!lease.keys().empty()) return false;
   etcdserverpb::LeaseRevokeRequest request;

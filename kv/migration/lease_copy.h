@@ -13,6 +13,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "framework/base/time.h"
+#include "kv/migration/lease_expiry.h"
 #include "kv/migration/steady_client.h"
 
 namespace lockstep::kv {
@@ -32,14 +33,12 @@ class LeaseCopy final {
 
   // Whether it is time to call Renew: every few seconds, whatever else goes on.
   bool IsDue(MonoTime now) const;
-  // Renews what the source still has and revokes the others once they have no keys. REQUIRES: no
-  // write that needs a lease of Ensure is still to be sent.
-  // A lease that nobody renews in the source is left to run down too, except in the last call.
+  // Renews what the source still has and repeats its revocations once the keys are gone. REQUIRES:
+  // no write that needs a lease of Ensure is still to be sent. A lease that nobody renews in the
+  // source is left to run down too, except in the last call.
   absl::Status Renew(Fiber& fiber, bool is_last = false);
 
-  // Whether the lease's holder has moved: it runs down in the source, and has more time in the
-  // target than the import gave it.
-  absl::StatusOr<bool> IsHeldInTarget(Fiber& fiber, int64_t id);
+  LeaseExpiry& expiry() { return expiry_; }
   // Whether the lease has ended in the target since that revision, even if it was granted again.
   absl::StatusOr<bool> HasEndedSince(Fiber& fiber, int64_t id, int64_t revision);
 
@@ -51,12 +50,9 @@ class LeaseCopy final {
  private:
   struct Granted final {
     Duration ttl{0};
-    MonoTime renewed;      // at the earliest
-    MonoTime confirmed{};  // at the latest
+    MonoTime renewed;  // at the earliest
     // Set while the lease outlasts the source's: when to look at that again.
     std::optional<MonoTime> idle_until{};
-    MonoTime next_holder_check{};
-    bool is_held_in_target = false;
 
     void NoteSourceTtl(int64_t seconds, MonoTime now);
   };
@@ -64,7 +60,7 @@ class LeaseCopy final {
   // Those that have lived a third of their time.
   std::vector<int64_t> Stale(MonoTime now) const;
   void DropIdle(Fiber& fiber, std::vector<int64_t>& ids);
-  // False: it still has keys or a holder in the target.
+  // False: it still has keys in the target.
   absl::StatusOr<bool> RevokeIfUnused(Fiber& fiber, int64_t id);
 
   SteadyClient& source_;
@@ -73,6 +69,7 @@ class LeaseCopy final {
   std::map<int64_t, Granted> granted_;          // by id
   MonoTime looked_;                             // when Renew was called last
   std::map<int64_t, int64_t> grant_revisions_;  // by id; outlives Forget
+  LeaseExpiry expiry_{source_, target_};
   bool is_unsupported_ = false;
 };
 

@@ -134,6 +134,7 @@ absl::StatusOr<LiveCopy::Compared> LiveCopy::MakeEqual(Fiber& fiber) {
   KeyReader found(target_, nullptr);
   WriteBatch batch(target_, keys_);
   Compared compared;
+  keys_.ForgetDeferredPuts();
   ASSIGN_OR_RETURN(mvccpb::KeyValue * want, wanted.Next(fiber));
   RETURN_IF_ERROR(history_.Verify(fiber, !keys_.empty()));
   ASSIGN_OR_RETURN(const int64_t floor, AdvanceTarget(fiber));
@@ -147,8 +148,9 @@ absl::StatusOr<LiveCopy::Compared> LiveCopy::MakeEqual(Fiber& fiber) {
     ASSIGN_OR_RETURN(const bool is_own, order < 0 ? keys_.Observe(fiber, want->key(), nullptr)
                                                   : keys_.Observe(fiber, have->key(), have));
     if (is_own && order > 0) {
-      batch.Delete(have->key());
-      ++compared.deleted;
+      ASSIGN_OR_RETURN(const bool may_delete, keys_.MayWrite(fiber, have->key(), /*is_put=*/false));
+      if (may_delete) batch.Delete(have->key());
+      ++(may_delete ? compared.deleted : compared.orphaned);
     } else if (is_own) {
       ASSIGN_OR_RETURN(const int64_t lease, leases_.Ensure(fiber, want->lease()));
       if (order < 0 || want->value() != have->value() || lease != have->lease() ||
@@ -231,6 +233,15 @@ absl::Status LiveCopy::Follow(Fiber& fiber, fiber::Event& stopped, int64_t& revi
   return absl::OkStatus();
 }
 
+absl::Status LiveCopy::AwaitDeferredPuts(Fiber& fiber) {
+  for (;;) {
+    ASSIGN_OR_RETURN(const bool is_deferred, keys_.IsPutDeferred(fiber));
+    if (!is_deferred) return absl::OkStatus();
+    if (leases_.IsDue(fiber.now())) RETURN_IF_ERROR(leases_.Renew(fiber));
+    fiber.SleepFor(Milliseconds(250));
+  }
+}
+
 void LiveCopy::NoteLostLease() {
   leases_.Forget();
   say_("a lease ended in the target before it was renewed: once more");
@@ -251,6 +262,11 @@ absl::Status LiveCopy::Run(Fiber& fiber, fiber::Event& stopped) {
     RETURN_IF_ERROR(copied.status());
     if (stopped.is_set() && copied->put + copied->deleted == 0) {
       RETURN_IF_ERROR(leases_.Renew(fiber, /*is_last=*/true));
+      if (copied->orphaned > 0) {
+        say_(absl::StrCat(copied->orphaned,
+                          " key(s) have expired in the source. The target keeps them until their "
+                          "leases expire there, because their holders may have moved"));
+      }
       RETURN_IF_ERROR(keys_.CheckNoneIsForeign());
       say_(
           absl::StrCat("all ", copied->keys, " keys are equal, as of revision ", copied->revision));
@@ -258,6 +274,7 @@ absl::Status LiveCopy::Run(Fiber& fiber, fiber::Event& stopped) {
     }
     say_(absl::StrCat("copied ", copied->keys, " keys as of revision ", copied->revision, " (",
                       copied->put, " written, ", copied->deleted, " deleted)"));
+    if (stopped.is_set()) RETURN_IF_ERROR(AwaitDeferredPuts(fiber));
     int64_t revision = copied->revision;
     for (;;) {
       absl::Status followed = Follow(fiber, stopped, revision);

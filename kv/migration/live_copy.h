@@ -70,6 +70,7 @@ class LiveCopy final {
     uint64_t keys = 0;
     uint64_t put = 0;
     uint64_t deleted = 0;
+    uint64_t orphaned = 0;  // only in the target, until their leases expire there
   };
   // OUT_OF_RANGE: the revision was compacted meanwhile.
   absl::StatusOr<Compared> MakeEqual(Fiber& fiber);
@@ -77,6 +78,8 @@ class LiveCopy final {
   // are compacted. UNAVAILABLE: the watch has ended.
   absl::Status Follow(Fiber& fiber, fiber::Event& stopped, int64_t& revision);
   absl::Status Apply(Fiber& fiber, const etcdserverpb::WatchResponse& changes);
+  // Spares a comparison of all keys for each look at a lease.
+  absl::Status AwaitDeferredPuts(Fiber& fiber);
   void NoteLostLease();
   void SayNowAndThen(Fiber& fiber, const std::function<std::string()>& line);
 

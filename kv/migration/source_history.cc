@@ -7,6 +7,18 @@
 #include "kv/proto/rpc.pb.h"
 
 namespace lockstep::kv {
+namespace {
+
+// Nothing if it fails: newer releases of etcd answer only root.
+std::optional<etcdserverpb::StatusResponse> ReadSourceStatus(Fiber& fiber, SteadyClient& source) {
+  etcdserverpb::StatusResponse status;
+  if (!source.Call(fiber, "/etcdserverpb.Maintenance/Status", etcdserverpb::StatusRequest(), status)
+           .ok())
+    return std::nullopt;
+  return status;
+}
+
+}  // namespace
 
 absl::Status SourceHistory::Replaced(const std::string& evidence) const {
   return absl::FailedPreconditionError(absl::StrCat(
@@ -38,6 +50,8 @@ void SourceHistory::NoteEvent(const mvccpb::KeyValue& version, bool is_deletion)
   copied_ = version.mod_revision();
   highest_ = std::max(highest_, copied_);
   if (!is_deletion) return NoteVersion(version, copied_);
+  deleted_key_ = version.key();
+  deleted_at_ = copied_;
   if (!witness_ || is_witness_deleted_) return;
   is_witness_deleted_ = version.key() == witness_->key;
   witness_->seen = is_witness_deleted_ ? copied_ - 1 : copied_;
@@ -46,6 +60,46 @@ void SourceHistory::NoteEvent(const mvccpb::KeyValue& version, bool is_deletion)
 }
 
 absl::Status SourceHistory::Verify(Fiber& fiber, bool has_copied_keys) {
+  const auto before = ReadSourceStatus(fiber, source_);
+  ASSIGN_OR_RETURN(const bool has_put, VerifyPut(fiber));
+  RETURN_IF_ERROR(VerifyDeletion(fiber));
+  if (!has_put && has_copied_keys && copied_ > 0) {
+    RETURN_IF_ERROR(VerifyAfterCompaction(fiber));
+    RETURN_IF_ERROR(VerifyLog(fiber));
+  }
+  if (before) index_lead_ = static_cast<int64_t>(before->raftappliedindex()) - highest_;
+  return absl::OkStatus();
+}
+
+absl::Status SourceHistory::VerifyDeletion(Fiber& fiber) {
+  if (deleted_at_ == 0) return absl::OkStatus();
+  etcdserverpb::RangeRequest request;
+  request.set_key(deleted_key_);
+  request.set_keys_only(true);
+  etcdserverpb::RangeResponse now;
+  RETURN_IF_ERROR(source_.Call(fiber, kRangeMethod, request, now));
+  if (now.kvs().empty() || now.kvs(0).create_revision() >= deleted_at_) return absl::OkStatus();
+  return Replaced(absl::StrCat("it lacks the deletion of revision ", deleted_at_));
+}
+
+absl::Status SourceHistory::VerifyLog(Fiber& fiber) {
+  // No change was missed if the last revision that was copied can still be read.
+  etcdserverpb::RangeRequest request;
+  request.set_key("a");
+  request.set_count_only(true);
+  request.set_revision(copied_);
+  etcdserverpb::RangeResponse then;
+  absl::Status read = source_.Call(fiber, kRangeMethod, request, then);
+  if (!absl::IsOutOfRange(read)) return read;
+  const auto status = ReadSourceStatus(fiber, source_);
+  if (status && index_lead_ && static_cast<int64_t>(status->raftindex()) - highest_ >= *index_lead_)
+    return absl::OkStatus();
+  return Replaced(absl::StrCat("it has compacted revision ", copied_,
+                               status ? ", and its Raft log is too short for the revisions since"
+                                      : ", and does not show its status to this user"));
+}
+
+absl::StatusOr<bool> SourceHistory::VerifyPut(Fiber& fiber) {
   etcdserverpb::RangeRequest request;
   request.set_key(witness_ ? witness_->key : "a");
   etcdserverpb::RangeResponse now;
@@ -55,18 +109,19 @@ absl::Status SourceHistory::Verify(Fiber& fiber, bool has_copied_keys) {
     const auto shows_witness = [&](const etcdserverpb::RangeResponse& found) {
       return found.kvs_size() == 1 && found.kvs(0).SerializeAsString() == witness_->encoded;
     };
-    if (shows_witness(now)) return absl::OkStatus();
+    if (shows_witness(now)) return true;
     request.set_revision(witness_->seen);
     etcdserverpb::RangeResponse then;
     absl::Status read = source_.Call(fiber, kRangeMethod, request, then);
-    if (read.ok() ? shows_witness(then) : !absl::IsOutOfRange(read)) return read;
+    if (read.ok() && shows_witness(then)) return true;
+    if (!absl::IsOutOfRange(read)) RETURN_IF_ERROR(read);
     if (read.ok() || (now.kvs_size() == 1 && now.kvs(0).mod_revision() <= witness_->written))
       return Replaced(absl::StrCat("it lacks the put of revision ", witness_->written));
   }
-  return has_copied_keys && copied_ > 0 ? VerifyAfterCompaction(fiber) : absl::OkStatus();
+  return false;
 }
 
-// Without the history, the only evidence left is a key that is as old as the copy.
+// An emptied source has no key that is as old as the copy.
 absl::Status SourceHistory::VerifyAfterCompaction(Fiber& fiber) {
   etcdserverpb::RangeRequest request;
   request.set_key(std::string(1, '\0'));

@@ -20,7 +20,9 @@ class KeyValue;
 namespace lockstep::kv {
 
 // The cluster id is not enough, because etcd computes it from its flags. So the revision must never
-// fall, and the source must still have the newest put that was copied.
+// fall, and the source must still have the newest put and deletion that were copied. If a
+// compaction hides the put, the Raft log must have an entry for each revision since: a restore
+// starts a new log.
 // Each check returns FAILED_PRECONDITION for another history. Borrows the client.
 class SourceHistory final {
  public:
@@ -44,6 +46,10 @@ class SourceHistory final {
     int64_t seen = 0;  // the last revision that is known to have it
   };
 
+  absl::Status VerifyDeletion(Fiber& fiber);
+  // False: a compaction hides the answer.
+  absl::StatusOr<bool> VerifyPut(Fiber& fiber);
+  absl::Status VerifyLog(Fiber& fiber);
   absl::Status VerifyAfterCompaction(Fiber& fiber);
   absl::Status Replaced(const std::string& evidence) const;
 
@@ -53,6 +59,10 @@ class SourceHistory final {
   int64_t copied_ = 0;   // the revision of the last version or event that was noted
   std::optional<Witness> witness_;
   bool is_witness_deleted_ = false;
+  std::string deleted_key_;
+  int64_t deleted_at_ = 0;
+  // A lower bound of the Raft index minus the revision, as of the last Verify.
+  std::optional<int64_t> index_lead_;
 };
 
 }  // namespace lockstep::kv

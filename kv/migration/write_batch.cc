@@ -1,5 +1,6 @@
 #include "kv/migration/write_batch.h"
 
+#include <iterator>
 #include <utility>
 
 #include "framework/base/status_macros.h"
@@ -26,10 +27,11 @@ void WriteBatch::Delete(std::string key) {
 }
 
 absl::Status WriteBatch::Flush(Fiber& fiber) {
-  for (const auto& [key, value] : writes_) {
-    if (!value) RETURN_IF_ERROR(keys_.CheckHolder(fiber, key));
+  for (auto write = writes_.begin(); write != writes_.end();) {
+    ASSIGN_OR_RETURN(const bool may_write,
+                     keys_.MayWrite(fiber, write->first, write->second.has_value()));
+    write = may_write ? std::next(write) : writes_.erase(write);
   }
-  std::erase_if(writes_, [&](const auto& write) { return keys_.IsForeign(write.first); });
   while (!writes_.empty()) RETURN_IF_ERROR(SendSome(fiber));
   bytes_ = 0;
   return absl::OkStatus();

@@ -14,8 +14,8 @@
 
 namespace lockstep::kv {
 
-// Of several writes of a key the last one counts. Foreign keys are skipped. Borrows its arguments.
-// What has a Fiber suspends.
+// Of several writes of a key the last one counts. Skips what TargetKeys::MayWrite refuses. Borrows
+// its arguments. What has a Fiber suspends.
 class WriteBatch final {
  public:
   WriteBatch(SteadyClient& target, TargetKeys& keys) : target_(target), keys_(keys) {}

@@ -17,10 +17,10 @@ class LeaseCopyTest : public ServerFixture {
  protected:
   LeaseCopyTest() {
     registry_.AddUnary("/etcdserverpb.Lease/LeaseTimeToLive",
-                       [](Fiber&, const edge::GrpcRequest&, std::string* out) {
+                       [this](Fiber&, const edge::GrpcRequest&, std::string* out) {
                          etcdserverpb::LeaseTimeToLiveResponse response;
-                         response.set_ttl(1);
-                         response.set_grantedttl(2);
+                         response.set_ttl(ttl_);
+                         response.set_grantedttl(ttl_ + 1);
                          *out = response.SerializeAsString();
                          return GrpcStatus();
                        });
@@ -76,6 +76,7 @@ class LeaseCopyTest : public ServerFixture {
     });
   }
 
+  int64_t ttl_ = 1;
   std::vector<int64_t> living_ = {5, 6};
   bool exists_ = false;     // already in the target
   bool has_ended_ = false;  // there
@@ -84,7 +85,7 @@ class LeaseCopyTest : public ServerFixture {
 
 using Asked = std::vector<std::string>;
 
-TEST_F(LeaseCopyTest, RenewsInTimeAndRevokesWhatTheSourceHasNoMore) {
+TEST_F(LeaseCopyTest, RenewsInTimeAndLeavesWhatMayHaveExpiredInTheSource) {
   Copy([&](Fiber& fiber, kv::LeaseCopy& copy) {
     for (const int64_t id : {5, 6, 5}) EXPECT_EQ(copy.Ensure(fiber, id).value(), id);
     EXPECT_EQ(TakeAsked(), (Asked{"grant 5", "grant 6"}));
@@ -95,7 +96,17 @@ TEST_F(LeaseCopyTest, RenewsInTimeAndRevokesWhatTheSourceHasNoMore) {
     EXPECT_TRUE(copy.IsDue(fiber.now()));
     living_ = {6};
     EXPECT_TRUE(copy.Renew(fiber).ok());
-    EXPECT_EQ(TakeAsked(), (Asked{"revoke 5", "renew 6"}));
+    EXPECT_EQ(TakeAsked(), Asked{"renew 6"});  // the holder of 5 may have moved
+  });
+}
+
+TEST_F(LeaseCopyTest, RevokesWhatWasRevokedInTheSource) {
+  ttl_ = 600;
+  Copy([&](Fiber& fiber, kv::LeaseCopy& copy) {
+    EXPECT_EQ(copy.Ensure(fiber, 5).value(), 5);
+    living_.clear();
+    EXPECT_TRUE(copy.Renew(fiber).ok());
+    EXPECT_EQ(TakeAsked(), (Asked{"grant 5", "revoke 5"}));
   });
 }
 

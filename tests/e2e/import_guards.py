@@ -3,6 +3,7 @@
 
 import contextlib
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -60,6 +61,7 @@ def await_copy(process):
 def check_end(process, code, text):
     output = process.communicate(timeout=60)[0]
     check(process.returncode == code and text in output, "exit code %d: %s" % (process.returncode, output))
+    return output
 
 
 def import_all(tools, source, target, *flags):
@@ -96,9 +98,11 @@ def keys_behind_a_login_are_not_copied_into_the_open(tools, directory):
         write(source, "secret")
         enable_auth(source)
         with importing(tools, source, target, *logins) as process:
-            check_end(process, 1, "auth enable")
+            advice = check_end(process, 1, "auth enable")
         check(holds(target), "a key was exposed")
-        enable_auth(target)
+        for step in re.findall(r"`lockstep ((?:user|auth) .*?)`", advice):
+            done = run([tools.lockstep, *step.replace("PASSWORD", "p").split(), "--endpoints", target.client])
+            check(done.returncode == 0, "%s: %s" % (step, done.stderr))
         import_all(tools, source, target, *logins)
 
 
@@ -142,6 +146,61 @@ def the_copy_outlives_a_source_that_returns_without_its_data(tools, directory):
             check(holds(target, a="v", b="v"), "the copy was changed")
 
 
+@with_etcd
+def the_lock_of_a_holder_that_moved_is_kept(tools, directory):
+    def renew(node):
+        check(run([tools.lockstep, "lease", "keep-alive", "--once", "1", "--endpoints", node.client]).returncode == 0, "the lease is lost")
+        return True
+
+    with serving([tools.etcd], directory, "old") as source, serving(tools.serve, directory, "new") as target:
+        with importing(tools, source, target) as process:
+            await_copy(process)
+            for lease, name in enumerate(("moved", "dead"), 1):
+                must(source, "lease/grant", ID=lease, TTL=5)
+                must(source, "kv/put", key=encode("k/" + name), value=encode("v"), lease=lease)
+            wait_until("the copy", lambda: renew(source) and holds(target, moved="v", dead="v"))
+            wait_until("the expiry", lambda: renew(target) and holds(source))
+            write(source, "dead", value="successor")
+            process.send_signal(signal.SIGINT)
+            wait_until("the end", lambda: renew(target) and process.poll() is not None)
+            check_end(process, 0, "1 key(s) have expired in the source")
+        check(holds(target, moved="v", dead="successor"), "a lock has the wrong holder")
+
+
+@with_etcd
+def a_restore_is_told_from_a_compaction(tools, directory):
+    """The source has the same id and a higher revision, and has compacted the last change that was copied."""
+    for case, code, text in (("restart", 0, "keys are equal"), ("put", 1, "Raft log is too short"), ("deletion", 1, "lacks the deletion")):
+        with serving([tools.etcd], directory, "old" + case) as source, serving(tools.serve, directory, "new" + case) as target:
+            snapshot = f"{directory}/{case}.db"
+            write(source, *"a" * 20, "b")
+            check(run([tools.etcdctl, "--endpoints", source.client, "snapshot", "save", snapshot]).returncode == 0, "no snapshot")
+            with importing(tools, source, target) as process:
+                await_copy(process)
+                if case == "deletion":
+                    must(source, "kv/deleterange", key=encode("k/a"))
+                else:
+                    write(source, "c")
+                copy = dict.fromkeys("b" if case == "deletion" else "abc", "v")
+                wait_until("the change", lambda: holds(target, **copy))
+                process.send_signal(signal.SIGSTOP)
+                source.kill()
+                if case != "restart":
+                    shutil.rmtree(source.data_dir)
+                    flags = re.findall(r"(--(?:name|data-dir|initial-cluster|initial-cluster-token|initial-advertise-peer-urls))[ =](\S+)",
+                                       " ".join(source.command))
+                    check(run([tools.etcdctl, "snapshot", "restore", snapshot, *map("=".join, flags)]).returncode == 0, "no restore")
+                source.start()
+                await_reads(source)
+                write(source, *"ddd")
+                must(source, "kv/compaction", revision=must(source, "kv/deleterange", key=encode("k/c"))["header"]["revision"])
+                process.send_signal(signal.SIGCONT)
+                process.send_signal(signal.SIGINT)
+                check_end(process, code, text)
+            check(holds(target, **(copy if code else dict.fromkeys("abd", "v"))), "the copy is wrong")
+
+
 if __name__ == "__main__":
     main([writes_of_a_client_that_moved_early_are_kept, keys_behind_a_login_are_not_copied_into_the_open,
-          keys_behind_a_certificate_are_not_copied_into_the_open, the_copy_outlives_a_source_that_returns_without_its_data])
+          keys_behind_a_certificate_are_not_copied_into_the_open, the_copy_outlives_a_source_that_returns_without_its_data,
+          the_lock_of_a_holder_that_moved_is_kept, a_restore_is_told_from_a_compaction])

@@ -248,11 +248,12 @@ void MigrationBesideAClient(ApiScript& api) {
               "the client's changes, over the source's keys");
 }
 
-// The holder of one lease moves early, and that of another dies. Both expire in the source.
+// The holder of one lease moves early, and that of another dies. Both expire in the source, where
+// others may take the locks. An election in the target extends both leases.
 void MigrationOfAMovedHolder(ApiScript& api) {
   api.Start();
   api.Start();
-  const int64_t ttl = api.Between(20, 24);
+  const int64_t ttl = api.Between(4, 24);
   for (const int64_t id : {1, 2}) {
     api.Succeed("Lease/LeaseGrant", LeaseOf(id, ttl));
     api.Put(absl::StrCat("lock", id), "v", id);
@@ -266,16 +267,20 @@ void MigrationOfAMovedHolder(ApiScript& api) {
   scope.Spawn("conformance.copy", [&](Fiber& fiber) { ended = copy.Run(fiber, stopped); });
   WaitAndRenew(api, api.Between(2, 9));
   api.node = kCopyTarget;
-  for (int round = 0; round < 5; ++round) {
-    api.Succeed("Lease/LeaseKeepAlive", Numbers(kRenewedLease));
-    api.Sleep(Seconds(ttl) / 3);
-  }
+  WaitAndRenew(api, ttl + 2);
+  if (api.Chance(50)) api.Restart(kCopyTarget);
+  std::map<std::string, std::string> expected = {{"lock1", "v"}};
+  const bool is_contested = api.Chance(50);
+  api.node = kCopySource;
+  if (is_contested) api.Put("lock1", "successor");
+  if (api.Chance(50)) api.Put("lock2", expected["lock2"] = "successor");
+  api.node = kCopyTarget;
   stopped.Set();
   while (scope.size() > 0) WaitAndRenew(api, 1);
-  api.Require(absl::StrContains(ended.message(), "('lock1')"),
-              "an error that names the lock, not " + ended.ToString());
-  const auto values = ValuesAt(api, kCopyTarget);
-  api.Require(values.size() == 1 && values.contains("lock1"), "only the lock that is still held");
+  api.Require(is_contested ? absl::StrContains(ended.message(), "('lock1')") : ended.ok(),
+              "an error only for a lock with two holders, not " + ended.ToString());
+  WaitAndRenew(api, ttl + 10);
+  api.Require(ValuesAt(api, kCopyTarget) == expected, "only the locks that are still held");
 }
 
 // Another cluster answers in the source's place, perhaps with its id and a higher revision.
