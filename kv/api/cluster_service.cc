@@ -34,13 +34,6 @@ Verdict ParseWithSchemes(const std::vector<std::string>& urls,
   return nullptr;
 }
 
-bool LacksLogin(Caller& caller, const Call& call) {
-  return caller
-      .Query(call, CommandKind::kAuthFacts, EncodeAuthRequest(AuthOp::kIsUser, ""),
-             Caller::LocalDeadline(call.fiber))
-      .Is(kUserEmpty);
-}
-
 }  // namespace
 
 void ClusterService::AddTo(Gate& gate) {
@@ -53,9 +46,14 @@ void ClusterService::AddTo(Gate& gate) {
 
 template <typename Response>
 GrpcStatus ClusterService::AnswerMembers(const Call& call, Response& response) {
-  // Discovery needs only client URLs, and users do not protect the peer port.
-  const bool hides_peers =
-      std::is_same_v<Response, etcdserverpb::MemberListResponse> && LacksLogin(caller_, call);
+  bool is_anonymous = false;
+  if (std::is_same_v<Response, etcdserverpb::MemberListResponse>) {
+    const Reply user =
+        caller_.Query(call, CommandKind::kAuthFacts, EncodeAuthRequest(AuthOp::kIsUser, ""),
+                      Caller::LocalDeadline(call.fiber));
+    is_anonymous = user.Is(kUserEmpty);
+    if (!user.ok() && !is_anonymous) return user.status();
+  }
   const auto list = caller_.group().Members(call.fiber, Caller::LocalDeadline(call.fiber));
   // Clients take an empty list for the truth. Only a member that has removed itself may lack one.
   if (!list.ok() && !std::is_same_v<Response, etcdserverpb::MemberRemoveResponse>)
@@ -65,7 +63,12 @@ GrpcStatus ClusterService::AnswerMembers(const Call& call, Response& response) {
       // Clients follow these URLs, and must stay in their keyspace.
       if (port_offset_ != 0)
         member.client_urls = replica::ShiftPorts(member.client_urls, port_offset_);
-      if (hides_peers) member.peers.clear();
+      // Discovery needs only client URLs, and users do not protect the peer port.
+      if (is_anonymous) {
+        member.id = NodeId(0);
+        member.name.clear();
+        member.peers.clear();
+      }
       FillMember(member, peer_scheme_, *response.add_members());
     }
   }

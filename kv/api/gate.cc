@@ -37,8 +37,7 @@ MethodPolicy::Need NeedOf(const edge::GrpcRequest& request, MethodPolicy policy)
 // Programs such as Patroni and `etcdctl --cluster` look for members before they log in.
 // Lockstep's own tools would rather be asked for a login than get a partial answer.
 bool IsDiscovery(const edge::GrpcRequest& request) {
-  return (request.method == "/etcdserverpb.Cluster/MemberList" ||
-          request.method == "/etcdserverpb.Maintenance/Status") &&
+  return request.method == "/etcdserverpb.Cluster/MemberList" &&
          request.message.size() <= kAnonymousBytesMax &&
          request.metadata.Find("lockstep-login") != "required";
 }
@@ -139,9 +138,11 @@ edge::GrpcStatus Gate::Admit(const Call& call, Need need) {
   const Reply reply = caller_.Query(call, CommandKind::kAuthFacts, EncodeAuthRequest(question, ""),
                                     Caller::LocalDeadline(call.fiber));
   if (reply.Is(kUserEmpty) && IsDiscovery(call.request)) return {};
-  // A member whose state is lost knows no users, and has to say what ails it.
+  // A member whose state is lost knows no users, and has to say what ails it. Nothing after
+  // this check protects the list of members.
   const bool is_refused = reply.Is(kUserEmpty) || reply.Is(kInvalidAuthToken) ||
-                          reply.Is(kPermissionDenied) || needs_root;
+                          reply.Is(kPermissionDenied) || needs_root ||
+                          absl::EndsWith(call.request.method, "/MemberList");
   return reply.ok() || !is_refused ? edge::GrpcStatus() : reply.status();
 }
 

@@ -52,7 +52,7 @@ std::vector<std::string> ErrorsOf(const absl::StatusOr<ReplicaStatus>& node, Cal
   if (!node.ok()) return {std::string(node.status().message())};
   std::vector<std::string> errors;
   if (node->divergence) {
-    // The message names a key, and Status needs no login.
+    // The message names a key, and a member that cannot read its users lets anybody ask.
     const Reply user =
         caller.Query(call, CommandKind::kAuthFacts, EncodeAuthRequest(AuthOp::kIsUser, ""),
                      Caller::LocalDeadline(call.fiber));

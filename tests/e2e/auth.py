@@ -7,7 +7,7 @@ import json
 import os
 
 from compare_etcd import await_etcd, compare, replies
-from large_results import must
+from large_results import call, must
 from real_etcd import with_etcd
 from support import Cluster, check, main, run, wait_until
 from tls import authority, issue, secured
@@ -243,13 +243,14 @@ def members_are_found_before_the_login(tools, directory):
         tools.await_leader(cluster.nodes)
         node = cluster.nodes[0]
         wait_until("the client URLs", lambda: "clientURLs" in must(node, "cluster/member/list")["members"][0])
-        for words in ("user add root:r", "user grant-role root root", "auth enable", "endpoint status",
+        for words in ("user add root:r", "user grant-role root root", "auth enable", "--user root:r endpoint status --cluster",
                       "--user root:r endpoint health --cluster", "--user root:r member list"):
             done = run([tools.etcdctl, "--endpoints", node.client, *words.split()])
             check(done.returncode == 0, "%s: %s" % (words, done.stderr))
         check(node.peer in done.stdout, "root sees no peer URL: " + done.stdout)
         member, = must(node, "cluster/member/list")["members"]
-        check(member["clientURLs"] == ["http://" + node.client] and "peerURLs" not in member, member)
+        check(member == {"clientURLs": ["http://" + node.client]}, member)
+        check("user name is empty" in call(node, "maintenance/status").get("message", ""), "the status needs no login")
         done = run([tools.lockstep, "member", "list", "--endpoints", node.client])
         check("user name is empty" in done.stderr, "lockstep shows a partial list: " + done.stdout)
 

@@ -49,7 +49,7 @@ SERVICES = {
     },
     "etcdserverpb.Maintenance": {
         "Alarm": Row(PERMITTED, WRITES, {"action": 2, "memberID": 1, "alarm": 1}),
-        "Status": Row(USER, READS, {}, in_system=True, is_discovery=True),
+        "Status": Row(USER, READS, {}, in_system=True),
         "Defragment": Row(PERMITTED, WRITES, {}),
         "Hash": Row(PERMITTED, READS, {}),
         "HashKV": Row(PERMITTED, READS, {}),

@@ -392,13 +392,20 @@ TEST_F(AuthServiceTest, NodeThatLagsBehindAsksWhetherUsersCountByNow) {
   }
 }
 
+TEST_F(AuthServiceTest, AMemberThatCannotReadItsUsersListsNoMembers) {
+  Begin();
+  metadata_.Clear();
+  group_.failure = absl::UnavailableError("its state is lost");
+  EXPECT_FALSE(CallRaw("/etcdserverpb.Cluster/MemberList", "").ok());
+}
+
 // (Several of these once asked for no user at all.)
 TEST_F(AuthServiceTest, EveryCallNeedsAUserButDiscoveryAndLogin) {
   Begin();
   metadata_.Clear();
   const auto calls = [&](const char* method) { return CallRaw(method, "").message; };
   EXPECT_EQ(calls("/etcdserverpb.Cluster/MemberList"), "");
-  EXPECT_EQ(calls("/etcdserverpb.Maintenance/Status"), "");
+  EXPECT_EQ(calls("/etcdserverpb.Maintenance/Status"), user_empty_);
   EXPECT_EQ(calls("/etcdserverpb.Maintenance/Alarm"), user_empty_);
   metadata_.Add("lockstep-login", "required");
   for (const char* const method : {"/etcdserverpb.Cluster/MemberList",

@@ -59,7 +59,7 @@ void ListAlarms(Turn& turn) {
              [&](const State& state) { return state.model.Try({.is_member = true}, query); });
 }
 
-// Like JudgeAccess, but etcd's methods also answer a client without a login.
+// Like JudgeAccess, but etcd's MemberList also answers a client without a login.
 bool JudgeDiscovery(Turn& turn, const Reply& reply) {
   if (!turn.login.user.empty() || !reply.method.starts_with("/etcdserverpb."))
     return turn.JudgeAccess(reply, reply.local, /*needs_root=*/false);
@@ -70,7 +70,7 @@ bool JudgeDiscovery(Turn& turn, const Reply& reply) {
 void Status(Turn& turn) {
   const Reply reply =
       turn.Call(turn.Chance(70) ? kMaintenance + "Status" : replica::kStatusMethod, "");
-  if (!JudgeDiscovery(turn, reply)) return;
+  if (!turn.JudgeAccess(reply, reply.local, /*needs_root=*/false)) return;
   if (!reply.ok()) return turn.Require(false, reply, "was refused");
   const auto status = Parse<pb::StatusResponse>(reply.answer.body);
   if (!status.errors().empty()) return;
@@ -224,7 +224,10 @@ void ListMembers(Turn& turn) {
     pb::MemberListResponse response;
     for (const auto& [id, member] : *state.members) {
       pb::Member& listed = *response.add_members() = member;
-      if (hides_peers) listed.clear_peerurls();
+      if (!hides_peers) continue;
+      listed.clear_peerurls();
+      listed.clear_id();
+      listed.clear_name();
     }
     return Ok(response);
   });
