@@ -29,6 +29,9 @@ class LargeReads final : public std::enable_shared_from_this<LargeReads> {
   LargeReads(size_t response_bytes_max, size_t sorted_bytes_max)
       : response_bytes_max_(response_bytes_max), sorted_bytes_max_(sorted_bytes_max) {}
 
+  // The limit of any response that is built in memory.
+  size_t built_bytes_max() const { return sorted_bytes_max_; }
+
   // Answers from one new view, and checks the actor's permissions in it.
   // REQUIRES: the state machine has refused the request only for its size; the room sends parts.
   edge::GrpcStatus Serve(Caller& caller, const Call& call, CommandKind kind, const Actor& actor);

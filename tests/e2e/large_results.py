@@ -54,7 +54,7 @@ def check_peak(node, mib):
     check(peak < mib, "%s took %d MiB" % (node.name, peak))
 
 
-def a_huge_answer_is_refused_and_its_write_is_kept(tools, directory):
+def a_huge_answer_is_refused_before_its_write(tools, directory):
     with Cluster(tools.serve, 3, directory, extra=["--max-response-bytes", str(50 * MIB)]) as cluster:
         cluster.start()
         tools.await_leader(cluster.nodes)
@@ -68,7 +68,7 @@ def a_huge_answer_is_refused_and_its_write_is_kept(tools, directory):
         check([one["value"] for one in deleted["prev_kvs"]] == [encode("x" * MIB)] * 20, "an answer within the limit is not whole")
         for _ in range(2):
             for node in cluster.nodes:
-                check((tools.get(node, "after"), tools.get(node, "before")) == ("1", "2"), node.name + " lacks a write")
+                check("kvs" not in must(node, "kv/range", key=encode("a"), range_end=encode("c")), node.name + " has a refused write")
                 check_peak(node, 400)
             first.kill()
             first.start()
@@ -132,5 +132,5 @@ def values_may_fill_the_quota(tools, directory):
 
 
 if __name__ == "__main__":
-    main([a_huge_answer_is_refused_and_its_write_is_kept, answers_that_nobody_reads_do_not_pile_up,
+    main([a_huge_answer_is_refused_before_its_write, answers_that_nobody_reads_do_not_pile_up,
           a_huge_deletion_is_one_revision, values_may_fill_the_quota])

@@ -139,6 +139,13 @@ void StreamedRanges(ApiScript& api) {
   }
   api.Put("large", std::string(800, 'v'));
   api.Expect(MergeRangeStream(api, RangeOf("large")), kv::kResponseOverLimit);
+  // A write has no stream, and is refused before it takes effect.
+  pb::TxnRequest write = PutsOf(1);
+  for (int i = 0; i < 100; ++i) *write.add_success()->mutable_request_range() = RangeOf("large");
+  const int64_t revision = api.Put("before");
+  const Answer answer = api.Call("KV/Txn", write);
+  const bool is_refused = answer.code == static_cast<int>(kv::GrpcCode::kResourceExhausted);
+  api.Expect(api.Put("after"), revision + (is_refused ? 1 : 2));
 }
 
 // A node without a leader answers what needs none, and nothing else.
