@@ -96,6 +96,27 @@ TEST_F(MaintenanceServiceTest, NoVersionOfEtcdIsGoneBackTo) {
   EXPECT_EQ(ask(Request::CANCEL, ""), "etcdserver: no inflight downgrade job");
 }
 
+TEST_F(MaintenanceServiceTest, AFullLeaderServesItsOwnStateOnlyIfThatIsComplete) {
+  const auto is_refused = [&] {
+    // The check of permissions comes first, and must pass.
+    group_.failure = absl::OkStatus();
+    group_.on_catch_up = [&] { group_.failure = absl::DeadlineExceededError("no read index"); };
+    return CallRaw("/etcdserverpb.Maintenance/Hash", "").message.find("disk is full") !=
+           std::string::npos;
+  };
+  replica::ReplicaStatus& status = group_.status;
+  status.role = raft::Role::kLeader;
+  status.leader = NodeId(22);
+  status.no_space = true;
+  status.last_index = raft::Index(1);
+  status.configuration.voters = {NodeId(22), NodeId(23), NodeId(24)};
+  EXPECT_TRUE(is_refused());
+  status.configuration.voters = {NodeId(22)};
+  EXPECT_FALSE(is_refused());
+  status.last_index = raft::Index(2);
+  EXPECT_TRUE(is_refused());
+}
+
 TEST_F(MaintenanceServiceTest, HashKvCoversWhatWasWritten) {
   const std::string method = "/etcdserverpb.Maintenance/HashKV";
   ASSERT_TRUE(Call(method, etcdserverpb::HashKVRequest()).ok());
