@@ -22,9 +22,10 @@ Duration ReadThreadCpuTime() {
 
 }  // namespace
 
-TurnMeter::TurnMeter(Loop& loop, runtime::Trace& trace)
+TurnMeter::TurnMeter(Loop& loop, runtime::Trace& trace, std::function<void()> on_harmful)
     : loop_(loop),
       trace_(trace),
+      on_harmful_(std::move(on_harmful)),
       sampled_cpu_(ReadThreadCpuTime()),
       sampled_(ReadMonotonicClock()),
       last_ended_(sampled_) {
@@ -43,6 +44,7 @@ void TurnMeter::OnTurnEnded() {
   const Duration cpu = ReadThreadCpuTime();
   const Duration took = cpu - std::exchange(sampled_cpu_, cpu) - earlier;
   if (took < kLongTurn) return;
+  if (took >= kHarmfulTurn && on_harmful_) on_harmful_();
   trace_.Emit(took < kHarmfulTurn ? runtime::TraceLevel::kInfo : runtime::TraceLevel::kWarning,
               "loop.long_turn", {{"cpu_ms", int64_t{took / Milliseconds(1)}}});
 }

@@ -3,6 +3,8 @@
 #ifndef LOCKSTEP_NET_TURN_METER_H_
 #define LOCKSTEP_NET_TURN_METER_H_
 
+#include <functional>
+
 #include "framework/base/time.h"
 #include "framework/runtime/trace.h"
 
@@ -17,7 +19,8 @@ class Loop;
 // Measures while it lives, on the thread that runs the loop. Borrows the loop and the trace.
 class TurnMeter final {
  public:
-  TurnMeter(Loop& loop, runtime::Trace& trace);
+  // `on_harmful` is called after a turn of a second or more, which can cause an election.
+  TurnMeter(Loop& loop, runtime::Trace& trace, std::function<void()> on_harmful = nullptr);
   TurnMeter(const TurnMeter&) = delete;
   TurnMeter& operator=(const TurnMeter&) = delete;
   ~TurnMeter();
@@ -27,6 +30,7 @@ class TurnMeter final {
  private:
   Loop& loop_;
   runtime::Trace& trace_;
+  const std::function<void()> on_harmful_;
   Duration sampled_cpu_;
   MonoTime sampled_;
   MonoTime last_ended_;

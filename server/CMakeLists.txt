@@ -18,7 +18,7 @@ lockstep_library(server
     directory/forced_mark.cc directory/service_restore.cc process/build_id.cc process/cgroups.cc process/core_limit.cc
     admin/diagnostics.cc admin/key_files.cc backups/backup_flags.cc backups/directory_target.cc backups/locations.cc backups/s3_settings.cc
     memory/cache_governor.cc memory/memory_plan.cc memory/node_memory.cc
-    process/memory_limit.cc process/process_figures.cc process/serve_process.cc process/service_manager.cc directory/encryption_keys.cc
+    process/long_turns.cc process/memory_limit.cc process/process_figures.cc process/serve_process.cc process/service_manager.cc directory/encryption_keys.cc
     backups/s3_access.cc config/dialing_tls.cc
   HEADERS
     replay.h serve.h serve_force.h serve_identity.h serve_join.h tls_files.h
@@ -30,7 +30,7 @@ lockstep_library(server
     directory/forced_mark.h directory/service_restore.h process/build_id.h process/cgroups.h process/core_limit.h
     admin/diagnostics.h admin/key_files.h backups/backup_flags.h backups/directory_target.h backups/locations.h backups/offloaded.h backups/s3_settings.h
     memory/cache_governor.h memory/memory_plan.h memory/node_memory.h
-    process/memory_limit.h process/process_figures.h process/serve_process.h process/service_manager.h directory/encryption_keys.h
+    process/long_turns.h process/memory_limit.h process/process_figures.h process/serve_process.h process/service_manager.h directory/encryption_keys.h
     backups/s3_access.h config/dialing_tls.h
   DEPS lockstep_access lockstep_calls lockstep_client lockstep_arguments lockstep_base lockstep_fiber lockstep_runtime lockstep_log lockstep_members lockstep_edge lockstep_store
     lockstep_net lockstep_disk lockstep_node lockstep_ciphers lockstep_encryption lockstep_recovery lockstep_backups lockstep_diagnostics lockstep_health lockstep_telemetry lockstep_server_proto

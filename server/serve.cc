@@ -36,6 +36,7 @@
 #include "server/directory/self_signed.h"
 #include "server/memory/node_memory.h"
 #include "server/process/build_id.h"
+#include "server/process/long_turns.h"
 #include "server/process/process_figures.h"
 #include "server/serve_force.h"
 #include "server/serve_identity.h"
@@ -57,10 +58,10 @@ class NodeRun final {
         stops_(runtime.shard_count()),
         running_(runtime.shard_count()) {}
 
-  absl::Status Run(NodeOwner& owner) {
+  absl::Status Run(NodeOwner& owner, LongTurns& long_turns) {
     owner.Attach(runtime_.shard(ShardId(0)).loop(), [this] { OnStop(); });
-    runtime_.Run([this](net::ShardRuntime& shard) {
-      net::TurnMeter meter(shard.loop(), shard.environment().trace);
+    runtime_.Run([this, &long_turns](net::ShardRuntime& shard) {
+      net::TurnMeter meter(shard.loop(), shard.environment().trace, [&] { long_turns.Note(); });
       if (shard.environment().shard.value() < runtime_.shard_count()) return RunShard(shard);
       RunClientThread(shard);
     });
@@ -244,6 +245,8 @@ absl::Status ServeWith(const net::JsonTrace::Options& lines, ServePlan& plan,
     return absl::InvalidArgumentError("the service's Configure did not set make_machine");
   }
   owner.Adjust(options);
+  LongTurns long_turns;
+  long_turns.AddHealthCheck(options);
   // HTTP/1.1 is served by shard 0.
   if (HasNoGrpc(options) && options.groups.empty()) plan.client_threads = 0;
   const auto open_disk =
@@ -266,7 +269,7 @@ absl::Status ServeWith(const net::JsonTrace::Options& lines, ServePlan& plan,
     trace.Emit(runtime::TraceLevel::kWarning, "serve.etcd_not_fenced",
                {{"reason", fenced.message()}});
   }
-  return NodeRun(*runtime, options, plan.client_threads).Run(owner);
+  return NodeRun(*runtime, options, plan.client_threads).Run(owner, long_turns);
 }
 
 }  // namespace

@@ -1,4 +1,6 @@
 // The server of tests/e2e/modules.py: modules as a user writes them, with public headers alone.
+#include <ctime>
+
 #include "lockstep/module.h"
 #include "lockstep/serve.h"
 
@@ -90,6 +92,11 @@ class Book final : public Module {
     pages.AddGet("/book", std::bind_front(Show, group_));
     pages.AddGet("/page", [](Fiber&, const edge::HttpRequest& request) {
       return edge::PlainText(std::stoi(request.body), "");
+    });
+    pages.AddGet("/compute", [](Fiber&, const edge::HttpRequest&) {
+      for (const std::clock_t end = std::clock() + CLOCKS_PER_SEC * 3 / 2; std::clock() < end;) {
+      }
+      return edge::PlainText(200, "");
     });
     pages.AddGet("/starts", std::bind_front(Show, starts_));
   }
