@@ -8,7 +8,7 @@ lockstep_library(edge
     accept_loop.cc connection_limit.cc host_names.cc memory_budget.cc shared_port.cc
     grpc/budgeted_room.cc grpc/grpc_budget.cc grpc/grpc_client.cc grpc/grpc_client_session.cc grpc/grpc_connection.cc grpc/grpc_health.cc
     grpc/grpc_message.cc grpc/grpc_metrics.cc grpc/grpc_server.cc grpc/grpc_server_session.cc grpc/grpc_service.cc
-    grpc/grpc_types.cc grpc/gzip.cc grpc/http2.cc grpc/http2_session.cc grpc/response_lanes.cc grpc/stream_places.cc
+    grpc/grpc_types.cc grpc/gzip.cc grpc/http2.cc grpc/http2_session.cc grpc/read_throttle.cc grpc/response_lanes.cc grpc/stream_places.cc
     http/http_client.cc http/http_message.cc http/http_registry.cc http/http_server.cc http/http_types.cc http/web_socket.cc
     http/retry_policy.cc http/web_socket_session.cc
     tls/digest.cc tls/signature.cc tls/tls_context.cc tls/tls_issuer.cc tls/tls_network.cc tls/tls_revocation.cc tls/tls_stream.cc
@@ -18,7 +18,7 @@ lockstep_library(edge
     accept_loop.h connection_limit.h host_names.h group_protocol.h hex_digit.h memory_budget.h mutants.h shared_count.h shared_port.h
     memory_lease.h
     grpc/budgeted_room.h grpc/grpc_budget.h grpc/grpc_client.h grpc/grpc_client_session.h grpc/grpc_connection.h grpc/grpc_counts.h grpc/grpc_health.h
-    grpc/grpc_health_probe.h grpc/response_lanes.h
+    grpc/grpc_health_probe.h grpc/read_throttle.h grpc/response_lanes.h grpc/result_forecast.h
     grpc/grpc_message.h grpc/grpc_method.h grpc/grpc_metrics.h grpc/grpc_server.h grpc/grpc_server_session.h grpc/grpc_service.h
     grpc/grpc_types.h grpc/gzip.h grpc/http2.h grpc/http2_session.h grpc/proto_writer.h grpc/response_overflow.h grpc/stream_places.h
     http/http_client.h http/http_message.h http/http_registry.h http/http_server.h http/http_types.h http/web_socket.h

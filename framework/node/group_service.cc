@@ -1,6 +1,7 @@
 #include "framework/node/group_service.h"
 
 #include <algorithm>
+#include <memory>
 #include <optional>
 #include <utility>
 
@@ -8,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/limits.h"
 #include "framework/edge/group_protocol.h"
+#include "framework/edge/grpc/result_forecast.h"
 #include "framework/members/agreement.h"
 #include "framework/members/member_change.h"
 #include "framework/members/peer_address.h"
@@ -79,12 +81,17 @@ void AddGroupService(edge::GrpcRegistry& registry, GroupClient& client, runtime:
         const absl::Status agreed = client.AgreeOn(fiber, *version, QuorumDeadline(fiber, request));
         return agreed.ok() ? edge::GrpcStatus() : edge::GrpcStatus::Of(agreed);
       });
+  const auto forecast = std::make_shared<edge::ResultForecast>();
   for (const char* method : {edge::kGroupPropose, edge::kGroupProposeOnce}) {
-    registry.AddUnary(
-        method, [&client](Fiber& fiber, const edge::GrpcRequest& request, std::string* response) {
-          const std::string_view command(request.message.data(), request.message.size());
-          return Respond(ProposeForCall(fiber, request, client, command), response);
-        });
+    registry.AddUnary(method, [&client, forecast](Fiber& fiber, const edge::GrpcRequest& request,
+                                                  std::string* response) {
+      const std::string_view command(request.message.data(), request.message.size());
+      if (forecast->bytes() > 0 && request.room.ReserveForWrite(fiber, forecast->bytes()) == 0)
+        return request.room.Busy();
+      absl::StatusOr<std::string> result = ProposeForCall(fiber, request, client, command);
+      if (result.ok()) forecast->Note(result->size());
+      return Respond(std::move(result), response);
+    });
   }
   registry.AddUnary(edge::kGroupQuery, [&client](Fiber& fiber, const edge::GrpcRequest& request,
                                                  std::string* response) {

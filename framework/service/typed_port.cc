@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -17,6 +18,7 @@
 #include "framework/base/tunable.h"
 #include "framework/calls/routes.h"
 #include "framework/edge/group_protocol.h"
+#include "framework/edge/grpc/result_forecast.h"
 #include "framework/gateway/gateway.h"
 #include "framework/runtime/timeline.h"
 #include "framework/service/authenticator.h"
@@ -86,7 +88,9 @@ class TypedPort final {
     ASSIGN_OR_RETURN(const auto* handler, handlers_.FindMethod(call.method, is_query));
     ASSIGN_OR_RETURN(Admitted admitted, Admit(fiber, request, call, is_query));
     if (!is_query && IsRpc(call.method)) RETURN_IF_ERROR(CheckRequest(*handler, call.message));
-    return is_query ? Read(fiber, request, admitted) : Write(fiber, request, std::move(admitted));
+    return is_query
+               ? Read(fiber, request, admitted)
+               : Write(fiber, request, std::move(admitted), forecasts_[std::string(call.method)]);
   }
 
   // Returns the handler's response or error.
@@ -101,9 +105,10 @@ class TypedPort final {
     ASSIGN_OR_RETURN(Admitted admitted,
                      Admit(fiber, request, {method, has_key ? normalized : MessageOf(request)},
                            handler.is_query));
-    ASSIGN_OR_RETURN(const std::string result, handler.is_query
-                                                   ? Read(fiber, request, admitted)
-                                                   : Write(fiber, request, std::move(admitted)));
+    ASSIGN_OR_RETURN(const std::string result,
+                     handler.is_query
+                         ? Read(fiber, request, admitted)
+                         : Write(fiber, request, std::move(admitted), forecasts_[method]));
     ASSIGN_OR_RETURN(const std::string_view response, internal::DecodeResult(result));
     return std::string(response);
   }
@@ -238,11 +243,20 @@ class TypedPort final {
     return absl::ResourceExhaustedError(request.room.Busy().message);
   }
 
-  Result Write(Fiber& fiber, const edge::GrpcRequest& request, Admitted admitted) {
+  Result Write(Fiber& fiber, const edge::GrpcRequest& request, Admitted admitted,
+               edge::ResultForecast& forecast) {
     const uint32_t slot = admitted.slot;
     GroupCall& call = admitted.call;
     call.may_wait = true;
-    Result result = WaitOut(fiber, request, slot, Run(fiber, request, slot, call), [&] {
+    const size_t reserved = forecast.bytes();
+    if (reserved > 0 && request.room.ReserveForWrite(fiber, reserved) == 0)
+      return absl::ResourceExhaustedError(request.room.Busy().message);
+    Result first = Run(fiber, request, slot, call);
+    const bool waits = first.ok() && IsWaitingResult(*first);
+    if (first.ok() && !waits) forecast.Note(first->size());
+    // The command that ends the wait may need the room.
+    if (waits && reserved > 0) request.room.ReserveForWrite(fiber, 1);
+    Result result = WaitOut(fiber, request, slot, std::move(first), [&] {
       const std::string dry_run =
           internal::EncodeRequest(kDryRunQuery, Pack(groups_.environment().clock.Wall().ns));
       Result tried = ReadAgain(fiber, request, slot, dry_run + call.bytes);
@@ -275,7 +289,8 @@ class TypedPort final {
   ServiceGate& gate_;
   ServiceGroups& groups_;
   Authenticator authenticator_;
-  std::deque<EventWaits> waits_;  // by slot
+  std::deque<EventWaits> waits_;                           // by slot
+  std::map<std::string, edge::ResultForecast> forecasts_;  // by method
 };
 
 }  // namespace

@@ -4,9 +4,13 @@
 import contextlib
 import http.client
 import os
+import signal
+import time
 import types
 
 from any_service import admin, admin_command, expect, page, restart, start
+from large_results import check_peak
+from shared_connection import Connection
 from support import Cluster, check, free_ports, main, run, wait_until
 from transports import Http2
 
@@ -76,6 +80,29 @@ def an_exception_fails_only_its_request(tools, directory):
         check("handler.failed" in node.log() and "std::invalid_argument" in node.log(), node.log())
 
 
+def doctor_reports_a_handler_that_blocks_its_thread(tools, directory):
+    with guestbooks(tools, directory, 1) as cluster:
+        node = start(tools, cluster)
+        node.process.send_signal(signal.SIGSTOP)
+        time.sleep(1.5)
+        node.process.send_signal(signal.SIGCONT)
+        check("long_turn" not in run(admin_command(tools, [node], "doctor")).stdout, "time without a CPU counts")
+        page(node, "/compute")
+        check("[long_turn] n1" in run(admin_command(tools, [node], "doctor")).stdout, "no finding")
+
+
+def large_results_of_many_commands_take_little_memory(tools, directory):
+    with guestbooks(tools, directory, 1) as cluster:
+        cluster.nodes[0].command.append("--memory-limit=256MiB")
+        node = start(tools, cluster)
+        connection = Connection(node)
+        for _ in range(25):
+            connection.finish([connection.send("Group/Propose", b"~" * 10_000, "lockstep")])
+        connection.finish([connection.send("Group/Propose", b"x", "lockstep") for _ in range(300)], 250_000)
+        check_peak(node, 150)
+
+
 if __name__ == "__main__":
     main([a_module_serves_two_groups_on_every_node, guards_apply_whichever_module_came_first, a_module_has_a_say_in_health_and_backups,
-          an_exception_fails_only_its_request])
+          an_exception_fails_only_its_request, doctor_reports_a_handler_that_blocks_its_thread,
+          large_results_of_many_commands_take_little_memory])

@@ -47,13 +47,13 @@ class Connection:
         self.trailers = {}
         self.run_until(lambda: self.http2.local_settings.initial_window_size == 0)
 
-    def send(self, method, request):
+    def send(self, method, request, package="etcdserverpb"):
         call = self.http2.get_next_available_stream_id()
         body = b"\0" + len(request).to_bytes(4, "big") + request
         self.http2.send_headers(call, [(":method", "POST"), (":scheme", "http"), (":authority", "node"),
-                                       (":path", "/etcdserverpb." + method), ("content-type", "application/grpc")])
+                                       (":path", f"/{package}.{method}"), ("content-type", "application/grpc")])
         self.run_until(lambda: self.http2.local_flow_control_window(call) >= len(body))
-        self.http2.send_data(call, body, end_stream=method.startswith("KV/"))
+        self.http2.send_data(call, body, end_stream=method.startswith(("KV/", "Group/")))
         return call
 
     def allow(self, call):

@@ -7,6 +7,7 @@
 #include "framework/base/check.h"
 #include "framework/base/tunable.h"
 #include "framework/edge/grpc/budgeted_room.h"
+#include "framework/edge/grpc/read_throttle.h"
 #include "framework/edge/http/http_types.h"
 #include "framework/fiber/client_limit.h"
 
@@ -30,6 +31,8 @@ constexpr limits::Tunable<size_t> kQueuedPartBytes{"grpc.queued_part_bytes", siz
 // For the last words of a connection.
 constexpr Duration kLinger = Seconds(1);
 constexpr Duration kInflationPause = Milliseconds(1);
+// Other connections wake nobody when they free memory.
+constexpr Duration kThrottleRecheck = Milliseconds(10);
 
 // When a client has used up its request memory, the methods with few calls share a little more.
 size_t RequestBytesForRareMethods(const GrpcBudget& server) {
@@ -264,6 +267,18 @@ void GrpcConnection::Serve(Fiber& fiber, absl::string_view already_read) {
   WakeWriter();
   stream_->SetReadDeadline(fiber.now() + options_.preface_timeout);
   const auto buffer = std::make_unique<char[]>(kServerReadCap(options_.read_buffer_bytes));
+  ReadThrottle throttle(budget_.server(), session_);
+  const auto await_request_memory = [&] {
+    const auto needs_window = [this] {
+      return session_.queued_bytes() > 0 && !state_.writing && !session_.WantsToSend() &&
+             (budget_.is_queue_full() || lanes_->is_blocked());
+    };
+    while (!state_.broken && throttle.ShouldPause(fiber.now(), needs_window())) {
+      written_.Wait(fiber, fiber.now() + kThrottleRecheck);
+      // A client that is not read has not stalled.
+      last_heard_ = last_taken_ = fiber.now();
+    }
+  };
   bool is_alive = already_read.empty() || Feed(fiber, already_read);
   while (is_alive && !state_.broken) {
     const absl::StatusOr<size_t> count = stream_->Read(
@@ -273,8 +288,10 @@ void GrpcConnection::Serve(Fiber& fiber, absl::string_view already_read) {
       // that nobody reads would be reset, and the last words be lost.
       WakeWriter();
     } else if (count.ok()) {
+      const size_t held = session_.request_bytes();
       is_alive = *count > 0 && Feed(fiber, absl::string_view(buffer.get(), *count));
       if (session_.finished()) WakeWriter();
+      if (is_alive && session_.request_bytes() > held) await_request_memory();
       // More is waiting, and other connections go first.
       if (is_alive && *count == options_.read_buffer_bytes) fiber.Yield();
     } else {

@@ -255,10 +255,31 @@ TEST_F(GrpcOverload, AFloodLeavesRoomForAnotherClientsLargeRequest) {
       refused += channel.Call(fiber, "/t.T/Hang", request, {}).ok() ? 0 : 1;
     });
   }
-  Run([] { return false; }, Milliseconds(10));
+  Run([] { return false; }, Seconds(4));
   EXPECT_GT(refused, 0);
   EXPECT_GT(server_->budget().requests.used_bytes(), 12 * kMebibyte);
   EXPECT_TRUE(Call("/t.T/Echo", std::string(kMebibyte, 'y')).ok());
+}
+
+TEST_F(GrpcOverload, AFloodOfCallsThatEndWaitsInTheClient) {
+  GrpcServerOptions options;
+  options.budget.request_bytes_max = 4 * kMebibyte;
+  registry_.AddUnary("/t.T/Commit", [this](Fiber& fiber, const GrpcRequest&, std::string*) {
+    EXPECT_LE(server_->budget().requests.used_bytes(), 3 * kMebibyte);
+    fiber.SleepFor(Seconds(2));
+    return GrpcStatus();
+  });
+  Start(options);
+  GrpcChannel channel(scheduler_, network_, kOverloadedAddress, {});
+  fiber::Scope flood(scheduler_);
+  int served = 0;
+  for (int i = 0; i < 1000; ++i) {
+    flood.Spawn("flood", [&](Fiber& fiber) {
+      served += channel.Call(fiber, "/t.T/Commit", std::string(4000, 'x')).ok() ? 1 : 0;
+    });
+  }
+  EXPECT_TRUE(Run([&] { return flood.size() == 0; }));
+  EXPECT_EQ(served, 1000);
 }
 
 TEST_F(GrpcOverload, RunningCallsAreBoundedToo) {
@@ -308,7 +329,7 @@ TEST_F(GrpcOverload, AFloodOfOneMethodLeavesRoomForAnotherOnItsConnection) {
   fiber::Scope calls(scheduler_);
   for (int i = 0; i < 200; ++i)
     calls.Spawn("flood", [&](Fiber& fiber) { channel.Call(fiber, "/t.T/Hold", ""); });
-  Run([] { return false; }, Milliseconds(10));
+  Run([] { return false; }, Seconds(4));
   EXPECT_LT(calls.size(), 200u);
   bool is_served = false;
   calls.Spawn("other",
