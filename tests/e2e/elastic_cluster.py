@@ -24,15 +24,15 @@ def metric(node: Node, name: str) -> float:
 
 
 class ElasticCluster(Cluster):
-    """Starts with three voters. `flags` gives a node's further flags by its name."""
+    """Starts with `founders` voters. `flags` gives a node's further flags by its name."""
 
     def __init__(self, tools: Tools, directory: str, flags: Callable[[str], list[str]] = lambda _: [], scheme: str = "http",
-                 shards: int = 1) -> None:
+                 shards: int = 1, founders: int = 3) -> None:
         super().__init__(tools.serve, 0, directory)
         self.tools, self.directory, self.flags, self.scheme, self.shards = tools, directory, flags, scheme, shards
         self.timeout = 120
         self.peer_urls: dict[str, list[str]] = {}
-        self.nodes = [self._make_node(name) for name in [self._reserve_name() for _ in range(3)]]
+        self.nodes = [self._make_node(name) for name in [self._reserve_name() for _ in range(founders)]]
 
     def __enter__(self) -> "ElasticCluster":
         return self

@@ -50,7 +50,7 @@ class Provider(http.server.BaseHTTPRequestHandler):
 class Ledger(ElasticCluster):
     """Three members with the tenant acme, and a provider. `programs` are the commands of versions 1 and 2."""
 
-    def __init__(self, tools, directory, version, programs=None):
+    def __init__(self, tools, directory, version, programs=None, founders=3):
         self.provider = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Provider)
         self.provider.paid, self.provider.broken = {}, set()
         threading.Thread(target=self.provider.serve_forever, daemon=True).start()
@@ -58,7 +58,7 @@ class Ledger(ElasticCluster):
         tools = copy.copy(tools)
         tools.serve = [*self.programs[version - 1], FIXED_MEMORY]
         flags = [f"--provider-url=http://127.0.0.1:{self.provider.server_port}/", "--operator-token-sha256", sha256("root")]
-        super().__init__(tools, directory, lambda _: flags)
+        super().__init__(tools, directory, lambda _: flags, founders=founders)
 
     def __exit__(self, *error):
         super().__exit__(*error)
@@ -262,6 +262,16 @@ def production_comes_to_the_desk(tools, directory):
         check(done.returncode == 1 and "ledger" in done.stdout + done.stderr and "kv" in done.stdout + done.stderr, done)
 
 
+def no_slot_waits_for_absent_founders(tools, directory):
+    with Ledger(tools, directory, 2, founders=5) as ledger:
+        del ledger.nodes[3:]
+        ledger.open()
+        slots = wait_until("the slots", lambda: ledger.listed("service", "slots"))
+        same({name for slot in slots for name in slot["replicas"]}, {"n1", "n2", "n3"})
+        for number in range(40):
+            ledger.must("Open", id=f"a{number}", history=[10])
+
+
 def the_doctor_brings_back_a_lost_slot(tools, directory):
     accounts = [f"a{number}" for number in range(40)]
     with Ledger(tools, directory, 2) as ledger, contextlib.chdir(directory):
@@ -376,5 +386,5 @@ def it_grows_to_six_nodes_and_migrates_under_kills(tools, directory):
 
 if __name__ == "__main__":
     main([tenants_are_apart_and_leave_no_secret, a_payout_with_a_bad_answer_waits_for_the_operator,
-          a_feed_resumes_and_a_stalled_one_hurts_nobody, members_stop_cleanly_while_feeds_wait,
+          a_feed_resumes_and_a_stalled_one_hurts_nobody, members_stop_cleanly_while_feeds_wait, no_slot_waits_for_absent_founders,
           production_comes_to_the_desk, the_doctor_brings_back_a_lost_slot, it_grows_to_six_nodes_and_migrates_under_kills])

@@ -106,6 +106,11 @@ absl::Status SlotBalancer::Create(Fiber& fiber, const replica::MemberList& membe
   std::erase_if(nodes, [&](NodeId node) { return members.Find(node) == nullptr; });
   if (nodes.empty()) return absl::UnavailableError("the members are being replaced");
   const size_t replicas = std::min<size_t>(groups_.handlers().slots().replicas, nodes.size());
+  // A slot whose majority never starts can neither serve nor move. Absent members only fill up.
+  const auto absent = std::stable_partition(nodes.begin(), nodes.end(), [&](NodeId node) {
+    return node == groups_.environment().node || main.node_calls().VersionOf(node) > 0;
+  });
+  nodes.resize(std::max(replicas, static_cast<size_t>(absent - nodes.begin())));
   SlotMap map{1, status.machine_version};
   for (size_t slot = 0; slot < groups_.slots(); ++slot) {
     std::vector<NodeId> voters(replicas);
