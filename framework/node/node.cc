@@ -309,18 +309,30 @@ class NodeShard final {
 
   // After a restart this node no longer knows that these groups are as new as the cluster.
   void RaiseFurtherGroups(Fiber& fiber) {
-    if (options_.initial_machine_version > 0) return;
     for (size_t i = 1; i < groups_.size(); ++i) {
+      if (PinnedMachineVersion(groups_[i]) > 0) continue;
       while (!RaiseMachineVersion(fiber, groups_[i].group).ok()) fiber.SleepFor(kAgreePause);
     }
+  }
+
+  // 0: none. A service that predates versions pins only the groups that run its own machine.
+  uint32_t PinnedMachineVersion(const GroupOptions& group) const {
+    const bool is_other_service =
+        std::ranges::any_of(options_.modules, &ModuleSpec::predates_versions) &&
+        std::ranges::count(options_.groups, group.group, &GroupOptions::group) > 0 &&
+        std::ranges::none_of(group.modules, &ModuleSpec::predates_versions);
+    return is_other_service ? 0 : options_.initial_machine_version;
   }
 
   absl::Status RaiseMachineVersion(Fiber& fiber, GroupId group) {
     const MonoTime deadline = fiber.now() + kRegisterTimeout;
     return client_.Of(group).Ask(fiber, deadline, [deadline](Fiber& serving, Replica& replica) {
-      const ReplicaStatus status = replica.status();
-      if (status.machine_version == status.highest_machine_version) return absl::OkStatus();
-      return replica.FinishUpgrade(serving, deadline);
+      const auto is_raised = [&] {
+        return replica.status().machine_version == replica.status().highest_machine_version;
+      };
+      // An unused group gets its versions here from a quorum. FinishUpgrade needs all members.
+      if (!is_raised()) replica.CatchUp(serving, deadline).IgnoreError();
+      return is_raised() ? absl::OkStatus() : replica.FinishUpgrade(serving, deadline);
     });
   }
 
@@ -361,10 +373,12 @@ class NodeShard final {
     if (is_first) replica.hash_history_bytes = kFirstGroupHashHistoryBytes();
     // A further group may get its first entry in the middle of a rolling upgrade.
     if (is_first || options_.is_new_cluster) replica.initial_machine_version = UINT32_MAX;
-    if (options_.initial_machine_version > 0)
-      replica.initial_machine_version = options_.initial_machine_version;
+    if (const uint32_t pinned = PinnedMachineVersion(group); pinned > 0)
+      replica.initial_machine_version = pinned;
+    const bool follows_main = std::ranges::count(options_.more_groups, group.group) > 0 &&
+                              std::ranges::any_of(options_.modules, &ModuleSpec::predates_versions);
     replica.founding = is_first ? MainGroupFounding(environment_, directory_, options_)
-                                : FurtherGroupFounding(slot_, /*has_main_machine=*/false);
+                                : FurtherGroupFounding(slot_, follows_main);
     replica.keeps_removed = ManagesGroups(options_);
     for (const Member& member : identity_.initial) replica.bootstrap.voters.push_back(member.id);
     ASSIGN_OR_RETURN(Replica* const opened, shard_->AddGroup(fiber, replica, group.make_machine()));

@@ -43,6 +43,10 @@ class FirstAnswers : public testing::Test {
     };
     AddModule(options,
               {.start = [](const ModuleHost&) {}, .make_machine = make, .predates_versions = true});
+    GroupOptions& other = options.groups.emplace_back();
+    other.group = GroupId(3);
+    other.make_machine = make;
+    options.is_new_cluster = is_first_start_;
     AddTask(options, [this](Fiber& fiber, const Group& group, runtime::Environment& own) {
       ASSERT_TRUE(group.CatchUp(fiber, fiber.now() + Seconds(60)).ok());
       const Versions seen = Agreed(own.node.value());
@@ -51,6 +55,7 @@ class FirstAnswers : public testing::Test {
     });
   }
 
+  bool is_first_start_ = false;
   Versions program_ = kNewest;
   std::map<uint64_t, Versions> seen_;
   sim::testing::SmallCluster cluster_{2, [this](NodeOptions& options) { Configure(options); }};
@@ -60,10 +65,16 @@ TEST_F(FirstAnswers, TwoOfThreeFoundersHaveTheNewestVersions) {
   for (const uint64_t id : {1, 2}) Start(id);
   for (const uint64_t id : {1, 2}) {
     EXPECT_EQ(SeenBy(id), kNewest);
-    EXPECT_EQ(Agreed(id, 2).first, wire::kProtocolVersion);
+    EXPECT_EQ(Agreed(id, 2), kNewest);
   }
   Start(3);
   EXPECT_EQ(SeenBy(3), kNewest);
+}
+
+TEST_F(FirstAnswers, AGroupOfAnotherServiceNeedsOnlyAQuorum) {
+  is_first_start_ = true;
+  for (const uint64_t id : {1, 2}) Start(id);
+  EXPECT_TRUE(cluster_.RunUntil(Seconds(30), [&] { return Agreed(1, 3) == kNewest; }));
 }
 
 TEST_F(FirstAnswers, AnInterruptedFoundingIsFinished) {
