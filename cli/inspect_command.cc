@@ -18,6 +18,7 @@
 #include "framework/fiber/scheduler.h"
 #include "framework/node/directory/identity.h"
 #include "framework/node/directory/inspect.h"
+#include "framework/node/directory/recorded_history.h"
 #include "framework/node/encryption/node_cipher.h"
 #include "framework/node/encryption/sealed_directory.h"
 #include "framework/node/encryption/sealed_disk.h"
@@ -57,6 +58,7 @@ class InPlace final : public runtime::Offload {
 
 struct Shard final {
   replica::ShardReport report;
+  ClusterId public_cluster;
   bool has_store = false;
 };
 
@@ -100,6 +102,8 @@ Shard InspectOne(const std::string& directory, uint32_t number, runtime::Disk& d
   fiber::Scope scope(scheduler);
   scope.Spawn("inspect", [&](Fiber& fiber) {
     shard.report = replica::InspectShard(fiber, disk, options, cipher);
+    if (const auto& identity = shard.report.identity)
+      shard.public_cluster = replica::ReadPublicClusterId(fiber, disk, name, identity->cluster);
   });
   scheduler.RunReady();
   if (!verified.ok() && !absl::IsNotFound(verified)) {
@@ -113,7 +117,7 @@ boost::json::object AsJson(const Shard& shard) {
   const replica::ShardReport& report = shard.report;
   boost::json::object json{{"directory", report.directory}, {"damaged", report.is_damaged()}};
   if (report.identity) {
-    json["cluster"] = absl::StrCat(absl::Hex(report.identity->cluster.value()));
+    json["cluster"] = absl::StrCat(absl::Hex(shard.public_cluster.value()));
     json["member"] = absl::StrCat(absl::Hex(report.identity->node.value()));
     json["shards"] = report.identity->shard_count;
     json["format_version"] = replica::BaseFormat(report.identity->format_version);
@@ -159,7 +163,7 @@ std::string AsText(const Shard& shard) {
   if (report.identity) {
     absl::StrAppend(
         &out, "member ", absl::Hex(report.identity->node.value()), " of cluster ",
-        absl::Hex(report.identity->cluster.value()), ", format ",
+        absl::Hex(shard.public_cluster.value()), ", format ",
         replica::BaseFormat(report.identity->format_version),
         replica::IsEncryptedFormat(report.identity->format_version) ? ", encrypted" : "");
   }

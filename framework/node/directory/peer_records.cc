@@ -10,23 +10,23 @@
 #include "absl/strings/str_split.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "framework/members/lineage.h"
+#include "framework/node/directory/recorded_history.h"
 
 namespace lockstep::replica {
 namespace {
+
+constexpr NodeId kHistoryRecord{0xffffffff'68697374};
 
 bool AnotherVotes(NodeId self, const std::vector<Member>& members) {
   return std::ranges::any_of(
       members, [self](const Member& member) { return member.id != self && !member.is_learner; });
 }
 
-}  // namespace
-
-absl::Status PeerRecords::Load(Fiber& fiber) {
-  const absl::StatusOr<std::string> body = file_.Read(fiber);
-  if (absl::IsNotFound(body.status())) return absl::OkStatus();
-  RETURN_IF_ERROR(body.status());
-  const std::vector<std::string> words = absl::StrSplit(*body, ' ');
-  const absl::Status malformed = absl::DataLossError("the file PEERS is malformed");
+absl::StatusOr<std::map<NodeId, uint64_t>> ParsePeerRecords(const std::string& body) {
+  std::map<NodeId, uint64_t> records;
+  const std::vector<std::string> words = absl::StrSplit(body, ' ');
+  absl::Status malformed = absl::DataLossError("the file PEERS is malformed");
   if (words.size() % 2 == 0) return malformed;  // "peers", then pairs
   for (size_t i = 1; i < words.size(); i += 2) {
     uint64_t peer = 0;
@@ -34,8 +34,25 @@ absl::Status PeerRecords::Load(Fiber& fiber) {
     if (!absl::SimpleHexAtoi(words[i], &peer) || !absl::SimpleHexAtoi(words[i + 1], &directory)) {
       return malformed;
     }
-    records_[NodeId(peer)] = directory;
+    records[NodeId(peer)] = directory;
   }
+  return records;
+}
+
+}  // namespace
+
+ClusterId ReadPublicClusterId(Fiber& fiber, runtime::Disk& disk, const std::string& directory,
+                              ClusterId configured) {
+  auto records = ParsePeerRecords(PeerRecords(disk, directory).file().Read(fiber).value_or(""));
+  return records.ok() ? PublicClusterId(configured, (*records)[kHistoryRecord]) : configured;
+}
+
+absl::Status PeerRecords::Load(Fiber& fiber) {
+  const absl::StatusOr<std::string> body = file_.Read(fiber);
+  if (absl::IsNotFound(body.status())) return absl::OkStatus();
+  RETURN_IF_ERROR(body.status());
+  static_assert(kHistory == kHistoryRecord);
+  ASSIGN_OR_RETURN(records_, ParsePeerRecords(*body));
   // The process that wrote it may have died before its name was durable.
   RETURN_IF_ERROR(file_.Mend(fiber).status());
   return file_.SyncNames(fiber);
