@@ -14,7 +14,6 @@
 #include "absl/strings/str_join.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
-#include "framework/node/safety/rival_watch.h"
 #include "lockstep/module.h"
 #include "lockstep/node.h"
 #include "server/config/service_plan.h"
@@ -248,7 +247,6 @@ absl::StatusOr<std::string> Node::Query(std::string request, Duration timeout) {
   return runner_->Call<std::string>(timeout,
                                     [&](Fiber& fiber, replica::GroupClient& client,
                                         MonoTime deadline) -> absl::StatusOr<std::string> {
-                                      RETURN_IF_ERROR(replica::CheckTakesWrites(client));
                                       return client.Query(fiber, std::move(request),
                                                           replica::Consistency::kLinearizable,
                                                           deadline);

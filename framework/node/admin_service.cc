@@ -17,6 +17,7 @@
 #include "framework/node/group_service.h"
 #include "framework/node/modules/group_modules.h"
 #include "framework/node/monitoring/top_service.h"
+#include "framework/node/safety/giving_way.h"
 #include "framework/node/safety/member_safety.h"
 #include "framework/node/timeouts.h"
 #include "framework/telemetry/log_level.h"
@@ -175,7 +176,7 @@ class AdminModule final : public Module {
 
   absl::Status ListMembers(Fiber& fiber, uint64_t is_linearizable, MonoTime deadline,
                            AdminMessage& response) const {
-    if (is_linearizable != 0) RETURN_IF_ERROR(client_.CatchUp(fiber, deadline));
+    if (is_linearizable != 0) RETURN_IF_ERROR(CatchUpWithOwnSide(fiber, client_, deadline));
     ASSIGN_OR_RETURN(const auto list, client_.Members(fiber, deadline));
     for (const Member& member : list->members) {
       AdminMessage one;

@@ -4,6 +4,7 @@
 
 #include "framework/base/status_macros.h"
 #include "framework/node/group_client.h"
+#include "framework/node/safety/giving_way.h"
 #include "framework/node/timeouts.h"
 
 namespace lockstep::replica {
@@ -27,7 +28,7 @@ absl::Status AwaitFreshestState(Fiber& fiber, GroupClient& group, Duration elect
   // The first wait outlasts an election. A follower may need the second to notice that its leader
   // has lost the quorum.
   for (const Duration wait : {std::min(3 * election_timeout, budget / 5 * 3), budget / 10 * 9}) {
-    absl::Status caught_up = group.CatchUp(fiber, began + wait);
+    absl::Status caught_up = CatchUpWithOwnSide(fiber, group, began + wait);
     if (!absl::IsDeadlineExceeded(caught_up)) return caught_up;
     ASSIGN_OR_RETURN(const ReplicaStatus status, group.Status(fiber, fiber.now() + kLocalTimeout));
     if (status.leader == NodeId(0) || LacksOnlyUnwrittenEntry(status)) return absl::OkStatus();

@@ -8,7 +8,7 @@
 #include "framework/edge/group_protocol.h"
 #include "framework/node/group_service.h"
 #include "framework/node/main_group_news.h"
-#include "framework/node/safety/rival_watch.h"
+#include "framework/node/safety/giving_way.h"
 #include "framework/replica/keyed_results.h"
 
 namespace lockstep::replica {
@@ -41,7 +41,7 @@ absl::StatusOr<std::string> ProposeWithKey(Fiber& fiber, GroupClient& client,
                                            std::string_view command, std::string_view retry_prefix,
                                            MonoTime deadline) {
   if (!key) return client.Propose(fiber, std::string(command), deadline);
-  RETURN_IF_ERROR(CheckTakesWrites(client));
+  if (GivesWay(fiber, client)) return GivingWayError();
   KeyedCommand keyed{key->key, key->sequence, retry_prefix, command};
   if (keyed.opens_session()) keyed.command = {};
   return client.Ask(
@@ -69,7 +69,6 @@ absl::Status CatchUpForCall(Fiber& fiber, const edge::GrpcRequest& request, Grou
   RETURN_IF_ERROR(AwaitFirstState(fiber, client, QuorumDeadline(fiber, request)));
   ASSIGN_OR_RETURN(const std::optional<Duration> staleness, StalenessOfCall(request));
   if (!staleness) return absl::OkStatus();
-  RETURN_IF_ERROR(CheckTakesWrites(client));
   return client.CatchUp(fiber, QuorumDeadline(fiber, request), *staleness);
 }
 

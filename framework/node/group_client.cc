@@ -11,7 +11,7 @@
 #include "framework/node/mutants.h"
 #include "framework/node/peers/peer_schemes.h"
 #include "framework/node/public_id.h"
-#include "framework/node/safety/rival_watch.h"
+#include "framework/node/safety/giving_way.h"
 #include "framework/replica/time_jumps.h"
 #include "framework/runtime/timeline.h"
 
@@ -90,7 +90,8 @@ ClusterId GroupClient::PublicCluster(ClusterId configured) const {
 
 absl::StatusOr<std::string> GroupClient::Propose(Fiber& fiber, std::string command,
                                                  MonoTime deadline, machine::Purpose purpose) {
-  if (purpose != machine::Purpose::kUpkeep) RETURN_IF_ERROR(CheckTakesWrites(*this));
+  if (purpose != machine::Purpose::kUpkeep && directory_.public_id().gives_way())
+    return GivingWayError();
   return Ask(
       fiber, deadline,
       [command = std::move(command), deadline, purpose](Fiber& serving, Replica& replica) mutable {
@@ -100,6 +101,8 @@ absl::StatusOr<std::string> GroupClient::Propose(Fiber& fiber, std::string comma
 
 absl::StatusOr<std::string> GroupClient::Query(Fiber& fiber, std::string request,
                                                Consistency consistency, MonoTime deadline) {
+  if (consistency == Consistency::kLinearizable && directory_.public_id().gives_way())
+    return GivingWayError();
   return Ask(fiber, deadline,
              [request = std::move(request), consistency, deadline,
               &slot = directory_.slot(directory_.ShardOf(group_))](
@@ -112,6 +115,7 @@ absl::StatusOr<std::string> GroupClient::Query(Fiber& fiber, std::string request
 }
 
 absl::Status GroupClient::CatchUp(Fiber& fiber, MonoTime deadline, Duration max_staleness) {
+  if (directory_.public_id().gives_way()) return GivingWayError();
   return Ask(fiber, deadline, [deadline, max_staleness](Fiber& serving, Replica& replica) {
     return replica.CatchUp(serving, deadline, max_staleness);
   });
@@ -128,16 +132,9 @@ absl::StatusOr<raft::Index> GroupClient::AwaitApplied(Fiber& fiber, raft::Index 
 }
 
 absl::StatusOr<ReplicaStatus> GroupClient::Status(Fiber& fiber, MonoTime deadline) {
-  return Ask(fiber, deadline,
-             [is_for_clients = !is_on_shard(), &slot = directory_.slot(directory_.ShardOf(group_))](
-                 Fiber&, Replica& replica) {
-               ReplicaStatus status = replica.status();
-               // A client thread cannot ask the RivalWatch, and must end the streams that require a
-               // leader.
-               if (is_for_clients && slot.rivals != nullptr && slot.rivals->finding().yields)
-                 status.leader = NodeId(0);
-               return status;
-             });
+  // A client thread asks only to learn whether its streams may go on.
+  if (!is_on_shard() && directory_.public_id().gives_way()) return GivingWayError();
+  return Ask(fiber, deadline, [](Fiber&, Replica& replica) { return replica.status(); });
 }
 
 absl::StatusOr<raft::Term> GroupClient::Term(Fiber& fiber, MonoTime deadline) {
@@ -374,6 +371,7 @@ absl::StatusOr<uint64_t> GroupClient::AskLeader(Fiber& fiber, uint64_t count, Mo
 }
 
 absl::Status GroupClient::CatchUpWithAccepted(Fiber& fiber, WallTime stamp, MonoTime deadline) {
+  if (directory_.public_id().gives_way()) return GivingWayError();
   return Ask(fiber, deadline, [stamp, deadline](Fiber& serving, Replica& replica) {
     return replica.CatchUpWithAccepted(serving, stamp, deadline);
   });

@@ -24,6 +24,7 @@
 #include "framework/node/monitoring/node_metrics.h"
 #include "framework/node/monitoring/top_service.h"
 #include "framework/node/node_networks.h"
+#include "framework/node/peers/refusal_filter.h"
 #include "framework/node/public_id.h"
 #include "framework/node/safety/member_safety.h"
 #include "framework/node/safety/rival_watch.h"
@@ -89,6 +90,7 @@ class NodeShard final {
     hosted_ = std::make_unique<HostedGroups>(networks_, directory_, options_, *shard_);
     RETURN_IF_ERROR(hosted_->OpenRecorded(fiber));
     if (environment_.shard != ShardId(0)) return absl::OkStatus();
+    RETURN_IF_ERROR(rivals_.Load(fiber));
     StartModules();
     metrics_ = std::make_unique<NodeMetrics>(client_, environment_, options_);
     metrics_->AddConnections(networks_.connections());
@@ -498,7 +500,7 @@ class NodeShard final {
   ShardDirectory::Slot& slot_;
   GroupClient client_;
   MemberSafety safety_{client_, environment_, options_};
-  RivalWatch rivals_{client_, environment_, options_};
+  RivalWatch rivals_{client_, environment_, options_, directory_.public_id()};
   uint32_t shards_;
   std::vector<GroupOptions> groups_;     // of the node
   absl::Status store_failure_;           // while there is none
@@ -559,7 +561,8 @@ namespace {
 
 absl::Status RunShard(Fiber& fiber, runtime::Environment& given, const NodeOptions& options,
                       NodeShared& shared, fiber::Event& stop) {
-  StorageWatch watch(given.trace, shared.directory.storage(given.shard));
+  RefusalFilter filter(given.trace, given.scheduler);
+  StorageWatch watch(filter, shared.directory.storage(given.shard));
   SealedDisk disk(given.disk, NodeCipherOf(options.log), given.random);
   runtime::Environment environment{
       given.node, given.shard,   given.scheduler, given.clock,        given.random, given.network,
@@ -570,7 +573,7 @@ absl::Status RunShard(Fiber& fiber, runtime::Environment& given, const NodeOptio
                                .has_peers = options.members.size() > 1,
                                .reader = options.store_reader});
   StoreReturn store_return(environment, options.store_reader, care.aside());
-  ViewLender lender(environment, shared.directory.slot(environment.shard));
+  ViewLender lender(environment, shared.directory);
   for (;;) {
     const ShardEnd end = RunOnce(fiber, *networks, options, shared, store_return, stop);
     if (end.status.ok() || stop.is_set()) return end.status;

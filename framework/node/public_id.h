@@ -1,4 +1,5 @@
-// PublicId: the cluster id that a node's shards and client threads put into their answers.
+// PublicId: the cluster id that a node's shards and client threads put into their answers, and
+// whether they may answer for that cluster.
 #ifndef LOCKSTEP_FRAMEWORK_NODE_PUBLIC_ID_H_
 #define LOCKSTEP_FRAMEWORK_NODE_PUBLIC_ID_H_
 
@@ -18,7 +19,12 @@ class PublicId final {
     return value != 0 ? ClusterId(value) : fallback;
   }
 
+  // See safety/giving_way.h.
+  void SetGivesWay(bool gives_way) { gives_way_.store(gives_way); }
+  bool gives_way() const { return gives_way_.load(); }
+
  private:
+  std::atomic<bool> gives_way_{false};
   std::atomic<uint64_t> value_{0};
 };
 

@@ -6,7 +6,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/calls/call_format.h"
 #include "framework/node/main_group_news.h"
-#include "framework/node/safety/rival_watch.h"
+#include "framework/node/safety/giving_way.h"
 #include "framework/node/timeouts.h"
 #include "framework/service/rows.h"
 #include "framework/service/service_format.h"
@@ -57,9 +57,11 @@ absl::Status LocalGroup::SetFirstVersion(Fiber& fiber, MonoTime deadline) {
 }
 
 absl::StatusOr<std::string> LocalGroup::Read(Fiber& fiber, GroupCall call, MonoTime deadline) {
-  if (call.staleness_ns && call.is_of_client) RETURN_IF_ERROR(replica::CheckTakesWrites(client()));
-  if (call.staleness_ns)
+  if (call.staleness_ns == 0 && !call.is_of_client) {
+    RETURN_IF_ERROR(replica::CatchUpWithOwnSide(fiber, client(), deadline));
+  } else if (call.staleness_ns) {
     RETURN_IF_ERROR(client().CatchUp(fiber, deadline, Duration(*call.staleness_ns)));
+  }
   if (call.is_of_client) {
     RETURN_IF_ERROR(replica::AwaitFirstState(fiber, client(), deadline));
     if (!is_version_set_) is_version_set_ = SetFirstVersion(fiber, deadline).ok();

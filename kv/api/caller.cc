@@ -7,7 +7,6 @@
 #include "framework/base/limits.h"
 #include "framework/node/main_group_news.h"
 #include "framework/node/node.h"
-#include "framework/node/safety/rival_watch.h"
 #include "framework/node/timeouts.h"
 #include "framework/runtime/timeline.h"
 #include "kv/api/errors.h"
@@ -79,8 +78,6 @@ GrpcStatus Caller::Read(const Call& call, CommandKind kind, Consistency consiste
   const absl::StatusOr<Duration> staleness = replica::MaxStaleness(call.request);
   if (!staleness.ok()) return GrpcStatus::Of(staleness.status());
   if (consistency == Consistency::kLinearizable || *staleness > Duration(0)) {
-    // Not in CatchUp, which logins and backups need on a side that yields.
-    if (!replica::CheckTakesWrites(group_).ok()) return ToGrpcStatus(kNoLeader);
     GrpcStatus caught_up = CatchUp(call.fiber, deadline, *staleness);
     if (!caught_up.ok()) return caught_up;
   }

@@ -6,6 +6,7 @@
 
 #include "framework/members/peer_address.h"
 #include "framework/node/config/urls.h"
+#include "framework/node/safety/giving_way.h"
 #include "framework/node/safety/member_safety.h"
 #include "framework/node/timeouts.h"
 #include "kv/api/errors.h"
@@ -78,8 +79,9 @@ GrpcStatus ClusterService::AnswerMembers(const Call& call, Response& response) {
 GrpcStatus ClusterService::MemberList(const Call& call,
                                       const etcdserverpb::MemberListRequest& list) {
   if (list.linearizable()) {
-    GrpcStatus caught_up = caller_.CatchUp(call.fiber, caller_.Deadline(call));
-    if (!caught_up.ok()) return caught_up;
+    const absl::Status caught_up =
+        replica::CatchUpWithOwnSide(call.fiber, caller_.group(), caller_.Deadline(call));
+    if (!caught_up.ok()) return ToGrpcStatus(caught_up);
   }
   etcdserverpb::MemberListResponse answer;
   return AnswerMembers(call, answer);

@@ -5,7 +5,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "framework/node/safety/rival_watch.h"
+#include "framework/node/safety/giving_way.h"
 #include "framework/runtime/timeline.h"
 #include "kv/api/members.h"
 #include "kv/api/quota/space.h"
@@ -130,8 +130,9 @@ bool Gate::PassesLocally(const Call& call, MethodPolicy policy) const {
 
 edge::GrpcStatus Gate::Admit(const Call& call, Need need) {
   if (need == Need::kRootNow) {
-    edge::GrpcStatus caught_up = caller_.CatchUp(call.fiber, caller_.Deadline(call));
-    if (!caught_up.ok()) return caught_up;
+    const absl::Status caught_up =
+        replica::CatchUpWithOwnSide(call.fiber, caller_.group(), caller_.Deadline(call));
+    if (!caught_up.ok()) return ToGrpcStatus(caught_up);
   }
   const bool needs_root = need != Need::kUser;
   const AuthOp question = needs_root ? AuthOp::kIsRoot : AuthOp::kIsUser;
@@ -184,8 +185,7 @@ bool Gate::LacksPermission(const edge::GrpcStatus& status) const {
 
 bool Gate::HasLeader(Fiber& fiber) {
   const auto status = caller_.group().Status(fiber, Caller::LocalDeadline(fiber));
-  return status.ok() && status->leader != NodeId(0) &&
-         replica::CheckTakesWrites(caller_.group()).ok();
+  return status.ok() && status->leader != NodeId(0) && !replica::GivesWay(fiber, caller_.group());
 }
 
 }  // namespace lockstep::kv

@@ -1,6 +1,6 @@
 #include "kv/api/leader_absence.h"
 
-#include "framework/node/safety/rival_watch.h"
+#include "framework/node/safety/giving_way.h"
 #include "framework/node/timeouts.h"
 
 namespace lockstep::kv {
@@ -14,7 +14,7 @@ bool LeaderAbsence::Lasts(Fiber& fiber) {
   fiber.SleepFor(election_timeout_);
   const auto status = group_.Status(fiber, fiber.now() + replica::kLocalTimeout);
   const bool has_leader =
-      status.ok() && status->leader != NodeId(0) && replica::CheckTakesWrites(group_).ok();
+      status.ok() && status->leader != NodeId(0) && !replica::GivesWay(fiber, group_);
   missing_ = has_leader ? 0 : missing_ + 1;
   return missing_ >= kMissingMax;
 }

@@ -9,6 +9,7 @@
 #include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
 #include "framework/node/freshest_state.h"
+#include "framework/node/safety/giving_way.h"
 #include "framework/node/storage/storage_watch.h"
 #include "kv/api/errors.h"
 #include "kv/api/quota/raised_alarms.h"
@@ -115,8 +116,9 @@ GrpcStatus MaintenanceService::ListAlarms(const Call& call,
   const ReplicaStatus node =
       caller_.group().Status(fiber, Caller::LocalDeadline(fiber)).value_or(ReplicaStatus());
   etcdserverpb::AlarmResponse answer;
-  GrpcStatus listed = caller_.CatchUp(fiber, deadline);
-  if (listed.ok()) listed = GetRaisedAlarms(fiber, caller_, request, deadline, answer);
+  const absl::Status caught_up = replica::CatchUpWithOwnSide(fiber, caller_.group(), deadline);
+  GrpcStatus listed = caught_up.ok() ? GetRaisedAlarms(fiber, caller_, request, deadline, answer)
+                                     : ToGrpcStatus(caught_up);
   // Whose state is lost cannot tell what is raised, but can tell that.
   if (!listed.ok() && !node.awaits_state) return listed;
   AddOwnAlarms(fiber, node, request, answer);

@@ -8,7 +8,6 @@
 #include "framework/base/limits.h"
 #include "framework/base/tunable.h"
 #include "framework/edge/grpc/grpc_types.h"
-#include "framework/node/safety/rival_watch.h"
 #include "kv/api/errors.h"
 #include "kv/api/large_reads.h"
 #include "kv/proto/rpc.pb.h"
@@ -156,7 +155,6 @@ GrpcStatus StreamRange(Caller& caller, const Call& call, RangeRequest request,
             "Range"};
   }
   if (!request.serializable()) {
-    if (!replica::CheckTakesWrites(caller.group()).ok()) return ToGrpcStatus(kNoLeader);
     GrpcStatus caught_up = caller.CatchUp(call.fiber, caller.Deadline(call));
     if (!caught_up.ok()) return caught_up;
   }

@@ -5,6 +5,7 @@
 #include "absl/cleanup/cleanup.h"
 #include "framework/base/status_macros.h"
 #include "framework/node/backup/history_calls.h"
+#include "framework/node/safety/giving_way.h"
 #include "framework/node/timeouts.h"
 #include "kv/cluster/lost_stamps.h"
 #include "kv/partitions/partitions.h"
@@ -95,13 +96,13 @@ absl::Status CatalogFollower::Found(Fiber& fiber, MonoTime deadline) {
 
 absl::Status CatalogFollower::CatchUp(Fiber& fiber, MonoTime deadline) {
   if (Founders(fiber).empty()) {
-    if (!main_.CatchUp(fiber, deadline).ok())
+    if (!replica::CatchUpWithOwnSide(fiber, main_, deadline).ok())
       return ranges::Unavailable("the main keyspace has no leader that this node can reach");
     ASSIGN_OR_RETURN(const auto members, main_.Members(fiber, deadline));
     if (members->founders.empty()) return absl::NotFoundError("the cluster has no system group");
   }
   // It may not be open on this node yet.
-  while (!system_.CatchUp(fiber, deadline).ok()) {
+  while (!replica::CatchUpWithOwnSide(fiber, system_, deadline).ok()) {
     if (fiber.now() + kSystemRetryPause >= deadline)
       return ranges::Unavailable("the system group has no leader that this node can reach");
     fiber.SleepFor(kSystemRetryPause);

@@ -7,7 +7,6 @@
 #include "absl/strings/match.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
-#include "framework/node/safety/rival_watch.h"
 #include "framework/node/timeouts.h"
 #include "framework/raft/configuration.h"
 #include "kv/partitions/proto/partition.pb.h"
@@ -81,7 +80,6 @@ absl::StatusOr<std::string> Router::Execute(Fiber& fiber, internal::ReplicaReque
         request.is_upkeep() ? machine::Purpose::kUpkeep : machine::Purpose::kRequest);
   }
   if (const WallTime stamp{request.catch_up()}; stamp.ns != 0) {
-    if (!replica::CheckTakesWrites(group).ok()) return absl::UnavailableError("no leader");
     absl::Status status = group.CatchUpWithAccepted(fiber, stamp, deadline);
     if (absl::IsUnavailable(status) && AwaitLeaderOf(fiber, group, until)) {
       status = group.CatchUpWithAccepted(fiber, stamp, deadline);

@@ -8,6 +8,8 @@
 #include "framework/base/status_macros.h"
 #include "framework/node/backup/online_backup.h"
 #include "framework/node/public_id.h"
+#include "framework/node/safety/gave_way_file.h"
+#include "framework/node/safety/giving_way.h"
 #include "framework/node/safety/rival_watch.h"
 #include "framework/recovery/force_new_cluster.h"
 #include "framework/recovery/restore.h"
@@ -36,6 +38,17 @@ class TranscriptMachine final : public machine::StateMachine {
     return absl::OkStatus();
   }
 };
+
+absl::Status CheckGivesWay(Fiber& fiber, replica::GroupClient& group) {
+  const MonoTime deadline = fiber.now() + Seconds(5);
+  if (!replica::IsGivingWay(group.Propose(fiber, "x", deadline).status()))
+    return absl::InternalError("the stale side takes writes");
+  if (!replica::IsGivingWay(group.CatchUp(fiber, deadline)) ||
+      !replica::IsGivingWay(
+          group.Query(fiber, "", replica::Consistency::kLinearizable, deadline).status()))
+    return absl::InternalError("the stale side answers linearizable reads");
+  return absl::OkStatus();
+}
 
 }  // namespace
 
@@ -222,10 +235,9 @@ absl::Status RivalDrill::CheckSide(const Side& side, const Side& other) {
              absl::StrContains(problem, absl::StrCat(absl::Hex(IdAt(other.hosts[0]).value()))) &&
              absl::StrContains(problem, "refuses writes") == is_stale;
     }));
+    if (is_stale) RETURN_IF_ERROR(OnHost(host, CheckGivesWay));
     RETURN_IF_ERROR(OnHost(host, [&](Fiber& fiber, replica::GroupClient& group) -> absl::Status {
       const MonoTime deadline = fiber.now() + kRivalDrillTimeout;
-      if (is_stale && !absl::IsFailedPrecondition(group.Propose(fiber, "x", deadline).status()))
-        return absl::InternalError("the stale side takes writes");
       ASSIGN_OR_RETURN(const std::string state,
                        group.Query(fiber, "", replica::Consistency::kSerializable, deadline));
       if (state == side.state) return absl::OkStatus();
@@ -249,7 +261,34 @@ absl::Status RivalDrill::SplitAndMeet() {
   const bool keeps_older = older.has_quorum && older.writes >= newer.writes;
   Side& kept = keeps_older ? older : newer;
   if (kept.writes > 0) RETURN_IF_ERROR(Write(kept, 1));
-  Stop(keeps_older ? newer : older);
+  const Side& dropped = keeps_older ? newer : older;
+  const auto is_superseded = [&](const Side& side, const Side& other) {
+    return other.writes > 0 && absl::StrContains(ProblemAt(side.hosts.front()), "refuses writes");
+  };
+  const bool keeps_stale = is_superseded(kept, dropped);
+  if (keeps_stale || is_superseded(dropped, kept)) {
+    // It must go on giving way after a power loss, on every shard, without hearing of its rival.
+    const Side& stale = keeps_stale ? kept : dropped;
+    world_.RunFor(Seconds(2));
+    for (const size_t one : kept.hosts) {
+      for (const size_t other : dropped.hosts)
+        network_.CutBoth(hosts_[one].node->host(), hosts_[other].node->host());
+    }
+    for (const size_t host : stale.hosts) hosts_[host].node->PowerLoss();
+    Boot(stale);
+    for (const size_t i : stale.hosts) {
+      Host& host = hosts_[i];
+      RETURN_IF_ERROR(OnHost(i, CheckGivesWay));
+      const ShardId last(host.node->shard_count() - 1);
+      const auto check_and_choose = [&](Fiber& fiber, auto& environment) {
+        replica::GroupClient group(environment, host.shared->directory, host.options.group);
+        RETURN_IF_ERROR(CheckGivesWay(fiber, group));
+        return keeps_stale ? replica::RemoveGaveWay(fiber, environment.disk) : absl::OkStatus();
+      };
+      RETURN_IF_ERROR(RunOnShard(*host.node, last, check_and_choose));
+    }
+  }
+  Stop(dropped);
   RETURN_IF_ERROR(Await("the end of the report", [&] {
     return std::ranges::all_of(kept.hosts, [&](size_t host) { return ProblemAt(host).empty(); });
   }));

@@ -1,15 +1,21 @@
 #!/usr/bin/python3
-"""Two histories of one cluster meet: both keep their data, both report it, and the doctor's advice ends the report."""
+"""Two histories of one cluster meet: both keep their data, both report it, and the doctor's advice ends the report.
+
+LOCKSTEP_PREVIOUS="OLD/lockstep serve" adds a majority that runs release 0.5.0.
+"""
 
 import http.client
 import json
 import os
 import re
+import shlex
 import signal
-import time
 
+import large_results as kv
 from backup import member_flags
 from support import Cluster, Node, Tools, check, main, run, wait_until
+
+PREVIOUS = shlex.split(os.environ.get("LOCKSTEP_PREVIOUS", ""))
 
 
 def must(tools: Tools, *words: str) -> str:
@@ -84,6 +90,9 @@ def keep(tools: Tools, cluster: Cluster, kept: Node, asked: Node, keys: str) -> 
     (advice,) = (step["text"] for step in finding(tools, asked)["repair"] if "keep cluster " + cluster_id(tools, kept) in step["text"])
     dropped = [node for node in cluster.nodes if node.name in re.findall("stop (.*?) and move", advice)[0]]
     set_aside(".dropped", *dropped)
+    for path in re.findall(r"Delete (\S+) in each kept", advice):
+        for node in set(cluster.nodes) - set(dropped):
+            os.remove(f"{node.data_dir}/{path}")
     if "--force-new-cluster" in advice:
         kept.kill()
         force(kept)
@@ -98,6 +107,15 @@ def keep(tools: Tools, cluster: Cluster, kept: Node, asked: Node, keys: str) -> 
     for node in dropped:
         await_keys(tools, node, keys + "z")
         check(cluster_id(tools, node) == cluster_id(tools, kept), "a member that joined shows another id")
+
+
+def restart_stale(tools: Tools, *nodes: Node) -> None:
+    for node in nodes:
+        mark = node.data_dir + "/shard-0/GAVE_WAY"
+        wait_until("a stored verdict", lambda: os.path.exists(mark) and os.path.getsize(mark) > 0)
+        node.kill()
+        node.start()
+    tools.await_leader(nodes)
 
 
 def two_empty_members_are_another_cluster(tools: Tools, directory: str) -> None:
@@ -162,11 +180,65 @@ def a_returning_majority_does_not_end_the_forced_member(tools: Tools, directory:
             await_keys(tools, node, "a")
             must(tools, "backup", "create", node.data_dir + ".backup", "--endpoints", node.client)
         forced.kill()
-        time.sleep(7)  # longer than any other rival is remembered
+        restart_stale(tools, *majority)
         check(tools.put(majority[0], "x", "v", "1s").returncode != 0, "the stale side takes writes while the other is down")
         bring_up(forced)
         write(tools, forced, "c")
         keep(tools, cluster, forced, majority[0], "abc")
+
+
+def a_stale_side_serves_on_no_thread_until_it_is_chosen(tools: Tools, directory: str) -> None:
+    with Cluster(tools.serve, 3, directory, extra=["--client-threads", "1"]) as cluster:
+        cluster.set_shards(2)
+        forced, *majority = cluster.nodes
+        bring_up(*cluster.nodes)
+        must(tools, "ranges", "put", "k", "v", "--endpoints", forced.client, "--command-timeout", "30s")
+        write(tools, forced, "a")
+        forced.terminate()
+        write(tools, majority[0], "b")
+        for node in majority:
+            node.process.send_signal(signal.SIGSTOP)
+        force(forced)
+        with kv.post(forced, "watch", create_request={"key": kv.encode("b")}) as lines:
+            lines.readline()
+            for node in majority:
+                node.process.send_signal(signal.SIGCONT)
+            check(b"server stopped" in lines.readline(), "a watch stays on the stale side")
+        for node in majority:
+            node.kill()
+        refusals = [line for line in forced.log().splitlines() if "peer.refused" in line]
+        check(0 < len(refusals) <= 8, f"{len(refusals)} refusals are logged")
+        restart_stale(tools, forced)
+        for words in ("get b", "get b", "put x v", "ranges get k"):
+            check(run([tools.lockstep, *words.split(), "--endpoints", forced.client, "--command-timeout", "1s"]).returncode != 0, words)
+        for kind, save in (("backup", "create"), ("snapshot", "save")):
+            must(tools, kind, save, f"{directory}/{kind}", "--endpoints", forced.client)
+        shown = cluster_id(tools, forced)
+        keep(tools, cluster, forced, forced, "a")
+        forced.terminate()
+        check(shown in must(tools, "inspect", forced.data_dir), "inspect shows another id than clients see")
+
+
+def an_older_majority_ends_only_if_the_forced_member_has_written(tools: Tools, directory: str) -> None:
+    with Cluster(PREVIOUS, 3, directory) as cluster:
+        forced, *majority = cluster.nodes
+        bring_up(*cluster.nodes)
+        must(tools, "lease", "grant", "3600", "--endpoints", forced.client)
+        for node in cluster.nodes:
+            node.kill()
+        forced.command[:len(PREVIOUS)] = tools.serve
+        force(forced)
+        bring_up(*majority)
+        wait_until("an unready forced member", lambda: "[-]single_cluster" in page(forced, "/readyz")[1])
+        write(tools, majority[0], "a")
+        for node in majority:
+            node.kill()
+        wait_until("a write to the forced member", lambda: tools.put(forced, "b", "v").returncode == 0, 60)
+        for node in majority:
+            node.start()
+        wait_until("the exit of the older members", lambda: not any(node.alive() for node in majority))
+        check(all("removed from the cluster" in node.log() for node in majority), "they exit for another reason")
+        write(tools, forced, "c")
 
 
 def two_forced_members_find_each_other(tools: Tools, directory: str) -> None:
@@ -227,4 +299,5 @@ def an_upgraded_cluster_keeps_its_id(tools: Tools, directory: str) -> None:
 
 
 main([two_empty_members_are_another_cluster, a_forced_member_does_not_end_the_majority, a_returning_majority_does_not_end_the_forced_member,
-      two_forced_members_find_each_other, restored_members_outlast_a_leftover, an_upgraded_cluster_keeps_its_id])
+      two_forced_members_find_each_other, restored_members_outlast_a_leftover, an_upgraded_cluster_keeps_its_id,
+      a_stale_side_serves_on_no_thread_until_it_is_chosen, *([an_older_majority_ends_only_if_the_forced_member_has_written] if PREVIOUS else [])])

@@ -126,11 +126,14 @@ class PinServer final {
         return absl::ResourceExhaustedError("the member serves too many backups");
       sessions_[id].renewed = fiber.now();
       opened_.WakeAll();
-      GroupClient client = any_.Of(group);
-      const absl::Status stamped =
-          client.CatchUpWithAccepted(fiber, {static_cast<int64_t>(number)}, deadline);
-      const bool has_no_clock = absl::IsFailedPrecondition(stamped);
-      RETURN_IF_ERROR(has_no_clock ? client.CatchUp(fiber, deadline) : stamped);
+      // At the replica, so that a side that gives way to a rival can be backed up.
+      const auto catch_up = [number, deadline](Fiber& own, Replica& replica) {
+        const absl::Status stamped =
+            replica.CatchUpWithAccepted(own, {static_cast<int64_t>(number)}, deadline);
+        const bool has_no_clock = absl::IsFailedPrecondition(stamped);
+        return has_no_clock ? replica.CatchUp(own, deadline) : stamped;
+      };
+      RETURN_IF_ERROR(any_.Of(group).Ask(fiber, deadline, catch_up));
     }
     const auto session = sessions_.find(id);
     if (session == sessions_.end())

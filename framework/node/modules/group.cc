@@ -5,7 +5,6 @@
 #include "framework/base/status_macros.h"
 #include "framework/node/group_client.h"
 #include "framework/node/modules/group_modules.h"
-#include "framework/node/safety/rival_watch.h"
 #include "framework/replica/time_jumps.h"
 
 namespace lockstep {
@@ -48,7 +47,6 @@ absl::StatusOr<std::string> Group::Propose(Fiber& fiber, std::string command,
 
 absl::StatusOr<std::string> Group::Query(Fiber& fiber, std::string request,
                                          MonoTime deadline) const {
-  RETURN_IF_ERROR(replica::CheckTakesWrites(*client_));
   return client_->Query(fiber, std::move(request), replica::Consistency::kLinearizable, deadline);
 }
 
@@ -58,7 +56,6 @@ absl::StatusOr<std::string> Group::QueryLocally(Fiber& fiber, std::string reques
 }
 
 absl::Status Group::CatchUp(Fiber& fiber, MonoTime deadline) const {
-  RETURN_IF_ERROR(replica::CheckTakesWrites(*client_));
   return client_->CatchUp(fiber, deadline);
 }
 

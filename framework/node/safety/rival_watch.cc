@@ -13,6 +13,8 @@
 #include "framework/members/peer_address.h"
 #include "framework/node/backup/history_calls.h"
 #include "framework/node/peers/join.h"
+#include "framework/node/public_id.h"
+#include "framework/node/safety/gave_way_file.h"
 
 namespace lockstep::replica {
 namespace {
@@ -24,8 +26,6 @@ constexpr Duration kRivalTimeout = Seconds(1);
 constexpr Duration kRivalMemory = Seconds(5);
 constexpr Duration kRivalSearchPause = Seconds(2);
 constexpr int kRoundsToEstablish = 4;
-constexpr char kRivalRestartAdvice[] =
-    " Restart the kept members once the others are stopped: they give way until then.";
 
 bool ListsAddress(const MemberList& list, const runtime::Address& address) {
   return std::ranges::any_of(list.members, [&](const Member& member) {
@@ -45,17 +45,14 @@ absl::StatusOr<HistoryReport::Group> ReportLineage(Fiber& fiber, Replica& replic
   return HistoryReport::Group{applied.index, {applied.timestamp_ns}, std::move(lineage)};
 }
 
-// A majority that came back after its cluster was recovered without it, and lacks newer writes.
-bool IsSupersededBy(const RivalSide& side, const RivalSide& recovered) {
-  if (side.report.is_established || !side.HasQuorum() || !recovered.report.is_restored ||
-      !HaveCommonAncestor(side.report, recovered.report))
-    return false;
-  const WritesSinceParting ours = CountWrites(side.report, recovered.report);
-  const WritesSinceParting theirs = CountWrites(recovered.report, side.report);
-  return ours.first_group + ours.other_groups < theirs.first_group + theirs.other_groups;
-}
-
 }  // namespace
+
+absl::Status RivalWatch::Load(Fiber& fiber) {
+  ASSIGN_OR_RETURN(Rivalry stored, ReadGaveWay(fiber, environment_.disk));
+  is_stored_ = stored.is_superseded;
+  SetFinding(std::move(stored));
+  return absl::OkStatus();
+}
 
 void RivalWatch::Run(Fiber& fiber) {
   const NodeCalls::Handler note = [this](Fiber&, std::string address, MonoTime) {
@@ -74,8 +71,10 @@ void RivalWatch::Run(Fiber& fiber) {
     if (served_rounds_ < kRoundsToEstablish) NoteOwnState(fiber);
     RunRound(fiber);
     has_looked_.Set();
-    if (fiber.now() - found_at_ <= kRivalMemory) continue;
-    finding_ = {};
+    SyncWithFile(fiber);
+    // An outage of the newer cluster must not hand its clients to this one.
+    if (finding_.is_superseded || fiber.now() - found_at_ <= kRivalMemory) continue;
+    SetFinding({});
     rivals_.clear();
   }
 }
@@ -150,7 +149,6 @@ void RivalWatch::RunRound(Fiber& fiber) {
   const RivalSide own = Survey(fiber, ReportSelf(fiber), answers);
   Rivalry worst;
   runtime::Address worst_address;
-  bool is_superseded = false;
   Addresses judged;
   for (const auto& [address, report] : suspects) {
     if (judged.contains(address) || own.report.IsOfSameHistory(report)) continue;
@@ -159,18 +157,17 @@ void RivalWatch::RunRound(Fiber& fiber) {
     if (!Overlap(own, other)) continue;
     if (rivals_.size() < kHostingMembersMax) rivals_.insert(address);
     Rivalry one = JudgeRivalry(own, other, is_auto());
-    if (std::tie(one.yields, one.fails_health) < std::tie(worst.yields, worst.fails_health))
+    const bool may_overrule =
+        one.is_superseded || (one.is_conclusive && one.rival == finding_.rival);
+    if (finding_.is_superseded && !may_overrule) continue;
+    if (std::tie(one.is_superseded, one.yields, one.fails_health) <
+        std::tie(worst.is_superseded, worst.yields, worst.fails_health))
       continue;
     worst = std::move(one);
     worst_address = address;
-    is_superseded = worst.yields && IsSupersededBy(own, other);
-    if (is_superseded) worst.choices.front() += kRivalRestartAdvice;
-    if (IsSupersededBy(other, own)) worst.choices.back() += kRivalRestartAdvice;
   }
   if (worst.problem.empty()) return;
   Publish(fiber, std::move(worst), worst_address);
-  // An outage of the recovered cluster must not hand its clients to this one.
-  if (is_superseded) found_at_ = kNoDeadline;
 }
 
 RivalWatch::Reports RivalWatch::Ask(Fiber& fiber, const Addresses& addresses) {
@@ -220,15 +217,33 @@ bool RivalWatch::Overlap(const RivalSide& own, const RivalSide& other) const {
           std::ranges::any_of(theirs.removed, is_ours, &RemovedMember::member));
 }
 
-void RivalWatch::Publish(Fiber& fiber, Rivalry finding, const runtime::Address& address) {
+void RivalWatch::SetFinding(Rivalry finding) {
   const bool is_news = finding_.problem.empty() || finding.yields != finding_.yields;
   finding_ = std::move(finding);
-  found_at_ = fiber.now();
   has_yielded_ |= finding_.yields;
-  if (is_news) {
+  public_id_.SetGivesWay(finding_.yields);
+  if (is_news && !finding_.problem.empty()) {
     environment_.trace.Emit(runtime::TraceLevel::kError, "bootstrap.second_cluster",
                             {{"reason", finding_.Describe()}});
   }
+}
+
+// After a failure of the disk, the next round tries again.
+void RivalWatch::SyncWithFile(Fiber& fiber) {
+  runtime::Disk& disk = environment_.disk;
+  // An operator chooses this side by deleting the file. A rival that still runs renews the finding.
+  if (is_stored_ && !disk.Exists(fiber, kGaveWayPath).value_or(true))
+    finding_.is_superseded = false;
+  if (is_stored_ == finding_.is_superseded) return;
+  const absl::Status changed =
+      is_stored_ ? RemoveGaveWay(fiber, disk) : WriteGaveWay(fiber, disk, finding_);
+  if (changed.ok()) is_stored_ = finding_.is_superseded;
+}
+
+void RivalWatch::Publish(Fiber& fiber, Rivalry finding, const runtime::Address& address) {
+  SetFinding(std::move(finding));
+  found_at_ = fiber.now();
+  SyncWithFile(fiber);
   // The rival dials only the addresses that it knows.
   const std::shared_ptr<const MemberList> list = admission().members().list();
   fiber::RunInParallel(fiber, "rivals.tell", list->members.size(), [&](Fiber& own, size_t i) {
@@ -236,12 +251,6 @@ void RivalWatch::Publish(Fiber& fiber, Rivalry finding, const runtime::Address& 
         .Call(own, list->members[i].id, kRivalMethod, address, own.now() + kRivalPause)
         .IgnoreError();
   });
-}
-
-absl::Status CheckTakesWrites(const GroupClient& group) {
-  const RivalWatch* const rivals = group.is_on_shard() ? group.local().rivals : nullptr;
-  if (rivals == nullptr || !rivals->finding().yields) return absl::OkStatus();
-  return absl::FailedPreconditionError(rivals->finding().problem);
 }
 
 }  // namespace lockstep::replica

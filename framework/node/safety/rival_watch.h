@@ -17,9 +17,12 @@ namespace lockstep::replica {
 // Belongs to shard 0, and is used while that runs. Borrows its arguments.
 class RivalWatch final {
  public:
-  RivalWatch(GroupClient& first, runtime::Environment& environment, const NodeOptions& options)
-      : first_(first), environment_(environment), options_(options) {}
+  RivalWatch(GroupClient& first, runtime::Environment& environment, const NodeOptions& options,
+             PublicId& public_id)
+      : first_(first), environment_(environment), options_(options), public_id_(public_id) {}
 
+  // Before the node serves. Suspends.
+  absl::Status Load(Fiber& fiber);
   [[noreturn]] void Run(Fiber& fiber);
 
   const Rivalry& finding() const { return finding_; }
@@ -39,11 +42,14 @@ class RivalWatch final {
   Reports Ask(Fiber& fiber, const Addresses& addresses);
   RivalSide Survey(Fiber& fiber, HistoryReport known, Reports& answers);
   bool Overlap(const RivalSide& own, const RivalSide& other) const;
+  void SetFinding(Rivalry finding);
+  void SyncWithFile(Fiber& fiber);
   void Publish(Fiber& fiber, Rivalry finding, const runtime::Address& address);
 
   GroupClient& first_;
   runtime::Environment& environment_;
   const NodeOptions& options_;
+  PublicId& public_id_;
   Addresses suspects_;  // for the next round
   Addresses rivals_;    // behind the finding
   Rivalry finding_;
@@ -51,13 +57,10 @@ class RivalWatch final {
   MonoTime next_search_;
   int served_rounds_ = 0;
   bool is_restored_ = false;
+  bool is_stored_ = false;    // kGaveWayPath is durable
   bool has_yielded_ = false;  // then a restart of the rival does not establish this node
   fiber::Event has_looked_;
 };
-
-// FAILED_PRECONDITION while this node yields to a rival. The operator will give up one of the two
-// clusters, with all that it has acknowledged.
-absl::Status CheckTakesWrites(const GroupClient& group);
 
 }  // namespace lockstep::replica
 

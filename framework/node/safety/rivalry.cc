@@ -8,6 +8,7 @@
 #include "absl/time/time.h"
 #include "framework/members/peer_address.h"
 #include "framework/node/config/initial_cluster.h"
+#include "framework/node/directory/identity.h"
 
 namespace lockstep::replica {
 namespace {
@@ -55,6 +56,16 @@ uint64_t SharedCommands(const Lineage& lineage, const Lineage::Fork* own,
   return shared;
 }
 
+// Before kLineageVersion a lineage takes every entry for a command, even the tick of a lease.
+bool CountsExactly(const HistoryReport::Group* group) {
+  return group != nullptr && !group->lineage.elections.empty();
+}
+
+// A further group adopts the first group's version before it takes a command.
+bool IsIdleSinceRecovery(const HistoryReport& side, const HistoryReport::Group& group) {
+  return !group.lineage.forks.empty() && CountsExactly(side.first()) && !CountsExactly(&group);
+}
+
 uint64_t ClientWrites(const RivalSide& side, const RivalSide& other) {
   const WritesSinceParting writes = CountWrites(side.report, other.report);
   return writes.first_group + writes.other_groups;
@@ -76,13 +87,31 @@ bool IsStaleBeside(const RivalSide& side, const RivalSide& other) {
   const uint64_t theirs = ClientWrites(other, side);
   // Members that were given up for lost give way if they come back, but not if they have served all
   // along.
-  if (DescendsFrom(other.report, AncestorKeyOf(side.report)))
-    return !(side.report.is_established && side.HasQuorum()) && own <= theirs;
+  if (DescendsFrom(other.report, AncestorKeyOf(side.report))) {
+    if (side.report.is_established && side.HasQuorum()) return false;
+    // Entries that may all be upkeep do not outweigh writes.
+    return own <= theirs || (theirs > 0 && CountsExactly(other.report.first()) &&
+                             !CountsExactly(side.report.first()));
+  }
   return own == 0 && theirs > 0;
 }
 
+bool IsSupersededBy(const RivalSide& side, const RivalSide& other) {
+  return IsStaleBeside(side, other) && ClientWrites(other, side) > 0;
+}
+
+// A majority of a release before 0.6.0 can neither count its writes nor give way. It has all that
+// an unused forced cluster has. It is ended once that is in use (older_members.h).
+bool IsUnusedBesideOlderRelease(const RivalSide& side, const RivalSide& other) {
+  const JoinInfo& own = side.report.cluster;
+  const auto runs = [&](const RemovedMember& removed) { return other.RunsAt(removed.member); };
+  return other.report.groups.empty() && other.report.tag == 0 && other.HasQuorum() &&
+         IsRestoredFrom(own.cluster, other.report.cluster.cluster) &&
+         std::ranges::any_of(own.list.removed, runs) && !HasWrittenSinceRecovery(side.report);
+}
+
 bool MustYieldTo(const RivalSide& own, const RivalSide& rival, bool is_auto) {
-  if (IsStaleBeside(own, rival)) return true;
+  if (IsStaleBeside(own, rival) || IsUnusedBesideOlderRelease(own, rival)) return true;
   if (!is_auto || IsStaleBeside(rival, own) ||
       DescendsFrom(rival.report, AncestorKeyOf(own.report)))
     return false;
@@ -116,12 +145,15 @@ std::string DescribeSide(const RivalSide& side, const RivalSide& other) {
       name, " and has applied ", writes.first_group, " write(s) to its main group (last entry ",
       absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", absl::FromUnixNanos(side.report.first()->last_time.ns),
                        absl::UTCTimeZone()),
-      ")", further == 0 ? "" : absl::StrCat(" and ", further, " to further groups"));
+      ")", further == 0 ? "" : absl::StrCat(" and ", further, " to further groups"),
+      CountsExactly(side.report.first()) ? "" : ", upkeep included");
 }
 
 std::string ChoiceOf(const RivalSide& kept, const RivalSide& dropped) {
   std::string step = absl::StrCat("To keep ", NameOfSide(kept), ": stop ", RunningNames(dropped),
                                   " and move each data directory aside. ");
+  if (IsSupersededBy(kept, dropped))
+    absl::StrAppend(&step, "Delete ", kGaveWayPath, " in each kept member's data directory. ");
   if (!kept.HasQuorum()) {
     step +=
         "Start the kept cluster's other members on their old directories. If those are lost, "
@@ -174,6 +206,8 @@ WritesSinceParting CountWrites(const HistoryReport& side, const HistoryReport& o
   const std::optional<uint64_t> ancestor = NewestCommonAncestor(side, other);
   WritesSinceParting writes;
   for (const auto& [id, group] : side.groups) {
+    if (ancestor && FindFork(side, id, *ancestor) != nullptr && IsIdleSinceRecovery(side, group))
+      continue;
     uint64_t count = group.lineage.CommandsUpTo(group.applied);
     if (ancestor) {
       count -= std::min(count, SharedCommands(group.lineage, FindFork(side, id, *ancestor),
@@ -188,6 +222,16 @@ bool HaveCommonAncestor(const HistoryReport& side, const HistoryReport& other) {
   return NewestCommonAncestor(side, other).has_value();
 }
 
+bool HasWrittenSinceRecovery(const HistoryReport& side) {
+  if (side.first() == nullptr) return false;
+  const std::vector<Lineage::Fork>& forks = side.first()->lineage.forks;
+  if (forks.empty()) return true;  // a release before 0.6.0 has recovered it
+  HistoryReport origin;
+  origin.tag = forks.front().ancestor;
+  const WritesSinceParting writes = CountWrites(side, origin);
+  return writes.first_group > 0 || writes.other_groups > 0;
+}
+
 std::string Rivalry::Describe() const {
   std::string text = problem;
   for (const std::string& choice : choices) absl::StrAppend(&text, " ", choice);
@@ -197,6 +241,11 @@ std::string Rivalry::Describe() const {
 Rivalry JudgeRivalry(const RivalSide& own, const RivalSide& rival, bool is_auto) {
   Rivalry rivalry;
   rivalry.yields = MustYieldTo(own, rival, is_auto);
+  rivalry.rival = AncestorKeyOf(rival.report);
+  rivalry.is_superseded = IsSupersededBy(own, rival);
+  rivalry.is_conclusive =
+      own.report.first() != nullptr && rival.report.first() != nullptr &&
+      (rival.report.has_leader || (AreFoundedTwice(own, rival) && ClientWrites(own, rival) > 0));
   const bool is_contested =
       (rival.HasQuorum() || AreFoundedTwice(own, rival)) && !IsStaleBeside(rival, own);
   rivalry.fails_health = rivalry.yields || is_contested || !own.HasQuorum();

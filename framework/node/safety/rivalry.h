@@ -35,8 +35,18 @@ struct WritesSinceParting final {
 // Without a known common ancestor, it counts all writes.
 WritesSinceParting CountWrites(const HistoryReport& side, const HistoryReport& other);
 bool HaveCommonAncestor(const HistoryReport& side, const HistoryReport& other);
+// Whether clients may have written since the earliest recovery that the side knows of.
+bool HasWrittenSinceRecovery(const HistoryReport& side);
+
+// In the data directory, while the node is superseded.
+inline constexpr char kGaveWayPath[] = "shard-0/GAVE_WAY";
 
 struct Rivalry final {
+  uint64_t rival = 0;  // its AncestorKey
+  // It yields and lacks writes of the rival, so it goes on yielding when that is out of reach.
+  bool is_superseded = false;
+  // The verdict does not come from an outage of the rival, so it may replace a stored one.
+  bool is_conclusive = false;
   bool yields = false;               // this side is unready and refuses writes
   bool fails_health = false;         // its clients may miss acknowledged writes
   std::string problem;               // empty: there is no rival

@@ -7,7 +7,8 @@
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "framework/node/mutants.h"
-#include "framework/node/safety/rival_watch.h"
+#include "framework/node/public_id.h"
+#include "framework/node/safety/giving_way.h"
 #include "framework/replica/apply_failure.h"
 #include "framework/runtime/timeline.h"
 
@@ -52,9 +53,8 @@ absl::StatusOr<BorrowedView> ViewLender::Pin(Fiber& fiber, const Request& reques
   const ViewOptions& options = request.options;
   if (options.needs_leader && replica->leader() == NodeId(0))
     return absl::FailedPreconditionError("this node knows no leader");
-  const bool yields = slot_.rivals != nullptr && slot_.rivals->finding().yields;
-  if (yields && (options.catches_up || options.needs_leader))
-    return absl::FailedPreconditionError(slot_.rivals->finding().problem);
+  if ((options.catches_up || options.needs_leader) && public_id_.gives_way())
+    return GivingWayError();
   if (options.catches_up)
     RETURN_IF_ERROR(replica->CatchUp(fiber, request.deadline, options.max_staleness));
   if (slot_.main_protocol_version == 0 && replica->CheckReadable().ok())

@@ -31,9 +31,11 @@ class ViewLender final {
   };
 
   // Is the slot's lender while it lives.
-  ViewLender(runtime::Environment& environment, ShardDirectory::Slot& slot)
-      : environment_(environment), slot_(slot) {
-    slot.lender = this;
+  ViewLender(runtime::Environment& environment, ShardDirectory& directory)
+      : environment_(environment),
+        slot_(directory.slot(environment.shard)),
+        public_id_(directory.public_id()) {
+    slot_.lender = this;
   }
   ViewLender(const ViewLender&) = delete;
   ViewLender& operator=(const ViewLender&) = delete;
@@ -53,6 +55,7 @@ class ViewLender final {
 
   runtime::Environment& environment_;
   ShardDirectory::Slot& slot_;
+  const PublicId& public_id_;
   std::map<uint64_t, std::unique_ptr<machine::StoreView>> lent_;  // all are LendableViews
   uint64_t last_id_ = 0;
   fiber::WaitQueue returned_;

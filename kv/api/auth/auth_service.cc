@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "framework/node/safety/giving_way.h"
 #include "framework/wire/frames.h"
 #include "kv/api/errors.h"
 #include "kv/proto/rpc.pb.h"
@@ -90,8 +91,9 @@ GrpcStatus AuthService::EnsureTokenKey(const Call& call) {
 
 // As etcd's since 3.7, for everybody: a client has to know whether to ask for a password.
 GrpcStatus AuthService::Status(const Call& call) {
-  GrpcStatus caught_up = caller_.CatchUp(call.fiber, caller_.Deadline(call));
-  if (!caught_up.ok()) return caught_up;
+  const absl::Status caught_up =
+      replica::CatchUpWithOwnSide(call.fiber, caller_.group(), caller_.Deadline(call));
+  if (!caught_up.ok()) return ToGrpcStatus(caught_up);
   const Reply state = caller_.Query(call.fiber, EncodeCommand(CommandKind::kState, ""),
                                     Caller::LocalDeadline(call.fiber));
   if (!state.ok()) return state.status();
@@ -136,8 +138,8 @@ GrpcStatus AuthService::CheckPassword(const Call& call, const std::string& user,
 GrpcStatus AuthService::Authenticate(const Call& call,
                                      const etcdserverpb::AuthenticateRequest& request) {
   const MonoTime deadline = caller_.Deadline(call);
-  GrpcStatus caught_up = caller_.CatchUp(call.fiber, deadline);
-  if (!caught_up.ok()) return caught_up;
+  const absl::Status caught_up = replica::CatchUpWithOwnSide(call.fiber, caller_.group(), deadline);
+  if (!caught_up.ok()) return ToGrpcStatus(caught_up);
   Identities& identities = caller_.identities();
   if (!identities.Refresh(call.fiber)) return ToGrpcStatus(kTimedOut);
   if (!identities.facts().is_on) return ToGrpcStatus(kAuthNotEnabled);

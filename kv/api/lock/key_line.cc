@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "framework/node/safety/rival_watch.h"
 #include "framework/runtime/timeline.h"
 #include "kv/api/errors.h"
 #include "kv/state/request_checks.h"
@@ -100,7 +99,6 @@ GrpcStatus KeyLine::Txn(const Call& call, const etcdserverpb::TxnRequest& txn,
 GrpcStatus KeyLine::Range(const Call& call, const RangeRequest& range,
                           etcdserverpb::RangeResponse* response) {
   const MonoTime deadline = caller_.Deadline(call);
-  if (!replica::CheckTakesWrites(caller_.group()).ok()) return ToGrpcStatus(kNoLeader);
   GrpcStatus caught_up = caller_.CatchUp(call.fiber, deadline);
   if (!caught_up.ok()) return caught_up;
   const Reply reply = caller_.Query(call, CommandKind::kRange, range.SerializeAsString(), deadline);

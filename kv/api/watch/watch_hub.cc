@@ -5,6 +5,7 @@
 
 #include "framework/base/check.h"
 #include "framework/base/tunable.h"
+#include "framework/node/safety/giving_way.h"
 #include "kv/api/errors.h"
 #include "kv/api/leader_absence.h"
 
@@ -161,6 +162,12 @@ void WatchHub::RecheckAll(Fiber& fiber) {
 void WatchHub::WatchLeader(Fiber& fiber) {
   for (LeaderAbsence absence(source_.group(), options_.election_timeout);;) {
     if (absence.Lasts(fiber)) EndLeaderless();
+    if (!replica::GivesWay(fiber, source_.group())) continue;
+    // After "no leader" etcd's client gives a watch up. After "stopped" it resumes elsewhere.
+    for (const auto& [number, stream] : streams_) {
+      if (stream->call() != nullptr)
+        stream->call()->Finish(ToGrpcStatus(stream->options().needs_leader ? kNoLeader : kStopped));
+    }
   }
 }
 

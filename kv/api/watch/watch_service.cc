@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "framework/node/main_group_news.h"
+#include "framework/node/safety/giving_way.h"
 #include "kv/api/errors.h"
 #include "kv/api/watch/watch_admission.h"
 
@@ -24,6 +25,7 @@ edge::GrpcStatus WatchService::Watch(const Call& call, edge::GrpcServerStream& s
   const absl::Status has_state =
       replica::AwaitFirstState(call.fiber, caller_.group(), caller_.Deadline(call));
   if (!has_state.ok()) return ToGrpcStatus(has_state);
+  if (replica::GivesWay(call.fiber, caller_.group())) return ToGrpcStatus(kStopped);
   WatchStreamOptions options;
   options.needs_leader = NeedsLeader(call);
   options.admission = AdmitReaders(caller_, call.request);

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "framework/node/directory/identity.h"
+
 namespace lockstep::replica {
 namespace {
 
@@ -46,6 +48,31 @@ TEST(RivalryTest, AReturningMajorityYieldsUnlessItWroteMore) {
   majority.report.is_established = false;
   EXPECT_TRUE(Yields(majority, ForcedSide(5)));
   EXPECT_FALSE(Yields(majority, ForcedSide(1)));
+}
+
+TEST(RivalryTest, UpkeepBeforeAnUpgradeDoesNotOutweighWrites) {
+  const RivalSide forced = ServingSide(5, 11, {true, 0, {{3, 1, 10}}, {{2, 10}}});
+  RivalSide majority = ServingSide(3, 500);
+  EXPECT_FALSE(Yields(majority, forced));
+  majority.report.is_established = false;
+  EXPECT_TRUE(JudgeRivalry(majority, forced, false).is_superseded);
+  majority.report.groups.begin()->second.lineage.elections = {{1, 0}};
+  EXPECT_FALSE(Yields(majority, forced));
+}
+
+TEST(RivalryTest, OnlyAnUnusedForcedMemberYieldsToAnOlderRelease) {
+  Member former;
+  former.peers = {"b:1"};
+  RivalSide older{{}, {"b:1"}};
+  older.report.cluster.cluster = ClusterId(3);
+  older.report.cluster.list.initial = older.report.cluster.list.members = {former};
+  for (const uint64_t writes : {0, 1}) {
+    RivalSide forced = ForcedSide(writes);
+    forced.report.cluster.cluster = RestoredCluster(ClusterId(3), "");
+    forced.report.cluster.list.removed = {{former, {}}};
+    EXPECT_EQ(Yields(forced, older), writes == 0);
+    EXPECT_EQ(HasWrittenSinceRecovery(forced.report), writes > 0);
+  }
 }
 
 TEST(RivalryTest, WritesToFurtherGroupsCount) {

@@ -1,0 +1,35 @@
+#include "framework/node/safety/giving_way.h"
+
+#include "framework/node/group_client.h"
+#include "framework/node/safety/rival_watch.h"
+#include "framework/node/timeouts.h"
+
+namespace lockstep::replica {
+namespace {
+
+constexpr char kGivingWayText[] =
+    "this node gives way to a second cluster that claims the same members: use another member, "
+    "and run lockstep doctor";
+
+}  // namespace
+
+absl::Status GivingWayError() { return absl::FailedPreconditionError(kGivingWayText); }
+
+bool IsGivingWay(const absl::Status& status) { return status.message() == kGivingWayText; }
+
+bool GivesWay(Fiber& fiber, GroupClient& group) {
+  if (!group.is_on_shard())
+    return IsGivingWay(group.Status(fiber, fiber.now() + kLocalTimeout).status());
+  const RivalWatch* const rivals = group.local().rivals;
+  return rivals != nullptr && rivals->finding().yields;
+}
+
+absl::Status CatchUpWithOwnSide(Fiber& fiber, GroupClient& group, MonoTime deadline) {
+  absl::Status status = group.CatchUp(fiber, deadline);
+  if (!IsGivingWay(status)) return status;
+  return group.Ask(fiber, deadline, [deadline](Fiber& serving, Replica& replica) {
+    return replica.CatchUp(serving, deadline);
+  });
+}
+
+}  // namespace lockstep::replica

@@ -1,0 +1,27 @@
+// While a node gives way to a rival cluster (rival_watch.h), GroupClient refuses clients' proposals
+// and all linearizable reads, on every shard and thread. These are for the exceptions.
+#ifndef LOCKSTEP_FRAMEWORK_NODE_SAFETY_GIVING_WAY_H_
+#define LOCKSTEP_FRAMEWORK_NODE_SAFETY_GIVING_WAY_H_
+
+#include "absl/status/status.h"
+#include "framework/fiber/scheduler.h"
+
+namespace lockstep::replica {
+
+class GroupClient;
+
+// FAILED_PRECONDITION, which services report as "no leader".
+absl::Status GivingWayError();
+bool IsGivingWay(const absl::Status& status);
+
+// For work that neither proposes through GroupClient nor catches up, such as a watch. Call it on
+// shard 0, or on a client thread, where it suspends.
+bool GivesWay(Fiber& fiber, GroupClient& group);
+
+// GroupClient::CatchUp that also works while the node gives way. An operator must still be able to
+// log in, examine this side and back it up.
+absl::Status CatchUpWithOwnSide(Fiber& fiber, GroupClient& group, MonoTime deadline);
+
+}  // namespace lockstep::replica
+
+#endif  // LOCKSTEP_FRAMEWORK_NODE_SAFETY_GIVING_WAY_H_
