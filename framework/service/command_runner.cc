@@ -7,31 +7,11 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
 #include "framework/service/channels.h"
+#include "framework/service/own_requests.h"
 #include "framework/service/service_format.h"
 #include "framework/service/slots/slot_map.h"
 
 namespace lockstep::service {
-namespace {
-
-template <typename T>
-bool DecodesAs(std::string_view bytes) {
-  return Codec<T>::Decode(bytes).has_value();
-}
-
-// Only a faulty peer proposes a malformed one, but decoding it would abort every member.
-bool IsWellFormedOwnCommand(const CallParts& call) {
-  const std::string_view bytes = call.message;
-  if (call.method == kTickCommand) return DecodesAs<std::tuple<uint64_t, int64_t, uint64_t>>(bytes);
-  if (call.method == kResolveCommand) return DecodesAs<std::tuple<uint64_t, bool>>(bytes);
-  if (call.method == kReceiveCommand) return DecodesAs<std::vector<LetterBatch>>(bytes);
-  if (call.method == kSlotMapCommand) return DecodesAs<SlotMap>(bytes);
-  if (call.method == kOutcomesCommand) return DecodesAs<std::vector<Outcome>>(bytes);
-  if (call.method == kDeliveredCommand) return bytes.size() % (2 * sizeof(uint64_t)) == 0;
-  return call.method != kAcknowledgeCommand ||
-         DecodesAs<std::vector<std::tuple<uint32_t, uint64_t>>>(bytes);
-}
-
-}  // namespace
 
 std::string ResultOf(const HandlerRun& run, const absl::StatusOr<std::string>& response) {
   const bool waits = run.wait() && run.wait()->timeout > Duration(0);

@@ -116,7 +116,9 @@ void Relay::ProposeShipments(Fiber& fiber, uint32_t destination) {
                                        fiber.now() + kRelayTimeout);
     --in_flight_;
     changed_.WakeAll();
-    if (received.ok()) shipment->received = Decoded<std::vector<uint64_t>>(*received);
+    auto numbers = Codec<std::vector<uint64_t>>::Decode(received.value_or(""));
+    if (numbers && numbers->size() == shipment->batches.size())
+      shipment->received = *std::move(numbers);
     shipment->done.Set();
   }
 }

@@ -19,6 +19,7 @@
 #include "framework/service/channels.h"
 #include "framework/service/inspector.h"
 #include "framework/service/leader_duties.h"
+#include "framework/service/own_requests.h"
 #include "framework/service/service_format.h"
 #include "framework/service/slots/slot_map.h"
 
@@ -55,6 +56,8 @@ class TypedMachine final : public machine::StateMachine {
     return CatchStoreFailure([&]() -> absl::StatusOr<std::string> {
       const CallParts call = SplitRequest(request);
       const bool is_own = call.method.starts_with('\0');
+      if (is_own && !IsWellFormedOwnQuery(call))
+        return EncodeResult(absl::InvalidArgumentError("a malformed query of the framework"));
       if (auto answer = is_own ? ReadOwnRows(Rows(fiber, view), call) : std::nullopt)
         return *std::move(answer);
       ASSIGN_OR_RETURN(const uint32_t version, machine::ReadMachineVersion(fiber, view));

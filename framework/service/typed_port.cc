@@ -125,10 +125,11 @@ class TypedPort final {
                        Admit(fiber, request, {method, message}, /*is_query=*/true));
       ASSIGN_OR_RETURN(const std::string result, Run(fiber, request, admitted.slot, admitted.call));
       ASSIGN_OR_RETURN(const std::string_view list, internal::DecodeResult(result));
-      const auto messages = Decoded<std::vector<std::string>>(list);
-      if (!messages.empty()) {
-        RETURN_IF_ERROR(WriteMessages(fiber, stream, messages));
-        std::string next = handler.resume(message, messages.back());
+      const auto messages = Codec<std::vector<std::string>>::Decode(list);
+      if (!messages) return absl::InternalError("a member sent a malformed result");
+      if (!messages->empty()) {
+        RETURN_IF_ERROR(WriteMessages(fiber, stream, *messages));
+        std::string next = handler.resume(message, messages->back());
         if (next == message)
           return absl::InternalError("the stream's handler did not advance the cursor");
         message = std::move(next);

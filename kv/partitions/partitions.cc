@@ -105,7 +105,7 @@ absl::StatusOr<internal::Result> Partitions::Propose(Fiber& fiber, const Partiti
   }
   if (!bytes.ok() || is_lost("ranges.lost_answer")) return NoAnswer(partition);
   internal::Result result;
-  CHECK(result.ParseFromString(*bytes));
+  if (!result.ParseFromString(*bytes)) return NoAnswer(partition);
   if (result.code() != internal::Result::COMMITTED && command.has_part())
     Note(result.stamp(), asked);
   return result;

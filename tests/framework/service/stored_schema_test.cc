@@ -25,6 +25,9 @@ class Deploys : public TestCluster, private machine::ApplyContext {
     machine_ = MakeTypedMachine(Handlers(*program_));
     return OutcomeOf(machine_->Load(*self, *rows_->Snapshot()));
   }
+  Outcome QueryRaw(const std::string& request) {
+    return Request<Empty>::Decode(machine_->Query(*self, request, *rows_->Snapshot()).value());
+  }
   Outcome Apply(Body body, const std::string& command = kRunBody().bytes) {
     program_->body = std::move(body);
     batch_ = nullptr;
@@ -95,7 +98,7 @@ auto Declaring(Table<Key, Value> table) {
   return [table](Service& service) { service.Declare(table); };
 }
 
-TEST_F(Deploys, AMalformedCommandOfTheFrameworkIsRefused) {
+TEST_F(Deploys, AMalformedRequestOfTheFrameworkIsRefused) {
   WithMoney([&] {
     for (const std::string_view method :
          {kTickCommand, kResolveCommand, kReceiveCommand, kSlotMapCommand, kOutcomesCommand,
@@ -103,6 +106,9 @@ TEST_F(Deploys, AMalformedCommandOfTheFrameworkIsRefused) {
       EXPECT_TRUE(Fails(Apply(nullptr, Command<std::string, Empty>{method}("\xff").bytes),
                         "a malformed command"));
     }
+    for (const std::string_view method :
+         {kLettersQuery, kInspectQuery, kDryRunQuery, kGrowthQuery, kAuthenticateQuery})
+      EXPECT_TRUE(Fails(QueryRaw(internal::EncodeRequest(method, "\xff")), "a malformed query"));
   });
 }
 
