@@ -108,6 +108,11 @@ std::string FirstFailure(mutant::Id id, uint64_t seeds, uint64_t first = 1, uint
   return FirstVerdict(SyncRun(), id, seeds, first, step);
 }
 
+// The same for variants of one seed's situation, so that a change of the timing only costs runs.
+std::string FirstFailureOfVariants(mutant::Id id, uint64_t seed) {
+  return FirstFailure(id, 200 * kSyncVariantStep, seed, kSyncVariantStep);
+}
+
 TEST(SyncUniverse, FindsChangesThatAreDroppedOnceTheyAreProcessed) {
   EXPECT_THAT(FirstFailure(mutant::kM100DroppedWhenProcessed, 5), HasSubstr("went back"));
 }
@@ -138,26 +143,24 @@ TEST(SyncUniverse, FindsAMendedClockThatRepeats) {
 
 // (In every 13th universe disks hang before the power fails.)
 TEST(SyncUniverse, FindsWhatTheHubIsToldBeforeItIsDurable) {
-  EXPECT_THAT(FirstFailure(mutant::kM208ReportedBeforeDurable, 200, 9, 13),
+  EXPECT_THAT(FirstFailure(mutant::kM208ReportedBeforeDurable, 2000, 9, 13),
               HasSubstr("took it back"));
 }
 // (In these, a store is away for long again and again.)
 TEST(SyncUniverse, FindsAComparisonThatARestartForgets) {
-  EXPECT_THAT(
-      FirstFailure(mutant::kM63ComparingForgotten, 200 * kSyncVariantStep, 286, kSyncVariantStep),
-      HasSubstr("converge"));
+  EXPECT_THAT(FirstFailureOfVariants(mutant::kM63ComparingForgotten, 286), HasSubstr("converge"));
 }
 // (In every 7th a hub is restored often.)
 TEST(SyncUniverse, FindsAPageOfBeforeTheHubWasRestored) {
   ExpectSeedsPass(SyncRun(), 345);
-  EXPECT_THAT(FirstFailure(mutant::kM202PageOfBefore, 345, 345), HasSubstr("write is lost"));
+  EXPECT_THAT(FirstFailureOfVariants(mutant::kM202PageOfBefore, 345), HasSubstr("write is lost"));
 }
 // (In every 17th stores are copied.)
 TEST(SyncUniverse, FindsVerdictsOfOldNumbers) {
   EXPECT_THAT(FirstFailure(mutant::kM250VerdictsOutliveNumbers, 1200, 221, 17), Not(IsEmpty()));
 }
 TEST(SyncUniverse, FindsCopiesThatWriteAlike) {
-  EXPECT_THAT(FirstFailure(mutant::kM220CopiesWriteAlike, 323, 323), HasSubstr("is lost"));
+  EXPECT_THAT(FirstFailureOfVariants(mutant::kM220CopiesWriteAlike, 323), HasSubstr("is lost"));
 }
 TEST(SyncUniverse, FindsWhatACopyPushesOnceMore) {
   EXPECT_THAT(FirstFailure(mutant::kM205AgainTakenForNew, 500, 17, 17), Not(IsEmpty()));

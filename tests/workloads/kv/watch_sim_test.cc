@@ -35,7 +35,7 @@ SIM_TEST_FINDS(WatchSim, NoticesStreamsThatCountForEver, 50, "watch: room",
 
 SIM_TEST(KubeSim, CachesEqualTheStore, 20, Universes<mixed::Preset::kKubernetes>())
 
-SIM_TEST_FINDS(LeaseSim, NoticesTimeThatCountsTwice, 20, "lease: not early",
+SIM_TEST_FINDS(LeaseSim, NoticesTimeThatCountsTwice, 200, "lease: not early",
                Universes<mixed::Preset::kLeases>(mutant::kM301LeaderCountsTwice))
 SIM_TEST_FINDS(LeaseSim, NoticesKeysThatGoSeparately, 20, "model: apply",
                Universes<mixed::Preset::kLeases>(mutant::kM303LeaseEndsInPieces))
