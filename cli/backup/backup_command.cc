@@ -163,7 +163,8 @@ absl::Status ListBackups(const BackupReadFlags& flags, Fiber& fiber,
     }
     const auto& [manifest, bytes] = *backup;
     const std::string created = replica::FormatBackupTime(manifest.created);
-    const std::string cluster = absl::StrCat(absl::Hex(manifest.cluster.value()));
+    const std::string cluster =
+        absl::StrCat(absl::Hex(manifest.public_cluster.value_or(manifest.cluster).value()));
     const char* const mode = manifest.is_offline ? "offline" : "online";
     rows.push_back({file, created, ServiceOf(manifest), cluster, mode,
                     absl::StrCat(manifest.groups.size()), FormatBytes(bytes)});
@@ -247,8 +248,9 @@ absl::StatusOr<std::string> DescribeBackup(Fiber& fiber, replica::BackupReader& 
   std::ranges::sort(rows, {}, [](const auto& row) { return std::pair(row[0].size(), row[0]); });
   return absl::StrCat(
       manifest.is_offline ? "offline" : "online", " backup of member ",
-      absl::Hex(manifest.node.value()), " of cluster ", absl::Hex(manifest.cluster.value()),
-      ", created ", replica::FormatBackupTime(manifest.created),
+      absl::Hex(manifest.node.value()), " of cluster ",
+      absl::Hex(manifest.public_cluster.value_or(manifest.cluster).value()), ", created ",
+      replica::FormatBackupTime(manifest.created),
       manifest.timestamp == 0 ? "" : absl::StrCat(", at stamp ", manifest.timestamp), "\n",
       FormatTable({"GROUP", "KIND", "LAST INDEX", "LAST ENTRY", "SIZE"}, rows));
 }

@@ -13,6 +13,7 @@
 #include "framework/node/backup/online_backup.h"
 #include "framework/node/backup/placed_backup.h"
 #include "framework/node/directory/group_records.h"
+#include "framework/node/directory/recorded_history.h"
 #include "framework/node/encryption/node_cipher.h"
 #include "framework/node/encryption/sealed_disk.h"
 #include "framework/node/storage/lost_tail.h"
@@ -86,6 +87,8 @@ absl::StatusOr<std::unique_ptr<StoppedMember>> StoppedMember::Open(
   manifest.id = environment.random.Draw("backup.id");
   manifest.service = options.backup.service;
   manifest.cluster = identity.cluster;
+  manifest.public_cluster =
+      ReadPublicClusterId(fiber, member->disk_, ShardPath(ShardId(0)), identity.cluster);
   manifest.node = identity.node;
   manifest.shards = identity.shard_count;
   manifest.created = environment.clock.Wall();

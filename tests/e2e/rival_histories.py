@@ -214,6 +214,7 @@ def a_stale_side_serves_on_no_thread_until_it_is_chosen(tools: Tools, directory:
         for kind, save in (("backup", "create"), ("snapshot", "save")):
             must(tools, kind, save, f"{directory}/{kind}", "--endpoints", forced.client)
         shown = cluster_id(tools, forced)
+        check(shown in must(tools, "backup", "list", directory + "/backup"), "backup list shows another id than clients see")
         keep(tools, cluster, forced, forced, "a")
         forced.terminate()
         check(shown in must(tools, "inspect", forced.data_dir), "inspect shows another id than clients see")
@@ -300,4 +301,5 @@ def an_upgraded_cluster_keeps_its_id(tools: Tools, directory: str) -> None:
 
 main([two_empty_members_are_another_cluster, a_forced_member_does_not_end_the_majority, a_returning_majority_does_not_end_the_forced_member,
       two_forced_members_find_each_other, restored_members_outlast_a_leftover, an_upgraded_cluster_keeps_its_id,
-      a_stale_side_serves_on_no_thread_until_it_is_chosen, *([an_older_majority_ends_only_if_the_forced_member_has_written] if PREVIOUS else [])])
+      a_stale_side_serves_on_no_thread_until_it_is_chosen,
+      *([an_older_majority_ends_only_if_the_forced_member_has_written] if PREVIOUS else [])])

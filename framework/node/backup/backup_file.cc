@@ -17,6 +17,8 @@ namespace {
 
 constexpr std::string_view kBackupMagic = "LKSTBKUP";
 constexpr uint64_t kBackupVersion = 1;
+// Only clusters at protocol 9 have such an id, and no older program can restore those.
+constexpr uint64_t kBackupVersionWithPublicId = 2;
 constexpr uint64_t kBackupBodyBytesMax = uint64_t{1} << 31;
 constexpr uint64_t kBackupShardsMax = 1024;
 constexpr uint64_t kHostedIdsEnd = uint64_t{1} << 31;
@@ -30,7 +32,9 @@ std::string BackupRecordHeader(uint64_t length, uint64_t checksum) {
 
 std::string EncodeManifest(const BackupManifest& manifest) {
   MemberWriter out;
-  out.U64(kBackupVersion);
+  const ClusterId shown = manifest.public_cluster.value_or(manifest.cluster);
+  out.U64(shown == manifest.cluster ? kBackupVersion : kBackupVersionWithPublicId);
+  if (shown != manifest.cluster) out.U64(shown.value());
   out.U64(manifest.id);
   out.String(manifest.service);
   out.U64(manifest.cluster.value());
@@ -52,11 +56,13 @@ std::string EncodeManifest(const BackupManifest& manifest) {
 
 absl::StatusOr<BackupManifest> DecodeManifest(std::string_view body) {
   MemberReader in(body);
-  if (const uint64_t version = in.U64(); version != kBackupVersion) {
+  const uint64_t version = in.U64();
+  if (version != kBackupVersion && version != kBackupVersionWithPublicId) {
     return absl::FailedPreconditionError(absl::StrCat(
         "the backup has format ", version, ", which this program cannot read; use a newer one"));
   }
   BackupManifest manifest;
+  if (version == kBackupVersionWithPublicId) manifest.public_cluster = ClusterId(in.U64());
   manifest.id = in.U64();
   manifest.service = in.String();
   manifest.cluster = ClusterId(in.U64());

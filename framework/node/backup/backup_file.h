@@ -46,7 +46,8 @@ struct BackupManifest final {
   // The result of BackupOptions::prepare; 0 in an offline backup.
   int64_t timestamp = 0;
   MemberList members;
-  std::vector<BackupGroup> groups;  // in the order of their records
+  std::vector<BackupGroup> groups;            // in the order of their records
+  std::optional<ClusterId> public_cluster{};  // what clients see; without it, `cluster`
 };
 
 // A part of one group: rows of its state, or log entries that follow the state. All rows of a group

@@ -149,6 +149,7 @@ absl::StatusOr<BackupManifest> PlanOnlineBackup(Fiber& fiber, runtime::Environme
   manifest.groups.insert(manifest.groups.begin(), pinned->begin(), pinned->end());
   ASSIGN_OR_RETURN(const auto members, client.Members(fiber, deadline));
   manifest.members = *members;
+  manifest.public_cluster = client.PublicCluster(identity.cluster);
   return manifest;
 }
 
