@@ -19,17 +19,21 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from langgraph.checkpoint.base import BaseCheckpointSaver, CheckpointTuple, get_checkpoint_metadata
-from langgraph.graph import START, MessagesState, StateGraph
 
 from lockstep_docs import Store
 from lockstep_docs.langgraph import LockstepSaver
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "tests/e2e"))
+sys.path[:0] = [str(pathlib.Path(__file__).resolve().parents[1] / "tests" / folder) for folder in ("e2e", "bindings")]
 from docs_sync import Hub  # noqa: E402
+from graph_shapes import shapes  # noqa: E402
 from support import Tools  # noqa: E402
 
 CONFIG: Any = {"configurable": {"thread_id": "t"}}
 MESSAGE_CHARS = 600
+
+
+def place_of(config: Any) -> str:
+    return str(config["configurable"]["thread_id"] + config["configurable"].get("checkpoint_ns", ""))
 
 
 class SqliteSaver(BaseCheckpointSaver):
@@ -44,20 +48,20 @@ class SqliteSaver(BaseCheckpointSaver):
             CREATE TABLE writes (thread, id, task, position, channel, type, value, PRIMARY KEY (thread, id, task, position))""")
 
     def put(self, config: Any, checkpoint: Any, metadata: Any, new_versions: Any) -> Any:
-        row = (config["configurable"]["thread_id"], checkpoint["id"], *self.serde.dumps_typed(checkpoint),
+        row = (place_of(config), checkpoint["id"], *self.serde.dumps_typed(checkpoint),
                self.serde.dumps_typed(get_checkpoint_metadata(config, metadata))[1])
         with self.lock, self.db:
             self.db.execute("INSERT INTO checkpoints VALUES (?, ?, ?, ?, ?)", row)
-        return {"configurable": {"thread_id": row[0], "checkpoint_ns": "", "checkpoint_id": row[1]}}
+        return {"configurable": {**config["configurable"], "checkpoint_id": row[1]}}
 
     def put_writes(self, config: Any, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = "") -> None:
-        place = config["configurable"]["thread_id"], config["configurable"]["checkpoint_id"], task_id
+        place = place_of(config), config["configurable"]["checkpoint_id"], task_id
         rows = [(*place, position, channel, *self.serde.dumps_typed(value)) for position, (channel, value) in enumerate(writes)]
         with self.lock, self.db:
             self.db.executemany("INSERT OR IGNORE INTO writes VALUES (?, ?, ?, ?, ?, ?, ?)", rows)
 
     def get_tuple(self, config: Any) -> CheckpointTuple | None:
-        thread = config["configurable"]["thread_id"]
+        thread = place_of(config)
         with self.lock:
             row = self.db.execute("SELECT * FROM checkpoints WHERE thread = ? ORDER BY id DESC LIMIT 1", (thread,)).fetchone()
             if not row:
@@ -71,14 +75,13 @@ class SqliteSaver(BaseCheckpointSaver):
 class Chat:
     """Every chat has the same texts: random words with the frequencies of Zipf's law."""
 
-    def __init__(self, saver: BaseCheckpointSaver) -> None:
+    def __init__(self, saver: BaseCheckpointSaver, shape: str = "messages") -> None:
         self.random = random.Random(1)
         self.words = ["".join(self.random.choices("abcdefghijklmnopqrstuvwxyz", k=self.random.randint(2, 9))) for _ in range(5000)]
         self.weights = list(itertools.accumulate(1 / rank for rank in range(1, len(self.words) + 1)))
         self.answer = ""
         self.cpu_ms: list[float] = []
-        builder = StateGraph(MessagesState).add_node("reply", lambda _: {"messages": [("ai", self.answer)]})
-        self.graph = builder.add_edge(START, "reply").compile(checkpointer=saver)
+        self.graph = shapes(lambda: self.answer)[shape].compile(checkpointer=saver)
 
     def text(self) -> str:
         return " ".join(self.random.choices(self.words, cum_weights=self.weights, k=MESSAGE_CHARS // 3))[:MESSAGE_CHARS]
@@ -120,9 +123,9 @@ def measure_sync(sync: Callable[[Store], object], path: pathlib.Path, layout: in
 
 
 def measure(scratch: pathlib.Path, turns: int, sync: Callable[[Store], object]) -> None:
-    layouts = {"layout-1": 1, "layout-2": 2, "layout-2-synced": 2}
+    layouts = {"layout-2": 2, "layout-3": 3, "layout-3-synced": 3}
     stores = {name: Store(scratch / name) for name in layouts}
-    sync(stores["layout-2-synced"])
+    sync(stores["layout-3-synced"])
     (scratch / "SQLite").mkdir()
     sqlite = SqliteSaver(scratch / "SQLite/checkpoints")
     chats = {"SQLite": Chat(sqlite), **{name: Chat(LockstepSaver(store, layout=layouts[name])) for name, store in stores.items()}}
@@ -139,16 +142,43 @@ def measure(scratch: pathlib.Path, turns: int, sync: Callable[[Store], object]) 
     for name, chat in chats.items():
         path = scratch / name
         cells = [name, *(f"{statistics.mean(chat.cpu_ms[1:end]):.1f} ms" for end in (None, 20)), megabytes(path)]  # the first loads modules
-        if name in ("layout-1", "layout-2"):
+        if name in ("layout-2", "layout-3"):
             cells += [megabytes(path / "rows"), after_deletion(path), *measure_sync(sync, path, layouts[name])]
         print("|", " | ".join(cells + [""] * (8 - len(cells))), "|")
+
+
+def read_ms(saver: BaseCheckpointSaver) -> str:
+    began = time.process_time()
+    saver.get_tuple(CONFIG)
+    return f"{(time.process_time() - began) * 1000:.0f} ms"
+
+
+def measure_shapes(scratch: pathlib.Path, turns: int) -> None:
+    print("| Shape | disk: SQLite | Lockstep | CPU per turn: SQLite | Lockstep | first read: SQLite | Lockstep |\n" + "|---" * 7 + "|")
+    for shape in shapes(str):
+        theirs, ours = scratch / shape / "SQLite", scratch / shape / "Lockstep"
+        theirs.mkdir(parents=True)
+        sqlite = SqliteSaver(theirs / "checkpoints")
+        with Store(ours) as store:
+            chats = [Chat(sqlite, shape), Chat(LockstepSaver(store), shape)]
+            for chat in chats * turns:
+                chat.turn(chat.text(), chat.text())
+            reads = [read_ms(sqlite), read_ms(LockstepSaver(store))]
+        sqlite.db.close()
+        times = [f"{statistics.mean(chat.cpu_ms[1:]):.0f} ms" for chat in chats]
+        print("|", " | ".join([shape, megabytes(theirs), megabytes(ours), *times, *reads]), "|", flush=True)
+        shutil.rmtree(scratch / shape)
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build")
     parser.add_argument("--turns", type=int, default=200)
+    parser.add_argument("--shapes", action="store_true", help="compare graphs of different shapes, without sync")
     arguments = parser.parse_args()
+    if arguments.shapes:
+        with tempfile.TemporaryDirectory() as scratch:
+            return measure_shapes(pathlib.Path(scratch), arguments.turns)
     with tempfile.TemporaryDirectory() as scratch, Hub(Tools(arguments.build), 1, scratch) as hub:
         hub.start()
         token = pathlib.Path(hub.token("token")).read_text().splitlines()[0]

@@ -1,10 +1,12 @@
 """Compares the adapters of the Python package with LangGraph's in-memory classes, on real graphs."""
 
 import asyncio
+import contextlib
 import importlib
 import operator
 import os
 import random
+import re
 import select
 import shutil
 import socket
@@ -13,11 +15,14 @@ import subprocess
 import sys
 import tarfile
 import threading
+import time
 import unittest
 import warnings
+from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime, timedelta, timezone
 from pathlib import Path
 from typing import Annotated, TypedDict
+from unittest import mock
 from urllib.parse import urlsplit
 
 from langchain_core.messages import RemoveMessage
@@ -28,6 +33,7 @@ from langgraph.store.memory import InMemoryStore
 from langgraph.types import Command, Send, interrupt
 
 import lockstep_docs
+from graph_shapes import shapes, single
 from lockstep_docs import LockstepWarning, Store
 from lockstep_docs.langgraph import LockstepSaver, LockstepStore
 from python_agents_test import topics, wider
@@ -68,38 +74,124 @@ def said(saver, config=thread("t")):
     return [message.content for message in chat_on(saver).get_state(config).values.get("messages", []) if message.type == "human"]
 
 
-def released(test, name):
-    """A module of the adapters of release 0.4.0, running on this package's Store."""
-    folder = Path(test.directory + "-released")
+def released(test, name, commit="2e5853f0", helpers=("_records",)):
+    """A module of the adapters of a release, by default 0.4.0, running on this package's Store."""
+    folder, prefix = Path(test.directory + commit), f"released_{commit}_"
     folder.mkdir(exist_ok=True)
-    for path in "_records", "langgraph/saver", "langgraph/store":
-        shown = subprocess.run(["git", "-C", Path(__file__).parent, "show", f"2e5853f0:bindings/python/lockstep_docs/{path}.py"],
+    for path in *helpers, "langgraph/saver", "langgraph/store":
+        shown = subprocess.run(["git", "-C", Path(__file__).parent, "show", f"{commit}:bindings/python/lockstep_docs/{path}.py"],
                                capture_output=True, text=True)
         if shown.returncode:
-            test.skipTest("release 0.4.0 is not in this clone")
-        source = shown.stdout.replace("from .._records", "from .released__records").replace("from ..", "from .")
-        (folder / f"released_{Path(path).name}.py").write_text(source)
+            test.skipTest(f"the release {commit} is not in this clone")
+        source = re.sub(rf"from \.(?={'|'.join(helpers)})", "from ." + prefix, shown.stdout.replace("from ..", "from ."))
+        (folder / f"{prefix}{Path(path).name}.py").write_text(source)
     lockstep_docs.__path__.append(str(folder))
     test.addCleanup(lockstep_docs.__path__.remove, str(folder))
-    return sys.modules.get(f"lockstep_docs.released_{name}") or importlib.import_module(f"lockstep_docs.released_{name}")
+    return importlib.import_module(f"lockstep_docs.{prefix}{name}")
+
+
+def saver_of_0_5(test, store, **options):
+    return released(test, "saver", "32f8073c", ("_records", "_pieces", "_forks")).LockstepSaver(store, **options)
 
 
 def stored_bytes(store):
-    return sum(len(piece["payload"].get("data", b"")) for piece in store.checkpoints.find({"kind": "piece"}))
+    return sum(len(part.get("data", b"")) for record in store.checkpoints.find()
+               for part in (record, record.get("payload", {}), *record.get("entries", ())))
+
+
+@contextlib.contextmanager
+def clock(hours):
+    """Shifts the clock from which LangGraph makes its ids."""
+    shifted = mock.Mock(time_ns=lambda: time.time_ns() + hours * 3600 * 10**9)
+    with mock.patch.multiple("langgraph.checkpoint.base.id", time=shifted, _last_v6_timestamp=None):
+        yield
 
 
 class Saver(StoreCase):
-    def test_a_turn_stores_only_what_it_adds(self):
-        texts = [os.urandom(1000).hex() for _ in range(20)]
-        say(LockstepSaver(self.store), *texts)
-        before = stored_bytes(self.store)
-        say(LockstepSaver(self.store), "hi")
-        self.assertLess(stored_bytes(self.store) - before, 1000)
-        self.assertEqual(self.store.checkpoints.count_documents({"kind": "piece", "base": None}), len(texts) + 1)  # inputs, and the list
-        self.assertEqual(said(LockstepSaver(self.store)), [*texts, "hi"])
+    def test_a_turn_stores_only_what_it_adds_in_any_shape(self):
+        draw = random.Random(1)
+        start = {"messages": [draw.randbytes(1000).hex() for _ in range(150)], "transcript": draw.randbytes(50_000).hex(),
+                 "notes": {"topics": {name: [draw.randbytes(30_000).hex()] for name in "abc"}}}
+        for name, builder in shapes(lambda: draw.randbytes(100).hex()).items():
+            with self.subTest(name):
+                for input in start, {"messages": ["one"]}, {"messages": ["two"]}, {"messages": ["three"]}:
+                    before = stored_bytes(self.store)
+                    state = builder.compile(LockstepSaver(self.store)).invoke(input, thread(name))
+                self.assertLess(stored_bytes(self.store) - before, 15_000)  # of a state of 600,000
+                LockstepSaver(self.store).prune([name])
+                self.assertTrue(builder.compile(LockstepSaver(self.store)).get_state(thread(name)).values == state)
+            LockstepSaver(self.store).delete_thread(name)
+            self.assertEqual(self.store.checkpoints.count_documents({}), 0)
+
+    def test_shared_values_outlive_deletions_by_another_saver(self):
+        draw, savers, config, written = random.Random(1), [LockstepSaver(self.store) for _ in range(2)], thread("t"), {}
+        parts = [draw.randbytes(draw.choice([10, 500, 3000])) for _ in range(200)]
+        for step in range(60):
+            value, write = (draw.choices(parts, k=draw.choice([1, 5, 100])) for _ in range(2))
+            checkpoint = {**empty_checkpoint(), "channel_values": {"v": value}, "channel_versions": {"v": step}}
+            config = draw.choice(savers).put(config, checkpoint, {"run_id": str(step)}, {"v": step})
+            draw.choice(savers).put_writes(config, [("v", write)], "task")
+            written[str(step)] = value, write
+            if len(written) > 3:
+                del written[run := draw.choice(list(written)[:-1])]
+                draw.choice(savers).delete_for_runs([run])
+            self.assertTrue(written == {one.metadata["run_id"]: (one.checkpoint["channel_values"]["v"], one.pending_writes[0][2])
+                                        for one in LockstepSaver(self.store).list(thread("t"))}, step)
+
+    def test_a_clock_that_goes_back_changes_no_history(self):
+        def story(saver, hours):
+            inner = single(lambda state: {"transcript": state.get("transcript", "") + "x"}).compile(checkpointer=True)
+            graph = single(lambda _: {"messages": [inner.invoke({"messages": []})["transcript"]]}).compile(saver)
+            for turn in range(3):
+                with clock(hours * turn):
+                    graph.invoke({"messages": [str(turn)]}, thread("t"))
+            middle = list(graph.get_state_history(thread("t")))[4].config
+            with clock(hours * 3):
+                graph.invoke(None, middle)
+            histories = [graph.get_state_history(thread("t"), **options) for options in ({}, {"before": middle}, {"limit": 1})]
+            return [[[one.content for one in state.values["messages"]] for state in states]
+                    for states in (*histories, [graph.get_state(thread("t"))])]
+
+        for layout in 1, 2, 3:
+            saver = LockstepSaver(self.store, f"layout{layout}", layout=layout)
+            self.assertEqual([story(saver, -1), saver.forks(thread("t"))], [story(InMemorySaver(), 1), []])
+
+    def test_simultaneous_turns_are_a_fork(self):
+        for is_staggered in False, True:
+            saver, both = LockstepSaver(self.store, f"staggered{is_staggered}"), threading.Barrier(2)
+            say(saver, "first")
+            if is_staggered:
+                def other_turn(_):
+                    with ThreadPoolExecutor() as pool:
+                        pool.submit(say, saver, "b").result()
+                single(other_turn).compile(saver).invoke({"messages": ["a"]}, thread("t"), durability="exit")
+            else:
+                read = saver.get_tuple
+                with mock.patch.object(saver, "get_tuple", lambda config: (read(config), both.wait())[0]), ThreadPoolExecutor(2) as pool:
+                    list(pool.map(lambda text: say(saver, text), "ab"))
+            with self.assertWarnsRegex(LockstepWarning, "has forked"):
+                current = said(saver)
+            saver.prune(["t"])
+            self.assertCountEqual([current, *(said(saver, fork) for fork in saver.forks(thread("t")))], [["first", "a"], ["first", "b"]])
+
+    def test_a_turn_that_begins_during_another_is_a_fork(self):
+        saver = LockstepSaver(self.store)
+        chat_on(saver).update_state(thread("t"), {"messages": ["a"]})
+        running = saver.put(saver.get_tuple(thread("t")).config, empty_checkpoint(), {"step": 1}, {})
+        say(LockstepSaver(self.store), "b")
+        saver.put(running, empty_checkpoint(), {"step": 2}, {})
+        self.assertEqual([said(saver, fork) for fork in saver.forks(thread("t"))], [["b"]])
 
     def test_any_edit_of_a_value_reads_back(self):
-        draw, saver, value, written = random.Random(1), LockstepSaver(self.store), b"", []
+        self.check_edits(3)
+        self.assertGreater(self.store.checkpoints.count_documents({"entries.height": {"$gt": 0}}), 10)
+
+    def test_any_edit_of_a_value_reads_back_in_layout_2(self):
+        self.check_edits(2)
+        self.assertGreater(self.store.checkpoints.count_documents({"kind": "piece", "position": {"$gt": 3}}), 50)
+
+    def check_edits(self, layout):
+        draw, saver, value, written = random.Random(1), LockstepSaver(self.store, layout=layout), b"", []
         config = thread("t")
         for step in range(400):
             if step % 20 == 19:
@@ -112,7 +204,6 @@ class Saver(StoreCase):
             written.append((config, value))
         for config, value in written:
             self.assertTrue(LockstepSaver(self.store).get_tuple(config).checkpoint["channel_values"] == {"v": value})
-        self.assertGreater(self.store.checkpoints.count_documents({"kind": "piece", "position": {"$gt": 3}}), 50)
 
     def test_pruning_frees_what_left_a_window_of_messages(self):
         saver, texts = LockstepSaver(self.store), [os.urandom(500).hex() for _ in range(40)]
@@ -121,7 +212,7 @@ class Saver(StoreCase):
             chat_on(saver).invoke({"messages": [*(RemoveMessage(message.id) for message in old), text]}, thread("t"))
         saver.prune(["t"])
         self.assertEqual(said(LockstepSaver(self.store)), texts[-5:])
-        self.assertLess(stored_bytes(self.store), 15_000)
+        self.assertLess(stored_bytes(self.store), 20_000)
 
     def test_a_thread_of_release_0_4_goes_on(self):
         older, saver = released(self, "saver").LockstepSaver(self.store), LockstepSaver(self.store)
@@ -131,7 +222,7 @@ class Saver(StoreCase):
         say(saver, "d", "e")
         self.assertEqual([len(state.values["messages"]) for state in chat_on(saver).get_state_history(thread("t"))][::3], [10, 8, 6, 4, 2])
         self.assertRaisesRegex(NotImplementedError, "upgrade lockstep-docs", said, older)
-        older.prune(["t"])
+        self.assertRaisesRegex(NotImplementedError, "upgrade lockstep-docs", older.prune, ["t"])
         self.assertEqual(said(LockstepSaver(self.store)), ["a" * 300_000, *"bcde"])
         say(LockstepSaver(self.store, layout=1), "f")
         self.assertEqual(said(older)[1:], [*"bcdef"])
@@ -154,7 +245,7 @@ class Saver(StoreCase):
         self.assertEqual(said(LockstepSaver(self.store)), ["a" * 1000, "b"])
 
     def test_a_run_deletes_released_values(self):
-        say(LockstepSaver(self.store), "a" * 1000)
+        say(LockstepSaver(self.store, layout=2), "a" * 1000)
         keys = self.store.checkpoints.distinct("key", {"kind": "piece"})
         self.store.checkpoints.delete_many({"kind": "checkpoint"})
         due = {"thread": None, "kind": "release", "ns": "", "position": 0, "of": "t", "stage": 2, "pieces": keys}
@@ -163,7 +254,7 @@ class Saver(StoreCase):
         self.assertEqual(self.store.checkpoints.count_documents({"$or": [{"key": {"$in": keys}}, {"kind": "release"}]}), 0)
 
     def test_bad_options(self):
-        for options in {"layout": 3}, {"offline_grace": 30}, {"offline_grace": timedelta(-1)}:
+        for options in {"layout": 4}, {"offline_grace": 30}, {"offline_grace": timedelta(-1)}:
             self.assertRaisesRegex(ValueError, next(iter(options)), LockstepSaver, self.store, **options)
         self.assertRaisesRegex(ValueError, "no checkpoint", LockstepSaver(self.store).dismiss_fork, thread("t"))
 
@@ -200,7 +291,7 @@ class Saver(StoreCase):
             graph = graph_on(LockstepSaver(other))
             other.sync(*hub, tenant="acme")
             self.assertTrue(finish(graph, thread("large")) == {"note": note, "log": ["a", "b", 1, 2]})
-            other.checkpoints.delete_many({"kind": "piece"})
+            other.checkpoints.delete_many({"kind": "chunk"})
             self.fails("E_INCOMPLETE", graph.get_state, thread("large"))
 
     def test_copy_prune_and_delete(self):
@@ -248,7 +339,7 @@ class Saver(StoreCase):
             for _ in range(100):
                 saver.delete_thread("t")
                 sync()
-                say(saver, "x" * 16_000)
+                say(saver, os.urandom(16_000).hex())
                 sync()
         saver.delete_thread("t")
         sync()
@@ -392,11 +483,65 @@ class Devices(StoreCase):
             saver.prune(["t"])
             self.assertEqual([said(saver, fork) for fork in saver.forks(thread("t"))], [["first", "original"]])
 
-    def test_a_turn_from_a_slow_clock_is_a_fork(self):
-        config = LockstepSaver(self.laptop).put(thread("t"), {**empty_checkpoint(), "id": "2"}, {}, {})
+    def test_a_turn_from_a_slow_clock_is_the_latest(self):
+        here = LockstepSaver(self.laptop, layout=2)
+        for there in LockstepSaver(self.phone), saver_of_0_5(self, self.phone):
+            here.delete_thread("t")
+            say(here, "a")
+            self.sync(self.laptop, self.phone)
+            with clock(-5):
+                say(there, "b")
+            self.sync(self.phone, self.laptop)
+            here.prune(["t"])
+            self.assertEqual([said(here), here.forks(thread("t"))], [["a", "b"], []])
+
+    def test_three_devices_with_wrong_clocks_lose_no_turn(self):
+        stores = self.laptop, self.phone, self.tablet
+        for seed in range(3):
+            draw, texts = random.Random(seed), set()
+            savers = [LockstepSaver(store, f"seed{seed}") for store in stores]
+            for _ in range(30):
+                device, action = draw.randrange(3), draw.choice(["say", "say", "sync", "sync", "prune"])
+                if action == "sync":
+                    self.sync(stores[device])
+                    continue
+                expected = said(savers[device])
+                if action == "prune":
+                    savers[device].prune(["t"])
+                else:
+                    expected.append(draw.randbytes(600).hex())
+                    with clock(draw.randint(-9, 9)):
+                        shapes(lambda: "ok")["subgraph"].compile(savers[device]).invoke({"messages": expected[-1:]}, thread("t"))
+                texts.update(expected)
+                self.assertTrue(said(savers[device]) == expected, seed)
+            self.sync(*stores, *stores)
+            views = [[said(saver, config) for config in (thread("t"), *saver.forks(thread("t")))] for saver in savers]
+            self.assertTrue(views[0] == views[1] == views[2] and set(sum(views[0], [])) == texts, seed)
+
+    def test_release_0_5_neither_misreads_nor_harms_a_newer_thread(self):
+        older, newer = saver_of_0_5(self, self.laptop, offline_grace=timedelta(microseconds=1)), LockstepSaver(self.phone)
+        texts = [os.urandom(2000).hex() for _ in range(4)]
+        chat_on(older).invoke({"messages": texts[:1]}, {**thread("t"), "metadata": {"run_id": "first"}})
         self.sync(self.laptop, self.phone)
-        late = LockstepSaver(self.phone).put(config, {**empty_checkpoint(), "id": "1"}, {}, {})
-        self.assertEqual(LockstepSaver(self.phone).forks(thread("t")), [late])
+        with clock(-5):
+            say(newer, texts[1])
+        self.sync(self.phone, self.laptop)
+        for call in lambda: said(older), lambda: say(older, "x"), lambda: older.prune(["t"]), lambda: list(older.list(None)):
+            self.assertRaisesRegex(NotImplementedError, "layout 3; upgrade lockstep-docs", call)
+        older.delete_for_runs(["first"])
+        older.copy_thread("t", "copy")
+        older.delete_thread("t")
+        say(newer, texts[2])
+        self.sync(self.phone)
+        self.collect(older)
+        self.sync(self.tablet)
+        self.assertTrue([said(LockstepSaver(self.tablet), thread(id)) for id in ("copy", "t")] == [texts[:2], texts[:3]])
+        say(LockstepSaver(self.laptop, layout=2), texts[3])
+        self.assertTrue(said(older) == texts)
+        for id in "t", "copy":
+            older.delete_thread(id)
+        self.collect(older)
+        self.assertEqual(self.laptop.checkpoints.count_documents({}), 0)
 
     def collect(self, saver, syncs=True):
         """Enough calls for a release to pass all its stages."""
@@ -438,8 +583,9 @@ class Devices(StoreCase):
 
     def check_that_the_phone_restores(self, deleter):
         there = self.deleted_beside_a_turn(deleter)
+        before = self.phone.checkpoints.count_documents({"kind": "chunk"})
         self.sync(self.laptop, self.phone)
-        self.assertEqual(self.phone.checkpoints.count_documents({"kind": "chunk"}), 0)
+        self.assertLess(self.phone.checkpoints.count_documents({"kind": "chunk"}), before)
         said(there)
         self.sync(self.phone, self.tablet)
         self.assertEqual(said(LockstepSaver(self.tablet)), ["a" * 300_000, "b", "c"])
@@ -502,13 +648,22 @@ class Items(StoreCase):
             self.assertEqual([item.key for item in items.search(("u",), query=query) if item.score], [key])
         self.assertEqual(older.get(("u",), "old").value, {"text": "green tea"})
 
+    def test_the_last_put_wins_and_is_found_whatever_the_clock(self):
+        items = LockstepStore(self.store)
+        for days, text in (400, "green tea"), (-400, "black coffee"):
+            with mock.patch("lockstep_docs.langgraph.store.datetime", now=lambda zone: datetime.now(zone) + timedelta(days)):
+                items.put(("u",), "drink", {"text": text})
+            self.assertEqual([item.value for item in items.search(("u",), query=text) if item.score], [{"text": text}])
+
     def test_ttl(self):
         store = LockstepStore(self.store, "items", ttl={"default_ttl": 60})
         store.put(("u",), "gone", {}, ttl=-1)
         store.put(("u",), "kept", {})
-        self.items.update_many({}, {"$set": {"expires": datetime(9000, 1, 1, tzinfo=timezone.utc)}})
-        self.assertEqual([item.key for item in store.search(("u",))], ["kept"])
-        self.assertLess(self.items.find_one()["expires"].year, 9000)
+        for minutes in 30, 600:  # the second is from a device whose clock is ahead
+            expires = datetime.now(timezone.utc) + timedelta(minutes=minutes)
+            self.items.update_many({}, {"$set": {"expires": expires}})
+            self.assertEqual([item.key for item in store.search(("u",))], ["kept"])
+            self.assertEqual([self.items.count_documents({"expires": {test: expires}}) for test in ("$gt", "$lt")], [minutes < 60, 0])
         store.put(("u",), "kept", {}, ttl=None)
         self.assertIsNone(self.items.find_one()["expires"])
 

@@ -1,20 +1,15 @@
-// Stores a value as its difference from an earlier value. python/lockstep_docs/_pieces.py has the same layout.
+// Stores a value of layout 2 as its difference from an earlier value. python/lockstep_docs/_pieces.py has the same layout.
 // A piece is an immutable record with a random key. Its value is data[:split] + base[start:end] + data[split:], where base is the value of
 // another piece. The pieces that go back to the same whole value are a chain, and have its key as their ns.
-// docs/decisions/0123-checkpoints-share-values.md explains when pieces are deleted.
 import { randomBytes } from "node:crypto";
 import type { Document } from "bson";
 import type { Records } from "./records";
+import type { Shared, SortedOut } from "./releases";
 
 const PROBE_BYTES = 512; // long enough to include a message's id, because the rest of its envelope repeats
 const SHARED_BYTES_MIN = 128;
 const PIECE_COST = 64; // in bytes: limits the length of a chain whose pieces are tiny
 const CACHE_BYTES = 32 << 20;
-const KEYS_PER_RECORD = 1000;
-const RELEASES_PER_CALL = 100;
-// The stages of a release. It moves on only when this store has no unsynced change, so the hub has confirmed each stage.
-const [WRITTEN, DUE] = [0, 2];
-const RELEASES = { thread: null, kind: "release", ns: "" };
 
 interface Value {
   key: string;
@@ -72,15 +67,12 @@ function withBases(keys: string[], bases: Bases): Set<string> {
   return found;
 }
 
-export class Pieces {
+export class Pieces implements Shared {
   /** The oldest first. */
   private readonly cache = new Map<string, Value>();
   private cachedBytes = 0;
 
-  constructor(
-    private readonly records: Records,
-    private readonly graceSeconds: number,
-  ) {}
+  constructor(private readonly records: Records) {}
 
   private remember(value: Value, replaced = ""): Value {
     for (const key of [value.key, replaced]) this.forget(key);
@@ -98,10 +90,6 @@ export class Pieces {
     this.cache.delete(key);
   }
 
-  private async find(filter: Document, ...fields: string[]): Promise<Document[]> {
-    return (await this.records.collection()).find(filter, { projection: Object.fromEntries(fields.map((field) => [field, 1])) }).toArray();
-  }
-
   async cached(thread: string, checkpoint: string, entry: Document): Promise<Value> {
     return this.cache.get(entry.piece) ?? this.read(thread, checkpoint, entry);
   }
@@ -112,7 +100,7 @@ export class Pieces {
     const value = this.cache.get(entry.piece);
     if (value && !(await this.records.isSynced())) return value;
     if (value && value.count === (await (await this.records.collection()).countDocuments(query))) return value;
-    const found = await this.find(query, "key", "edit", "base", "payload");
+    const found = await this.records.find(query, "key", "edit", "base", "payload");
     const chain = new Map(found.map((piece) => [piece.key, piece]));
     const deleted: Document[] = [];
     const [before, after]: Uint8Array[][] = [[], []];
@@ -157,71 +145,31 @@ export class Pieces {
     return { piece: value.key, chain: value.chain, depth: value.depth, size: data.length };
   }
 
-  private async bases(thread: string): Promise<Bases> {
-    return new Map((await this.find({ thread, kind: "piece" }, "key", "base")).map(({ key, base }) => [key, base]));
-  }
-
-  /** A user at the hub's quota deletes to make room, so that ends every grace. */
-  async deleteThread(thread: string): Promise<void> {
-    const [collection, needsRoom] = [await this.records.collection(), await this.records.isOverQuota()];
-    await this.collect();
-    // Checkpoints go first, so that a crash leaves none without its values.
-    await collection.deleteMany({ thread, kind: "checkpoint" });
-    const pieces = await this.bases(thread);
-    const others = (await this.find({ thread }, "key", "owner")).filter(({ key, owner }) => !pieces.has(owner ?? key));
-    await this.records.delete(others.map(({ _id }) => _id));
-    await this.release(thread, [...pieces.keys()]);
-    for (const released of needsRoom ? await collection.distinct<string>("of", RELEASES) : []) await this.finish(released, true);
+  async bases(thread: string): Promise<Bases> {
+    return new Map((await this.records.find({ thread, kind: "piece" }, "key", "base")).map(({ key, base }) => [key, base]));
   }
 
   /** In a deleted thread, only released pieces may still have chunks. */
   async deleteStrayChunks(thread: string): Promise<void> {
-    if ((await this.find({ thread, kind: "checkpoint" }, "key")).length) return;
+    if ((await this.records.find({ thread, kind: "checkpoint" }, "key")).length) return;
     const pieces = await this.bases(thread);
-    await this.records.delete((await this.find({ thread, kind: "chunk" }, "owner")).filter(({ owner }) => !pieces.has(owner)).map(({ _id }) => _id));
+    await this.records.delete((await this.records.find({ thread, kind: "chunk" }, "owner")).filter(({ owner }) => !pieces.has(owner)).map(({ _id }) => _id));
   }
 
-  /** Deletes pieces that no checkpoint here uses. A synced store waits, because an offline store may be building on them. */
-  private async release(thread: string, keys: string[]): Promise<void> {
-    if (!this.graceSeconds || !(await this.records.isSynced())) return this.delete(thread, new Set(keys));
-    for (let start = 0; start < keys.length; start += KEYS_PER_RECORD) {
-      const pieces = keys.slice(start, start + KEYS_PER_RECORD);
-      await this.records.write([{ ...RELEASES, position: 0, key: newKey(), of: thread, stage: WRITTEN, grace: this.graceSeconds, pieces }]);
-    }
-  }
-
-  private async delete(thread: string, keys: Set<string>): Promise<void> {
+  async delete(thread: string, keys: Set<string>): Promise<void> {
     for (const kind of ["piece", "chunk"]) {
-      const records = await this.find({ thread, kind }, "key", "owner");
+      const records = await this.records.find({ thread, kind }, "key", "owner");
       await this.records.delete(records.filter(({ key, owner }) => keys.has(owner ?? key)).map(({ _id }) => _id));
     }
   }
 
-  /** Moves each release on whose time has come. Its position is that time. */
-  async collect(): Promise<void> {
-    const [collection, now] = [await this.records.collection(), Date.now() / 1000];
-    const due = await collection.find({ ...RELEASES, position: { $lte: now } }, { limit: RELEASES_PER_CALL }).toArray();
-    if (!due.length || (await this.records.hasUnsynced())) return;
-    for (const thread of new Set(due.filter(({ stage }) => stage === DUE).map(({ of }) => of))) await this.finish(thread);
-    for (const { _id, stage, grace } of due.filter(({ stage }) => stage !== DUE)) {
-      await collection.updateOne({ _id }, { $set: { stage: stage + 1, position: stage === WRITTEN ? now + grace : now } }, { bookkeeping: true });
-    }
-  }
-
   /** Pieces that a checkpoint has come to use stay. Those that only other pieces still need are released again. */
-  private async finish(thread: string, areAllDue = false): Promise<void> {
-    const releases = await this.find({ ...RELEASES, of: thread }, "stage", "pieces");
-    for (const release of areAllDue ? releases : []) release.stage = DUE;
-    const due = releases.filter(({ stage }) => stage === DUE);
-    const keys = new Set<string>(due.flatMap(({ pieces }) => pieces));
-    const waiting = new Set<string>(releases.filter(({ stage }) => stage !== DUE).flatMap(({ pieces }) => pieces));
+  async sortOut(thread: string, keys: Set<string>, waiting: Set<string>): Promise<SortedOut> {
     const bases = await this.bases(thread);
-    const entries = (await this.find({ thread, kind: "checkpoint" }, "channels")).flatMap(({ channels }) => channels ?? []);
+    const entries = (await this.records.users(thread, "channels")).flatMap(({ channels }) => channels ?? []);
     const used = withBases(entries.map(({ piece }) => piece), bases);
     const kept = withBases([...bases.keys()].filter((key) => waiting.has(key) || !keys.has(key)), bases);
     const unused = [...keys].filter((key) => !used.has(key));
-    await this.delete(thread, new Set(unused.filter((key) => !kept.has(key))));
-    await this.release(thread, unused.filter((key) => kept.has(key) && !waiting.has(key)));
-    await this.records.delete(due.map(({ _id }) => _id));
+    return { unused: unused.filter((key) => !kept.has(key)), undecided: unused.filter((key) => kept.has(key) && !waiting.has(key)) };
   }
 }

@@ -24,6 +24,17 @@ export function incomplete(thread: string): LockstepError {
 /** A record was deleted, and this store's history lacks its content. */
 export class Pruned extends Error {}
 
+export function ignorePruned(error: unknown): undefined {
+  if (error instanceof Pruned) return undefined;
+  throw error;
+}
+
+export const ignoreUnreadable = (error: unknown): undefined => (error instanceof LockstepError ? undefined : ignorePruned(error));
+
+function* byIds(ids: unknown[]): Generator<Document> {
+  for (let start = 0; start < ids.length; start += RECORDS_PER_COMMAND) yield { _id: { $in: ids.slice(start, start + RECORDS_PER_COMMAND) } };
+}
+
 /** For writes that reads can do without. */
 export function ignoreReadOnly(error: unknown): void {
   if (!(error instanceof LockstepError && error.code === "E_READ_ONLY")) throw error;
@@ -58,6 +69,27 @@ export class Records {
     return (await this.collection()).get(digest(thread, key));
   }
 
+  async getMany(thread: string, keys: string[]): Promise<Document[]> {
+    const [collection, records] = [await this.collection(), [] as Document[]];
+    for (const filter of byIds(keys.map((key) => digest(thread, key)))) records.push(...(await collection.find(filter).toArray()));
+    return records;
+  }
+
+  async hasAll(ids: string[]): Promise<boolean> {
+    let count = 0;
+    for (const filter of byIds(ids)) count += await (await this.collection()).countDocuments(filter);
+    return count === ids.length;
+  }
+
+  async find(filter: Document, ...fields: string[]): Promise<Document[]> {
+    return (await this.collection()).find(filter, { projection: Object.fromEntries(fields.map((field) => [field, 1])) }).toArray();
+  }
+
+  /** This field of the records that can refer to shared ones. */
+  users(thread: string, field: string): Promise<Document[]> {
+    return this.find({ thread, kind: { $in: ["checkpoint", "write"] } }, field);
+  }
+
   async require(thread: string, key: string, recovered: Document[] = []): Promise<Document> {
     return (await this.get(thread, key)) ?? this.recover(thread, key, recovered);
   }
@@ -85,8 +117,8 @@ export class Records {
   }
 
   private async wasPruned(thread: string): Promise<boolean> {
-    const checkpoints = await this.newest({ thread, kind: "checkpoint" }, 0, { position: 1, parent: 1 });
-    const positions = new Set(checkpoints.map(({ position }) => position));
+    const checkpoints = await this.newest({ thread, kind: "checkpoint" }, 0, { id: 1, position: 1, parent: 1 });
+    const positions = new Set(checkpoints.map(({ id, position }) => id ?? position));
     return checkpoints.some(({ parent }) => parent && !positions.has(parent));
   }
 
@@ -133,9 +165,7 @@ export class Records {
 
   async delete(ids: unknown[]): Promise<void> {
     const collection = await this.collection();
-    for (let start = 0; start < ids.length; start += RECORDS_PER_COMMAND) {
-      await collection.deleteMany({ _id: { $in: ids.slice(start, start + RECORDS_PER_COMMAND) } });
-    }
+    for (const filter of byIds(ids)) await collection.deleteMany(filter);
   }
 
   /** The records of `kind` go first, so that a crash leaves none without its parts. */

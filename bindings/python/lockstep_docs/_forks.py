@@ -1,4 +1,4 @@
-"""Finds the branches of a thread that different stores wrote. node/src/langgraph/forks.ts does the same."""
+"""Finds the branches of a thread that were written concurrently. node/src/langgraph/forks.ts does the same."""
 
 from ._connection import Document
 
@@ -12,27 +12,26 @@ def forks_among(checkpoints: list[Document]) -> list[Document]:
     """The last checkpoints of the forks, the newest first. `checkpoints` are all of one namespace, the newest first.
 
     A branch is a fork if it and the current branch were begun by different stores. Time travel within one store is not a fork.
-    Two copies of a store have the same name, so it is also a fork if both branches took their parent for the latest checkpoint.
+    It is also a fork if both branches took their parent for the latest checkpoint, as simultaneous turns do.
     """
-    by_id = {one["position"]: one for one in checkpoints}
+    by_id = {one["id"]: one for one in checkpoints}
     parents = {one["parent"] for one in checkpoints}
 
     def ancestry(last: Document, until: set[str]) -> list[Document]:
-        line = {last["position"]: last}
+        line = {last["id"]: last}
         while (id := last["parent"]) in by_id and id not in until and id not in line:
             last = line[id] = by_id[id]
         return list(line.values())
 
     current = ancestry(checkpoints[0], set()) if checkpoints else []
     successors = {one["parent"]: one for one in current}
-    on_current = {one["position"] for one in current}
+    on_current = {one["id"] for one in current}
     forks = []
     for last in checkpoints[1:]:
-        if last["position"] not in parents and not last.get("dismissed"):
+        if last["id"] not in parents and not last.get("dismissed"):
             first = ancestry(last, on_current)[-1]
-            # A store with a slow clock continues the current checkpoint with older ids, so that one has no successor.
             # Where the common checkpoint was deleted, the oldest ones that are left stand in.
-            rival = successors.get(first["parent"]) or by_id.get(first["parent"]) or current[-1]
+            rival = successors.get(first["parent"]) or current[-1]
             raced = first["parent"] == rival["parent"] and first.get("afterLatest") and rival.get("afterLatest")
             if raced or writer_of(first) != writer_of(rival):
                 forks.append(last)

@@ -1,15 +1,12 @@
-"""Stores a value as its difference from an earlier value. node/src/pieces.ts has the same layout.
+"""Stores a value of layout 2 as its difference from an earlier value. node/src/pieces.ts has the same layout.
 
 A piece is an immutable record with a random key. Its value is data[:split] + base[start:end] + data[split:], where base is the value of
 another piece. The pieces that go back to the same whole value are a chain, and have its key as their ns.
-docs/decisions/0123-checkpoints-share-values.md explains when pieces are deleted.
 """
 
 import secrets
 import threading
-import time
-from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from collections.abc import Iterable
 from dataclasses import dataclass
 
 from ._connection import Document
@@ -19,10 +16,6 @@ _PROBE_BYTES = 512  # long enough to include a message's id, because the rest of
 _SHARED_BYTES_MIN = 128
 _PIECE_COST = 64  # in bytes: limits the length of a chain whose pieces are tiny
 _CACHE_BYTES = 32 << 20
-_KEYS_PER_RECORD = 1000
-_RELEASES_PER_CALL = 100
-# The stages of a release. It moves on only when this store has no unsynced change, so the hub has confirmed each stage.
-_WRITTEN, _WAITING, _DUE = range(3)
 
 
 @dataclass(frozen=True)
@@ -80,10 +73,9 @@ def pieces_of(checkpoints: Iterable[Document]) -> list[str]:
 
 
 class Pieces:
-    def __init__(self, records: Records, grace_seconds: float) -> None:
+    def __init__(self, records: Records) -> None:
         self._records = records
         self._collection = records.collection
-        self._grace_seconds = grace_seconds
         self._cache: dict[str, Value] = {}  # the oldest first
         self._cached_bytes = 0
         self._lock = threading.Lock()
@@ -161,53 +153,14 @@ class Pieces:
     def bases(self, thread: str) -> dict[str, str | None]:
         return {piece["key"]: piece["base"] for piece in self._collection.find({"thread": thread, "kind": "piece"}, ["key", "base"])}
 
-    def release(self, thread: str, keys: set[str]) -> None:
-        """Deletes pieces that no checkpoint here uses. A synced store waits, because an offline store may be building on them."""
-        if self._grace_seconds and self._records.is_synced():
-            listed = sorted(keys)
-            for start in range(0, len(listed), _KEYS_PER_RECORD):
-                self._records.write([{"thread": None, "kind": "release", "ns": "", "position": 0, "key": secrets.token_hex(12),
-                                      "of": thread, "stage": _WRITTEN, "grace": self._grace_seconds,
-                                      "pieces": listed[start:start + _KEYS_PER_RECORD]}])
-        else:
-            self._delete(thread, keys)
-
-    def _delete(self, thread: str, keys: set[str]) -> None:
+    def delete(self, thread: str, keys: set[str]) -> None:
         records = self._collection.find({"thread": thread, "kind": {"$in": ["piece", "chunk"]}}, ["key", "owner"]).to_list()
         records.sort(key=lambda one: "owner" in one)
         self._records.delete([one["_id"] for one in records if one.get("owner", one["key"]) in keys])
 
-    def collect(self) -> None:
-        """Moves each release on whose time has come. Its position is that time."""
-        now, releases = time.time(), {"thread": None, "kind": "release", "ns": ""}
-        due = self._collection.find({**releases, "position": {"$lte": now}}, limit=_RELEASES_PER_CALL).to_list()
-        if not due or self._records.has_unsynced():
-            return
-        for thread in {release["of"] for release in due if release["stage"] == _DUE}:
-            self._finish(thread, self._collection.find({**releases, "of": thread}).to_list())
-        for release in due:
-            if release["stage"] != _DUE:
-                later = {"stage": release["stage"] + 1, "position": now + release["grace"] if release["stage"] == _WRITTEN else now}
-                self._collection.update_one({"_id": release["_id"]}, {"$set": later}, bookkeeping=True)
-
-    @contextmanager
-    def deleting(self) -> Iterator[None]:
-        """Surrounds a deletion. A user at the hub's quota deletes to make room, so that ends every grace."""
-        needs_room = self._records.is_over_quota()
-        self.collect()
-        yield
-        releases = {"thread": None, "kind": "release", "ns": ""}
-        for thread in self._collection.distinct("of", releases) if needs_room else ():
-            self._finish(thread, [{**release, "stage": _DUE} for release in self._collection.find({**releases, "of": thread})])
-
-    def _finish(self, thread: str, releases: list[Document]) -> None:
+    def sort_out(self, thread: str, keys: set[str], waiting: set[str]) -> tuple[set[str], set[str]]:
         """Pieces that a checkpoint has come to use stay. Those that only other pieces still need are released again."""
-        due = [release for release in releases if release["stage"] == _DUE]
-        keys = {key for release in due for key in release["pieces"]}
-        waiting = {key for release in releases if release["stage"] != _DUE for key in release["pieces"]}
         bases = self.bases(thread)
-        used = with_bases(pieces_of(self._collection.find({"thread": thread, "kind": "checkpoint"}, ["channels"])), bases)
+        used = with_bases(pieces_of(self._records.users(thread, "channels")), bases)
         kept = with_bases(waiting | (bases.keys() - keys), bases)
-        self._delete(thread, keys - used - kept)
-        self.release(thread, (keys & kept) - used - waiting)
-        self._records.delete([release["_id"] for release in due])
+        return keys - used - kept, (keys & kept) - used - waiting

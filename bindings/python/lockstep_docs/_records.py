@@ -10,6 +10,7 @@ from contextlib import contextmanager, suppress
 from typing import Any
 
 from ._connection import Document
+from ._order import id_of
 from .aio import AsyncStore
 from .errors import LockstepError
 from .store import Store
@@ -44,6 +45,10 @@ def unless_read_only() -> Iterator[None]:
             raise
 
 
+def _by_ids(ids: list[str]) -> list[Document]:
+    return [{"_id": {"$in": ids[start:start + _RECORDS_PER_COMMAND]}} for start in range(0, len(ids), _RECORDS_PER_COMMAND)]
+
+
 class Pruned(Exception):
     """A record was deleted, and this store's history lacks its content."""
 
@@ -58,6 +63,16 @@ class Records:
 
     def get(self, thread: str, key: str) -> Document | None:
         return self.collection.get(digest(thread, key))
+
+    def get_many(self, thread: str, keys: list[str]) -> list[Document]:
+        return [record for query in _by_ids([digest(thread, key) for key in keys]) for record in self.collection.find(query)]
+
+    def has_all(self, ids: list[str]) -> bool:
+        return sum(map(self.collection.count_documents, _by_ids(ids))) == len(ids)
+
+    def users(self, thread: str, field: str) -> list[Document]:
+        """This field of the records that can refer to shared ones."""
+        return self.collection.find({"thread": thread, "kind": {"$in": ["checkpoint", "write"]}}, [field]).to_list()
 
     def require(self, thread: str, key: str) -> Document:
         return self.get(thread, key) or self.recover(thread, key, [])
@@ -84,8 +99,8 @@ class Records:
                 self._connection.run({"transaction": 1, "reads": [read], "commands": [self._upserts([], [record])], "durability": "async"})
 
     def _was_pruned(self, thread: str) -> bool:
-        checkpoints = self.collection.find({"thread": thread, "kind": "checkpoint"}, ["position", "parent"]).to_list()
-        return bool({one["parent"] for one in checkpoints if one["parent"]} - {one["position"] for one in checkpoints})
+        checkpoints = self.collection.find({"thread": thread, "kind": "checkpoint"}, ["id", "position", "parent"]).to_list()
+        return bool({one["parent"] for one in checkpoints if one["parent"]} - {id_of(one) for one in checkpoints})
 
     def is_synced(self) -> bool:
         status = self._connection.run({"syncStatus": 1})
@@ -119,8 +134,8 @@ class Records:
             self._connection.run({**self._upserts(replacing, if_absent or []), "atomic": True})
 
     def delete(self, ids: list[str]) -> None:
-        for start in range(0, len(ids), _RECORDS_PER_COMMAND):
-            self.collection.delete_many({"_id": {"$in": ids[start:start + _RECORDS_PER_COMMAND]}})
+        for query in _by_ids(ids):
+            self.collection.delete_many(query)
 
     def pack(self, thread: str, owner: str, typed: tuple[str, bytes]) -> Document:
         """The payload for the record with the key `owner`. The chunks of a large one are written at once."""

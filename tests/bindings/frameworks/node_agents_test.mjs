@@ -122,7 +122,7 @@ test("a recall that embeds undoes no write of another store", async (t) => {
 test("a thread that one store deletes and another continues is readable or gone", async (t) => {
   for (const version of ["current", "layout1", "older"]) {
     const [here, there, later] = [await fresh(t), await fresh(t), await fresh(t)];
-    const savers = [here, there, later].map((store) => new LockstepSaver(store, { layout: version === "current" ? 2 : 1 }));
+    const savers = [here, there, later].map((store) => new LockstepSaver(store, { layout: version === "current" ? 3 : 1 }));
     if (version === "older") savers[1].beginRun = async () => {};
     const config = { configurable: { thread_id: "deleted" } };
     await graphOn(savers[0]).invoke({ note: "kept" }, config);
@@ -143,19 +143,76 @@ const say = (saver, text) => chatOn(saver).invoke({ messages: [text] }, chat);
 const heard = async (saver, config = chat) =>
   (await chatOn(saver).getState(config)).values.messages.filter(({ type }) => type === "human").map(({ content }) => content);
 
-test("a turn stores only what it adds, also in a thread that began in layout 1", async (t) => {
+const storedBytes = async (store) => (await store.collection("checkpoints").find().toArray())
+  .flatMap((record) => [record, record.payload, ...(record.entries ?? [])]).reduce((sum, part) => sum + (part?.data?.length() ?? 0), 0);
+
+test("a turn stores only what it adds in any shape", async (t) => {
+  const text = (bytes = 100) => randomBytes(bytes).toString("hex");
+  const State = lg.Annotation.Root({ ...lg.MessagesAnnotation.spec, notes: lg.Annotation });
+  const single = (node) => new lg.StateGraph(State).addNode("agent", node).addEdge(lg.START, "agent");
+  const reply = () => ({ messages: [["ai", text()]] });
+  const shapes = {
+    subgraph: single(single(reply).compile()),
+    whole: single((state) => state),
+    nested: single(({ notes }) => ({ notes: { list: [...notes.list, text()], string: notes.string + text() } })),
+    edited: single(({ messages }) => ({ messages: [{ role: "ai", content: text(), id: messages[messages.length >> 1].id }] })),
+    sent: new lg.StateGraph(State).addNode("agent", reply).addConditionalEdges(lg.START, (state) => [1, 2].map(() => new lg.Send("agent", state))),
+  };
+  const start = { messages: Array.from({ length: 150 }, () => text(1000)), notes: { list: [text(50_000)], string: text(50_000) } };
+  const contentOf = ({ messages, notes }) => JSON.stringify([messages.map(({ content }) => content), notes]);
+  for (const [name, builder] of Object.entries(shapes)) {
+    const store = await fresh(t);
+    const graph = () => builder.compile({ checkpointer: new LockstepSaver(store) });
+    for (const input of [start, { messages: ["one"] }, { messages: ["two"] }]) await graph().invoke(input, chat);
+    const before = await storedBytes(store);
+    const state = await graph().invoke({ messages: ["three"] }, chat);
+    const added = (await storedBytes(store)) - before;
+    assert.ok(added < 15_000, `${name}: ${added}`);
+    assert.ok(contentOf((await graph().getState(chat)).values) === contentOf(state), name);
+  }
+});
+
+test("a checkpoint from a slow clock is the latest", async (t) => {
+  for (const layout of [1, 2, 3]) {
+    const store = await fresh(t);
+    const saver = new LockstepSaver(store, { layout });
+    const at = (checkpoint_id) => ({ configurable: { thread_id: "t", checkpoint_id } });
+    for (const [parent, id] of [[undefined, "8"], ["8", "5"], ["5", "6"], ["6", "3"], ["5", "1"]]) {
+      await saver.getTuple(at(parent));
+      await saver.put(at(parent), { ...lg.emptyCheckpoint(), id }, {}, {});
+      assert.equal((await new LockstepSaver(store).getTuple(chat)).config.configurable.checkpoint_id, id);
+    }
+    const ids = [];
+    for await (const { checkpoint } of saver.list(chat, { before: at("3") })) ids.push(checkpoint.id);
+    assert.deepEqual([ids, await saver.forks(chat)], [["6", "5", "8"], []]);
+  }
+});
+
+test("simultaneous turns on one checkpointer are a reported fork", async (t) => {
+  const saver = new LockstepSaver(await fresh(t));
+  await say(saver, "first");
+  const turn = (node, text) => new lg.StateGraph(lg.MessagesAnnotation).addNode("wait", node).addEdge(lg.START, "wait")
+    .compile({ checkpointer: saver }).invoke({ messages: [text] }, { ...chat, durability: "exit" });
+  const waiting = [];
+  const meet = () => new Promise((resolve) => waiting.push(resolve) === 2 && waiting.forEach((resume) => resume({})));
+  await Promise.all([turn(meet, "a"), turn(meet, "b")]);
+  const warned = once(process, "warning");
+  const branches = await Promise.all([chat, ...(await saver.forks(chat))].map((config) => heard(saver, config)));
+  assert.deepEqual(branches.sort(), [["first", "a"], ["first", "b"]]);
+  assert.match((await warned)[0].message, /"t" has forked/);
+});
+
+test("a turn stores only what it adds, also in a thread that began in older layouts", async (t) => {
   const store = await fresh(t);
   const texts = Array.from({ length: 20 }, () => randomBytes(1000).toString("hex")).concat("hi", "hi");
-  const stored = async () =>
-    (await store.collection("checkpoints").find({ kind: "piece" }).toArray()).reduce((sum, { payload }) => sum + payload.data.length(), 0);
-  for (const [at, text] of texts.entries()) await say(new LockstepSaver(store, { layout: at < 5 ? 1 : 2 }), text);
-  const before = await stored();
+  for (const [at, text] of texts.entries()) await say(new LockstepSaver(store, { layout: Math.min(3, 1 + (at >> 2)) }), text);
+  const before = await storedBytes(store);
   await say(new LockstepSaver(store), "hi");
-  assert.ok((await stored()) - before < 2000);
+  assert.ok((await storedBytes(store)) - before < 10_000);
   assert.deepEqual(await heard(new LockstepSaver(store)), [...texts, "hi"]);
   await new LockstepSaver(store).deleteThread("t");
   assert.equal(await store.collection("checkpoints").countDocuments(), 0);
-  for (const options of [{ layout: 3 }, { offlineGraceMs: -1 }]) assert.throws(() => new LockstepSaver(store, options), TypeError);
+  for (const options of [{ layout: 4 }, { offlineGraceMs: -1 }]) assert.throws(() => new LockstepSaver(store, options), TypeError);
 });
 
 test("with an expiry policy, a checkpoint needs no older record", async (t) => {
@@ -168,9 +225,9 @@ test("with an expiry policy, a checkpoint needs no older record", async (t) => {
   assert.deepEqual(await heard(new LockstepSaver(store)), ["a".repeat(1000), "b"]);
 });
 
-test("any edit of a value reads back", async (t) => {
+for (const layout of [2, 3]) test(`any edit of a value reads back in layout ${layout}`, async (t) => {
   const store = await fresh(t);
-  const [saver, written] = [new LockstepSaver(store), []];
+  const [saver, written] = [new LockstepSaver(store, { layout }), []];
   let [config, value, seed] = [chat, "", 1];
   const draw = (count) => (seed = (seed * 48_271) % 2_147_483_647) % count;
   const pick = (...choices) => choices[draw(choices.length)];
@@ -184,7 +241,8 @@ test("any edit of a value reads back", async (t) => {
     written.push([config, value]);
   }
   for (const [config, value] of written) assert.ok((await new LockstepSaver(store).getTuple(config)).checkpoint.channel_values.value === value);
-  assert.ok((await store.collection("checkpoints").countDocuments({ kind: "piece", position: { $gt: 3 } })) > 50);
+  const deep = layout === 2 ? { kind: "piece", position: { $gt: 3 } } : { "entries.height": { $gt: 0 } };
+  assert.ok((await store.collection("checkpoints").countDocuments(deep)) > 50);
 });
 
 test("a fork is reported, and both turns stay reachable", async (t) => {
@@ -257,7 +315,7 @@ test("a deletion at the quota frees the values of deleted threads", async (t) =>
   await assert.rejects(async () => {
     for (let round = 0; round < 100; round++) {
       await saver.deleteThread("t").then(push);
-      await say(saver, "x".repeat(16_000)).then(push);
+      await say(saver, randomBytes(16_000).toString("hex")).then(push);
     }
   }, { code: "E_QUOTA" });
   await saver.deleteThread("t").then(push);

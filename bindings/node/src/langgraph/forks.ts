@@ -1,4 +1,4 @@
-// Finds the branches of a thread that different stores wrote. python/lockstep_docs/_forks.py does the same.
+// Finds the branches of a thread that were written concurrently. python/lockstep_docs/_forks.py does the same.
 import type { Document } from "bson";
 
 /** Ten digits of the node name the store. The field "writer" keeps the answer when a record is changed. */
@@ -7,11 +7,11 @@ export const writerOf = (checkpoint: Document): string => String(checkpoint.writ
 /**
  * The last checkpoints of the forks, the newest first. `checkpoints` are all of one namespace, the newest first.
  * A branch is a fork if it and the current branch were begun by different stores. Time travel within one store is not a fork.
- * Two copies of a store have the same name, so it is also a fork if both branches took their parent for the latest checkpoint.
+ * It is also a fork if both branches took their parent for the latest checkpoint, as simultaneous turns do.
  */
 export function forksAmong(checkpoints: Document[]): Document[] {
   if (!checkpoints.length) return [];
-  const byId = new Map(checkpoints.map((one) => [one.position, one]));
+  const byId = new Map(checkpoints.map((one) => [one.id, one]));
   const parents = new Set(checkpoints.map(({ parent }) => parent));
   function ancestry(last: Document, until: Set<Document>): Set<Document> {
     const line = new Set<Document>();
@@ -21,11 +21,10 @@ export function forksAmong(checkpoints: Document[]): Document[] {
   const current = ancestry(checkpoints[0], new Set());
   const successors = new Map([...current].map((one) => [one.parent, one]));
   return checkpoints.slice(1).filter((last) => {
-    if (parents.has(last.position) || last.dismissed) return false;
+    if (parents.has(last.id) || last.dismissed) return false;
     const [first] = [...ancestry(last, current)].slice(-1);
-    // A store with a slow clock continues the current checkpoint with older ids, so that one has no successor.
     // Where the common checkpoint was deleted, the oldest ones that are left stand in.
-    const rival = successors.get(first.parent) ?? byId.get(first.parent) ?? [...current][current.size - 1];
+    const rival = successors.get(first.parent) ?? [...current][current.size - 1];
     const raced = first.parent === rival.parent && first.afterLatest && rival.afterLatest;
     return raced || writerOf(first) !== writerOf(rival);
   });

@@ -1,15 +1,18 @@
-// LangGraph's checkpointer. A checkpoint contains its small values, and refers to pieces (pieces.ts) for the others.
+// LangGraph's checkpointer. A checkpoint contains its small values, and refers to blocks (blocks.ts) for the others.
+// Layout 2, that of release 0.5.0, refers to pieces (pieces.ts).
 // Layout 1, which packages before 0.5.0 read and write, has a record of the kind "value" for each version of a channel instead.
 import { randomInt, randomUUID } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { BaseCheckpointSaver, maxChannelVersion, TASKS, WRITES_IDX_MAP } from "@langchain/langgraph-checkpoint";
 import type * as graph from "@langchain/langgraph-checkpoint";
 import type { Document } from "bson";
-import { LockstepError } from "../errors.js";
+import { ANCHOR_CHANNELS, Blocks } from "../blocks.js";
 import { Pieces } from "../pieces.js";
-import { digest, incomplete, Pruned, Records } from "../records.js";
+import { digest, ignorePruned, ignoreUnreadable, incomplete, Records } from "../records.js";
+import { BLOCKS, PIECES, Releases } from "../releases.js";
 import type { Store } from "../store.js";
 import { forksAmong, writerOf } from "./forks.js";
+import { Heads } from "./heads.js";
 
 type Config = graph.CheckpointTuple["config"];
 
@@ -18,8 +21,8 @@ export interface LockstepSaverOptions {
   serde?: graph.SerializerProtocol;
   /** In a synced store, how long the values of deleted checkpoints stay for stores that have not seen the deletion. 30 days by default. */
   offlineGraceMs?: number;
-  /** With 1, packages before 0.5.0 can read what is written, and each checkpoint stores its changed channels whole. */
-  layout?: 1 | 2;
+  /** Release 0.5.0 can read what is written with 2, and earlier ones with 1. Both share less than 3, the default. */
+  layout?: 1 | 2 | 3;
 }
 
 /** A checkpoint that is being written. `records` collects what is written with it. */
@@ -30,21 +33,18 @@ interface Put {
   checkpoint: graph.Checkpoint;
   newVersions: graph.ChannelVersions;
   records: Document[];
+  /** The entries whose data goes into blocks. */
+  large: Document[];
 }
 
 const THREADS_MAX = 100_000;
 const MAINTENANCE_MS = 1000;
 const INLINE_VALUE_BYTES = 256;
 const INLINE_TOTAL_BYTES = 64 << 10;
-// An older package fails with this text. It would otherwise read a checkpoint without values.
-const FOR_OLDER_PACKAGES = { type: "layout 2; upgrade lockstep-docs", data: new Uint8Array() };
+const INLINE_WRITE_BYTES = 1024; // more than of a value, which every later checkpoint repeats
 
-function ignorePruned(error: unknown): undefined {
-  if (error instanceof Pruned) return undefined;
-  throw error;
-}
-
-const ignoreUnreadable = (error: unknown) => (error instanceof LockstepError ? undefined : ignorePruned(error));
+/** A payload that makes an older package fail with this text. It would otherwise read a checkpoint without values. */
+const refusal = (layout: number) => ({ type: `layout ${layout}; upgrade lockstep-docs`, data: new Uint8Array() });
 
 /** Ids often come from a request. An object must not become a query operator. */
 function idOf(name: string, value: unknown): string {
@@ -66,24 +66,26 @@ export class LockstepSaver extends BaseCheckpointSaver {
   private readonly records: Records;
   /** By thread and namespace. The id is a part of the keys of the current run's values. */
   private readonly runs = new Map<string, { id: string; puts: number }>();
-  /** By thread: the checkpoints that were searched for forks or written here. */
-  private readonly counts = new Map<string, number>();
-  /** By thread: the checkpoint that was last read as the latest. */
-  private readonly latest = new Map<string, string | null>();
   /** The ids of the records of checkpoints that were put after their thread's deletion. */
   private readonly dropped = new Set<string>();
   private maintainAt = 0;
   private hasExpiry = false;
   private readonly pieces: Pieces;
+  private readonly blocks: Blocks;
+  private readonly releases: Releases;
+  private readonly heads: Heads;
   private readonly layout: number;
 
-  constructor(store: Store, { collection = "checkpoints", serde, offlineGraceMs = 30 * 86_400_000, layout = 2 }: LockstepSaverOptions = {}) {
+  constructor(store: Store, { collection = "checkpoints", serde, offlineGraceMs = 30 * 86_400_000, layout = 3 }: LockstepSaverOptions = {}) {
     super(serde);
-    if (layout !== 1 && layout !== 2) throw new TypeError(`layout must be 1 or 2, not ${String(layout)}`);
+    if (![1, 2, 3].includes(layout)) throw new TypeError(`layout must be 1, 2 or 3, not ${String(layout)}`);
     if (!Number.isFinite(offlineGraceMs) || offlineGraceMs < 0) throw new TypeError("offlineGraceMs must be a number that is not negative");
     this.layout = layout;
     this.records = new Records(store, collection);
-    this.pieces = new Pieces(this.records, offlineGraceMs / 1000);
+    this.pieces = new Pieces(this.records);
+    this.blocks = new Blocks(this.records);
+    this.releases = new Releases(this.records, offlineGraceMs / 1000, this.pieces, this.blocks);
+    this.heads = new Heads(this.records);
   }
 
   /** The random fraction keeps the values of two branches of a thread apart, also if two stores wrote them. */
@@ -95,9 +97,10 @@ export class LockstepSaver extends BaseCheckpointSaver {
     const { thread, ns, id: parent } = placeOf(config);
     const position = checkpoint.id;
     const key = digest("checkpoint", ns, position);
-    const put: Put = { thread, ns, parent, checkpoint, newVersions, records: [] };
+    const put: Put = { thread, ns, parent, checkpoint, newVersions, records: [], large: [] };
+    const isAfterLatest = !ns && this.heads.isAfterLatest(thread, parent);
     // Serializing starts before the first await, because the next step may already be running.
-    const [state, packedMetadata, values] = await Promise.all([
+    const [state, about, values] = await Promise.all([
       this.dump(thread, key, { ...checkpoint, channel_values: {} }),
       this.dump(thread, key, metadata),
       this.layout === 1 ? this.wholeValues(put) : this.channels(put),
@@ -107,13 +110,20 @@ export class LockstepSaver extends BaseCheckpointSaver {
       await this.drop(thread, ns, position);
       return configOf(thread, ns, position);
     }
-    const content: Document = this.layout === 1 ? { values, payload: state, state: null, channels: [] }
-      : { values: [], payload: FOR_OLDER_PACKAGES, state, channels: values };
-    if (!ns && this.latest.get(thread) === parent) content.afterLatest = true;
-    if (!ns) this.latest.delete(thread);
-    await this.records.write([...put.records, { thread, kind: "checkpoint", ns, position, key, parent, metadata: packedMetadata, ...content }]);
-    const count = this.counts.get(thread);
-    if (!ns && count !== undefined) this.counts.set(thread, count + 1);
+    // The nulls clear what the same checkpoint had in another layout.
+    const content = [
+      { values, payload: state, state: null, channels: [], entries: null },
+      { payload: refusal(2), state, channels: values, entries: null },
+      { payload: refusal(3), state: null, metadata: refusal(3), channels: ANCHOR_CHANNELS, body: state, about, entries: values },
+    ][this.layout - 1];
+    const record: Document = { thread, kind: "checkpoint", ns, position, key, parent, values: [], metadata: about, ...content };
+    const continues = parent ? isAfterLatest || (await this.records.get(thread, digest("checkpoint", ns, parent))) : metadata?.parents?.[""];
+    const order = await this.heads.nextOrder(thread, ns, position, Boolean(continues));
+    // Older packages take the position for the id.
+    if (order !== position) Object.assign(record, this.layout === 3 ? { position: order, id: position } : { order });
+    if (isAfterLatest) record.afterLatest = true;
+    await this.blocks.write(thread, put.large, [...put.records, record], [], !this.hasExpiry);
+    this.heads.wrote(record, position);
     return configOf(thread, ns, position);
   }
 
@@ -129,7 +139,8 @@ export class LockstepSaver extends BaseCheckpointSaver {
     this.dropped.add(digest(thread, digest("checkpoint", ns, position)));
     // A step's writes can arrive before its checkpoint, and the chunks of its values are written already.
     const collection = await this.records.collection();
-    await collection.deleteMany({ thread, kind: "write", ns, position });
+    const { deletedCount } = await collection.deleteMany({ thread, kind: "write", ns, position });
+    if (deletedCount && !(await this.records.users(thread, "key")).length) await this.releaseAll(thread);
     await this.pieces.deleteStrayChunks(thread);
     process.emitWarning(`the thread "${thread}" was deleted during this run, so the run is not saved`, "LockstepWarning");
   }
@@ -150,22 +161,26 @@ export class LockstepSaver extends BaseCheckpointSaver {
   }
 
   /** An entry for each channel. They build on the entries and pieces of the parent. */
-  private async channels({ thread, ns, parent, checkpoint, newVersions, records }: Put): Promise<Document[]> {
+  private async channels({ thread, ns, parent, checkpoint, newVersions, records, large }: Put): Promise<Document[]> {
     const parentKey = digest("checkpoint", ns, parent);
     const values = Object.entries(checkpoint.channel_values);
     const isNew = (name: string) => !newVersions || Object.hasOwn(newVersions, name);
     const [parentRecord, ...changed] = await Promise.all([
-      // With an expiry, an older piece would expire before this checkpoint does.
+      // With an expiry, an older record would expire before this checkpoint does.
       this.maintain().then(() => (this.hasExpiry ? null : this.records.get(thread, parentKey))),
       ...values.map(([name, value]) => (isNew(name) ? this.serde.dumpsTyped(value) : undefined)),
     ]);
-    const earlier = new Map<string, Document>(parentRecord?.channels?.map((entry: Document) => [entry.name, entry]));
+    const earlier = new Map<string, Document>(parentRecord?.[this.layout === 2 ? "channels" : "entries"]?.map((entry: Document) => [entry.name, entry]));
     const entries = await Promise.all(values.map(async ([name, value], at) => {
       const [entry, version] = [earlier.get(name), digest(checkpoint.channel_versions[name] ?? checkpoint.id).slice(0, 16)];
       if (!isNew(name) && entry?.version === version) return [entry];
       if (!isNew(name) && !parent) return []; // LangGraph's contract: a first checkpoint has only the channels of newVersions
       const [type, data] = changed[at] ?? (await this.serde.dumpsTyped(value));
       if (data.length <= Math.min(INLINE_VALUE_BYTES, INLINE_TOTAL_BYTES / values.length)) return [{ type, data, name, version }];
+      if (this.layout === 3) {
+        large.push({ type, data: Buffer.from(data), name, version });
+        return large.slice(-1);
+      }
       // Without its base, the value is stored whole.
       const base = entry?.piece && (await this.pieces.cached(thread, parentKey, entry).catch(ignoreUnreadable));
       return [{ ...(await this.pieces.make(thread, [type, data], base, records)), name, version }];
@@ -179,41 +194,42 @@ export class LockstepSaver extends BaseCheckpointSaver {
     const byIndex = new Map(writes.map((write, at) => [Object.hasOwn(WRITES_IDX_MAP, write[0]) ? WRITES_IDX_MAP[write[0]] : at, write]));
     const records = await Promise.all([...byIndex].map(async ([index, [channel, value]]) => {
       const key = digest("write", ns, position, task, index);
-      const payload = await this.dump(thread, key, value);
-      return { thread, kind: "write", ns, position, key, task, path, index, count: byIndex.size, channel, payload };
+      const [type, data] = await this.serde.dumpsTyped(value);
+      const content = this.layout === 3 && data.length > INLINE_WRITE_BYTES
+        ? { payload: refusal(3), channels: ANCHOR_CHANNELS, entries: [{ type, data: Buffer.from(data) }] }
+        : { payload: await this.records.pack(thread, key, [type, data]), entries: null };
+      return { thread, kind: "write", ns, position, key, task, path, index, count: byIndex.size, channel, ...content };
     }));
     if (await this.isGone(thread, ns, position)) return this.pieces.deleteStrayChunks(thread);
+    const large = records.flatMap(({ entries }) => entries ?? []);
+    if (large.length) await this.maintain();
     // Errors and interrupts have negative indexes and replace earlier ones. Of a task's results, the first stay.
-    await this.records.write(records.filter(({ index }) => index < 0), records.filter(({ index }) => index >= 0));
+    await this.blocks.write(thread, large, records.filter(({ index }) => index < 0), records.filter(({ index }) => index >= 0), !this.hasExpiry);
   }
 
   async getTuple(config: Config): Promise<graph.CheckpointTuple | undefined> {
     if (config.configurable?.thread_id === undefined) return undefined;
     const { thread, ns, id } = placeOf(config);
-    const [record] = await this.records.newest({ thread, kind: "checkpoint", ns, ...(id && { position: id }) }, 1);
+    const record = await this.heads.read(thread, ns, id);
     await this.beginRun(thread, ns); // every run begins with this call
-    if (this.latest.size >= THREADS_MAX) this.latest.clear();
-    if (!ns) this.latest.set(thread, id ? "" : (record?.position ?? null));
     if (!record) return undefined;
-    if (!id && !ns) await this.warnOfForks(thread);
     const tuple = await this.tupleOf(record).catch(ignorePruned);
     return tuple || id ? tuple : (await this.list(configOf(thread, ns, "")).next()).value;
   }
 
   async *list(config: Config, { before, filter = {}, limit = Infinity }: graph.CheckpointListOptions = {}): AsyncGenerator<graph.CheckpointTuple> {
     const given = config.configurable ?? {};
-    const query: Document = { kind: "checkpoint" };
+    const query: Document = {};
     if (given.thread_id !== undefined) query.thread = idOf("thread_id", given.thread_id);
     if (given.checkpoint_ns !== undefined) query.ns = idOf("checkpoint_ns", given.checkpoint_ns);
-    if (given.checkpoint_id) query.position = { $eq: given.checkpoint_id };
-    if (before?.configurable?.checkpoint_id) query.position = { ...query.position, $lt: before.configurable.checkpoint_id };
     const wanted = Object.entries(filter).filter(([, value]) => value !== undefined);
     if (limit <= 0) return;
+    const count = wanted.length || limit === Infinity ? 0 : limit;
     // The keys are read at once, because the caller may take longer than a cursor lives.
-    for (const { thread, key } of await this.records.newest(query, wanted.length || limit === Infinity ? 0 : limit, { thread: 1, key: 1 })) {
+    for (const { thread, key } of await this.heads.history(query, given.checkpoint_id, before?.configurable?.checkpoint_id, count)) {
       const record = await this.records.get(thread, key);
       if (!record) continue;
-      const metadata = wanted.length ? await this.load<Document>(record, "metadata") : {};
+      const metadata = wanted.length ? await this.load<Document>(record, record.entries ? "about" : "metadata") : {};
       if (!wanted.every(([name, value]) => isDeepStrictEqual(metadata[name], value))) continue;
       const tuple = await this.tupleOf(record).catch(ignorePruned);
       if (!tuple) continue;
@@ -223,19 +239,33 @@ export class LockstepSaver extends BaseCheckpointSaver {
   }
 
   async deleteThread(threadId: string): Promise<void> {
-    await this.pieces.deleteThread(idOf("thread_id", threadId));
+    const thread = idOf("thread_id", threadId);
+    await this.releases.deleting(async () => {
+      // Checkpoints go first, so that a crash leaves none without its values.
+      await (await this.records.collection()).deleteMany({ thread, kind: "checkpoint" });
+      const pieces = await this.pieces.bases(thread);
+      const others = (await this.records.find({ thread }, "key", "owner")).filter(({ key, owner }) => !pieces.has(owner ?? key));
+      await this.records.delete(others.map(({ _id }) => _id));
+      await this.releaseAll(thread);
+    });
   }
 
-  /** The branches that lost because two stores continued the thread, the newest first. Pass one to graph.getState. */
+  private async releaseAll(thread: string): Promise<void> {
+    this.blocks.forget(thread);
+    await this.releases.release(BLOCKS, thread, await this.blocks.keys(thread));
+    await this.releases.release(PIECES, thread, [...(await this.pieces.bases(thread)).keys()]);
+  }
+
+  /** The branches that lost because two runs continued the thread at once, the newest first. Pass one to graph.getState. */
   async forks(config: Config): Promise<Config[]> {
     const { thread, ns } = placeOf(config);
-    return forksAmong(await this.outline(thread, ns)).map(({ position }) => configOf(thread, ns, position));
+    return forksAmong(await this.heads.outline(thread, ns)).map(({ id }) => configOf(thread, ns, id));
   }
 
   /** Takes a result of `forks`. The branch is no longer reported. */
   async dismissFork(config: Config): Promise<void> {
     const { thread, ns, id } = placeOf(config);
-    const fork = (await this.outline(thread, ns)).find(({ position }) => position === id);
+    const fork = (await this.heads.outline(thread, ns)).find((one) => one.id === id);
     if (!fork) throw new TypeError(`the thread "${thread}" has no checkpoint "${id}"; pass a config that forks returned`);
     const collection = await this.records.collection();
     await collection.updateOne({ _id: fork._id }, { $set: { dismissed: true, writer: writerOf(fork) } }, { bookkeeping: true });
@@ -245,25 +275,7 @@ export class LockstepSaver extends BaseCheckpointSaver {
     if (performance.now() < this.maintainAt) return;
     this.hasExpiry = await this.records.hasExpiry();
     this.maintainAt = performance.now() + MAINTENANCE_MS;
-    await this.pieces.collect();
-  }
-
-  private async outline(thread: string, ns: string): Promise<Document[]> {
-    const collection = await this.records.collection();
-    const projection = { position: 1, parent: 1, writer: 1, afterLatest: 1, dismissed: 1 };
-    return collection.find({ thread, kind: "checkpoint", ns }, { projection, sort: { position: -1 }, withMeta: true }).toArray();
-  }
-
-  /** Searches only if checkpoints have come or gone that this saver did not write. */
-  private async warnOfForks(thread: string): Promise<void> {
-    if (!(await this.records.isSynced())) return;
-    const count = await (await this.records.collection()).countDocuments({ thread, kind: "checkpoint", ns: "" });
-    if (count === this.counts.get(thread)) return;
-    if (this.counts.size >= THREADS_MAX) this.counts.clear();
-    this.counts.set(thread, count);
-    const ids = forksAmong(await this.outline(thread, "")).map(({ position }) => position).join(", ");
-    const message = `the thread "${thread}" has forked: its current state lacks the turns up to the checkpoint ${ids}; see LockstepSaver.forks`;
-    if (ids) process.emitWarning(message, "LockstepWarning");
+    await this.releases.collect();
   }
 
   /** In layout 1 each run of a synced store keeps its own values, because another store may be deleting the earlier ones. */
@@ -281,6 +293,7 @@ export class LockstepSaver extends BaseCheckpointSaver {
   }
 
   private async channelValue({ thread, key }: Document, entry: Document): Promise<unknown> {
+    if (entry.extents) return this.serde.loadsTyped(entry.type, await this.blocks.read({ thread, key }, entry));
     if (!entry.piece) return this.serde.loadsTyped(...(await this.records.unpack(thread, entry)));
     const { type, data } = await this.pieces.read(thread, key, entry);
     // A copy, because a serializer may hand the bytes on, and the cache keeps them.
@@ -293,18 +306,20 @@ export class LockstepSaver extends BaseCheckpointSaver {
     const counts = new Map();
     for (const { task } of writes) counts.set(task, (counts.get(task) ?? 0) + 1);
     if (writes.some(({ task, count }) => counts.get(task) < count)) throw incomplete(thread);
-    return Promise.all(writes.map(async (write) => [write.task, write.channel, await this.load(write)]));
+    const valueOf = (write: Document) => (write.payload.type === refusal(3).type ? this.channelValue(write, write.entries[0]) : this.load(write));
+    return Promise.all(writes.map(async (write) => [write.task, write.channel, await valueOf(write)]));
   }
 
   private async tupleOf(record: Document): Promise<graph.CheckpointTuple> {
-    const { thread, ns, position, parent } = record;
-    const checkpoint = await this.load<graph.Checkpoint>(record, record.state ? "state" : "payload");
+    const { thread, ns, parent } = record;
+    const position = record.id ?? record.position;
+    const checkpoint = await this.load<graph.Checkpoint>(record, record.entries ? "body" : record.state ? "state" : "payload");
     checkpoint.channel_values = Object.fromEntries(await Promise.all([
       ...record.values.map(async (key: string) => {
         const value = await this.records.require(thread, key);
         return [value.channel, await this.load(value)];
       }),
-      ...(record.channels ?? []).map(async (entry: Document) => [entry.name, await this.channelValue(record, entry)]),
+      ...(record.entries ?? record.channels ?? []).map(async (entry: Document) => [entry.name, await this.channelValue(record, entry)]),
     ]));
     // Before format 4, the sends of a step were kept only as writes of the parent.
     if (checkpoint.v < 4 && parent) {
@@ -315,7 +330,7 @@ export class LockstepSaver extends BaseCheckpointSaver {
     return {
       config: configOf(thread, ns, position),
       checkpoint,
-      metadata: await this.load(record, "metadata"),
+      metadata: await this.load(record, record.entries ? "about" : "metadata"),
       pendingWrites: await this.writesOf(thread, ns, position),
       ...(parent && { parentConfig: configOf(thread, ns, parent) }),
     };

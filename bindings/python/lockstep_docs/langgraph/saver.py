@@ -1,5 +1,6 @@
-"""LangGraph's checkpointer. A checkpoint contains its small values, and refers to pieces (_pieces.py) for the others.
+"""LangGraph's checkpointer. A checkpoint contains its small values, and refers to blocks (_blocks.py) for the others.
 
+Layout 2, that of release 0.5.0, refers to pieces (_pieces.py).
 Layout 1, which packages before 0.5.0 read and write, has a record of the kind "value" for each version of a channel instead.
 """
 
@@ -16,11 +17,15 @@ from langgraph.checkpoint.base import (WRITES_IDX_MAP, BaseCheckpointSaver, Chan
                                        CheckpointTuple, get_checkpoint_metadata)
 from langgraph.checkpoint.serde.base import SerializerProtocol
 
+from .._blocks import ANCHOR_CHANNELS, Blocks
 from .._connection import Document
 from .._forks import forks_among, writer_of
+from .._heads import Heads
+from .._order import id_of
 from .._pieces import Pieces, pieces_of, with_bases
 from .._records import Pruned, Records, blocking, digest, incomplete
 from .._reembedding import warn
+from .._releases import BLOCKS, PIECES, Releases
 from ..aio import AsyncStore
 from ..aio._threads import in_thread
 from ..errors import LockstepError
@@ -30,8 +35,16 @@ _THREADS_MAX = 100_000
 _MAINTENANCE_SECONDS = 1
 _INLINE_VALUE_BYTES = 256
 _INLINE_TOTAL_BYTES = 64 << 10
-# An older package fails with this text. It would otherwise read a checkpoint without values.
-_FOR_OLDER_PACKAGES = {"type": "layout 2; upgrade lockstep-docs", "data": b""}
+_INLINE_WRITE_BYTES = 1024  # more than of a value, which every later checkpoint repeats
+
+
+def _refusal(layout: int) -> Document:
+    """A payload that makes an older package fail with this text. It would otherwise read a checkpoint without values."""
+    return {"type": f"layout {layout}; upgrade lockstep-docs", "data": b""}
+
+
+def _inline_bytes(checkpoint: Checkpoint) -> int:
+    return min(_INLINE_VALUE_BYTES, _INLINE_TOTAL_BYTES // len(checkpoint["channel_values"]))
 
 
 def _place(config: RunnableConfig) -> tuple[str, str, str | None]:
@@ -50,25 +63,26 @@ class LockstepSaver(BaseCheckpointSaver[str]):
     """Keeps the checkpoints of blocking and async graphs in one collection. The caller closes the store.
 
     In a synced store, `offline_grace` is how long the values of deleted checkpoints stay for stores that have not seen the deletion.
-    With layout=1, packages before 0.5.0 can read what is written, and each checkpoint stores its changed channels whole.
+    Release 0.5.0 can read what is written with layout=2, and earlier ones with layout=1. Both share less.
     """
 
     def __init__(self, store: Store | AsyncStore, collection: str = "checkpoints", *, serde: SerializerProtocol | None = None,
-                 offline_grace: timedelta = timedelta(days=30), layout: int = 2) -> None:
+                 offline_grace: timedelta = timedelta(days=30), layout: int = 3) -> None:
         super().__init__(serde=serde)
-        if layout not in (1, 2):
-            raise ValueError(f"layout must be 1 or 2, not {layout!r}")
+        if layout not in (1, 2, 3):
+            raise ValueError(f"layout must be 1, 2 or 3, not {layout!r}")
         if not isinstance(offline_grace, timedelta) or offline_grace < timedelta(0):
             raise ValueError(f"offline_grace must be a timedelta that is not negative, not {offline_grace!r}")
         self._layout = layout
         self._records = Records(blocking(store), collection)
         self._collection = self._records.collection
-        self._pieces = Pieces(self._records, offline_grace.total_seconds())
+        self._pieces = Pieces(self._records)
+        self._blocks = Blocks(self._records)
+        self._releases = Releases(self._records, offline_grace.total_seconds(), self._pieces, self._blocks)
+        self._heads = Heads(self._records)
         self._maintain_at = 0.0
         self._has_expiry = self._records.has_expiry()
         self._runs: dict[tuple[str, str], str] = {}  # by thread and namespace: a part of the keys of the current run's values
-        self._latest: dict[str, str | None] = {}  # by thread: the checkpoint that was last read as the latest
-        self._counts: dict[str, int] = {}  # by thread: the checkpoints that were searched for forks or written here
         self._dropped: set[tuple[str, str]] = set()  # thread and key of the checkpoints that were put after its deletion
 
     def _is_gone(self, thread: str, ns: str, id: str | None) -> bool:
@@ -81,7 +95,9 @@ class LockstepSaver(BaseCheckpointSaver[str]):
             self._dropped.clear()
         self._dropped.add((thread, digest("checkpoint", ns, id)))
         # A step's writes can arrive before its checkpoint.
-        self._collection.delete_many({"thread": thread, "kind": "write", "ns": ns, "position": id})
+        if self._collection.delete_many({"thread": thread, "kind": "write", "ns": ns, "position": id}).deleted_count:
+            if not self._records.users(thread, "key"):
+                self._release_all(thread)
         warn(f"the thread {thread!r} was deleted during this run, so the run is not saved")
 
     def _begin_run(self, thread: str, ns: str) -> None:
@@ -96,6 +112,9 @@ class LockstepSaver(BaseCheckpointSaver[str]):
 
     def _load(self, record: Document, field: str = "payload") -> Any:
         return self.serde.loads_typed(self._records.unpack(record["thread"], record[field]))
+
+    def _metadata(self, record: Document) -> Any:
+        return self._load(record, "about" if record.get("about") else "metadata")
 
     def get_next_version(self, current: str | int | float | None, channel: None = None) -> str:
         """The random part keeps the values of two branches of a thread apart, also if two stores wrote them."""
@@ -112,23 +131,21 @@ class LockstepSaver(BaseCheckpointSaver[str]):
                                 "payload": self._dump(thread, key, value)})
         return keys
 
-    def _channels(self, thread: str, parent: str, checkpoint: Checkpoint, new_versions: ChannelVersions,
-                  records: List[Document]) -> List[Document]:
-        """An entry for each channel. `parent` is the key of the checkpoint whose entries and pieces they build on."""
-        # An older piece would expire before this checkpoint does.
-        record = None if self._has_expiry else self._records.get(thread, parent)
-        earlier = {entry["name"]: entry for entry in (record or {}).get("channels", ())}
+    def _entries(self, thread: str, parent: Document, checkpoint: Checkpoint, new_versions: ChannelVersions,
+                 records: List[Document]) -> List[Document]:
+        """An entry for each channel. They build on those of the record `parent`, which may be empty."""
+        earlier = {entry["name"]: entry for entry in parent.get("channels" if self._layout == 2 else "entries") or ()}
         entries = []
         for name, value in checkpoint["channel_values"].items():
             entry, version = earlier.get(name, {}), digest(checkpoint["channel_versions"].get(name, checkpoint["id"]))[:16]
             if name in new_versions or entry.get("version") != version:
                 type, data = self.serde.dumps_typed(value)
-                if len(data) <= min(_INLINE_VALUE_BYTES, _INLINE_TOTAL_BYTES // len(checkpoint["channel_values"])):
-                    entry = {"type": type, "data": data}
+                if self._layout == 3 or len(data) <= _inline_bytes(checkpoint):
+                    entry = {"type": type, "data": bytes(data)}
                 else:
                     base = None
                     with suppress(Pruned, LockstepError):  # the value is then stored whole
-                        base = self._pieces.cached(thread, parent, entry) if "piece" in entry else None
+                        base = self._pieces.cached(thread, parent["key"], entry) if "piece" in entry else None
                     entry = self._pieces.make(thread, (type, bytes(data)), base, records)
             entries.append({**entry, "name": name, "version": version})
         return entries
@@ -144,24 +161,31 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         if time.monotonic() >= self._maintain_at:
             self._maintain_at = time.monotonic() + _MAINTENANCE_SECONDS
             self._has_expiry = self._records.has_expiry()
-            self._pieces.collect()
+            self._releases.collect()
         records: List[Document] = []
-        state = self._dump(thread, key, {**checkpoint, "channel_values": {}})
-        content: Document
+        id, earlier = checkpoint["id"], self._records.get(thread, digest("checkpoint", ns, parent)) or {}
+        is_after_latest = not ns and self._heads.is_after_latest(thread, parent)
+        order = self._heads.next_order(thread, ns, id, bool(earlier or (is_after_latest if parent else metadata.get("parents"))))
+        state, about = self._dump(thread, key, {**checkpoint, "channel_values": {}}), self._dump(thread, key, metadata)
+        record: Document = {"thread": thread, "kind": "checkpoint", "ns": ns, "position": id, "key": key, "parent": parent, "values": [],
+                            "run": str(metadata["run_id"]) if metadata.get("run_id") else None, "metadata": about}
         if self._layout == 1:
-            content = {"values": self._whole_values(thread, ns, checkpoint, new_versions, records), "payload": state}
+            record.update(values=self._whole_values(thread, ns, checkpoint, new_versions, records), payload=state)
         else:
-            content = {"values": [], "payload": _FOR_OLDER_PACKAGES, "state": state,
-                       "channels": self._channels(thread, digest("checkpoint", ns, parent), checkpoint, new_versions, records)}
-        if not ns and self._latest.pop(thread, "") == parent:
-            content["afterLatest"] = True
-        records.append({"thread": thread, "kind": "checkpoint", "ns": ns, "position": checkpoint["id"], "key": key, "parent": parent,
-                        "run": str(metadata["run_id"]) if metadata.get("run_id") else None,
-                        "metadata": self._dump(thread, key, metadata), **content})
-        self._records.write(records)
-        if not ns and (count := self._counts.get(thread)) is not None:
-            self._counts[thread] = count + 1
-        return _config(thread, ns, checkpoint["id"])
+            # With an expiry, an older record would expire before this checkpoint does.
+            entries = self._entries(thread, {} if self._has_expiry else earlier, checkpoint, new_versions, records)
+            if self._layout == 2:
+                record.update(payload=_refusal(2), state=state, channels=entries)
+            else:
+                record.update(payload=_refusal(3), metadata=_refusal(3), channels=ANCHOR_CHANNELS, body=state, about=about, entries=entries)
+        if order != id:  # older packages take the position for the id
+            record.update({"position": order, "id": id} if self._layout == 3 else {"order": order})
+        if is_after_latest:
+            record["afterLatest"] = True
+        large = [entry for entry in record.get("entries", ()) if len(entry.get("data", b"")) > _inline_bytes(checkpoint)]
+        self._blocks.write(thread, large, [*records, record], [], not self._has_expiry)
+        self._heads.wrote(record, id)
+        return _config(thread, ns, id)
 
     def put_writes(self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = "") -> None:
         thread, ns, id = _place(config)
@@ -173,78 +197,64 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         records: List[Document] = []
         for index, (channel, value) in indexed.items():
             key = digest("write", ns, id, task_id, index)
+            type, data = self.serde.dumps_typed(value)
+            content: Document
+            if self._layout == 3 and len(data) > _INLINE_WRITE_BYTES:
+                content = {"payload": _refusal(3), "channels": ANCHOR_CHANNELS, "entries": [{"type": type, "data": bytes(data)}]}
+            else:
+                content = {"payload": self._records.pack(thread, key, (type, data))}
             records.append({"thread": thread, "kind": "write", "ns": ns, "position": id, "key": key, "task": task_id, "path": task_path,
-                            "index": index, "count": len(indexed), "channel": channel, "payload": self._dump(thread, key, value)})
+                            "index": index, "count": len(indexed), "channel": channel, **content})
         # Errors and interrupts have negative indexes and replace earlier ones. Of a task's results, the first stay.
-        self._records.write([one for one in records if one["index"] < 0], [one for one in records if one["index"] >= 0])
+        replacing, if_absent = [one for one in records if one["index"] < 0], [one for one in records if one["index"] >= 0]
+        large = [entry for one in records for entry in one.get("entries", ())]
+        self._blocks.write(thread, large, replacing, if_absent, not self._has_expiry)
 
     def _channel_value(self, record: Document, entry: Document) -> Any:
+        if "extents" in entry:
+            return self.serde.loads_typed((entry["type"], self._blocks.read(record, entry)))
         if "piece" not in entry:
             return self.serde.loads_typed((entry["type"], entry["data"]))
         value = self._pieces.read(record["thread"], record["key"], entry)
         return self.serde.loads_typed((value.type, value.data))
 
+    def _written_value(self, write: Document) -> Any:
+        return self._channel_value(write, write["entries"][0]) if write.get("entries") else self._load(write)
+
     def _tuple(self, record: Document) -> CheckpointTuple:
-        thread, ns, id = record["thread"], record["ns"], record["position"]
+        thread, ns, id = record["thread"], record["ns"], id_of(record)
         values = [self._records.require(thread, key) for key in record["values"]]
         writes = sorted(self._collection.find({"thread": thread, "kind": "write", "ns": ns, "position": id}),
                         key=lambda write: (write["path"], write["task"], write["index"]))
         counts = Counter(write["task"] for write in writes)
         if any(counts[write["task"]] < write["count"] for write in writes):
             raise incomplete(thread)
-        checkpoint = self._load(record, "state" if record.get("state") else "payload")
+        checkpoint = self._load(record, next(field for field in ("body", "state", "payload") if record.get(field)))
+        entries = record.get("entries" if record.get("body") else "channels", ())
         checkpoint["channel_values"] = {**{value["channel"]: self._load(value) for value in values},
-                                        **{entry["name"]: self._channel_value(record, entry) for entry in record.get("channels", ())}}
-        return CheckpointTuple(_config(thread, ns, id), checkpoint, self._load(record, "metadata"),
+                                        **{entry["name"]: self._channel_value(record, entry) for entry in entries}}
+        return CheckpointTuple(_config(thread, ns, id), checkpoint, self._metadata(record),
                                _config(thread, ns, record["parent"]) if record["parent"] else None,
-                               [(write["task"], write["channel"], self._load(write)) for write in writes])
+                               [(write["task"], write["channel"], self._written_value(write)) for write in writes])
 
     def get_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
         thread, ns, id = _place(config)
         self._begin_run(thread, ns)  # every run begins with this call
-        if id:
-            record = self._records.get(thread, digest("checkpoint", ns, id))
-        else:
-            record = self._collection.find_one({"thread": thread, "kind": "checkpoint", "ns": ns}, sort={"position": -1})
-            if record and not ns:
-                self._warn_of_forks(thread)
-        if not ns:
-            if len(self._latest) >= _THREADS_MAX:
-                self._latest.clear()
-            self._latest[thread] = "" if id else record["position"] if record else None
+        record = self._heads.read(thread, ns, id)
         try:
             return self._tuple(record) if record else None
         except Pruned:
             return None if id else next(self.list(_config(thread, ns, "")), None)
 
-    def _outline(self, thread: str, ns: str) -> List[Document]:
-        return self._collection.find({"thread": thread, "kind": "checkpoint", "ns": ns},
-                                     ["key", "position", "parent", "writer", "afterLatest", "dismissed"],
-                                     sort={"position": -1}, with_meta=True).to_list()
-
-    def _warn_of_forks(self, thread: str) -> None:
-        """Searches only if checkpoints have come or gone that this saver did not write."""
-        if not self._records.is_synced():
-            return
-        count = self._collection.count_documents({"thread": thread, "kind": "checkpoint", "ns": ""})
-        if count == self._counts.get(thread):
-            return
-        if len(self._counts) >= _THREADS_MAX:
-            self._counts.clear()
-        self._counts[thread] = count
-        if ids := [fork["position"] for fork in forks_among(self._outline(thread, ""))]:
-            warn(f"the thread {thread!r} has forked: its current state lacks the turns up to the checkpoint {', '.join(ids)}; "
-                 "see LockstepSaver.forks")
-
     def forks(self, config: RunnableConfig) -> List[RunnableConfig]:
-        """The branches that lost because two stores continued the thread, the newest first. Pass one to graph.get_state."""
+        """The branches that lost because two runs continued the thread at once, the newest first. Pass one to graph.get_state."""
         thread, ns, _ = _place(config)
-        return [_config(thread, ns, fork["position"]) for fork in forks_among(self._outline(thread, ns))]
+        return [_config(thread, ns, fork["id"]) for fork in forks_among(self._heads.outline(thread, ns))]
 
     def dismiss_fork(self, config: RunnableConfig) -> None:
         """Takes a result of `forks`. The branch is no longer reported, and `prune` deletes it."""
         thread, ns, id = _place(config)
-        fork = next((one for one in self._outline(thread, ns) if one["position"] == id), None)
+        fork = next((one for one in self._heads.outline(thread, ns) if one["id"] == id), None)
         if not fork:
             raise ValueError(f"the thread {thread!r} has no checkpoint {id!r}; pass a config that forks returned")
         self._collection.update_one({"_id": fork["_id"]}, {"$set": {"dismissed": True, "writer": writer_of(fork)}}, bookkeeping=True)
@@ -254,25 +264,22 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         given = (config or {}).get("configurable") or {}
         query: Document = {field: {"$eq": str(given[name])} for field, name in (("thread", "thread_id"), ("ns", "checkpoint_ns"))
                            if given.get(name) is not None}
-        for operator, bound in (("$eq", given), ("$lt", (before or {}).get("configurable") or {})):
-            if bound.get("checkpoint_id"):
-                query.setdefault("position", {})[operator] = bound["checkpoint_id"]
+        bound = ((before or {}).get("configurable") or {}).get("checkpoint_id")
         # The ids are read at once, because the caller may take longer than a cursor lives.
-        found = self._collection.find({**query, "kind": "checkpoint"}, ["_id"], sort={"position": -1},
-                                      limit=0 if filter else max(0, limit or 0)).to_list()
+        found = self._heads.history(query, given.get("checkpoint_id"), bound, 0 if filter else max(0, limit or 0))
         left = len(found) if limit is None else limit
         for one in found:
             if left <= 0:
                 return
             if record := self._collection.get(one["_id"]):
-                metadata = self._load(record, "metadata") if filter else {}
+                metadata = self._metadata(record) if filter else {}
                 if all(metadata.get(name) == value for name, value in (filter or {}).items()):
                     with suppress(Pruned):
                         yield self._tuple(record)
                         left -= 1
 
     def delete_thread(self, thread_id: str) -> None:
-        with self._pieces.deleting():
+        with self._releases.deleting():
             self._delete_thread(str(thread_id))
 
     def _delete_thread(self, thread: str) -> None:
@@ -281,25 +288,42 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         pieces = set(self._pieces.bases(thread))
         records = self._collection.find({"thread": thread}, ["key", "owner"]).to_list()
         self._records.delete([record["_id"] for record in records if record.get("owner", record["key"]) not in pieces])
-        self._pieces.release(thread, pieces)
+        self._release_all(thread)
+
+    def _release_all(self, thread: str) -> None:
+        self._blocks.forget(thread)
+        self._releases.release(BLOCKS, thread, self._blocks.keys(thread))
+        self._releases.release(PIECES, thread, set(self._pieces.bases(thread)))
 
     def _delete_checkpoints(self, thread: str, keys: set[str]) -> None:
         """Also deletes their writes, and those of their values that no other checkpoint uses."""
-        records = self._collection.find({"thread": thread}, ["kind", "ns", "position", "key", "values", "channels", "owner"]).to_list()
-        places = {(record["ns"], record["position"]) for record in records if record["key"] in keys}
+        fields = ["kind", "ns", "id", "position", "key", "values", "channels", "entries", "owner"]
+        records = self._collection.find({"thread": thread}, fields).to_list()
+        places = {(record["ns"], id_of(record)) for record in records if record["key"] in keys}
         used = {key for record in records if record["key"] not in keys for key in record.get("values", ())}
         # A value that no checkpoint here has ever used stays: sync may still deliver its checkpoint.
         unused = {key for record in records if record["key"] in keys for key in record["values"]} - used
-        unused |= {record["key"] for record in records if (record.get("ns"), record.get("position")) in places}
+        unused |= keys | {record["key"] for record in records if (record.get("ns"), record.get("position")) in places}
         records.sort(key=lambda record: (record["kind"] != "checkpoint", record["kind"] == "chunk"))
         self._records.delete([record["_id"] for record in records if record.get("owner", record["key"]) in unused])
         bases = self._pieces.bases(thread)
-        freed, kept = (with_bases(pieces_of(one for one in records if (one["key"] in keys) == goes), bases) for goes in (True, False))
-        self._pieces.release(thread, freed - kept)
+        freed, kept = (with_bases(pieces_of(one for one in records if (one["key"] in unused) == goes), bases) for goes in (True, False))
+        self._release_blocks(thread, [one for one in records if one["key"] in unused])
+        self._releases.release(PIECES, thread, freed - kept)
+
+    def _release_blocks(self, thread: str, deleted: List[Document]) -> None:
+        self._blocks.forget(thread)
+        keys, _ = self._blocks.used_by(thread, deleted)
+        # Replaced writes leave blocks behind too. Only a grace tells them from those whose checkpoint sync has yet to deliver.
+        has_grace = bool(self._releases.grace_seconds) and self._records.is_synced()
+        if has_grace or not self._records.is_synced():
+            keys |= self._blocks.keys(thread) - self._releases.released(BLOCKS, thread)
+        unused, undecided = self._blocks.sort_out(thread, keys, set())
+        self._releases.release(BLOCKS, thread, unused | undecided if has_grace else unused)
 
     def delete_for_runs(self, run_ids: Sequence[str]) -> None:
         query = {"kind": "checkpoint", "run": {"$in": [str(id) for id in run_ids]}}
-        with self._pieces.deleting():
+        with self._releases.deleting():
             for thread in self._collection.distinct("thread", query):
                 self._delete_checkpoints(thread, set(self._collection.distinct("key", {"thread": thread, **query})))
 
@@ -308,16 +332,19 @@ class LockstepSaver(BaseCheckpointSaver[str]):
             raise ValueError(f"strategy must be 'keep_latest' or 'delete', not {strategy!r}")
         if isinstance(thread_ids, str):
             raise TypeError("prune takes a list of thread ids")
-        with self._pieces.deleting():
+        with self._releases.deleting():
             for thread in map(str, thread_ids):
                 (self._delete_thread if strategy == "delete" else self._keep_latest)(thread)
 
     def _keep_latest(self, thread: str) -> None:
-        outlines = [self._outline(thread, ns) for ns in self._collection.distinct("ns", {"thread": thread, "kind": "checkpoint"})]
+        outlines = [self._heads.outline(thread, ns) for ns in self._collection.distinct("ns", {"thread": thread, "kind": "checkpoint"})]
         forks = [fork for outline in outlines for fork in forks_among(outline)]
         kept = {record["key"] for record in forks + [outline[0] for outline in outlines if outline]}
-        if any(self._load(self._records.require(thread, key), "metadata").get("counters_since_delta_snapshot") for key in kept):
+        if any(self._metadata(self._records.require(thread, key)).get("counters_since_delta_snapshot") for key in kept):
             raise ValueError(f"cannot prune the thread {thread!r}: its DeltaChannel is rebuilt from older checkpoints")
+        for record in (one for outline in outlines for one in outline if one["key"] in kept and one["order"] != one["position"]):
+            # Its order may follow from the checkpoints that go.
+            self._collection.update_one({"_id": record["_id"]}, {"$set": {"order": record["order"]}}, bookkeeping=True)
         for fork in forks:  # a writer of its own keeps it a fork without the checkpoints that showed it
             self._collection.update_one({"_id": fork["_id"]}, {"$set": {"writer": fork["key"]}}, bookkeeping=True)
         self._delete_checkpoints(thread, {record["key"] for outline in outlines for record in outline} - kept)
@@ -326,14 +353,15 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         source, checkpoints = {"thread": str(source_thread_id)}, []
         writers = {one["key"]: writer_of(one)
                    for one in self._collection.find({**source, "kind": "checkpoint"}, ["key", "writer"], with_meta=True)}
-        # Released pieces stay behind: nothing would delete their copies.
+        # Released pieces and blocks stay behind: nothing would delete their copies.
         bases = self._pieces.bases(source["thread"])
-        unused = bases.keys() - with_bases(pieces_of(self._collection.find({**source, "kind": "checkpoint"}, ["channels"])), bases)
+        unused = bases.keys() - with_bases(pieces_of(self._records.users(source["thread"], "channels")), bases)
+        unused |= self._blocks.sort_out(source["thread"], self._blocks.keys(source["thread"]), set())[0]
         for record in self._collection.find(source, {"_id": 0}):
             record["thread"] = str(target_thread_id)
             if record["kind"] == "checkpoint":
                 checkpoints.append({**record, "writer": writers.get(record["key"])})
-            elif record.get("owner", record["key"]) not in unused:
+            elif unused.isdisjoint((record["key"], record.get("owner"))):
                 self._records.write([record])
         for record in checkpoints:
             self._records.write([record])

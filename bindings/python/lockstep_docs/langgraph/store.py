@@ -126,7 +126,8 @@ class LockstepStore(BaseStore):
     def _refresh(self, documents: list[Document]) -> None:
         for document in documents:
             if (ttl := document.get("ttl")) is not None:
-                self._items.update_one({"_id": document["_id"], "ttl": ttl}, {"$set": {"expires": _expiry(ttl)}}, bookkeeping=True)
+                # A read on a device with a slow clock must not shorten the item's life.
+                self._items.update_one({"_id": document["_id"], "ttl": ttl}, {"$max": {"expires": _expiry(ttl)}}, bookkeeping=True)
 
     def _namespaces(self, op: ListNamespacesOp) -> list[tuple[str, ...]]:
         conditions = op.match_conditions or ()
