@@ -115,7 +115,14 @@ void Proposals::AwaitTurn(Fiber& fiber, size_t bytes, MonoTime until) {
     ~Waiting() { all -= bytes; }
   } const waiting{waiting_bytes_, counted};
   waiting_bytes_ += counted;
-  while ((log_is_full_() || (request_count() > 0 && IsTooMuch(bytes))) && !IsSlow(fiber.now())) {
+  const auto must_wait = [&] {
+    // One stall, such as an election, cuts the share. The queue behind it is no overload.
+    const bool is_cut = share_ < kShareFirst && IsFull(bytes);
+    if (is_cut && WaitNow(fiber.now()) < limits_.wait_max / 4 && !log_is_full_()) return true;
+    return (log_is_full_() || is_cut || (request_count() > 0 && IsTooMuch(bytes))) &&
+           !IsSlow(fiber.now());
+  };
+  while (must_wait()) {
     if (fiber.now() >= until) return;
     // (Nobody tells that the log has been full for too long.)
     turns_.Wait(fiber, std::min(until, fiber.now() + limits_.wait_max / 4));

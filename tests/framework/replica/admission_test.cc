@@ -66,9 +66,22 @@ TEST_F(AdmissionTest, WithoutAnswersTheShareFallsToWhatWouldTakeASecond) {
   for (int i = 0; i < 41; ++i) Offer();
   for (const auto& [milliseconds, share] : {std::pair(2000, 20U), {249, 20U}, {1, 18U}}) {
     Pass(milliseconds);
-    EXPECT_EQ(Offer(), kTooMany);
+    EXPECT_EQ(Offer(), "waits");
     EXPECT_EQ(proposals_.share(), share);
   }
+  Pass(1750);
+  EXPECT_EQ(Offer(), kTooMany);
+}
+
+TEST_F(AdmissionTest, AfterAStallRequestsWaitUntilTheShareHasGrownBack) {
+  AnswerTakes(1500);
+  for (int i = 0; i < 5; ++i) AnswerTakes(450);
+  const size_t share = proposals_.share();
+  ASSERT_LT(share, Proposals::kShareFirst);
+  for (size_t i = 0; i < share; ++i) EXPECT_EQ(Offer(), "in");
+  EXPECT_EQ(Offer(), "waits");
+  AnswerOldest();
+  EXPECT_EQ(proposals_.pending_count(), share);
 }
 
 TEST_F(AdmissionTest, NeitherARefusalNorAnOvertakingAnswerRaisesTheShare) {
