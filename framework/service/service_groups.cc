@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
+#include "framework/node/safety/giving_way.h"
 #include "framework/service/service_format.h"
 
 namespace lockstep::service {
@@ -31,6 +32,7 @@ class ServiceGroups::RoutedSlot final : public GroupLink {
     for (;; fiber.SleepFor(kRoutingPause)) {
       for (const NodeId node : Candidates()) {
         absl::StatusOr<std::string> result = RunAt(fiber, node, call, deadline);
+        if (replica::IsGivingWay(result.status())) return result;
         const bool is_down = absl::IsUnavailable(result.status());
         if (is_down || (absl::IsDeadlineExceeded(result.status()) &&
                         call.verb != GroupCall::Verb::kAwaitApplied))

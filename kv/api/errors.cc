@@ -3,6 +3,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "framework/node/safety/giving_way.h"
 
 namespace lockstep::kv {
 
@@ -16,6 +17,7 @@ edge::GrpcStatus UnknownEnumValue(const char* field, int value) {
 }
 
 edge::GrpcStatus ToGrpcStatus(const absl::Status& failure) {
+  if (replica::IsGivingWay(failure)) return ToGrpcStatus(kNoLeader);
   switch (failure.code()) {
     case absl::StatusCode::kFailedPrecondition:
       return ToGrpcStatus(kNoLeader);

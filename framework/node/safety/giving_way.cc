@@ -13,7 +13,7 @@ constexpr char kGivingWayText[] =
 
 }  // namespace
 
-absl::Status GivingWayError() { return absl::FailedPreconditionError(kGivingWayText); }
+absl::Status GivingWayError() { return absl::UnavailableError(kGivingWayText); }
 
 bool IsGivingWay(const absl::Status& status) { return status.message() == kGivingWayText; }
 

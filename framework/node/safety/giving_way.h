@@ -10,7 +10,7 @@ namespace lockstep::replica {
 
 class GroupClient;
 
-// FAILED_PRECONDITION, which services report as "no leader".
+// UNAVAILABLE, so that clients try another member. The KV reports it as "no leader".
 absl::Status GivingWayError();
 bool IsGivingWay(const absl::Status& status);
 
