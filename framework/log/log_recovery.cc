@@ -28,16 +28,30 @@ absl::Status Damaged(absl::string_view path, uint64_t offset, absl::string_view 
 
 // Whether what follows the intact batches could come from copying the file while it was written.
 // The copy then has a size that the file once had, and sees a write in progress page by page.
-bool MayEndAsCopied(uint64_t place_seed, uint64_t end, std::string_view bytes) {
+bool MayEndAsCopied(uint64_t place_seed, const ScannedSegment& segment, std::string_view bytes) {
   constexpr uint64_t kCachePageBytes = 4096;
   if (bytes.size() % kLogAlignment != 0) return false;
   BatchHeader header{};
-  if (bytes.size() < end + sizeof(header)) return true;
-  std::memcpy(&header, bytes.data() + end, sizeof(header));
-  // A recycled file may hold anything there.
-  if (header.checksum != HeaderChecksum(header, place_seed)) return true;
-  const uint64_t last = end + sizeof(header) + header.body_bytes - 1;
-  return last >= bytes.size() || last / kCachePageBytes != end / kCachePageBytes;
+  const uint64_t body = segment.end + sizeof(header);
+  if (bytes.size() < body) return true;
+  std::memcpy(&header, bytes.data() + segment.end, sizeof(header));
+  const uint64_t next_page = (segment.end / kCachePageBytes + 1) * kCachePageBytes;
+  // A recycled file may hold anything there, except the header of the next batch.
+  if (header.checksum != HeaderChecksum(header, place_seed)) {
+    return body > next_page || !segment.begun ||
+           header.batch != segment.first_batch + segment.batches.size();
+  }
+  const uint64_t end = body + header.body_bytes;
+  if (end > bytes.size()) return true;
+  if (end <= next_page) return false;
+  const auto is_zero = [](std::string_view part) {
+    return part.find_first_not_of('\0') == std::string_view::npos;
+  };
+  // Where only zeros follow, a page that was not written yet has zeros too.
+  for (uint64_t page = next_page; page < end; page += kCachePageBytes) {
+    if (is_zero(bytes.substr(page, kCachePageBytes))) return true;
+  }
+  return !is_zero(bytes.substr(end));
 }
 
 // Reads the segments in order, trusting nothing; changes files only once all of it made sense.
@@ -67,7 +81,7 @@ class Recovery final {
                        ScanAndCorrect(fiber, sequences[i], sequences, bytes));
       RETURN_IF_ERROR(CheckDamage(sequences[i], segment, file));
       may_end_as_copied_ &=
-          MayEndAsCopied(PlaceSeed(identity_, sequences[i], segment.end), segment.end, bytes);
+          MayEndAsCopied(PlaceSeed(identity_, sequences[i], segment.end), segment, bytes);
       // A header without a batch is where a crash left the first write of a segment. Keeping it
       // would leave a log that begins with nothing, once the older segments are dropped.
       const bool is_empty = segment.batches.empty() && i > 0 && i + 1 == sequences.size();

@@ -241,6 +241,26 @@ def a_copy_of_a_document_store_opens_unless_it_is_damaged(tools, directory):
     check("has lost its end" in insert(3).stderr, "the loss went unnoticed")
 
 
+def a_copy_tells_flipped_bits_from_a_write_in_progress(tools, directory):
+    with Cluster(tools.serve, 1, directory) as cluster:
+        cluster.start()
+        tools.await_leader(cluster.nodes)
+        node = cluster.nodes[0]
+        check(tools.put(node, "k", VALUE * 1000).returncode == 0, "a put failed")
+        node.kill()
+        copy_around(node.data_dir, lambda: None, [])
+        segment = newest_segment(node.data_dir + "/shard-0/log")
+        data = segment.read_bytes()
+        value = data.index(VALUE.encode())
+        offsets = batches(segment)
+        start, end = max(at for at in offsets if at < value), min(at for at in offsets if at > value)
+        for at, damage, is_loss in ((value, b"u", True), (start, b"XX", True), (value // 4096 * 4096 + 4096, bytes(4096), False)):
+            segment.write_bytes(data[:end])
+            overwrite(segment, at, damage)
+            inspected = run([tools.lockstep, "inspect", node.data_dir])
+            check((inspected.returncode != 0) == is_loss, inspected.stdout)
+
+
 def enter_conflict(tools, cluster, stop):
     """Destroys a write with all evidence of it at one follower. Returns the old leader, and a member of the other side."""
     cluster.start()
@@ -302,4 +322,5 @@ if __name__ == "__main__":
     main([a_follower_with_a_bad_log_end_loses_no_write, nor_does_an_encrypted_one_with_two_shards, one_of_two_members_names_the_way_out,
           torn_writes_on_all_members_need_no_repair, a_lone_member_refuses_until_the_loss_is_accepted, a_document_store_refuses_too,
           a_copy_of_a_running_node_opens_and_is_guarded_again, a_copy_of_a_document_store_opens_unless_it_is_damaged,
+          a_copy_tells_flipped_bits_from_a_write_in_progress,
           a_conflict_outlasts_a_restart_and_its_side_can_be_chosen, a_killed_leader_still_knows_what_it_had_committed])
