@@ -283,6 +283,23 @@ def restored_members_outlast_a_leftover(tools: Tools, directory: str) -> None:
             keep(tools, cluster, first, leftover, "ab")
 
 
+def members_can_be_restored_one_at_a_time(tools: Tools, directory: str) -> None:
+    with Cluster(tools.serve, 3, directory) as cluster:
+        first, second, _ = cluster.nodes
+        bring_up(*cluster.nodes)
+        write(tools, first, "a")
+        must(tools, "backup", "create", directory + "/file", "--endpoints", first.client)
+        write(tools, second, "x")
+        for node in cluster.nodes:
+            set_aside(".old", node)
+            must(tools, "backup", "restore", directory + "/file", *member_flags(node))
+            node.start()
+            wait_until("the first member to meet the old cluster", lambda: "This node refuses writes" in first.log(), 60)
+        wait_until("ready nodes", lambda: all(page(node, "/readyz")[0] == 200 for node in cluster.nodes), 60)
+        write(tools, first, "b")
+        await_keys(tools, second, "ab")
+
+
 def an_upgraded_cluster_keeps_its_id(tools: Tools, directory: str) -> None:
     for version in "78":
         os.mkdir(f"{directory}/{version}")
@@ -301,5 +318,5 @@ def an_upgraded_cluster_keeps_its_id(tools: Tools, directory: str) -> None:
 
 main([two_empty_members_are_another_cluster, a_forced_member_does_not_end_the_majority, a_returning_majority_does_not_end_the_forced_member,
       two_forced_members_find_each_other, restored_members_outlast_a_leftover, an_upgraded_cluster_keeps_its_id,
-      a_stale_side_serves_on_no_thread_until_it_is_chosen,
+      a_stale_side_serves_on_no_thread_until_it_is_chosen, members_can_be_restored_one_at_a_time,
       *([an_older_majority_ends_only_if_the_forced_member_has_written] if PREVIOUS else [])])

@@ -96,8 +96,25 @@ bool IsStaleBeside(const RivalSide& side, const RivalSide& other) {
   return own == 0 && theirs > 0;
 }
 
+std::vector<runtime::Address> VoterAddresses(const RivalSide& side) {
+  std::vector<runtime::Address> addresses;
+  for (const Member& member : side.report.cluster.list.members) {
+    if (!member.is_learner && !member.peers.empty()) addresses.push_back(member.peers.front());
+  }
+  return addresses;
+}
+
+// Such a side gets a quorum only if an operator restores most of the other's members, and so
+// chooses it.
+bool IsRestoredInPlaceOf(const RivalSide& side, const RivalSide& other) {
+  return side.report.cluster.cluster != other.report.cluster.cluster &&
+         !DescendsFrom(other.report, AncestorKeyOf(side.report)) &&
+         std::ranges::is_permutation(VoterAddresses(side), VoterAddresses(other), IsSameSocket);
+}
+
 bool IsSupersededBy(const RivalSide& side, const RivalSide& other) {
-  return IsStaleBeside(side, other) && ClientWrites(other, side) > 0;
+  return IsStaleBeside(side, other) && ClientWrites(other, side) > 0 &&
+         !IsRestoredInPlaceOf(side, other);
 }
 
 // A majority of a release before 0.6.0 can neither count its writes nor give way. It has all that
