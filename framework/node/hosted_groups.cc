@@ -44,8 +44,7 @@ absl::Status HostedGroups::OpenOne(Fiber& fiber, const HostedGroup& group) {
   replica.is_hosted = true;
   if (service.initial_machine_version > 0)
     replica.initial_machine_version = service.initial_machine_version;
-  replica.founding =
-      FurtherGroupFounding(directory_.slot(environment.shard), service.has_main_machine);
+  replica.founding = FurtherGroupFounding(directory_, environment.shard, service.has_main_machine);
   replica.keeps_removed = service.keeps_removed;
   replica.newest_members =
       [first = GroupClient(environment, directory_, options_.group)](

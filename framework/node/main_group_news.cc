@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "framework/node/public_id.h"
 #include "framework/replica/founding.h"
 #include "lockstep/module.h"
 
@@ -38,6 +39,7 @@ std::shared_ptr<const FoundingOptions> MainGroupFounding(runtime::Environment& e
   auto founding = std::make_shared<FoundingOptions>();
   founding->founds = MayFound(options);
   founding->raises_machine = std::ranges::any_of(options.modules, &ModuleSpec::predates_versions);
+  founding->gives_way = [&directory] { return directory.public_id().gives_way(); };
   if (founding->founds || options.describe_hosted || !options.groups.empty() ||
       !options.more_groups.empty()) {
     founding->on_agreed = [&environment, &directory](ClusterVersions agreed) {
@@ -47,11 +49,12 @@ std::shared_ptr<const FoundingOptions> MainGroupFounding(runtime::Environment& e
   return founding;
 }
 
-std::shared_ptr<const FoundingOptions> FurtherGroupFounding(const ShardDirectory::Slot& slot,
-                                                            bool has_main_machine) {
+std::shared_ptr<const FoundingOptions> FurtherGroupFounding(ShardDirectory& directory,
+                                                            ShardId shard, bool has_main_machine) {
   auto founding = std::make_shared<FoundingOptions>();
   founding->raises_machine = has_main_machine;
-  founding->cluster_versions = [&slot] {
+  founding->gives_way = [&directory] { return directory.public_id().gives_way(); };
+  founding->cluster_versions = [&slot = directory.slot(shard)] {
     return ClusterVersions{slot.main_protocol_version, slot.main_machine_version};
   };
   return founding;

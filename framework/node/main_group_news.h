@@ -15,8 +15,8 @@ namespace lockstep::replica {
 std::shared_ptr<const FoundingOptions> MainGroupFounding(runtime::Environment& environment,
                                                          ShardDirectory& directory,
                                                          const NodeOptions& options);
-std::shared_ptr<const FoundingOptions> FurtherGroupFounding(const ShardDirectory::Slot& slot,
-                                                            bool has_main_machine);
+std::shared_ptr<const FoundingOptions> FurtherGroupFounding(ShardDirectory& directory,
+                                                            ShardId shard, bool has_main_machine);
 
 // Before any group of the slot's shard is opened.
 void InitializeMainVersions(const NodeOptions& options, ShardDirectory::Slot& slot);

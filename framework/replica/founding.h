@@ -31,6 +31,8 @@ struct FoundingOptions final {
   std::function<void(ClusterVersions)> on_agreed{};
   // Only a further group has it. Returns the newest that `on_agreed` was told.
   std::function<ClusterVersions()> cluster_versions{};
+  // Whether a rival founding or recovery has taken the place of this one. May be null.
+  std::function<bool()> gives_way{};
 };
 
 // The main group is new until its member list first changes, which every node causes by registering
@@ -46,6 +48,7 @@ class Founding final {
   // Before all other calls. Suspends.
   absl::Status Load(Fiber& fiber);
   bool is_pending() const { return !founded_.is_set(); }
+  bool gives_way() const { return options_.gives_way && options_.gives_way(); }
   // Returns once the group is founded, by this replica or by another leader.
   void Run(Fiber& fiber);
   // After a batch or a snapshot.

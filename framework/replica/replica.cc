@@ -97,6 +97,9 @@ class Replica::DutyContext final : public machine::LeaderContext {
     return replica_.CatchUp(fiber, deadline);
   }
   absl::StatusOr<std::unique_ptr<machine::StoreView>> View() override {
+    // A duty acts on the world by what it reads, and the rival may have done or cancelled that.
+    if (replica_.founding_->gives_way())
+      return absl::UnavailableError("this node gives way to a second cluster");
     RETURN_IF_ERROR(replica_.CheckReadable());
     return replica_.Snapshot();
   }

@@ -34,6 +34,9 @@ class Provider(http.server.BaseHTTPRequestHandler):
 
     def do_POST(self):
         amount = int(self.rfile.read(int(self.headers["Content-Length"])))
+        if self.server.busy:
+            self.rfile.read()  # until the caller gives up
+            return
         answer = b"<html>" if amount in self.server.broken else b"declined" if amount == 13 else b"paid"
         if answer == b"paid":
             self.server.paid[self.headers["Idempotency-Key"]] = amount
@@ -52,7 +55,7 @@ class Ledger(ElasticCluster):
 
     def __init__(self, tools, directory, version, programs=None, founders=3):
         self.provider = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Provider)
-        self.provider.paid, self.provider.broken = {}, set()
+        self.provider.paid, self.provider.broken, self.provider.busy = {}, set(), False
         threading.Thread(target=self.provider.serve_forever, daemon=True).start()
         self.programs = programs or [["env", f"BOOK_VERSION={one}", tools.build + "/bin/ledger-example"] for one in (1, 2)]
         tools = copy.copy(tools)
@@ -272,6 +275,38 @@ def no_slot_waits_for_absent_founders(tools, directory):
             ledger.must("Open", id=f"a{number}", history=[10])
 
 
+def a_stale_side_pays_nothing_and_sends_its_callers_on(tools, directory):
+    with Ledger(tools, directory, 2) as ledger:
+        ledger.open()
+        forced, *stale = ledger.nodes
+        ledger.provider.busy = True
+        ledger.must("Open", id="ann", history=[100])
+        ledger.must("Payout", account="ann", amount=20)
+        for node in ledger.nodes:
+            node.kill()
+        forced.command.append("--force-new-cluster")
+        forced.start()
+        ledger.must("AddTenant", token="root", name="other", token_sha256=sha256("other"))
+        marks = [node.data_dir + "/shard-0/GAVE_WAY" for node in stale]
+        for node in stale:
+            node.start()
+        wait_until("the old majority to give way", lambda: all(map(os.path.exists, marks)), 60)
+        for node in ledger.nodes:
+            node.kill()
+        ledger.provider.busy = False
+        for node in stale:
+            node.start()
+        tools.await_leader(stale)
+        time.sleep(5)
+        same(ledger.provider.paid, {})
+        for method in ("Get", "Open"):
+            with ledger.post(stale[0], method, {"id": "bob"}) as answer:
+                same(json.load(answer)["code"], 14)
+        for mark in marks:
+            os.remove(mark)
+        wait_until("the chosen side to pay", lambda: list(ledger.provider.paid.values()) == [20], 60)
+
+
 def the_doctor_brings_back_a_lost_slot(tools, directory):
     accounts = [f"a{number}" for number in range(40)]
     with Ledger(tools, directory, 2) as ledger, contextlib.chdir(directory):
@@ -387,4 +422,5 @@ def it_grows_to_six_nodes_and_migrates_under_kills(tools, directory):
 if __name__ == "__main__":
     main([tenants_are_apart_and_leave_no_secret, a_payout_with_a_bad_answer_waits_for_the_operator,
           a_feed_resumes_and_a_stalled_one_hurts_nobody, members_stop_cleanly_while_feeds_wait, no_slot_waits_for_absent_founders,
+          a_stale_side_pays_nothing_and_sends_its_callers_on,
           production_comes_to_the_desk, the_doctor_brings_back_a_lost_slot, it_grows_to_six_nodes_and_migrates_under_kills])
