@@ -64,10 +64,9 @@ GrpcStatus ClusterService::AnswerMembers(const Call& call, Response& response) {
       // Clients follow these URLs, and must stay in their keyspace.
       if (port_offset_ != 0)
         member.client_urls = replica::ShiftPorts(member.client_urls, port_offset_);
-      // Discovery needs only client URLs, and users do not protect the peer port.
+      // Users do not protect the peer port. etcd's Go client drops members without a name.
       if (is_anonymous) {
         member.id = NodeId(0);
-        member.name.clear();
         member.peers.clear();
       }
       FillMember(member, peer_scheme_, *response.add_members());

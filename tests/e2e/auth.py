@@ -249,7 +249,7 @@ def members_are_found_before_the_login(tools, directory):
             check(done.returncode == 0, "%s: %s" % (words, done.stderr))
         check(node.peer in done.stdout, "root sees no peer URL: " + done.stdout)
         member, = must(node, "cluster/member/list")["members"]
-        check(member == {"clientURLs": ["http://" + node.client]}, member)
+        check(member == {"name": node.name, "clientURLs": ["http://" + node.client]}, member)
         check("user name is empty" in call(node, "maintenance/status").get("message", ""), "the status needs no login")
         done = run([tools.lockstep, "member", "list", "--endpoints", node.client])
         check("user name is empty" in done.stderr, "lockstep shows a partial list: " + done.stdout)

@@ -227,7 +227,6 @@ void ListMembers(Turn& turn) {
       if (!hides_peers) continue;
       listed.clear_peerurls();
       listed.clear_id();
-      listed.clear_name();
     }
     return Ok(response);
   });
