@@ -3,6 +3,7 @@
 #include <cstdint>
 
 #include "kv/proto/rpc.pb.h"
+#include "kv/state/mvcc/key_codec.h"
 #include "kv/state/mvcc/range.h"
 
 namespace lockstep::kv {
@@ -14,19 +15,28 @@ absl::Status ResponseBound::Add(Fiber& fiber, const etcdserverpb::RequestOp& op)
 }
 
 absl::Status ResponseBound::Add(Fiber& fiber, const etcdserverpb::PutRequest& put) {
-  const size_t bytes = ObjectBytes(put.key(), put.value());
-  has_written_ = true;
-  put_bytes_ += bytes;
-  largest_put_bytes_ = std::max(largest_put_bytes_, bytes);
+  put_value_bytes_[put.key()] += put.value().size();
+  has_kept_value_ |= put.ignore_value();
   return put.prev_kv() ? AddPrevious(fiber, put.key(), "") : absl::OkStatus();
 }
 
 absl::Status ResponseBound::Add(Fiber& fiber, const etcdserverpb::DeleteRangeRequest& deletion) {
-  has_written_ = true;
+  has_deleted_ = true;
   if (!deletion.prev_kv()) return absl::OkStatus();
   // As in etcd, the check for overlapping writes lets some deletions follow a put of their key.
-  bytes_ += deletion.range_end().empty() ? largest_put_bytes_ : put_bytes_;
+  AddPuts(fiber, deletion.key(), deletion.range_end(), /*keys_only=*/false);
   return AddPrevious(fiber, deletion.key(), deletion.range_end());
+}
+
+void ResponseBound::AddPuts(Fiber& fiber, std::string_view key, std::string_view range_end,
+                            bool keys_only) {
+  const KeyRange range(key, range_end);
+  for (auto put = put_value_bytes_.lower_bound(range.begin());
+       put != put_value_bytes_.end() && range.EndsAfter(put->first) && bytes_ <= counted_max_;
+       ++put) {
+    bytes_ += ObjectBytes(put->first, "") + (keys_only ? 0 : put->second);
+    pacer_.Pass(fiber, put->first.size());
+  }
 }
 
 absl::Status ResponseBound::AddPrevious(Fiber& fiber, std::string_view key,
@@ -39,8 +49,13 @@ absl::Status ResponseBound::AddPrevious(Fiber& fiber, std::string_view key,
 
 absl::Status ResponseBound::AddRange(Fiber& fiber, const etcdserverpb::RangeRequest& range) {
   if (range.count_only()) return absl::OkStatus();
-  if (!has_written_ || range.revision() > 0) return AddStored(fiber, range, !NeedsSorting(range));
-  bytes_ += range.range_end().empty() ? largest_put_bytes_ : put_bytes_;
+  if (range.revision() > 0) return AddStored(fiber, range, !NeedsSorting(range));
+  AddPuts(fiber, range.key(), range.range_end(), range.keys_only());
+  if (!has_kept_value_) {
+    const bool may_lose_keys =
+        has_deleted_ || (!put_value_bytes_.empty() && range.max_mod_revision() != 0);
+    return AddStored(fiber, range, !may_lose_keys && !NeedsSorting(range));
+  }
   // A put that keeps its value gives it a new revision.
   etcdserverpb::RangeRequest widened = range;
   widened.clear_min_mod_revision();

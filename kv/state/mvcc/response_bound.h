@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <string_view>
 
+#include "absl/container/btree_map.h"
 #include "absl/status/status.h"
 #include "framework/machine/ordered_store.h"
 #include "kv/state/mvcc/head.h"
@@ -23,7 +24,7 @@ class RequestOp;
 
 namespace lockstep::kv {
 
-// Borrows the state before the write. Reads no large values, and may suspend.
+// Borrows the operations and the state before them. Reads no large values, and may suspend.
 class ResponseBound final {
  public:
   // Stops counting once it is beyond both `cap` and `counted_max`.
@@ -41,6 +42,7 @@ class ResponseBound final {
 
  private:
   absl::Status AddRange(Fiber& fiber, const etcdserverpb::RangeRequest& range);
+  void AddPuts(Fiber& fiber, std::string_view key, std::string_view range_end, bool keys_only);
   absl::Status AddPrevious(Fiber& fiber, std::string_view key, std::string_view range_end);
   // `takes_first`: a limit keeps the first keys that match now.
   absl::Status AddStored(Fiber& fiber, const etcdserverpb::RangeRequest& range, bool takes_first);
@@ -51,9 +53,9 @@ class ResponseBound final {
   const size_t counted_max_;
   size_t bytes_ = 0;
   // Of the operations so far, which later ranges see.
-  bool has_written_ = false;
-  size_t put_bytes_ = 0;
-  size_t largest_put_bytes_ = 0;
+  absl::btree_map<std::string_view, size_t> put_value_bytes_;  // by key
+  bool has_kept_value_ = false;
+  bool has_deleted_ = false;
   ScanPacer pacer_;
 };
 

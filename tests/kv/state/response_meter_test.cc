@@ -107,6 +107,22 @@ TEST(CappedWrite, HasNoEffectUntilItsResponseFits) {
   EXPECT_LE(answering.answer.size(), needed.bytes);
 }
 
+TEST(CappedWrite, CountsOnlyWhatItsRangesCanReturn) {
+  const auto fits = [](const OpList& ops) {
+    return MeteredReplica(100'000, true).Apply(ops, EncodeWriteCap(3000)) !=
+           EncodeRefusal(kWriteNeedsRoom);
+  };
+  const etcdserverpb::RequestOp large = PutOp("a", std::string(5000, 'v'));
+  etcdserverpb::RequestOp changed = AllMeteredKeys();
+  changed.mutable_request_range()->set_min_mod_revision(42);
+  EXPECT_TRUE(fits({large, RangeOp("k10"), changed}));
+  EXPECT_FALSE(fits({large, RangeOp("a")}));
+  EXPECT_FALSE(fits({PutOp("k5", std::string(5000, 'v')), changed}));
+  etcdserverpb::RequestOp touch = PutOp("k10", "");
+  touch.mutable_request_put()->set_ignore_value(true);
+  EXPECT_FALSE(fits({touch, changed, changed, changed}));
+}
+
 TEST(CappedWrite, IsAppliedAsByOlderMembersUntilTheVersionIsAgreed) {
   MeteredReplica replica(100'000, true);
   replica.protocol = kCappedWritesVersion - 1;
