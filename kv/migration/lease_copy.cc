@@ -59,12 +59,17 @@ absl::StatusOr<int64_t> LeaseCopy::Ensure(Fiber& fiber, int64_t id) {
   if (granted.ok()) {
     granted_[id] = {Seconds(lease.grantedttl()), asked};
     granted_[id].NoteSourceTtl(lease.ttl(), fiber.now());
-    grant_revisions_[id] = answer.header().revision();
+    InTarget& known = in_target_[id];
+    known.NoteEnded(fiber.now());
+    known.NoteKept(asked, Seconds(lease.grantedttl()));
+    known.grant_revision = answer.header().revision();
     return id;
   }
   if (!absl::StrContains(granted.message(), "lease already exists")) return granted;
-  // From an earlier run: nobody knows how much time it has left, so it is renewed first.
-  const Duration ttl = Seconds(lease.grantedttl());
+  // From an earlier run: it may have little time left, so it is renewed first.
+  ASSIGN_OR_RETURN(const auto existing, ReadLease(fiber, target_, id));
+  const Duration ttl =
+      Seconds(existing.grantedttl() > 0 ? existing.grantedttl() : lease.grantedttl());
   granted_[id] = {ttl, asked + -ttl};
   return id;
 }
@@ -95,12 +100,37 @@ void LeaseCopy::DropIdle(Fiber& fiber, std::vector<int64_t>& ids) {
   std::erase_if(ids, [&](int64_t id) { return granted_.at(id).idle_until.has_value(); });
 }
 
-absl::StatusOr<bool> LeaseCopy::HasEndedSince(Fiber& fiber, int64_t id, int64_t revision) {
+absl::StatusOr<bool> LeaseCopy::HasExpiredSince(Fiber& fiber, int64_t id, int64_t revision) {
   if (id == 0) return false;
-  const auto grant = grant_revisions_.find(id);
-  if (grant != grant_revisions_.end() && grant->second >= revision) return true;
-  ASSIGN_OR_RETURN(const auto lease, ReadLease(fiber, target_, id));
-  return lease.grantedttl() <= 0;
+  InTarget& known = in_target_[id];
+  if (known.grant_revision < revision) {
+    ASSIGN_OR_RETURN(const auto at_target, ReadLease(fiber, target_, id));
+    if (at_target.grantedttl() > 0) return false;
+    known.NoteEnded(fiber.now());
+  }
+  if (!known.was_revoked) return true;
+  ASSIGN_OR_RETURN(const auto at_source, ReadLease(fiber, source_, id));
+  return at_source.ttl() <= 0;
+}
+
+absl::Status LeaseCopy::CheckTtls(Fiber& fiber) {
+  absl::Status checked;
+  auto next = granted_.cbegin();
+  const size_t readers = std::min(granted_.size(), kTogether());
+  fiber::RunInParallel(fiber, "migration.leases", readers, [&](Fiber& own, size_t) {
+    while (checked.ok() && next != granted_.cend()) {
+      const auto& [id, granted] = *next++;
+      const auto lease = ReadLease(own, source_, id);
+      checked.Update(lease.status());
+      if (!lease.ok() || Seconds(lease->grantedttl()) <= granted.ttl) continue;
+      checked.Update(absl::FailedPreconditionError(absl::StrCat(
+          "a lease id was reused with a longer TTL in ", source_.name(),
+          ", so its keys would expire too early in the target. With the target's --endpoints, run "
+          "`lockstep lease revoke ",
+          absl::Hex(static_cast<uint64_t>(id)), "`. Then import again with --replace")));
+    }
+  });
+  return checked;
 }
 
 absl::Status LeaseCopy::Renew(Fiber& fiber, bool is_last) {
@@ -146,8 +176,10 @@ absl::Status LeaseCopy::Renew(Fiber& fiber, bool is_last) {
     }
     if (answer.ttl() > 0) {
       granted_[answer.id()].renewed = asked;
+      in_target_[answer.id()].NoteKept(asked, Seconds(answer.ttl()));
     } else {
-      // It ended in the target, and its keys with it. The last comparison brings them back.
+      // If it has expired in the target, the last comparison brings its keys back.
+      in_target_[answer.id()].NoteEnded(fiber.now());
       granted_.erase(answer.id());
     }
   }
@@ -164,7 +196,7 @@ absl::StatusOr<bool> LeaseCopy::RevokeIfUnused(Fiber& fiber, int64_t id) {
   const absl::Status revoked =
       target_.Call(fiber, "/etcdserverpb.Lease/LeaseRevoke", request, answer);
   if (!absl::IsNotFound(revoked)) RETURN_IF_ERROR(revoked);
-  grant_revisions_.erase(id);
+  in_target_.erase(id);
   return true;
 }
 

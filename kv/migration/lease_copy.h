@@ -38,9 +38,13 @@ class LeaseCopy final {
   // source is left to run down too, except in the last call.
   absl::Status Renew(Fiber& fiber, bool is_last = false);
 
+  // FAILED_PRECONDITION if an id was reused, so that the target has a shorter TTL than the source.
+  absl::Status CheckTtls(Fiber& fiber);
+
   LeaseExpiry& expiry() { return expiry_; }
   // Whether the lease has ended in the target since that revision, even if it was granted again.
-  absl::StatusOr<bool> HasEndedSince(Fiber& fiber, int64_t id, int64_t revision);
+  // False if a client has revoked it only there.
+  absl::StatusOr<bool> HasExpiredSince(Fiber& fiber, int64_t id, int64_t revision);
 
   // Whether a write was refused because its lease had ended in the target. Forget, and everything
   // is granted again.
@@ -57,6 +61,16 @@ class LeaseCopy final {
     void NoteSourceTtl(int64_t seconds, MonoTime now);
   };
 
+  struct InTarget final {
+    int64_t grant_revision = 0;
+    MonoTime kept_until;  // it cannot expire earlier
+    bool was_revoked = false;
+
+    // The target's clock may run faster.
+    void NoteKept(MonoTime asked, Duration ttl) { kept_until = asked + (ttl - ttl / 8); }
+    void NoteEnded(MonoTime now) { was_revoked |= now < kept_until; }
+  };
+
   // Those that have lived a third of their time.
   std::vector<int64_t> Stale(MonoTime now) const;
   void DropIdle(Fiber& fiber, std::vector<int64_t>& ids);
@@ -66,9 +80,9 @@ class LeaseCopy final {
   SteadyClient& source_;
   SteadyClient& target_;
   const std::function<void(std::string)> say_;
-  std::map<int64_t, Granted> granted_;          // by id
-  MonoTime looked_;                             // when Renew was called last
-  std::map<int64_t, int64_t> grant_revisions_;  // by id; outlives Forget
+  std::map<int64_t, Granted> granted_;     // by id
+  MonoTime looked_;                        // when Renew was called last
+  std::map<int64_t, InTarget> in_target_;  // by id; outlives Forget
   LeaseExpiry expiry_{source_, target_};
   bool is_unsupported_ = false;
 };

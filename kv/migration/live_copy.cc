@@ -267,7 +267,11 @@ absl::Status LiveCopy::Run(Fiber& fiber, fiber::Event& stopped) {
                           " key(s) have expired in the source. The target keeps them until their "
                           "leases expire there, because their holders may have moved"));
       }
-      RETURN_IF_ERROR(keys_.CheckNoneIsForeign());
+      absl::Status foreign = keys_.CheckNoneIsForeign();
+      absl::Status ttls = leases_.CheckTtls(fiber);
+      if (!foreign.ok() && !ttls.ok()) say_(absl::StrCat("warning: ", ttls.message()));
+      if (!foreign.ok()) return foreign;
+      if (!ttls.ok()) return ttls;
       say_(
           absl::StrCat("all ", copied->keys, " keys are equal, as of revision ", copied->revision));
       return absl::OkStatus();

@@ -38,6 +38,7 @@ absl::Status SteadyClient::Call(Fiber& fiber, std::string_view method,
     }
     if (!IsPassing(answer.last) || fiber.now() > deadline)
       return Named(client::StatusOf(answer.last));
+    ++retries_;
     connection_.Leave(answer.endpoint);
     fiber.SleepFor(client::BackoffPause(round));
   }

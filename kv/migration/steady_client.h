@@ -2,6 +2,7 @@
 #ifndef LOCKSTEP_KV_MIGRATION_STEADY_CLIENT_H_
 #define LOCKSTEP_KV_MIGRATION_STEADY_CLIENT_H_
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -33,12 +34,15 @@ class SteadyClient final {
 
   client::Connection& connection() { return connection_; }
   const std::string& name() const { return name_; }
+  // How many requests were sent again, and so may have been carried out twice.
+  uint64_t retries() const { return retries_; }
 
   static constexpr Duration kAnswerTimeout = Seconds(10);
 
  private:
   client::Connection& connection_;
   const std::string name_;
+  uint64_t retries_ = 0;
 };
 
 }  // namespace lockstep::kv

@@ -33,7 +33,7 @@ absl::StatusOr<bool> TargetKeys::Observe(Fiber& fiber, const std::string& key,
   if (found == nullptr) {
     if (own == own_.end()) return true;
     ASSIGN_OR_RETURN(const bool has_expired,
-                     leases_.HasEndedSince(fiber, own->second.lease, own->second.revision));
+                     leases_.HasExpiredSince(fiber, own->second.lease, own->second.revision));
     if (has_expired) {
       NoteDeletion(key);
       return true;

@@ -54,28 +54,31 @@ absl::Status WriteBatch::SendSome(Fiber& fiber) {
     op.mutable_request_put()->set_lease(value->lease);
   }
   etcdserverpb::TxnResponse answer;
+  const uint64_t retries = target_.retries();
   RETURN_IF_ERROR(target_.Call(fiber, "/etcdserverpb.KV/Txn", txn, answer));
+  const bool was_retried = target_.retries() > retries;
   for (const etcdserverpb::Compare& guard : txn.compare()) {
     if (answer.succeeded()) {
       NoteWritten(guard.key(), answer.header().revision());
     } else {
-      RETURN_IF_ERROR(Reconcile(fiber, guard.key()));
+      RETURN_IF_ERROR(Reconcile(fiber, guard.key(), was_retried));
     }
   }
   return absl::OkStatus();
 }
 
-absl::Status WriteBatch::Reconcile(Fiber& fiber, const std::string& key) {
+absl::Status WriteBatch::Reconcile(Fiber& fiber, const std::string& key, bool was_retried) {
   etcdserverpb::RangeRequest request;
   request.set_key(key);
   etcdserverpb::RangeResponse answer;
   RETURN_IF_ERROR(target_.Call(fiber, kRangeMethod, request, answer));
   const mvccpb::KeyValue* const found = answer.kvs().empty() ? nullptr : &answer.kvs(0);
   const std::optional<Value>& wanted = writes_.at(key);
-  // An earlier attempt may have succeeded without an answer.
+  // An earlier attempt may have succeeded without an answer. Otherwise an equal value is another
+  // client's, such as a counter that was raised on both sides.
   if (found == nullptr && !wanted) {
     NoteWritten(key, 0);
-  } else if (found != nullptr && wanted && found->value() == wanted->bytes &&
+  } else if (was_retried && found != nullptr && wanted && found->value() == wanted->bytes &&
              found->lease() == wanted->lease) {
     NoteWritten(key, found->mod_revision());
   } else {

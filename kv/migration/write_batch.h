@@ -36,7 +36,7 @@ class WriteBatch final {
   // Sends one transaction, and removes the writes that are dealt with.
   absl::Status SendSome(Fiber& fiber);
   // Reads a key of a transaction whose comparisons failed.
-  absl::Status Reconcile(Fiber& fiber, const std::string& key);
+  absl::Status Reconcile(Fiber& fiber, const std::string& key, bool was_retried);
   void NoteWritten(const std::string& key, int64_t revision);
 
   SteadyClient& target_;

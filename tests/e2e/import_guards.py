@@ -87,6 +87,49 @@ def writes_of_a_client_that_moved_early_are_kept(tools, directory):
         check(holds(target, changed="v", deleted="v", later="v"), "--replace left a difference")
 
 
+def lease_key(node, name, lease, ttl):
+    must(node, "lease/grant", ID=lease, TTL=ttl)
+    must(node, "kv/put", key=encode("k/" + name), value=encode("v"), lease=lease)
+
+
+def an_equal_write_and_a_revoke_are_kept_but_an_expiry_is_repaired(tools, directory):
+    with serving(tools.serve, directory, "old") as source, serving(tools.serve, directory, "new") as target:
+        def renew():
+            return run([tools.lockstep, "lease", "keep-alive", "--once", "2", "--endpoints", source.client]).returncode == 0
+
+        lease_key(source, "released", 1, 600)
+        with importing(tools, source, target) as process:
+            await_copy(process)
+            must(target, "lease/revoke", ID=1)
+            write(target, "equal")
+            write(source, "equal")
+            lease_key(source, "held", 2, 5)
+            wait_until("the copy", lambda: renew() and holds(target, equal="v", held="v"))
+            process.send_signal(signal.SIGSTOP)
+            wait_until("the expiry", lambda: renew() and holds(target, equal="v"))
+            must(source, "kv/deleterange", key=encode("k/equal"))
+            process.send_signal(signal.SIGCONT)
+            process.send_signal(signal.SIGINT)
+            wait_until("the end", lambda: renew() and process.poll() is not None)
+            check_end(process, 1, "changed 2 key(s)")
+        check(holds(target, equal="v", held="v"), "the copy is wrong")
+
+
+def a_reused_lease_id_does_not_shorten_the_life_of_keys(tools, directory):
+    with serving(tools.serve, directory, "old") as source, serving(tools.serve, directory, "new") as target:
+        lease_key(source, "a", 1, 300)
+        import_all(tools, source, target)
+        must(source, "lease/revoke", ID=1)
+        lease_key(source, "a", 1, 6000)
+        with importing(tools, source, target, "--replace") as process:
+            await_copy(process)
+            process.send_signal(signal.SIGINT)
+            check_end(process, 1, "`lockstep lease revoke 1`")
+        must(target, "lease/revoke", ID=1)
+        import_all(tools, source, target, "--replace")
+        check(must(target, "lease/timetolive", ID=1)["grantedTTL"] == "6000", "the old TTL was kept")
+
+
 def keys_behind_a_login_are_not_copied_into_the_open(tools, directory):
     def enable_auth(node):
         must(node, "auth/user/add", name="root", password="p")
@@ -156,8 +199,7 @@ def the_lock_of_a_holder_that_moved_is_kept(tools, directory):
         with importing(tools, source, target) as process:
             await_copy(process)
             for lease, name in enumerate(("moved", "dead"), 1):
-                must(source, "lease/grant", ID=lease, TTL=5)
-                must(source, "kv/put", key=encode("k/" + name), value=encode("v"), lease=lease)
+                lease_key(source, name, lease, 5)
             wait_until("the copy", lambda: renew(source) and holds(target, moved="v", dead="v"))
             wait_until("the expiry", lambda: renew(target) and holds(source))
             write(source, "dead", value="successor")
@@ -203,4 +245,5 @@ def a_restore_is_told_from_a_compaction(tools, directory):
 if __name__ == "__main__":
     main([writes_of_a_client_that_moved_early_are_kept, keys_behind_a_login_are_not_copied_into_the_open,
           keys_behind_a_certificate_are_not_copied_into_the_open, the_copy_outlives_a_source_that_returns_without_its_data,
-          the_lock_of_a_holder_that_moved_is_kept, a_restore_is_told_from_a_compaction])
+          the_lock_of_a_holder_that_moved_is_kept, a_restore_is_told_from_a_compaction,
+          an_equal_write_and_a_revoke_are_kept_but_an_expiry_is_repaired, a_reused_lease_id_does_not_shorten_the_life_of_keys])

@@ -136,8 +136,6 @@ void LiveMigration(ApiScript& api) {
   }
   api.node = kCopyTarget;
   api.Refused("Lease/LeaseRevoke", Numbers(3), kv::kLeaseNotFound);
-  // The last comparison repairs what the target has lost.
-  if (api.Chance(60)) api.Succeed("Lease/LeaseRevoke", Numbers(2));
   api.node = kCopySource;
   ChangeSource(api);
   stopped.Set();
@@ -211,7 +209,8 @@ std::map<std::string, std::string> ValuesAt(ApiScript& api, size_t node) {
 void MigrationBesideAClient(ApiScript& api) {
   api.Start();
   api.Start();
-  for (const int64_t id : {1, 2, 3}) api.Succeed("Lease/LeaseGrant", LeaseOf(id, 600));
+  for (const int64_t id : {1, 2, 3, 4}) api.Succeed("Lease/LeaseGrant", LeaseOf(id, 600));
+  api.Put("released", "v", 4);
   api.Put("leased", "v", 3);
   api.Put("deleted", "v", api.Between(0, 1));
   CopyEndpoints from(api, kCopySource), to(api, kCopyTarget);
@@ -226,6 +225,7 @@ void MigrationBesideAClient(ApiScript& api) {
   ExpectCopied(api);
   api.node = kCopyTarget;
   api.Succeed("KV/DeleteRange", RangeOf("deleted"));
+  api.Succeed("Lease/LeaseRevoke", Numbers(4));
   api.Put("attached", "early", 3);
   std::map<std::string, std::string> expected = {{"attached", "early"}};
   for (int round = 0; round < 5; ++round) {
@@ -240,10 +240,11 @@ void MigrationBesideAClient(ApiScript& api) {
   stopped.Set();
   while (scope.size() > 0) api.Sleep(Seconds(1));
   api.Require(
-      absl::StrContains(ended.message(), absl::StrCat("changed ", expected.size() + 1, " key")),
+      absl::StrContains(ended.message(), absl::StrCat("changed ", expected.size() + 2, " key")),
       "an error that counts the client's keys, not " + ended.ToString());
   expected.merge(ValuesAt(api, kCopySource));
   expected.erase("deleted");
+  expected.erase("released");
   api.Require(ValuesAt(api, kCopyTarget) == expected,
               "the client's changes, over the source's keys");
 }
