@@ -47,6 +47,7 @@ struct WriteFlags final {
   std::string expire_after_write;
   std::string versions;
   std::string append_only;
+  std::string merge_fields;
   std::optional<std::string> only;
   std::optional<std::string> schema;
   std::string schema_action;
@@ -124,6 +125,7 @@ absl::Status ChangePolicy(const WriteFlags& flags, docs::CollectionPolicy& polic
       return absl::InvalidArgumentError("--versions: needs a number or 'default'");
     policy.versions_max = versions;
   }
+  if (!flags.merge_fields.empty()) policy.merge_fields = flags.merge_fields == "on";
   if (!flags.append_only.empty()) policy.append_only = flags.append_only == "on";
   if (flags.schema) {
     ASSIGN_OR_RETURN(policy.schema, ParseJsonFlag("--schema", flags.schema));
@@ -294,6 +296,9 @@ Command AddPolicy(CLI::App& docs) {
   app->add_option("--expire-after", flags->expire_after_write,
                   "Documents expire this long after their last write");
   app->add_option("--append-only", flags->append_only, "Reject updates and deletes")
+      ->check(CLI::IsMember({"on", "off"}));
+  app->add_option("--merge-fields", flags->merge_fields,
+                  "Merge concurrent changes of a synced document by field")
       ->check(CLI::IsMember({"on", "off"}));
   AddJson(*app, "--schema", flags->schema, "JSON Schema that documents must match ({} removes it)");
   app->add_option("--schema-action", flags->schema_action,

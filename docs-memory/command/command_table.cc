@@ -154,8 +154,9 @@ constexpr FieldRule kListCollectionsFields[] = {{"listCollections", kAny, true},
                                                 {"filter", kDocument}};
 // As CollectionPolicy::Describe says it, and `lockstep docs policy` prints it.
 constexpr FieldRule kPolicyFields[] = {
-    {"history_ms", kCount}, {"versions_max", kCount}, {"expire_after_ms", kCount},
-    {"append_only", kBool}, {"schema", kDocument},    {"schema_warns", kBool},
+    {"history_ms", kCount},  {"versions_max", kCount}, {"expire_after_ms", kCount},
+    {"append_only", kBool},  {"schema", kDocument},    {"schema_warns", kBool},
+    {"merge_fields", kBool},
 };
 constexpr FieldRule kSetPolicyFields[] = {
     {"setPolicy", kString, true},

@@ -144,6 +144,7 @@ absl::Status RunSetPolicy(CommandContext& context, const CommandCall& call, Writ
   policy.history_ms = fields.OptionalCount("history_ms");
   policy.versions_max = fields.OptionalCount("versions_max");
   policy.expire_after_ms = fields.OptionalCount("expire_after_ms");
+  policy.merge_fields = fields.Bool("merge_fields");
   policy.append_only = fields.Bool("append_only");
   policy.schema = fields.Inner("schema");
   policy.schema_warns = fields.Bool("schema_warns");

@@ -13,10 +13,10 @@ namespace {
 
 int HttpStatusOf(std::string_view code) {
   static constexpr std::pair<std::string_view, int> kStatuses[] = {
-      {"E_TENANT", 403},    {"E_FORBIDDEN", 403},   {"E_REV_MISMATCH", 409},
-      {"E_CONTENDED", 409}, {"E_APPEND_ONLY", 409}, {"E_DOC_TOO_LARGE", 413},
-      {"E_TOO_LARGE", 413}, {"E_SCHEMA", 422},      {"E_QUERY_LIMIT", 422},
-      {"E_REQUEST_ID", 422}};
+      {"E_TENANT", 403},     {"E_FORBIDDEN", 403},   {"E_REV_MISMATCH", 409},
+      {"E_CONTENDED", 409},  {"E_APPEND_ONLY", 409}, {"E_DOC_TOO_LARGE", 413},
+      {"E_TOO_LARGE", 413},  {"E_SCHEMA", 422},      {"E_QUERY_LIMIT", 422},
+      {"E_REQUEST_ID", 422}, {"E_UPGRADE", 409}};
   for (const auto& [name, status] : kStatuses) {
     if (name == code) return status;
   }

@@ -4,8 +4,10 @@
 
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/hub/hub_audit.h"
+#include "docs-memory/hub/hub_merge.h"
 #include "docs-memory/sync/definitions.h"
 #include "framework/base/status_macros.h"
+#include "framework/machine/machine_version.h"
 
 namespace lockstep::docs {
 namespace {
@@ -82,8 +84,14 @@ absl::StatusOr<Document> ReadHubCatalog(Fiber& fiber, const machine::StoreView& 
   if (!request.changes.empty() && !context.claims.filters.empty())
     return ApiError("E_FORBIDDEN",
                     "a token with registered filters cannot change shared definitions");
-  for (const auto& [name, spec] : request.changes)
+  for (const auto& [name, spec] : request.changes) {
     RETURN_IF_ERROR(NormalizeSpec(name, spec).status());
+    if (!spec.Find("merge_fields")) continue;
+    // Older replicas could not read the policy when they apply a write.
+    ASSIGN_OR_RETURN(const uint32_t version, machine::ReadMachineVersion(fiber, view));
+    if (version < kHubMergeVersion)
+      return ApiError("E_UPGRADE", "merge_fields needs `lockstep upgrade finish` at the hub");
+  }
   ASSIGN_OR_RETURN(const Definitions definitions, LoadDefinitions(fiber, view, request.scope));
   return CatalogAnswer(context, definitions);
 }
@@ -121,6 +129,14 @@ absl::StatusOr<CollectionPolicy> ReadSharedPolicy(Fiber& fiber, const machine::S
       auto row, view.Get(fiber, machine::Column::kPrimary, DefinitionKey(scope, {collection, ""})));
   if (!row) return CollectionPolicy();
   return ParsePolicySpec(Document::FromBytes(*std::move(row)));
+}
+
+absl::StatusOr<bool> HasSharedIndex(Fiber& fiber, const machine::StoreView& view,
+                                    std::string_view scope, const std::string& collection,
+                                    const std::string& index) {
+  ASSIGN_OR_RETURN(const auto row, view.Get(fiber, machine::Column::kPrimary,
+                                            DefinitionKey(scope, {collection, index})));
+  return row.has_value();
 }
 
 }  // namespace lockstep::docs

@@ -32,6 +32,10 @@ absl::StatusOr<CollectionPolicy> ReadSharedPolicy(Fiber& fiber, const machine::S
                                                   std::string_view scope,
                                                   const std::string& collection);
 
+absl::StatusOr<bool> HasSharedIndex(Fiber& fiber, const machine::StoreView& view,
+                                    std::string_view scope, const std::string& collection,
+                                    const std::string& index);
+
 }  // namespace lockstep::docs
 
 #endif  // LOCKSTEP_DOCS_MEMORY_HUB_HUB_CATALOG_H_

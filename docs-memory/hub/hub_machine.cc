@@ -17,6 +17,7 @@
 #include "docs-memory/hub/hub_epoch.h"
 #include "docs-memory/hub/hub_keys.h"
 #include "docs-memory/hub/hub_lineage.h"
+#include "docs-memory/hub/hub_merge.h"
 #include "docs-memory/hub/hub_push.h"
 #include "docs-memory/hub/hub_read.h"
 #include "docs-memory/hub/hub_receipt.h"
@@ -648,6 +649,7 @@ absl::StatusOr<HubReply> HubMachine::Push(Fiber& fiber, const HubCall& call,
                                                  ScopeOf(request->tenant, request->space)));
   }
   HubPush push(store, policy, epoch, now_ms, std::move(filters));
+  if (context.machine_version() >= kHubMergeVersion) push.MergeConcurrentChanges();
   ASSIGN_OR_RETURN(PushOutcome outcome, push.Run(fiber, *request, revisions));
   if (!outcome.refusal.code.empty()) return refuse(Refuse(outcome.refusal));
   NoteDue(outcome.due_ms);
@@ -806,7 +808,7 @@ absl::Status HubMachine::Load(Fiber&, const machine::StoreView&) {
   return absl::OkStatus();
 }
 
-uint32_t HubMachine::HighestMachineVersion() const { return kHubUsersVersion; }
+uint32_t HubMachine::HighestMachineVersion() const { return kHubMergeVersion; }
 
 absl::Status HubMachine::MigrateToMachineVersion(Fiber& fiber, uint32_t version,
                                                  machine::ApplyContext& context) {

@@ -7,6 +7,7 @@
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/bson/parse.h"
+#include "docs-memory/hub/hub_merge.h"
 #include "docs-memory/hub/mutants.h"
 #include "docs-memory/store/bookkeeping.h"
 #include "docs-memory/store/catalog.h"
@@ -311,7 +312,19 @@ absl::Status HubPush::Apply(Fiber& fiber, const PushChange& change, const std::s
   }
   verdict.verdict = Verdict::kApplied;
   verdict.sequence = ++counts_.last;
-  return changes_.Apply(fiber, scope_, key, edit, counts_.last, document);
+  std::vector<Edit> merged;
+  if (merges_) {
+    const auto may_access = [this](const Head& head) {
+      return !filters_->RefusalOf({head, {}, {}}, {});
+    };
+    const uint64_t writer = WriterOf(1, epoch_ + counts_.last);  // as for the JSON API
+    ASSIGN_OR_RETURN(merged, PlanMerge(fiber, store_,
+                                       {scope_, document, edit, change.merge, writer, may_access}));
+  }
+  RETURN_IF_ERROR(changes_.Apply(fiber, scope_, key, edit, counts_.last, document));
+  for (const Edit& next : merged)
+    RETURN_IF_ERROR(changes_.Apply(fiber, scope_, key, next, ++counts_.last, document));
+  return absl::OkStatus();
 }
 
 absl::Status HubPush::Confirm(Fiber& fiber, uint64_t confirmed) {

@@ -52,6 +52,9 @@ class HubPush final {
         filters_(std::move(filters)),
         changes_(store, policy, now_ms) {}
 
+  // From kHubMergeVersion on. REQUIRES: `filters`.
+  void MergeConcurrentChanges() { merges_ = true; }
+
   absl::StatusOr<PushOutcome> Run(Fiber& fiber, const PushRequest& request,
                                   RevisionClock& revisions);
 
@@ -80,6 +83,7 @@ class HubPush final {
   const uint64_t epoch_;
   const int64_t now_ms_;
   const std::optional<TokenFilters> filters_;
+  bool merges_ = false;
   std::string scope_;
   uint64_t node_id_ = 0;
   HubNode node_;

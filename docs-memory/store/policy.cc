@@ -38,6 +38,7 @@ Document CollectionPolicy::Describe() const {
   if (append_only) writer.AppendBool("append_only", true);
   if (!schema.empty()) writer.Append("schema", schema.ref());
   if (schema_warns) writer.AppendBool("schema_warns", true);
+  if (merge_fields) writer.AppendBool("merge_fields", true);
   if (is_dropped) writer.AppendBool("dropped", true);
   writer.Finish();
   return Document::FromBytes(std::move(bytes));
@@ -53,6 +54,7 @@ CollectionPolicy CollectionPolicy::FromDocument(std::string_view document) {
   if (const auto schema = FindField(document, "schema"))
     policy.schema = Document::FromBytes(std::string(schema->bytes));
   policy.schema_warns = FindField(document, "schema_warns").has_value();
+  policy.merge_fields = FindField(document, "merge_fields").has_value();
   policy.is_dropped = FindField(document, "dropped").has_value();
   return policy;
 }

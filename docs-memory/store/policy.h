@@ -24,6 +24,8 @@ struct CollectionPolicy final {
   // Set by the command `drop` and cleared by an insert. The catalog keeps the entry for history and
   // sync.
   bool is_dropped = false;
+  // The hub merges concurrent changes of a document by field. Memories merge without this.
+  bool merge_fields = false;
 
   bool operator==(const CollectionPolicy&) const = default;
   // E_POLICY: a number that makes no sense; E_SCHEMA, E_REGEX.

@@ -7,6 +7,7 @@
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/store/applier.h"
 #include "docs-memory/store/bookkeeping.h"
+#include "docs-memory/store/merge_request.h"
 #include "docs-memory/store/mutants.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
@@ -28,12 +29,24 @@ absl::StatusOr<std::optional<Mutation>> QueuedAt(Fiber& fiber, const machine::St
   return std::optional<Mutation>(std::move(mutation));
 }
 
-void PutQueued(uint64_t number, const Mutation& mutation, Change& change) {
+void PutQueued(uint64_t number, const Mutation& mutation, Change& change,
+               std::string merge_request = "") {
   std::string row;
   EncodeMutation(mutation, row);
   change.writes.push_back({Column::kHistory, QueueKey(number), std::move(row)});
-  change.writes.push_back(
-      {Column::kHistory, QueuedOfKey(mutation.collection, KeyOf(mutation.id), number), ""});
+  change.writes.push_back({Column::kHistory,
+                           QueuedOfKey(mutation.collection, KeyOf(mutation.id), number),
+                           std::move(merge_request)});
+}
+
+// Writes a queued change again, with its merge request.
+absl::Status PutQueuedAs(Fiber& fiber, const machine::StoreView& view, uint64_t number,
+                         const QueuedChange& queued, Change& change) {
+  const Mutation& mutation = queued.mutation;
+  const std::string key = QueuedOfKey(mutation.collection, KeyOf(mutation.id), queued.number);
+  ASSIGN_OR_RETURN(const auto merge_request, view.Get(fiber, Column::kHistory, key));
+  PutQueued(number, mutation, change, merge_request.value_or(""));
+  return absl::OkStatus();
 }
 
 void DropQueued(uint64_t number, const Mutation& mutation, Change& change) {
@@ -75,8 +88,9 @@ absl::Status PrepareRequeue(Fiber& fiber, const machine::StoreView& view, SyncSt
                             Change& change) {
   const uint32_t collection = change.mutation.collection;
   const std::string id = KeyOf(change.mutation.id);
-  ASSIGN_OR_RETURN(std::vector<Mutation> versions, DecodeBatch(change.mutation.document));
+  ASSIGN_OR_RETURN(const std::vector<Mutation> versions, DecodeBatch(change.mutation.document));
   sync.queued += versions.size();
+  for (const Mutation& version : versions) PutQueued(sync.next_number++, version, change);
   const std::string prefix = QueuedOfPrefix(collection, id);
   const auto queue = view.NewIterator(Column::kHistory);
   for (queue->Seek(fiber, prefix); queue->Valid() && queue->key().starts_with(prefix);
@@ -85,10 +99,9 @@ absl::Status PrepareRequeue(Fiber& fiber, const machine::StoreView& view, SyncSt
     ASSIGN_OR_RETURN(auto queued, QueuedAt(fiber, view, number));
     if (!queued) return absl::DataLossError("documents: a queued change is missing");
     DropQueued(number, *queued, change);
-    versions.push_back(*std::move(queued));
+    PutQueued(sync.next_number++, *queued, change, std::string(queue->value()));
   }
   RETURN_IF_ERROR(queue->status());
-  for (const Mutation& version : versions) PutQueued(sync.next_number++, version, change);
   // Queued changes need a base. The kPull that follows fills it in.
   ASSIGN_OR_RETURN(const auto base, view.Get(fiber, Column::kHistory, BaseKey(collection, id)));
   if (!base) {
@@ -231,7 +244,12 @@ absl::Status Applier::PrepareQueued(Fiber& fiber, const machine::StoreView& view
     EncodeHeads(base, row);
     change.writes.push_back({Column::kHistory, base_key, std::move(row)});
   }
-  PutQueued(sync.next_number, mutation, change);
+  std::string merge_request;
+  if (const auto rules = MergeRulesOf(info); rules && old_row && !KeepsTimeOfBase(mutation)) {
+    ASSIGN_OR_RETURN(const Record old, DecodeRecord(*old_row));
+    merge_request = MakeMergeRequest(*rules, HeadOf(old), EditOf(mutation).head).bytes();
+  }
+  PutQueued(sync.next_number, mutation, change, std::move(merge_request));
   ++sync.next_number;
   ++sync.queued;
   change.sync = std::move(sync);
@@ -456,7 +474,7 @@ absl::Status Applier::PrepareRestamp(Fiber& fiber, const machine::StoreView& vie
     rename(one.mutation.rev);
     rename(one.mutation.base);
     for (Revision& rev : one.mutation.resolves) rename(rev);
-    PutQueued(one.number, one.mutation, change);
+    RETURN_IF_ERROR(PutQueuedAs(fiber, view, one.number, one, change));
   }
   // Documents that are nobody else's business may be ahead of time, too; the next change of such a
   // one must be later than it.
@@ -480,7 +498,8 @@ absl::Status Applier::PrepareRejoin(Fiber& fiber, const machine::StoreView& view
   SyncState sync = state_.sync;
   sync.next_number = 1;
   for (const QueuedChange& one : queued) DropQueued(one.number, one.mutation, change);
-  for (const QueuedChange& one : queued) PutQueued(sync.next_number++, one.mutation, change);
+  for (const QueuedChange& one : queued)
+    RETURN_IF_ERROR(PutQueuedAs(fiber, view, sync.next_number++, one, change));
   change.sync = std::move(sync);
   return absl::OkStatus();
 }

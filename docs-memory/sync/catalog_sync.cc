@@ -26,7 +26,7 @@ MergeStep MergeStepOf(const Document& base, const Document& local, const Documen
 
 bool NeedsNewerHub(const Document& spec) {
   const auto language = spec.Find("language");
-  return language && language->string() != "english";
+  return (language && language->string() != "english") || spec.Find("merge_fields");
 }
 
 // Agent memory creates these in every store that needs them, so nobody misses them.

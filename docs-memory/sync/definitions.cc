@@ -109,13 +109,14 @@ absl::StatusOr<IndexDefinition> ParseIndexSpec(const std::string& name, const Do
 }
 
 absl::StatusOr<CollectionPolicy> ParsePolicySpec(const Document& spec) {
-  RETURN_IF_ERROR(
-      CheckSpecFields(spec, {"expire_after_ms", "append_only", "schema", "schema_warns"}));
+  RETURN_IF_ERROR(CheckSpecFields(
+      spec, {"expire_after_ms", "append_only", "schema", "schema_warns", "merge_fields"}));
   Fields fields(spec.view());
   CollectionPolicy policy;
   if (fields.Has("expire_after_ms"))
     policy.expire_after_ms = static_cast<int64_t>(fields.Number("expire_after_ms"));
   policy.append_only = fields.BoolOr("append_only", false);
+  policy.merge_fields = fields.BoolOr("merge_fields", false);
   policy.schema = fields.DocumentOr("schema", {});
   policy.schema_warns = fields.BoolOr("schema_warns", false);
   RETURN_IF_ERROR(fields.status());

@@ -224,6 +224,7 @@ Document Encode(const PushRequest& request) {
       const char* const op = change.edit.head.deleted ? "delete" : "put";
       writer.AppendString("op", change.is_skipped ? "skip" : op);
       if (change.is_oversized) writer.AppendBool("oversized", true);
+      if (!change.merge.empty()) writer.Append("merge", change.merge.ref());
       AppendDocument(writer, change.edit.head);
       AppendMeta(writer, change.edit.head);
       writer.End(one);
@@ -264,6 +265,9 @@ absl::StatusOr<PushRequest> DecodePushRequest(std::string_view envelope) {
     change.edit.head.deleted = op == "delete" || change.is_skipped;
     if (op != "put" && op != "resolve" && !change.edit.head.deleted) one.Fail("op", "is unknown");
     change.is_oversized = one.BoolOr("oversized", false);
+    // Older replicas ignore this field, so no value of it may fail the push.
+    if (const auto merge = FindField(value, "merge"); merge && merge->is(Type::kDocument))
+      change.merge = Document::FromBytes(std::string(merge->bytes));
     change.is_lossy = !TakeBody(one, change.edit.head);
     return one.status();
   });

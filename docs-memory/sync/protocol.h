@@ -39,6 +39,8 @@ struct PushChange final {
   bool is_skipped = false;    // there is no change of this number any more
   bool is_lossy = false;      // the document is not what its author hashed
   bool is_oversized = false;  // the document was left out, because of its size
+  // "merge": asks the hub to merge by field (docs/formats.md); {}: does not.
+  Document merge = {};
 };
 
 struct PushRequest final {

@@ -9,6 +9,7 @@
 #include "docs-memory/bson/error.h"
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/store/bookkeeping.h"
+#include "docs-memory/store/merge_request.h"
 #include "docs-memory/store/portable.h"
 #include "docs-memory/store/scope_change.h"
 #include "docs-memory/store/sync_reader.h"
@@ -360,7 +361,10 @@ absl::StatusOr<bool> Syncer::PushSome(Fiber& fiber) {
   request.epoch = KnownEpoch();
   request.lineage = read->state.sync.lineage.mark;
   request.checkpoint = read->state.sync.checkpoint;
-  for (QueuedChange& change : queued) request.changes.push_back(ChangeOf(*read, std::move(change)));
+  for (QueuedChange& change : queued) {
+    ASSIGN_OR_RETURN(Document merge, ReadMergeRequest(fiber, *read, change));
+    request.changes.emplace_back(ChangeOf(*read, std::move(change))).merge = std::move(merge);
+  }
   ++status_.requests;
   auto answer = push_client_.Push(fiber, request, fiber.now() + options_.timeout);
   if (answer.ok() && !IsPast(life)) {

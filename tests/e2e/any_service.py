@@ -92,7 +92,7 @@ def administer(tools, directory, command, service):
         members = json.loads(admin(tools, nodes, "member", "list", "-w", "json"))
         check({m["id"]: m["peer_urls"] for m in members} == {first_id: ["http://" + first.peer], second_id: ["http://" + nodes[1].peer]},
               members)
-        version = 4 if service == "hub" else 1
+        version = 5 if service == "hub" else 1
         check(f"state machine is at version {version}" in admin(tools, nodes, "upgrade", "finish"), "upgrade finish")
         check(service in admin(tools, nodes, "backup", "create", directory + "/backup"), "the backup does not name the service")
         admin(tools, nodes, "member", "remove", second_id)

@@ -1,8 +1,9 @@
-// {put: BODY, update: BODY, ...}: requests of the hub's JSON API. No request stops the state
-// machine, a refused one changes no document, and a store can read whatever was written.
+// {put: BODY, update: BODY, ...}: requests of the hub's JSON API, and a push. No request stops the
+// state machine, a refused one changes no document, and a store can read whatever was written.
 #include <string>
 
 #include "docs-memory/bson/utf8.h"
+#include "docs-memory/hub/hub_merge.h"
 #include "tests/docs-memory/hub/api_hub.h"
 #include "tests/fuzz/parts.h"
 
@@ -19,6 +20,11 @@ void Check(const Parts& parts) {
   hub.Run([&] {
     const Document first{{"_id", 1}, {"n", 1}, {"a", Value::Array({1, 2})}};
     hub.Call("put", {{"coll", "c"}, {"docs", Value::Array({first, Document{{"n", "x"}}})}});
+    if (const Document push = parts.Get("push"); !push.empty()) {
+      hub.version = kHubMergeVersion;
+      hub.Apply("push", push);
+      checkpoint();
+    }
     for (const char* what : {"catalog", "put", "update", "find", "aggregate", "delete"}) {
       const Document body = parts.Get(what);
       if (body.empty()) continue;

@@ -102,6 +102,8 @@ export interface Policy {
   versions_max?: number;
   expire_after_ms?: number;
   append_only?: boolean;
+  /** The hub merges concurrent changes of a document by field. */
+  merge_fields?: boolean;
   schema?: Document;
   schema_warns?: boolean;
 }

@@ -207,7 +207,7 @@ class Collection(Generic[D]):
         raise NotImplementedError('a collection cannot be renamed; copy it with aggregate([{"$merge": new_name}]), then drop it')
 
     def set_policy(self, /, **policy: Any) -> None:
-        """Replaces the whole policy: history_ms, versions_max, expire_after_ms, append_only, schema, schema_warns."""
+        """Replaces the whole policy: history_ms, versions_max, expire_after_ms, append_only, schema, schema_warns, merge_fields."""
         self._run({"setPolicy": self.name, "policy": policy})
 
     def history(self, id: Any) -> list[Document]:

@@ -1,0 +1,242 @@
+#include "docs-memory/hub/field_merge.h"
+
+#include <algorithm>
+#include <functional>
+#include <map>
+#include <set>
+#include <utility>
+
+#include "docs-memory/bson/compare.h"
+#include "docs-memory/bson/document_builder.h"
+#include "framework/base/check.h"
+
+namespace lockstep::docs {
+namespace {
+
+class FieldMerger final {
+ public:
+  explicit FieldMerger(const FieldMerge& merge) : merge_(merge), base_(merge.seen[0]) {
+    for (size_t i = 0; i < merge.versions.size(); ++i) Load(merge.versions[i], i);
+    if (!merge.edited.deleted) Load(merge.edited, merge.versions.size());
+  }
+
+  std::optional<std::vector<Head>> Run() {
+    size_t count = 1;
+    for (auto& [path, field] : fields_) {
+      field.values = MergeField(path, field.values);
+      count = std::max(count, field.values.size());
+    }
+    std::vector<Head> merged(count);
+    for (size_t rank = 0; rank < count; ++rank) {
+      merged[rank].document = WithVector(Assemble(top_, rank)).bytes();
+      merged[rank].expires_ms = MergeExpiry();
+    }
+    if (has_orphan_) return std::nullopt;
+    return merged;
+  }
+
+ private:
+  using Slot = std::optional<Value>;  // nothing: the field is missing
+  using Slots = std::vector<Slot>;
+  using Origin = std::pair<int64_t, Revision>;
+  struct Field final {
+    Slots values;  // one for each version and for the edit; after the merge, the distinct ones
+    std::vector<MergePath> children;
+  };
+
+  static uint64_t Hash(const Slot& slot) { return slot ? HashOfField(*slot) : kNoFieldHash; }
+  static bool Has(const Slots& values, uint64_t hash) {
+    return std::ranges::count(values, hash, Hash) > 0;
+  }
+  static bool Outranks(const Slot& a, const Slot& b) {
+    const int order = a && b ? Compare(*a, *b) : 0;
+    return order != 0 ? order > 0 : Hash(a) > Hash(b);
+  }
+  static Slot TextOf(const Slot& dated) {
+    const auto text = dated ? FindField(dated->ref(), "text") : std::nullopt;
+    return text ? Slot(*text) : std::nullopt;
+  }
+  bool IsMemoryField(const MergePath& path, std::string_view name) const {
+    return merge_.rules == MergeRules::kMemory && path[0] == name;
+  }
+
+  void Load(const Head& version, size_t index) {
+    SplitVersion split = SplitForMerge(merge_.rules, version.document);
+    for (auto& [path, value] : split.fields) {
+      Field& field = fields_[path];
+      if (field.values.empty()) {
+        const MergePath parent(path.begin(), path.end() - 1);
+        (parent.empty() ? top_ : fields_.at(parent).children).push_back(path);
+        field.values.resize(merge_.versions.size() + 1);
+      }
+      field.values[index] = std::move(value);
+    }
+    vectors_.emplace_back(&version, std::move(split.vector));
+  }
+
+  Slots MergeField(const MergePath& path, const Slots& loaded) const {
+    Slots values;
+    for (size_t i = 0; i < merge_.versions.size(); ++i) {
+      if (!Has(values, Hash(loaded[i]))) values.push_back(loaded[i]);
+    }
+    if (IsMemoryField(path, "text")) {
+      MergeText(path, loaded.back(), values);
+    } else if (!merge_.edited.deleted) {
+      Assign(path, loaded.back(), values);
+    }
+    // No user chooses a position, so nobody could resolve a conflict in it.
+    if (values.empty() || IsMemoryField(path, "position")) values.resize(1);
+    return values;
+  }
+
+  void Assign(const MergePath& path, const Slot& edited, Slots& values) const {
+    std::set<uint64_t> seen;
+    for (const FieldDigest& version : merge_.seen) {
+      if (&version == &base_ || !version.is_deleted()) seen.insert(version.Of(path));
+    }
+    const bool is_seen = seen.contains(Hash(edited));
+    if (is_seen && seen.size() == 1) return;
+    const bool is_tag = IsMemoryField(path, "tags");
+    if (is_tag && Hash(edited) == base_.Of(path) && values.size() == 1) return;
+    // Two authors who resolve one conflict in opposite ways still disagree.
+    const bool is_contested = is_seen && !is_tag && !std::ranges::all_of(seen, [&](uint64_t hash) {
+                                return Has(values, hash);
+                              });
+    std::erase_if(values, [&](const Slot& value) {
+      return Hash(value) == Hash(edited) || (!is_contested && seen.contains(Hash(value)));
+    });
+    values.insert(values.begin(), edited);
+    if (merge_.is_on_winner) return;
+    std::ranges::sort(values, Outranks);
+    if (merge_.history.empty()) return;
+    std::ranges::stable_sort(values, std::greater(), [&](const Slot& value) {
+      const Origin past = OriginOf(path, Hash(value));
+      const Origin now(merge_.edited.time_ms, merge_.edited.rev);
+      return Hash(value) == Hash(edited) && !is_seen ? std::max(past, now) : past;
+    });
+  }
+
+  // The last write that changed the field to that value.
+  Origin OriginOf(const MergePath& path, uint64_t hash) const {
+    const auto has_it = [&](const Revision& rev) {
+      const auto write = merge_.history.find(rev);
+      return write != merge_.history.end() && write->second.fields.Of(path) == hash;
+    };
+    Origin last;
+    for (const auto& [rev, write] : merge_.history) {
+      if (has_it(rev) && std::ranges::none_of(write.parents, has_it))
+        last = std::max(last, Origin(write.time_ms, rev));
+    }
+    return last;
+  }
+
+  void MergeText(const MergePath& path, const Slot& edited, Slots& values) const {
+    if (merge_.edited.deleted) {
+      std::erase_if(values, [&](const Slot& value) {
+        return TextOf(value) &&
+               std::ranges::count(merge_.seen, Hash(TextOf(value)), &FieldDigest::content) > 0;
+      });
+      return;
+    }
+    if (merge_.is_text_forgotten) {
+      values = {edited};
+      return;
+    }
+    // Any `revise` of an imported memory writes down its date, which is no change of the text.
+    const auto is_undated_base = [&](const Slot& value) {
+      const Slot text = TextOf(value);
+      return text && merge_.seen.size() == 1 &&
+             HashOfField(Document{{"text", *text}}.ref()) == base_.Of(path);
+    };
+    if (!is_undated_base(edited)) {
+      std::erase_if(values, is_undated_base);
+    } else if (std::ranges::none_of(values, is_undated_base)) {
+      return;
+    }
+    Assign(path, edited, values);
+    // The same correction on two devices differs only in its date.
+    const uint64_t text = Hash(TextOf(edited));
+    if (text == kNoFieldHash || text == base_.content()) return;
+    const auto is_same = [&](const Slot& value) { return Hash(TextOf(value)) == text; };
+    const auto first = std::ranges::find_if(values, is_same);
+    if (first != values.end())
+      values.erase(std::remove_if(first + 1, values.end(), is_same), values.end());
+  }
+
+  // A policy sets the expiry with every write, so two changes are no conflict: the later holds.
+  int64_t MergeExpiry() const {
+    const int64_t current = merge_.versions[0].expires_ms;
+    const int64_t edited = merge_.edited.expires_ms;
+    if (merge_.edited.deleted || edited == base_.expires_ms()) return current;
+    if (current == base_.expires_ms()) return edited;
+    return current == 0 || edited == 0 ? 0 : std::max(current, edited);
+  }
+
+  Document Assemble(const std::vector<MergePath>& paths, size_t rank) {
+    DocumentBuilder document;
+    for (const MergePath& path : paths) {
+      const Slot value = ValueAt(path, rank);
+      if (value && IsMemoryField(path, "text")) {
+        document.AddAll(Document::FromBytes(std::string(value->ref().bytes)));
+      } else if (value) {
+        document.Add(path.back(), *value);
+      }
+    }
+    return document.Build();
+  }
+
+  Value AssembleTags(const std::vector<MergePath>& paths, size_t rank) {
+    std::vector<Value> tags;
+    for (const MergePath& path : paths) {
+      if (Slot tag = ValueAt(path, rank)) tags.push_back(*std::move(tag));
+    }
+    std::ranges::sort(tags, [](const Value& a, const Value& b) { return Outranks(b, a); });
+    return BuildArray(tags);
+  }
+
+  Slot ValueAt(const MergePath& path, size_t rank) {
+    const Field& field = fields_.at(path);
+    const Slot& value = field.values[rank < field.values.size() ? rank : 0];
+    if (field.children.empty()) return value;
+    Value inner = IsMemoryField(path, "tags") ? AssembleTags(field.children, rank)
+                                              : Value(Assemble(field.children, rank));
+    if (CountElements(inner) == 0) return value;
+    has_orphan_ = has_orphan_ || (value && value->type() != inner.type());
+    return inner;
+  }
+
+  // Only a version with the same text has a vector that fits it.
+  Document WithVector(const Document& document) const {
+    const bool replaces_vector =
+        !merge_.edited.deleted &&
+        FindField(merge_.edited.document, "text") == document.Find("text") &&
+        HashOfField(vectors_.back().second.ref()) != base_.vector();
+    Document best;
+    for (const auto& [version, vector] : vectors_) {
+      if (FindField(version->document, "text") != document.Find("text")) continue;
+      const bool is_old = HashOfField(vector.ref()) == base_.vector();
+      if (is_old && (replaces_vector || !best.empty())) continue;
+      if (Compare(vector.ref(), best.ref()) > 0) best = vector;
+    }
+    DocumentBuilder whole;
+    whole.AddAll(document);
+    whole.AddAll(best);
+    return whole.Build();
+  }
+
+  const FieldMerge& merge_;
+  const FieldDigest& base_;
+  std::map<MergePath, Field> fields_;
+  std::vector<MergePath> top_;
+  std::vector<std::pair<const Head*, Document>> vectors_;  // the edit's comes last
+  bool has_orphan_ = false;
+};
+
+}  // namespace
+
+std::optional<std::vector<Head>> MergeFields(const FieldMerge& merge) {
+  CHECK(!merge.versions.empty() && !merge.seen.empty());
+  return FieldMerger(merge).Run();
+}
+
+}  // namespace lockstep::docs

@@ -1,0 +1,39 @@
+// Decides what the hub writes after a pushed change that is concurrent with other versions.
+//
+// The hub merges each change as it arrives. So the heads always include all earlier changes, and
+// the common ancestor is the change's own base. Stores never merge: they pull ordinary versions.
+#ifndef LOCKSTEP_DOCS_MEMORY_HUB_HUB_MERGE_H_
+#define LOCKSTEP_DOCS_MEMORY_HUB_HUB_MERGE_H_
+
+#include <cstdint>
+#include <string_view>
+#include <vector>
+
+#include "absl/functional/function_ref.h"
+#include "absl/status/statusor.h"
+#include "docs-memory/hub/hub_keys.h"
+#include "framework/machine/ordered_store.h"
+
+namespace lockstep::docs {
+
+// The machine version from which pushes are merged.
+inline constexpr uint32_t kHubMergeVersion = 5;
+
+struct MergeInput final {
+  std::string_view scope;
+  const HubDocument& document;  // before the change
+  const Edit& edit;             // after FollowBookkeeping
+  const Document& request;      // PushChange::merge
+  uint64_t writer;              // the node of the new revisions
+  // Whether the change's token may read and write that version.
+  absl::FunctionRef<bool(const Head&)> may_access;
+};
+
+// The edits to apply right after the change. None if there is nothing to merge, or if the change
+// cannot be merged and stays a whole version. Deterministic.
+absl::StatusOr<std::vector<Edit>> PlanMerge(Fiber& fiber, const machine::StoreView& view,
+                                            const MergeInput& input);
+
+}  // namespace lockstep::docs
+
+#endif  // LOCKSTEP_DOCS_MEMORY_HUB_HUB_MERGE_H_

@@ -1,0 +1,61 @@
+#include "docs-memory/store/merge_request.h"
+
+#include <utility>
+
+#include "docs-memory/bson/compare.h"
+#include "docs-memory/bson/parse.h"
+#include "docs-memory/store/portable.h"
+#include "framework/base/status_macros.h"
+
+namespace lockstep::docs {
+namespace {
+
+Value NameOfRules(MergeRules rules) { return rules == MergeRules::kMemory ? "memory" : "fields"; }
+
+FieldDigest DigestOnWire(MergeRules rules, Head version) {
+  if (!version.deleted) version.document = ToPortable(std::move(version.document));
+  return {rules, version};
+}
+
+}  // namespace
+
+std::optional<MergeRules> MergeRulesOf(const CollectionInfo& info) {
+  if (info.Index(kMemoryScopeIndex) != nullptr) return MergeRules::kMemory;
+  if (info.policy.merge_fields) return MergeRules::kFields;
+  return std::nullopt;
+}
+
+Document MakeMergeRequest(MergeRules rules, Head base, Head edited) {
+  const auto hashes =
+      DigestOnWire(rules, std::move(edited)).EncodeBase(DigestOnWire(rules, std::move(base)));
+  if (!hashes) return {{"rules", NameOfRules(rules)}};
+  return {{"rules", NameOfRules(rules)}, {"base", Value::Binary(0, *hashes)}};
+}
+
+absl::StatusOr<Document> ReadMergeRequest(Fiber& fiber, const ReadState& state,
+                                          const QueuedChange& change) {
+  const Mutation& mutation = change.mutation;
+  const auto rules = MergeRulesOf(*state.catalog->Find(mutation.collection));
+  if (!rules) return Document();
+  const std::string key = QueuedOfKey(mutation.collection, KeyOf(mutation.id), change.number);
+  ASSIGN_OR_RETURN(const auto row, state.view->Get(fiber, machine::Column::kHistory, key));
+  if (row && !row->empty()) return ParseDocument(*row);
+  return Document{{"rules", NameOfRules(*rules)}};
+}
+
+std::optional<MergeRules> RulesOfRequest(const Document& request) {
+  for (const MergeRules rules : {MergeRules::kFields, MergeRules::kMemory}) {
+    if (request.Find("rules") == NameOfRules(rules).ref()) return rules;
+  }
+  return std::nullopt;
+}
+
+std::optional<FieldDigest> BaseOfRequest(const Document& request, const Head& edited) {
+  constexpr size_t kBinaryHeaderBytes = 5;
+  const auto rules = RulesOfRequest(request);
+  const auto base = request.Find("base");
+  if (!rules || !base || !base->is(Type::kBinary)) return std::nullopt;
+  return FieldDigest(*rules, edited).DecodeBase(base->bytes.substr(kBinaryHeaderBytes));
+}
+
+}  // namespace lockstep::docs

@@ -1,0 +1,248 @@
+// Concurrent changes of one document, pushed in every order.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <numeric>
+#include <set>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
+#include "docs-memory/bson/parse.h"
+#include "docs-memory/hub/hub_merge.h"
+#include "docs-memory/store/merge_request.h"
+#include "docs-memory/update/update.h"
+#include "framework/base/random.h"
+#include "tests/docs-memory/hub/api_hub.h"
+
+namespace lockstep::docs {
+namespace {
+
+class HubMergeTest : public testing::Test {
+ protected:
+  using Texts = std::vector<std::string>;
+  static constexpr char kDelete[] = "";
+
+  struct Device final {
+    Texts updates;
+    int64_t clock_ms = 0;
+  };
+
+  static Document Parse(const std::string& json) {
+    return FromJson(absl::StrReplaceAll(json, {{"'", "\""}})).value();
+  }
+
+  PushChange Change(const Head& base, const std::string& update, uint64_t device,
+                    int64_t ms) const {
+    PushChange change;
+    change.collection = "c";
+    change.id = 1;
+    change.edit.base = base.rev;
+    Head& head = change.edit.head;
+    head.rev = HybridClock((device + 1) << 32, base.rev).Next(ms);
+    head.time_ms = ms;
+    head.deleted = update.empty();
+    if (!head.deleted) {
+      const Document parsed = Parse(update);
+      head.document =
+          Update::Parse(parsed.view())->Apply(Document::FromBytes(base.document), {})->bytes();
+    }
+    change.merge = request_.value_or(MakeMergeRequest(rules_, base, head));
+    return change;
+  }
+
+  Head Send(ApiHub& hub, PushChange change) {
+    PushRequest request;
+    request.tenant = "t";
+    request.space = "n";
+    request.node = change.edit.head.rev.node;
+    change.number = ++numbers_[request.node];
+    request.changes = {change};
+    const HubReply reply = hub.Apply("push", Encode(request));
+    EXPECT_EQ(DecodePushAnswer(reply.body.view())->verdicts.at(0).code, "");
+    return change.edit.head;
+  }
+
+  static std::vector<Head> HeadsAt(ApiHub& hub) {
+    const HubReply reply = hub.Query("pull", {{"tenant", "t"}, {"ns", "n"}});
+    return DecodePullAnswer(reply.body.view())->changes.at(0).heads.all;
+  }
+
+  // The heads, after each device has changed `first` without seeing the others.
+  Texts Outcome(const std::string& first, const std::vector<Device>& devices,
+                const std::vector<size_t>& order) {
+    ApiHub hub;
+    hub.version = version_;
+    numbers_.clear();
+    Texts shown;
+    hub.Run([&] {
+      Head blank;
+      blank.document = Document{{"_id", 1}}.bytes();
+      const Head ancestor = Send(hub, Change(blank, "{'$set': " + first + "}", 99, 500));
+      for (const size_t i : order) {
+        before_push_(hub);
+        Head own = ancestor;
+        for (const std::string& update : devices[i].updates)
+          own = Send(hub, Change(own, update, i, devices[i].clock_ms));
+      }
+      after_pushes_(hub);
+      for (const Head& head : HeadsAt(hub)) {
+        const std::string json =
+            head.deleted ? "deleted" : ToJson(Document::FromBytes(head.document));
+        shown.push_back(absl::StrReplaceAll(absl::StrReplaceAll(json, {{"\"", ""}, {" ", ""}}),
+                                            {{"_id:1,", ""}}));
+      }
+    });
+    return shown;
+  }
+
+  Texts InAnyOrder(const std::string& first, const std::vector<Device>& devices) {
+    std::vector<size_t> order(devices.size());
+    std::iota(order.begin(), order.end(), 0);
+    Texts outcome = Outcome(first, devices, order);
+    while (std::ranges::next_permutation(order).found)
+      EXPECT_EQ(Outcome(first, devices, order), outcome) << testing::PrintToString(order);
+    return outcome;
+  }
+
+  static Device Sets(const std::string& fields, int64_t clock_ms = 1000) {
+    return {{"{'$set': {" + fields + "}}"}, clock_ms};
+  }
+  static Device Deletes() { return {{kDelete}, 0}; }
+
+  MergeRules rules_ = MergeRules::kMemory;
+  uint32_t version_ = kHubMergeVersion;
+  std::optional<Document> request_;
+  std::function<void(ApiHub&)> before_push_ = [](ApiHub&) {};
+  std::function<void(ApiHub&)> after_pushes_ = [](ApiHub&) {};
+  std::map<uint64_t, uint64_t> numbers_;
+};
+
+TEST_F(HubMergeTest, ThreeDevicesWithWrongClocksLoseNoEditInAnyOrder) {
+  for (uint64_t seed = 1; seed <= 200 && !HasFailure(); ++seed) {
+    SCOPED_TRACE(seed);
+    base::SequentialRandom random(seed);
+    std::vector<Device> devices(3);
+    std::map<std::string, std::map<size_t, std::string>> last;  // by field and device
+    std::set<std::string> gone;
+    for (size_t i = 0; i < devices.size(); ++i) {
+      devices[i].clock_ms = static_cast<int64_t>(random.Below(1000));
+      for (uint64_t step = 1 + random.Below(4); step > 0; --step) {
+        const std::string field = Texts{"text", "source", "m.a", "m.b", "tags"}[random.Below(5)];
+        const std::string value = absl::StrCat("<", random.Below(10), i, step, ">");
+        const std::string old = last[field].contains(i) ? last[field][i] : "old-" + field;
+        gone.insert(old);
+        last[field][i] = value;
+        devices[i].updates.push_back(
+            absl::StrCat("{'$set': {'", field, field == "tags" ? ".0" : "", "': '", value, "'}}"));
+      }
+    }
+    const Texts heads = InAnyOrder(
+        "{'text': 'old-text', 'source': 'old-source', 'm': {'a': 'old-m.a', 'b': 'old-m.b'}, "
+        "'tags': ['old-tags']}",
+        devices);
+    size_t rivals = 1;
+    for (const auto& [field, values] : last) {
+      if (field != "tags") rivals = std::max(rivals, values.size());
+      for (const auto& [device, value] : values) {
+        EXPECT_THAT(heads, testing::Contains(testing::HasSubstr(value)));
+        if (field != "tags" && values.size() > 1) continue;
+        EXPECT_THAT(heads, testing::Each(testing::HasSubstr(value)));
+      }
+    }
+    EXPECT_EQ(heads.size(), rivals);
+    for (const std::string& value : gone)
+      EXPECT_THAT(heads, testing::Each(testing::Not(testing::HasSubstr(value))));
+  }
+}
+
+TEST_F(HubMergeTest, ForgettingWinsOverMetadataAndConflictsWithANewText) {
+  const std::string first = "{'text': 'a', 'n': 1}";
+  EXPECT_EQ(InAnyOrder(first, {Deletes(), Sets("'n': 2"), Sets("'n': 3"), Deletes()}),
+            Texts{"deleted"});
+  EXPECT_EQ(InAnyOrder(first, {Deletes(), Sets("'n': 2"), Sets("'text': 'b'")}),
+            (Texts{"{text:b,n:2}", "deleted"}));
+  rules_ = MergeRules::kFields;
+  EXPECT_EQ(InAnyOrder(first, {Deletes(), Sets("'n': 2")}), (Texts{"{text:a,n:2}", "deleted"}));
+}
+
+TEST_F(HubMergeTest, ATextKeepsItsDateAndVector) {
+  const std::string first = "{'at': 1, 'text': 'a', 'vector': [1]}";
+  const Device corrects = Sets("'at': 2, 'text': 'b', 'vector': [2]");
+  EXPECT_EQ(InAnyOrder(first, {corrects, Sets("'vector': [9]")}),
+            Texts{"{at:2,text:b,vector:[2]}"});
+  EXPECT_EQ(InAnyOrder(first, {corrects, Sets("'at': 3, 'text': 'b', 'vector': [2]")}),
+            Texts{"{at:3,text:b,vector:[2]}"});
+  EXPECT_EQ(InAnyOrder("{'text': 'a'}", {corrects, Sets("'at': 9")}),
+            Texts{"{at:2,text:b,vector:[2]}"});
+}
+
+TEST_F(HubMergeTest, ConflictingValuesOfOneWriteStayTogether) {
+  rules_ = MergeRules::kFields;
+  EXPECT_EQ(InAnyOrder("{'x': 0, 'y': 0, 'z': 0}", {Sets("'x': 1, 'y': 9", 2000),
+                                                    Sets("'x': 9, 'y': 1"), Sets("'z': 1", 3000)}),
+            (Texts{"{x:1,y:9,z:1}", "{x:9,y:1,z:1}"}));
+}
+
+TEST_F(HubMergeTest, OnlyOppositeResolutionsLeaveAConflict) {
+  for (const std::string other : {"b", "c"}) {
+    after_pushes_ = [&](ApiHub& hub) {
+      const std::vector<Head> heads = HeadsAt(hub);
+      uint64_t device = 10;
+      for (const std::string& text : Texts{"b", other}) {
+        PushChange change = Change(heads[0], "{'$set': {'text': '" + text + "'}}", ++device, 0);
+        change.edit.resolves = {heads.at(1).rev};
+        Send(hub, change);
+      }
+    };
+    EXPECT_EQ(InAnyOrder("{'text': 'a'}", {Sets("'text': 'b'"), Sets("'text': 'c'")}),
+              (other == "b" ? Texts{"{text:b}"} : Texts{"{text:c}", "{text:b}"}));
+  }
+}
+
+TEST_F(HubMergeTest, NeedsNeitherTheAncestorNorTheTombstone) {
+  before_push_ = [](ApiHub& hub) {
+    hub.now_ms += int64_t{100} * 24 * 3600 * 1000;
+    for (int i = 0; i < 3; ++i) hub.Apply("retention", {});
+  };
+  const std::string first = "{'text': 'a', 'n': 1}";
+  EXPECT_EQ(InAnyOrder(first, {Sets("'text': 'b'"), Sets("'n': 2")}), Texts{"{text:b,n:2}"});
+  EXPECT_EQ(InAnyOrder(first, {Deletes(), Sets("'n': 2")}), Texts{"deleted"});
+  request_ = Document{{"rules", "memory"}};
+  EXPECT_EQ(InAnyOrder(first, {Sets("'text': 'b'"), Sets("'n': 2")}).size(), 2U);
+}
+
+TEST_F(HubMergeTest, AnOlderStoreIsMergedByTheHistory) {
+  const auto merge = [this] {
+    return InAnyOrder("{'text': 'a', 'n': 1}", {Sets("'text': 'b'"), Sets("'n': 2")});
+  };
+  request_ = Document();
+  EXPECT_EQ(merge().size(), 2U);
+  before_push_ = [](ApiHub& hub) {
+    hub.Call("catalog", Parse("{'tenant': 't', 'ns': 'n', 'changes': [{'coll': 'c', 'index': "
+                              "'memory_scope', 'spec': {'fields': {'user': 1}}}]}"));
+  };
+  EXPECT_EQ(merge(), Texts{"{text:b,n:2}"});
+  request_ = Document{{"rules", "memory"}, {"base", Value::Binary(0, "malformed")}};
+  EXPECT_EQ(merge(), Texts{"{text:b,n:2}"});
+  version_ = kHubMergeVersion - 1;
+  EXPECT_EQ(merge().size(), 2U);
+}
+
+TEST_F(HubMergeTest, KeepsWholeVersionsThatMustNotMix) {
+  EXPECT_EQ(InAnyOrder("{'m': {'a': 1}}", {Sets("'m': 1"), Sets("'m.b': 1")}),
+            (Texts{"{m:{a:1,b:1}}", "{m:1}"}));
+  EXPECT_EQ(InAnyOrder("{'user': 'ann'}", {Sets("'user': 'bob'"), Sets("'n': 1")}),
+            (Texts{"{user:ann,n:1}", "{user:bob}"}));
+  EXPECT_EQ(InAnyOrder("{'path': 'p', 'value': {}, 'updatedAt': 1}",
+                       {Sets("'value.a': 1"), Sets("'value.b': 1")})
+                .size(),
+            2U);
+  const std::string half(kPortableBytesMax / 2, 'x');
+  EXPECT_EQ(
+      InAnyOrder("{'n': 1}", {Sets("'a': '" + half + "'"), Sets("'b': '" + half + "'")}).size(),
+      2U);
+}
+
+}  // namespace
+}  // namespace lockstep::docs
