@@ -113,10 +113,21 @@ void Print(const DocsSyncFlags& flags, const docs::SyncReport& status) {
   const char* const format =
       flags.hub.format == "json"
           ? "{\"pushed\": %llu, \"pulled\": %llu, \"rejected\": %llu, \"queued\": %llu, "
-            "\"checkpoint\": %llu}\n"
+            "\"checkpoint\": %llu"
           : "pushed %llu, pulled %llu, rejected %llu; queued %llu; the hub's sequence is %llu\n";
   std::printf(format, number(status.pushed), number(status.pulled), number(status.rejected),
               number(state.queued), number(state.checkpoint));
+  if (flags.hub.format != "json") {
+    for (const docs::SyncConflict& one : status.conflicts)
+      std::printf("conflict in %s %s\n", one.collection.c_str(), docs::ToText(one.id).c_str());
+    return;
+  }
+  std::string list;
+  for (const docs::SyncConflict& one : status.conflicts) {
+    absl::StrAppend(&list, list.empty() ? R"(, "conflicts": [)" : ", ",
+                    docs::ToJson(docs::Document{{"collection", one.collection}, {"id", one.id}}));
+  }
+  std::printf("%s%s}\n", list.c_str(), list.empty() ? "" : "]");
 }
 
 // How far a sync is, on a terminal.

@@ -15,6 +15,7 @@
 #include "docs-memory/blocking/opening.h"
 #include "docs-memory/blocking/row_cache.h"
 #include "docs-memory/blocking/store_directory.h"
+#include "docs-memory/blocking/sync_conflicts.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/share/guest_store.h"
 #include "docs-memory/vector/vector_indexes.h"
@@ -350,8 +351,9 @@ StoreStatus BlockingStore::status() const {
 std::string BlockingStore::Metrics() const { return core_->Ask(share::GetMetrics()).value_or(""); }
 
 absl::StatusOr<SyncReport> BlockingStore::SyncOnce(const SyncTarget& target) {
-  if (target.missing != MissingAtHub::kRefuse) return core_->Ask(share::RunDecidedSync{target});
-  return core_->Ask(share::RunSync{target, false});
+  if (target.missing != MissingAtHub::kRefuse)
+    return WithConflicts(*this, core_->Ask(share::RunDecidedSync{target}));
+  return WithConflicts(*this, core_->Ask(share::RunSync{target, false}));
 }
 absl::Status BlockingStore::StartSync(const SyncTarget& target) {
   return core_->OnShared(
@@ -366,7 +368,7 @@ bool BlockingStore::StopSync() {
   });
 }
 absl::StatusOr<SyncReport> BlockingStore::SyncProgress() const {
-  return core_->Ask(share::GetSyncReport());
+  return WithConflicts(*this, core_->Ask(share::GetSyncReport()));
 }
 
 VectorIndexes& BlockingStore::vectors() const { return core_->vectors(); }

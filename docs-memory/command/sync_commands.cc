@@ -6,6 +6,7 @@
 #include "absl/strings/str_split.h"
 #include "disk/system_trust.h"
 #include "disk/text_file.h"
+#include "docs-memory/bson/document_builder.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/command/failure.h"
 #include "docs-memory/command/handlers.h"
@@ -62,6 +63,11 @@ void AppendSyncCounts(const SyncReport& report, Writer& reply) {
                                                      {"queued", report.state.queued},
                                                      {"checkpoint", report.state.checkpoint}};
   for (const auto& [name, count] : counts) reply.AppendInt64(name, static_cast<int64_t>(count));
+  std::vector<Document> conflicts;
+  conflicts.reserve(report.conflicts.size());
+  for (const SyncConflict& one : report.conflicts)
+    conflicts.push_back({{"collection", one.collection}, {"id", one.id}});
+  if (!conflicts.empty()) reply.Append("conflicts", BuildArray(conflicts));
   if (report.not_synced.empty()) return;
   const size_t list = reply.Begin("notSynced", Type::kArray);
   for (size_t i = 0; i < report.not_synced.size(); ++i)

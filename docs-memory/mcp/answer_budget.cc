@@ -36,6 +36,7 @@ Document BriefItem(const Document& item, size_t text_bytes) {
     if (text->size() > text_bytes || item.Find("truncated")) brief.Add("truncated", true);
   }
   for (const char* name : {"op", "supersededBy", "validity"}) brief.Copy(item, name);
+  if (item.Find("conflicts")) brief.Add("hasConflicts", true);
   return brief.Build();
 }
 

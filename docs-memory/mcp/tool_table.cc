@@ -15,7 +15,8 @@ constexpr Tool kTools[] = {
     {"recall", "recall", Effect::kReads, "", "query asOf limit maxChars tags tiers vector",
      "Get the memories that best fit a question, ranked by words, importance, recency and trust, "
      "each with the reason. Matching is by words, so include names and likely synonyms. Without a "
-     "query, returns the most important and recent memories."},
+     "query, returns the most important and recent memories. If a result has conflicts, two "
+     "devices disagree: ask the user, then revise its text."},
     {"search", "searchMemories", Effect::kReads, "", "query ids tags limit skip maxChars",
      "List memories by words, tags or ids, page by page, including repeats. The query may have "
      "\"exact phrases\" and -excluded words. Without a query, the newest come first."},

@@ -6,6 +6,7 @@
 #include "docs-memory/bson/error.h"
 #include "docs-memory/memory/meta_documents.h"
 #include "docs-memory/store/collection.h"
+#include "docs-memory/store/merge_request.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs::memory {
@@ -24,7 +25,7 @@ std::vector<NeededIndex> NeededIndexes(const std::string& collection) {
   const Document exists{{"$exists", true}};
   return {
       {collection, {{"text", "text"}}, {.name = kTextIndex, .words = kWordForm}},
-      {collection, {{"user", 1}, {"agent", 1}}, {.name = "memory_scope"}},
+      {collection, {{"user", 1}, {"agent", 1}}, {.name = kMemoryScopeIndex}},
       {collection, {{"agent", 1}}, {.name = "memory_scope_agent", .sparse = true}},
       {collection,
        {{"key", 1}, {"user", 1}, {"agent", 1}, {"at", -1}},

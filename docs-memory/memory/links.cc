@@ -6,6 +6,7 @@
 
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/bson/document_builder.h"
+#include "docs-memory/memory/conflicts.h"
 #include "docs-memory/memory/meta_documents.h"
 #include "docs-memory/memory/relations.h"
 #include "framework/base/status_macros.h"
@@ -63,6 +64,7 @@ absl::Status ReadLinksAndUses(Fiber& fiber, const MemoryView& view, std::span<Me
     const size_t count = std::min(kIdsPerLookup(), memories.size() - from);
     RETURN_IF_ERROR(ReadMetaOf(fiber, view, memories.subspan(from, count)));
   }
+  for (Memory& memory : memories) RETURN_IF_ERROR(AnnotateConflicts(fiber, view, memory));
   return absl::OkStatus();
 }
 

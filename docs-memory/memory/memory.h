@@ -60,6 +60,7 @@ struct Memory final {
   int64_t uses = 0;
   std::optional<int64_t> used_ms = {};
   std::optional<Value> superseded_by = {};
+  std::vector<Document> conflicts = {};  // how each concurrent version differs
 
   ValueRef id() const { return stored.document.Find("_id").value_or(ValueRef()); }
   std::string_view String(std::string_view field) const;

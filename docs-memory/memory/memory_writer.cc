@@ -7,6 +7,7 @@
 #include "docs-memory/bson/document_builder.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/memory/browse.h"
+#include "docs-memory/memory/conflicts.h"
 #include "docs-memory/memory/dates.h"
 #include "docs-memory/memory/indexes.h"
 #include "docs-memory/memory/mutants.h"
@@ -43,6 +44,28 @@ absl::Status CheckDraft(const Draft& draft, int64_t now_ms) {
   return CheckContent(draft.content);
 }
 
+// A text follows what the store has pulled, even if its clock is behind. A wider gap is the hub's
+// error: the store would have adopted the hub's time otherwise.
+int64_t PresentAfterPulled(const MemoryView& view) {
+  const auto pulled_ms = static_cast<int64_t>(view.state->state.sync.seen.ms);
+  const bool is_behind = pulled_ms > view.now_ms && pulled_ms - kClockErrorMsMax < view.now_ms;
+  return is_behind ? pulled_ms + 1 : view.now_ms;
+}
+
+// A text follows those that it contradicts, even if a clock that is ahead has dated them.
+Document DatedAfterContradicted(const Memory& memory, const std::vector<Related>& related) {
+  int64_t at_ms = memory.at_ms();
+  for (const auto& one : related) {
+    const int64_t other_ms = one.other.at_ms();
+    const bool is_plan =
+        other_ms > one.other.stored.meta.updated_ms && DateField(one.other, kClockAt) != other_ms;
+    if (one.relation.type == kContradicts && !is_plan && other_ms > at_ms) at_ms = other_ms + 1;
+  }
+  if (at_ms == memory.at_ms()) return memory.stored.document;
+  return Overlay(memory.stored.document,
+                 {{"at", Value::Date(at_ms)}, {kClockAt, Value::Date(at_ms)}});
+}
+
 // The new text must supersede its key even within one millisecond, or with a slow clock. It does
 // not replace what is planned for later.
 absl::Status DateNewText(Fiber& fiber, const MemoryView& view, const Draft& draft, Memory& memory) {
@@ -51,9 +74,10 @@ absl::Status DateNewText(Fiber& fiber, const MemoryView& view, const Draft& draf
   const Cutoff cutoff = is_dated ? Cutoff{memory.at_ms()} : Cutoff::Present(view.now_ms);
   ASSIGN_OR_RETURN(const auto newest, NewestOtherOfKey(fiber, view, memory, cutoff));
   if (!is_dated) {
-    const Value at = Value::Date(newest ? std::max(view.now_ms, newest->at_ms() + 1) : view.now_ms);
-    document =
-        Overlay(document, {{"at", at}, {kClockAt, memory.String("key").empty() ? Value() : at}});
+    const int64_t now_ms = PresentAfterPulled(view);
+    const Value at = Value::Date(newest ? std::max(now_ms, newest->at_ms() + 1) : now_ms);
+    const bool needs_mark = !memory.String("key").empty() || now_ms > view.now_ms;
+    document = Overlay(document, {{"at", at}, {kClockAt, needs_mark ? at : Value()}});
     if (!draft.content.Find(kValidUntil) && HasEndedBy(memory, view.now_ms))
       document = Overlay(document, {{kValidUntil, Value()}});
   } else if (newest && newest->at_ms() == memory.at_ms()) {
@@ -155,7 +179,7 @@ absl::StatusOr<Written> MemoryWriter::Remember(Fiber& fiber, const Draft& draft,
                                   scope_.ToDocument());
   const MemoryView view = View();
   ASSIGN_OR_RETURN(const Memory memory, ApplyDraft(fiber, view, std::move(blank), draft));
-  return Save(fiber, view, memory, draft.detect, {},
+  return Save(fiber, view, memory, draft.detect, !draft.content.Find("at"), {},
               InsertOp(collection_, {memory.stored.document},
                        {.expires_at_ms = draft.expires_at_ms.value_or(0)}));
 }
@@ -179,7 +203,12 @@ absl::StatusOr<Written> MemoryWriter::TryRevise(Fiber& fiber, ValueRef id, const
                                                 std::optional<Revision> expect_rev) {
   const MemoryView view = View();
   ASSIGN_OR_RETURN(const Memory before, view.Require(fiber, id));
-  ASSIGN_OR_RETURN(const Memory after, ApplyDraft(fiber, view, before, draft));
+  ASSIGN_OR_RETURN(Memory after, ApplyDraft(fiber, view, before, draft));
+  // Without `at` the last write counts, so a new tag would make an old fact the current one.
+  if (Document& changed = after.stored.document;
+      !changed.Find("at") && !SetsOnlyVector(draft) &&
+      (changed != before.stored.document || draft.expires_at_ms))
+    changed = Overlay(changed, {{"at", Value::Date(before.at_ms())}});
   ASSIGN_OR_RETURN(const std::string revival, WarnOfRevival(fiber, view, before, after, draft));
   const bool has_new_meaning =
       before.text() != after.text() || before.String("key") != after.String("key");
@@ -192,11 +221,16 @@ absl::StatusOr<Written> MemoryWriter::TryRevise(Fiber& fiber, ValueRef id, const
         UpdateOp(MetaCollection(collection_), MetaFilter(id), update, /*many=*/true, options));
   }
   options.is_bookkeeping = SetsOnlyVector(draft);
+  if (!options.is_bookkeeping) {
+    ASSIGN_OR_RETURN(options.resolves, ConflictsDecidedBy(fiber, view, id, draft.content));
+  }
+  const bool begins_now = before.text() != after.text() && !draft.content.Find("at");
   options.expect_rev = expect_rev.value_or(before.stored.meta.rev);
-  ASSIGN_OR_RETURN(Written written,
-                   Save(fiber, view, after, draft.detect && has_new_meaning, std::move(batch),
-                        ReplaceOp(collection_, IdFilter(id), after.stored.document, options)));
-  if (before.stored.document == after.stored.document &&
+  ASSIGN_OR_RETURN(
+      Written written,
+      Save(fiber, view, after, draft.detect && has_new_meaning, begins_now, std::move(batch),
+           ReplaceOp(collection_, IdFilter(id), after.stored.document, options)));
+  if (options.resolves.empty() && before.stored.document == after.stored.document &&
       before.stored.meta.expires_ms == after.stored.meta.expires_ms)
     written.rev = before.stored.meta.rev;
   if (before.stored.document.Find("vector") && !after.stored.document.Find("vector"))
@@ -207,12 +241,13 @@ absl::StatusOr<Written> MemoryWriter::TryRevise(Fiber& fiber, ValueRef id, const
 }
 
 absl::StatusOr<Written> MemoryWriter::Save(Fiber& fiber, const MemoryView& view,
-                                           const Memory& memory, bool detect,
+                                           const Memory& memory, bool detect, bool begins_now,
                                            std::vector<Operation> batch, Operation put) {
   std::vector<Related> related;
   if (detect) {
     ASSIGN_OR_RETURN(related, FindRelated(fiber, view, memory));
   }
+  if (begins_now) put.documents[0] = DatedAfterContradicted(memory, related);
   for (const Related& one : related) {
     ASSIGN_OR_RETURN(const auto existing, FindLink(fiber, view, memory, one));
     const bool is_callers =
@@ -241,10 +276,16 @@ absl::StatusOr<Written> MemoryWriter::Save(Fiber& fiber, const MemoryView& view,
 }
 
 absl::StatusOr<bool> MemoryWriter::Forget(Fiber& fiber, ValueRef id) {
-  ASSIGN_OR_RETURN(const auto memory, View().Get(fiber, id));
+  const MemoryView view = View();
+  ASSIGN_OR_RETURN(const auto memory, view.Get(fiber, id));
   if (!memory) return false;
+  // Sync knows a collection of memories by its indexes. Forgetting must work without them, too.
+  if (view.state->state.sync.Covers(collection_))
+    EnsureIndexes(fiber, store_, collection_).IgnoreError();
+  WriteOptions options;
+  ASSIGN_OR_RETURN(options.resolves, ConflictsDecidedBy(fiber, view, id, memory->stored.document));
   std::vector<Operation> batch{
-      DeleteOp(collection_, Overlay(IdFilter(id), scope_.ToDocument()), /*many=*/false)};
+      DeleteOp(collection_, Overlay(IdFilter(id), scope_.ToDocument()), /*many=*/false, options)};
   batch.push_back(DeleteMetaOp(MetaFilter(id)));
   ASSIGN_OR_RETURN(const WriteResult result, Commit(fiber, std::move(batch)));
   return result.deleted > 0;

@@ -74,8 +74,10 @@ class MemoryWriter final {
   absl::StatusOr<Written> TryRevise(Fiber& fiber, ValueRef id, const Draft& draft,
                                     std::optional<Revision> expect_rev);
   // Commits `batch`, the links that are detected for `memory`, and `put`, which stores it.
+  // `begins_now`: its date is from the clock, not from the caller.
   absl::StatusOr<Written> Save(Fiber& fiber, const MemoryView& view, const Memory& memory,
-                               bool detect, std::vector<Operation> batch, Operation put);
+                               bool detect, bool begins_now, std::vector<Operation> batch,
+                               Operation put);
   // Both return what they changed.
   absl::StatusOr<std::vector<Related>> AddMissingLinks(Fiber& fiber, ValueRef id);
   absl::StatusOr<int64_t> RemoveOutdatedLinks(Fiber& fiber, ValueRef id);

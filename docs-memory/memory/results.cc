@@ -54,6 +54,7 @@ bool ResultList::Add(const Memory& memory, const Document& extra) {
                  {"links", DescribeLinks(memory)},
                  {"rev", memory.stored.meta.rev.ToText()}});
   if (memory.superseded_by) result.Add("supersededBy", *memory.superseded_by);
+  if (!memory.conflicts.empty()) result.Add("conflicts", BuildArray(memory.conflicts));
   Document built = result.Build();
   if (bytes_ + built.bytes().size() > kResultBytesMax) return false;
   bytes_ += built.bytes().size();

@@ -21,6 +21,12 @@ struct SyncTarget final {
   MissingAtHub missing = MissingAtHub::kRefuse;  // a live sync always refuses
 };
 
+// A document with concurrent versions that nobody has chosen among.
+struct SyncConflict final {
+  std::string collection;
+  Value id;
+};
+
 // Counts begin at 0 with each sync, and again when a live sync restarts.
 struct SyncReport final {
   bool is_running = false;
@@ -33,6 +39,8 @@ struct SyncReport final {
   SyncState state;
   // One sentence for each index or policy that is not synced, with the reason.
   std::vector<std::string> not_synced;
+  // Up to 100, including those of earlier syncs. Empty while over 1000 changes are queued.
+  std::vector<SyncConflict> conflicts = {};
 };
 
 // "host:port" of each URL. INVALID_ARGUMENT, with `option` in its message: a URL is malformed, or

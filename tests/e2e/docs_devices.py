@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Reads, restricted tokens, a mistyped first sync and an export lose nobody's writes."""
+"""Reads, concurrent edits, restricted tokens, a mistyped first sync and an export lose nobody's writes."""
 
 import json
 import os
@@ -260,9 +260,95 @@ def an_import_restores_the_expiry(tools, directory):
         check("expires" not in store.docs("export", "c", "--no-expiry").stdout, "--no-expiry is ignored")
 
 
+def memorize(store, command, id, **fields):
+    return store.must({command: "memories", "id": id, **fields})
+
+
+def recalled(store):
+    return {one["id"]: one for one in store.must({"recall": "memories"})["results"]}
+
+
+def sync_conflicts(site, store):
+    return store.must({"sync": site.hub.urls(), "token": token_of(site), "tenant": "acme"}).get("conflicts", [])
+
+
+def metadata_undoes_neither_a_correction_nor_forgetting(tools, directory):
+    with Site(tools, directory) as site:
+        desk, phone = site.store("desk"), site.store("phone")
+        for turn, order in enumerate([(desk, phone), (phone, desk)]):
+            memorize(desk, "remember", "gate", text="The flight leaves from gate 5", tags=["old"])
+            memorize(desk, "remember", "pin", text="The PIN is 9876")
+            desk.sync()
+            phone.sync()
+            for gate in range(50, 1, -1):  # more versions than the hub keeps
+                memorize(desk, "revise", "gate", text="The flight leaves from gate %d" % gate, tags=["work"])
+            memorize(desk, "forget", "pin")
+            memorize(phone, "revise", "gate", tags=["old", "travel"])
+            memorize(phone, "revise", "pin", importance=1)
+            equal([sync_conflicts(site, store) for store in order * 2], [[]] * 4)
+            for store in desk, phone, site.store("fresh%d" % turn, perms="pull").sync():
+                equal([(one["text"], one["tags"], one.get("conflicts")) for one in recalled(store).values()],
+                      [("The flight leaves from gate 2", ["travel", "work"], None)])
+            memorize(desk, "forget", "gate")
+
+
+def a_conflict_shows_until_it_is_decided(tools, directory):
+    with Site(tools, directory) as site:
+        desk, phone = site.store("desk"), site.store("phone")
+        for id in "day", "room":
+            memorize(desk, "remember", id, text="unknown " + id)
+        desk.sync()
+        phone.sync()
+        memorize(desk, "revise", "day", text="Monday")
+        memorize(desk, "forget", "room")
+        memorize(phone, "revise", "day", text="Friday")
+        memorize(phone, "revise", "room", text="Attic")
+        desk.sync()
+        both = [{"collection": "memories", "id": id} for id in ("day", "room")]
+        equal(sync_conflicts(site, phone), both)
+        memorize(phone, "revise", "day", tags=["plan"])
+        phone.sync()
+        flags = ["--hub", site.hub.urls(), "--token-file", site.hub.token("token"), "--tenant", "acme"]
+        equal(lines(desk.docs("sync", *flags, "-w", "json"))[0]["conflicts"], both)
+        day, room = recalled(desk)["day"], recalled(desk)["room"]
+        equal(sorted(one["text"] for one in [day, *day["conflicts"]]), ["Friday", "Monday"])
+        check("conflict" in day["why"] and "tags" not in day["conflicts"][0] and room["conflicts"][0]["forgotten"], repr([day, room]))
+        memorize(desk, "revise", "day", text=day["text"])
+        memorize(desk, "forget", "room")
+        equal([sync_conflicts(site, store) for store in (desk, phone)], [[], []])
+        equal([(one["text"], one.get("conflicts")) for one in recalled(phone).values()], [(day["text"], None)])
+
+
+def a_collection_opts_in_to_merging(tools, directory):
+    with Site(tools, directory) as site:
+        one, other = site.store("one", perms="push,pull,admin"), site.store("other")
+        one.put(a={"x": 0, "y": 0})
+        one.sync()
+        other.sync().put(a={"x": 0, "y": 2})
+        equal(one.docs("policy", "c", "--merge-fields", "on").returncode, 0)
+        one.put(a={"x": 1, "y": 0})
+        one.sync()
+        for store in other, one:
+            store.sync().expect(a={"x": 1, "y": 2})
+
+
+def the_last_write_or_clock_does_not_choose_the_current_fact(tools, directory):
+    with Site(tools, directory) as site:
+        store = site.store("store")
+        ahead = {"$date": "2200-01-01T00:00:00Z"}
+        for one in ({"_id": "old", "text": "Oslo", "key": "city"}, {"_id": "new", "text": "Bern", "key": "city", "position": 1},
+                    {"_id": "yes", "text": "Ann likes tea", "at": ahead, "clockAt": ahead}):
+            store.must({"insert": "memories", "documents": [one]})
+        memorize(store, "revise", "old", tags=["north"])
+        equal(recalled(store)["old"].get("supersededBy"), "new")
+        memorize(store, "remember", "no", text="Ann doesn't like tea")
+        equal(store.must({"recall": "memories", "query": "tea"})["results"][0]["id"], "no")
+
+
 if __name__ == "__main__":
     main([bookkeeping_loses_in_either_order, refused_bookkeeping_takes_no_write_with_it, reads_do_not_stop_a_store_that_cannot_push,
           a_filtered_token_syncs_only_its_documents, a_refused_first_sync_can_be_corrected, an_import_restores_the_expiry,
           expiry_loses_against_edits_and_refreshes, a_store_changes_its_filter_and_adds_collections,
           a_filtered_token_is_refused_before_it_harms_a_store, a_filtered_token_keeps_what_it_cannot_give_a_restored_hub,
-          a_store_with_other_users_documents_pulls_and_keeps_them])
+          a_store_with_other_users_documents_pulls_and_keeps_them, metadata_undoes_neither_a_correction_nor_forgetting,
+          a_conflict_shows_until_it_is_decided, a_collection_opts_in_to_merging, the_last_write_or_clock_does_not_choose_the_current_fact])

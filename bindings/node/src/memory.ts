@@ -85,6 +85,8 @@ export interface StoredMemory extends MemoryFields {
   uses?: number;
   links?: Document[];
   supersededBy?: string;
+  /** Concurrent versions from other devices: `rev` with the fields that differ, or with `forgotten`. */
+  conflicts?: Document[];
   truncated?: boolean;
 }
 

@@ -139,6 +139,7 @@ class Store:
         """Exchanges changes with a hub once. With live=True it goes on in the background until stop_sync or close.
 
         The first sync needs the token's tenant. Further options: ns, collections, filter, ca_file, missing.
+        The result lists `conflicts` as {collection, id}, if the store has any.
         If `token` is a function, a live sync calls it again, on another thread, before its JWT expires.
         Raises UserErasedError after it has erased the synced documents, if the hub has erased their user.
         """
