@@ -61,6 +61,11 @@ struct DevicesOptions final {
 // keeps a document that expires on another device.
 sim::RunOptions DevicesRun(const DevicesOptions& options = {});
 
+// Three devices with wrong clocks edit and forget the same memories, and a fourth only pulls. The
+// hub keeps hardly any history. In the end all have the same versions. No acknowledged edit is lost
+// or undone, a vector belongs to its text, and only edits of one field conflict.
+sim::RunOptions MergeRun();
+
 // A hub with faults accepts JWTs, whose key server is often away. One user is erased while both of
 // his devices write, one has her token revoked by its id, and one fills his quota. No sync of the
 // first two succeeds after the hub's acknowledgement, and no other user is refused or loses a

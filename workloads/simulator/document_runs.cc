@@ -9,7 +9,8 @@ namespace {
 
 sim::RunOptions ChooseSyncScenario(uint64_t seed) {
   const uint64_t choice = ChooseEvenly(seed, 8);
-  if (choice < 3) return docs::DevicesRun();
+  if (choice < 2) return docs::DevicesRun();
+  if (choice < 3) return docs::MergeRun();
   if (choice < 5) return docs::UsersRun();
   // Only a hub without writers of its own is rolled back.
   return docs::SyncRun({.hub_writers = base::KeyedDraw(seed, "sync.hub_writers", 0, 0) % 2 == 0,

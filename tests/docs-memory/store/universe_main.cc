@@ -16,7 +16,8 @@ constexpr int kHighestBug = 499;
 std::map<std::string, sim::RunOptions> RunsByName() {
   std::map<std::string, sim::RunOptions> runs = {
       {"store", StoreRun()},     {"sharing", ShareRun()},        {"memory", MemoryRun()},
-      {"devices", DevicesRun()}, {"clock-jump", ClockJumpRun()}, {"users", UsersRun()}};
+      {"devices", DevicesRun()}, {"clock-jump", ClockJumpRun()}, {"users", UsersRun()},
+      {"merge", MergeRun()}};
   for (const bool mistakes : {false, true}) {
     const std::string suffix = mistakes ? "+mistakes" : "";
     runs["transactions" + suffix] = TransactionRun(mistakes);
