@@ -30,6 +30,11 @@ with Store("live") as store:
     post("/v1/put", lasting, coll="notes", doc={"_id": 1})
     until(lambda: store.notes.find_one())
     assert not tokens
+    with Store("offline") as late:
+        # The function fails until the list has a token.
+        late.sync(hub, tokens.pop, live=True, **scope)
+        tokens.append(lasting)
+        until(lambda: late.notes.find_one())
     post("/v1/users/erase", admin, tenant="acme", subject="ann@example.com")
     until(lambda: store.sync_status().get("lastFailure", {}).get("code") == "E_ERASED" and not store.notes.find_one())
     store.stop_sync()

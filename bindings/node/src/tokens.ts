@@ -9,6 +9,7 @@ export type TokenSource = () => string | Promise<string>;
 
 const CHECK_MS = 500;
 const RETRY_MS = 5000;
+const NO_TOKEN = "none";
 
 /** The namespace that a hub gives to the JWTs of this subject. */
 export function namespaceOf(subject: string): string {
@@ -18,6 +19,7 @@ export function namespaceOf(subject: string): string {
 
 /** When two thirds of a JWT's remaining life have passed, by performance.now. */
 function renewalTime(token: string): number {
+  if (token === NO_TOKEN) return performance.now();
   let left: number;
   try {
     left = JSON.parse(Buffer.from(token.split(".")[1] ?? "", "base64url").toString()).exp * 1000 - Date.now();
@@ -33,8 +35,12 @@ export async function firstToken(connection: Connection, command: Document, getT
     return await getToken();
   } catch (error) {
     // An erased user gets no token any more, but the hub recognizes the device without one.
-    const answer = await connection.wait({ ...command, token: "none", live: false }).catch((refusal: unknown) => refusal);
-    throw hasCode(answer, "E_ERASED") ? answer : error;
+    const answer = await connection.wait({ ...command, token: NO_TOKEN, live: false }).catch((refusal: unknown) => refusal);
+    if (hasCode(answer, "E_ERASED")) throw answer;
+    if (!command.live) throw error;
+    // An offline device cannot reach its login server either.
+    process.emitWarning(`a live sync starts without a token, and keeps asking for one: ${error}`, "LockstepWarning");
+    return NO_TOKEN;
   }
 }
 

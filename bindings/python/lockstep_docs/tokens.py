@@ -15,6 +15,7 @@ from .errors import LockstepError, LockstepWarning, UserErasedError
 
 _CHECK_SECONDS = 0.5
 _RETRY_SECONDS = 5.0
+_NO_TOKEN = "none"
 
 
 def namespace_of(subject: str) -> str:
@@ -26,6 +27,8 @@ def namespace_of(subject: str) -> str:
 
 def _renewal_time(token: str) -> float:
     """When two thirds of a JWT's remaining life have passed, on the monotonic clock."""
+    if token == _NO_TOKEN:
+        return time.monotonic()
     try:
         left = float(json.loads(base64.urlsafe_b64decode(token.split(".")[1] + "=="))["exp"]) - time.time()
     except (IndexError, KeyError, TypeError, ValueError):
@@ -36,15 +39,19 @@ def _renewal_time(token: str) -> float:
 def first_token(connection: Connection, command: Document, get_token: Callable[[], str]) -> str:
     try:
         return get_token()
-    except Exception:
+    except Exception as error:
         # An erased user gets no token any more, but the hub recognizes the device without one.
         try:
-            connection.run_long({**command, "token": "none", "live": False})
+            connection.run_long({**command, "token": _NO_TOKEN, "live": False})
         except UserErasedError:
             raise
         except LockstepError:
             pass
-        raise
+        if not command.get("live"):
+            raise
+        # An offline device cannot reach its login server either.
+        warnings.warn(f"a live sync starts without a token, and keeps asking for one: {error!r}", LockstepWarning, stacklevel=3)
+        return _NO_TOKEN
 
 
 class TokenRenewal:
