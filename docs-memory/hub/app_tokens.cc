@@ -28,14 +28,25 @@ absl::StatusOr<Claims> AppTokens::Read(Fiber& fiber, std::string_view token) {
   const std::optional<access::Jwt> jwt = access::Jwt::Parse(token);
   if (!jwt) return absl::UnauthenticatedError("the token is not a well-formed JWT");
   RETURN_IF_ERROR(verifier_.Verify(fiber, *jwt));
-  const std::string subject = jwt->String(options_.space_claim).value_or("");
+  return ClaimsOf(*jwt);
+}
+
+std::optional<Claims> AppTokens::ReadExpired(std::string_view token) const {
+  const std::optional<access::Jwt> jwt = access::Jwt::Parse(token);
+  if (!jwt || !verifier_.WasIssued(*jwt)) return std::nullopt;
+  absl::StatusOr<Claims> claims = ClaimsOf(*jwt);
+  return claims.ok() ? std::optional(*std::move(claims)) : std::nullopt;
+}
+
+absl::StatusOr<Claims> AppTokens::ClaimsOf(const access::Jwt& jwt) const {
+  const std::string subject = jwt.String(options_.space_claim).value_or("");
   if (subject.empty()) {
     return absl::UnauthenticatedError(absl::StrCat("the JWT names no user: its claim '",
                                                    options_.space_claim, "' must be a string"));
   }
   Claims claims;
   claims.tenant = options_.tenant_claim.empty() ? options_.tenant
-                                                : jwt->String(options_.tenant_claim).value_or("");
+                                                : jwt.String(options_.tenant_claim).value_or("");
   if (!CheckName("tenant", claims.tenant).ok()) {
     return absl::UnauthenticatedError(
         absl::StrCat("the JWT names no tenant: its claim '", options_.tenant_claim,
@@ -44,7 +55,7 @@ absl::StatusOr<Claims> AppTokens::Read(Fiber& fiber, std::string_view token) {
   claims.spaces = {SpaceOfSubject(subject)};
   claims.permissions = kMayPush | kMayPull | kMayRead;
   // So that long polls and event streams end with the token, too.
-  claims.not_after_ms = std::max<int64_t>(jwt->Date("exp").value_or(WallTime()).ns / 1'000'000, 1);
+  claims.not_after_ms = std::max<int64_t>(jwt.Date("exp").value_or(WallTime()).ns / 1'000'000, 1);
   return claims;
 }
 

@@ -3,6 +3,7 @@
 #define LOCKSTEP_DOCS_MEMORY_HUB_APP_TOKENS_H_
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -34,9 +35,13 @@ class AppTokens final {
 
   // Fails and suspends as JwtVerifier::Verify.
   absl::StatusOr<Claims> Read(Fiber& fiber, std::string_view token);
+  // What the token was good for, if the issuer has signed it.
+  std::optional<Claims> ReadExpired(std::string_view token) const;
   void Examine(std::vector<Condition>& conditions) const { verifier_.Examine(conditions); }
 
  private:
+  absl::StatusOr<Claims> ClaimsOf(const access::Jwt& jwt) const;
+
   const AppTokenOptions options_;
   const std::unique_ptr<runtime::Network> network_;
   access::JwtVerifier verifier_;

@@ -91,7 +91,8 @@ void FilePurger::Examine(std::vector<Condition>& conditions) const {
   conditions.push_back(
       {Condition::Severity::kWarning,
        "erasure",
-       absl::StrCat("this member's files still hold an erased user: ", failure_.message()),
+       absl::StrCat("this member's files still hold an erased user or a purged document: ",
+                    failure_.message()),
        {{"The member tries again by itself. It needs as much free disk space as its store "
          "takes."}}});
 }

@@ -129,12 +129,35 @@ absl::Status HubChanges::TrimVersions(Fiber& fiber, const std::string& key, HubD
 
 absl::Status HubChanges::Erase(Fiber& fiber, std::string_view scope, const std::string& key,
                                uint64_t sequence, HubDocument& document) {
-  Edit edit = TombstoneOf(document.heads, now_ms_);
+  return Erase(fiber, scope, key, TombstoneOf(document.heads, now_ms_), sequence, document);
+}
+
+absl::Status HubChanges::Erase(Fiber& fiber, std::string_view scope, const std::string& key,
+                               Edit edit, uint64_t sequence, HubDocument& document) {
   edit.erases = true;
   RETURN_IF_ERROR(DropVersions(fiber, key));
   document.versions = 0;
   document.grave = {kRevisionMsMax, UINT16_MAX, UINT64_MAX};
   return Apply(fiber, scope, key, edit, sequence, document);
+}
+
+absl::StatusOr<machine::Row> ReadTombstone(Fiber& fiber, const machine::StoreView& view,
+                                           std::string_view scope, uint64_t sequence) {
+  ASSIGN_OR_RETURN(const auto key, view.Get(fiber, Column::kIndex, ChangeKey(scope, sequence)));
+  if (!key) return absl::DataLossError("hub: a tombstone is not found under its sequence");
+  ASSIGN_OR_RETURN(const auto row, view.Get(fiber, Column::kPrimary, *key));
+  if (!row) return absl::DataLossError("hub: a tombstone is not there");
+  return machine::Row{*key, *row};
+}
+
+absl::StatusOr<HubDocument> HubChanges::DropTombstone(Fiber& fiber, std::string_view scope,
+                                                      uint64_t sequence, HubScope& counts) {
+  ASSIGN_OR_RETURN(const machine::Row row, ReadTombstone(fiber, store_, scope, sequence));
+  ASSIGN_OR_RETURN(HubDocument document, DecodeHubDocument(row.value));
+  RETURN_IF_ERROR(Forget(fiber, scope, row.key, document));
+  counts.floor = std::max(counts.floor, sequence);
+  counts.grave = std::max(counts.grave, document.heads.winner()->rev);
+  return document;
 }
 
 absl::Status HubChanges::Forget(Fiber& fiber, std::string_view scope, const std::string& key,

@@ -37,6 +37,12 @@ class HubChanges final {
   // them is told to forget them.
   absl::Status Erase(Fiber& fiber, std::string_view scope, const std::string& key,
                      uint64_t sequence, HubDocument& document);
+  // The same with a given deletion, which replaces all heads.
+  absl::Status Erase(Fiber& fiber, std::string_view scope, const std::string& key, Edit edit,
+                     uint64_t sequence, HubDocument& document);
+  // Forgets the deleted document of that sequence, notes that in `counts`, and returns what it was.
+  absl::StatusOr<HubDocument> DropTombstone(Fiber& fiber, std::string_view scope, uint64_t sequence,
+                                            HubScope& counts);
   // The document and its history go without a trace.
   absl::Status Forget(Fiber& fiber, std::string_view scope, const std::string& key,
                       const HubDocument& document);
@@ -56,6 +62,10 @@ class HubChanges final {
   const int64_t now_ms_;
   int64_t due_ms_ = kNeverMs;
 };
+
+// The row of the document that has a GraveKey with this sequence.
+absl::StatusOr<machine::Row> ReadTombstone(Fiber& fiber, const machine::StoreView& view,
+                                           std::string_view scope, uint64_t sequence);
 
 // A revision of node 0 whose time and counter are greater than those of `base`.
 Revision RevisionAfter(const Revision& base, int64_t now_ms);

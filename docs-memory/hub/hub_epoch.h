@@ -16,6 +16,11 @@ inline void SetHubEpoch(uint64_t epoch, machine::StoreTransaction& rows) {
   rows.Put(machine::Column::kPrimary, kHubKey, BigEndian64(std::max<uint64_t>(epoch, 1)));
 }
 
+// Call it before the epoch changes. Only clients of the hub have known it, so it identifies devices
+// that came after the backup. Both suspend in the store.
+absl::Status RememberHubEpoch(Fiber& fiber, machine::StoreTransaction& rows);
+absl::StatusOr<bool> IsFormerHubEpoch(Fiber& fiber, const machine::StoreView& view, uint64_t epoch);
+
 }  // namespace lockstep::docs
 
 #endif  // LOCKSTEP_DOCS_MEMORY_HUB_HUB_EPOCH_H_

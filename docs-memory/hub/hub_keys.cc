@@ -98,7 +98,7 @@ std::string VerdictKey(std::string_view scope, uint64_t node, uint64_t number) {
   return VerdictPrefix(scope, node).append(BigEndian64(number));
 }
 std::string RefusedKey(std::string_view scope, uint64_t node, const Revision& rev) {
-  std::string key = Scoped('x', scope).append(BigEndian64(node));
+  std::string key = Scoped(kRefusedPrefix[0], scope).append(BigEndian64(node));
   rev.AppendTo(key);
   return key;
 }

@@ -44,6 +44,7 @@ std::string VerdictKey(std::string_view scope, uint64_t node, uint64_t number); 
 std::string VerdictPrefix(std::string_view scope, uint64_t node);
 // That a revision of the node was refused.
 std::string RefusedKey(std::string_view scope, uint64_t node, const Revision& rev);
+inline constexpr std::string_view kRefusedPrefix = "x";
 // That changes of the store with that name (StoreOf) were pushed by other nodes than itself.
 std::string CopiedKey(std::string_view scope, uint64_t store);
 // What stays of an erased user, under the SHA-256 of the scope: the fact, the devices, the tokens.

@@ -10,6 +10,7 @@
 #include "docs-memory/bson/error.h"
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/hub/api_queries.h"
+#include "docs-memory/hub/document_purge.h"
 #include "docs-memory/hub/hub_audit.h"
 #include "docs-memory/hub/hub_catalog.h"
 #include "docs-memory/hub/hub_change.h"
@@ -26,6 +27,7 @@
 #include "docs-memory/hub/hub_schema.h"
 #include "docs-memory/hub/hub_usage.h"
 #include "docs-memory/hub/revision_clock.h"
+#include "docs-memory/hub/space_trimmer.h"
 #include "docs-memory/hub/suspended_tokens.h"
 #include "docs-memory/hub/token_list.h"
 #include "docs-memory/hub/unkept_results.h"
@@ -121,6 +123,41 @@ absl::StatusOr<Admission> Admit(Fiber& fiber, const machine::StoreView& view, co
   return admission;
 }
 
+absl::StatusOr<HubReply> AdmitJwts(Fiber& fiber, const machine::StoreView& view) {
+  ASSIGN_OR_RETURN(const bool are_suspended, AreJwtsSuspended(fiber, view));
+  if (!are_suspended) return HubReply();
+  return Refuse(
+      401, "E_AUTH",
+      "JWTs are suspended, because the hub was restored and cannot know which users were erased: "
+      "the administrator repeats those erasures and runs `lockstep docs token --reinstate-all`");
+}
+
+// A query precedes every command of a token, so these rules need no agreed version.
+absl::StatusOr<Admission> AdmitQuery(Fiber& fiber, const machine::StoreView& view,
+                                     const HubCall& call) {
+  ASSIGN_OR_RETURN(Admission admission, Admit(fiber, view, call, call.now_ms));
+  if (admission.refusal.status == 401) {
+    ASSIGN_OR_RETURN(auto erased, RefuseFormerDevice(fiber, view, call));
+    if (erased) admission.refusal = *std::move(erased);
+  } else if (!admission.is_refused && !call.vouched.empty()) {
+    ASSIGN_OR_RETURN(admission.refusal, AdmitJwts(fiber, view));
+    admission.is_refused = admission.refusal.status != 200;
+  }
+  return admission;
+}
+
+absl::StatusOr<HubReply> ReadMetadata(Fiber& fiber, const HubCall& call,
+                                      const machine::StoreView& view) {
+  if (call.what == "metadata-usage") {
+    ASSIGN_OR_RETURN(const int64_t bytes,
+                     CountMetadataBytes(fiber, view, Fields(call.body.view()).String("owner")));
+    return HubReply{200, Document{{"bytes", Value(bytes)}}};
+  }
+  const std::string command = call.what.substr(call.what.rfind('-') + 1);
+  ASSIGN_OR_RETURN(const access::Growth growth, GrowthOfMetadata(fiber, view, command, call.body));
+  return HubReply{200, Document{{"growth", Value(static_cast<int64_t>(growth))}}};
+}
+
 absl::StatusOr<uint64_t> EpochOf(Fiber& fiber, const machine::StoreView& view) {
   ASSIGN_OR_RETURN(const auto row, view.Get(fiber, Column::kPrimary, kHubKey));
   if (!row) return 0;
@@ -211,6 +248,13 @@ absl::StatusOr<HubReply> SuspendOrReinstate(Fiber& fiber, const HubCall& call, i
   act.token = Hint(hash);
   RETURN_IF_ERROR(AppendAudit(fiber, store, "", act));
   return HubReply{200, Document()};
+}
+
+// With these commands the administrator does for a copy of the data directories what a restore
+// does.
+absl::Status NoteRestoredCopy(Fiber& fiber, const HubCall& call, machine::StoreTransaction& store) {
+  if (call.what == "suspend" && !call.body.Find("hash")) return SuspendJwts(fiber, store);
+  return call.what == "epoch" ? RememberHubEpoch(fiber, store) : absl::OkStatus();
 }
 
 absl::StatusOr<HubPolicy> ReadPolicy(Fiber& fiber, const machine::StoreView& view) {
@@ -515,7 +559,9 @@ std::optional<HubReply> CheckScope(const Claims& claims, Permission permission,
   return std::nullopt;
 }
 
-std::string Encode(const HubCall& call) {
+std::string Encode(const HubCall& call) { return EncodeCommand(call, 0); }
+
+std::string EncodeCommand(const HubCall& call, int64_t space_limit) {
   std::string bytes;
   Writer writer(bytes);
   writer.AppendString("c", call.what);
@@ -527,6 +573,7 @@ std::string Encode(const HubCall& call) {
   writer.AppendInt64("salt", static_cast<int64_t>(call.salt));
   writer.AppendInt64("now", call.now_ms);
   if (call.provisional_ms != 0) writer.AppendInt64("provisional", call.provisional_ms);
+  if (space_limit > 0) writer.AppendInt64("space_limit", space_limit);
   writer.Append("body", call.body.ref());
   if (!call.vouched.empty()) writer.Append("vouched", call.vouched.ref());
   writer.Finish();
@@ -551,7 +598,14 @@ absl::StatusOr<std::string> HubMachine::Apply(Fiber& fiber, std::string_view com
   if (!call.ok()) return Encode(Malformed(call.status()));
   if (context.machine_version() < kHubUsersVersion) call->vouched = Document();
   RETURN_IF_ERROR(BeginEpoch(fiber, call->salt, context.store()));
-  ASSIGN_OR_RETURN(const HubReply reply, Execute(fiber, *call, context));
+  SpaceTrimmer store(context.store());
+  ASSIGN_OR_RETURN(const HubReply reply, Execute(fiber, *call, context, store));
+  if (context.machine_version() >= kHubTrimVersion) {
+    // Retention is proposed by the state machine, which has no flags.
+    std::optional<uint64_t> limit;
+    if (call->what != "retention") limit = Fields(command).NumberOr("space_limit", 0);
+    RETURN_IF_ERROR(store.Trim(fiber, limit));
+  }
   if (CodeIn(reply) == "E_ERASED") RETURN_IF_ERROR(PurgeAgain(fiber, call->body, context.store()));
   NoteChange(*call, reply, context.index());
   return Encode(reply);
@@ -583,12 +637,13 @@ absl::StatusOr<HubReply> HubMachine::ExecuteErasure(Fiber& fiber, const HubCall&
 }
 
 absl::StatusOr<HubReply> HubMachine::Execute(Fiber& fiber, const HubCall& call,
-                                             machine::ApplyContext& context) {
-  machine::StoreTransaction& store = context.store();
+                                             machine::ApplyContext& context,
+                                             machine::StoreTransaction& store) {
   const int64_t now_ms = context.time().ns / kNanosecondsPerMs;
-  if (call.what == "push") return Push(fiber, call, context);
-  if (call.what == "commit" || call.what == "catalog") return ExecuteApi(fiber, call, context);
-  if (call.what == "retention") return Retain(fiber, call, context);
+  if (call.what == "push") return Push(fiber, call, context, store);
+  if (call.what == "commit" || call.what == "catalog")
+    return ExecuteApi(fiber, call, context, store);
+  if (call.what == "retention") return Retain(fiber, call, context, store);
   if (call.what == "token") return PutToken(fiber, call, now_ms, store);
   if (call.what == "revoke") return RevokeToken(fiber, call, now_ms, store);
   if (call.what == "revision-clock" && context.machine_version() >= kHubRevisionClockVersion)
@@ -596,6 +651,8 @@ absl::StatusOr<HubReply> HubMachine::Execute(Fiber& fiber, const HubCall& call,
   if ((call.what == "erase-user" || call.what == "erase-step" || call.what == "purged") &&
       context.machine_version() >= kHubUsersVersion)
     return ExecuteErasure(fiber, call, context);
+  if (context.machine_version() >= kHubTrimVersion)
+    RETURN_IF_ERROR(NoteRestoredCopy(fiber, call, store));
   if (call.what == "suspend" || call.what == "reinstate")
     return SuspendOrReinstate(fiber, call, now_ms, store);
   if (call.what == "epoch") {
@@ -621,8 +678,8 @@ absl::StatusOr<HubReply> HubMachine::Execute(Fiber& fiber, const HubCall& call,
 }
 
 absl::StatusOr<HubReply> HubMachine::Push(Fiber& fiber, const HubCall& call,
-                                          machine::ApplyContext& context) {
-  machine::StoreTransaction& store = context.store();
+                                          machine::ApplyContext& context,
+                                          machine::StoreTransaction& store) {
   const int64_t now_ms = context.time().ns / kNanosecondsPerMs;
   ASSIGN_OR_RETURN(const Admission admission, Admit(fiber, store, call, now_ms));
   if (admission.is_refused) return admission.refusal;
@@ -650,7 +707,10 @@ absl::StatusOr<HubReply> HubMachine::Push(Fiber& fiber, const HubCall& call,
   }
   HubPush push(store, policy, epoch, now_ms, std::move(filters));
   if (context.machine_version() >= kHubMergeVersion) push.MergeConcurrentChanges();
+  if (context.machine_version() >= kHubTrimVersion && admission.claims.filters.empty())
+    push.AllowPurges();
   ASSIGN_OR_RETURN(PushOutcome outcome, push.Run(fiber, *request, revisions));
+  if (push.needs_file_purge()) RETURN_IF_ERROR(RequestFilePurge(fiber, store).status());
   if (!outcome.refusal.code.empty()) return refuse(Refuse(outcome.refusal));
   NoteDue(outcome.due_ms);
   act.count = outcome.processed;
@@ -660,8 +720,8 @@ absl::StatusOr<HubReply> HubMachine::Push(Fiber& fiber, const HubCall& call,
 }
 
 absl::StatusOr<HubReply> HubMachine::ExecuteApi(Fiber& fiber, const HubCall& call,
-                                                machine::ApplyContext& context) {
-  machine::StoreTransaction& store = context.store();
+                                                machine::ApplyContext& context,
+                                                machine::StoreTransaction& store) {
   const int64_t now_ms = context.time().ns / kNanosecondsPerMs;
   ASSIGN_OR_RETURN(const Admission admission, Admit(fiber, store, call, now_ms));
   if (admission.is_refused) return admission.refusal;
@@ -680,7 +740,8 @@ absl::StatusOr<HubReply> HubMachine::ExecuteApi(Fiber& fiber, const HubCall& cal
 }
 
 absl::StatusOr<HubReply> HubMachine::Retain(Fiber& fiber, const HubCall& call,
-                                            machine::ApplyContext& context) {
+                                            machine::ApplyContext& context,
+                                            machine::StoreTransaction& store) {
   const int64_t now_ms = context.time().ns / kNanosecondsPerMs;
   ASSIGN_OR_RETURN(const HubPolicy policy, ReadPolicy(fiber, context.store()));
   int64_t horizon_ms = kNeverMs;
@@ -690,7 +751,7 @@ absl::StatusOr<HubReply> HubMachine::Retain(Fiber& fiber, const HubCall& call,
                      AdvanceHubReceiptClock(fiber, context.store(), now_ms, elapsed_ms));
   }
   const int64_t settled_ms = context.settled_time().ns / kNanosecondsPerMs;
-  HubRetention retention(context.store(), policy, settled_ms);
+  HubRetention retention(store, policy, settled_ms);
   if (context.machine_version() >= kHubRevisionClockVersion) retention.CorrectTimesAfter(now_ms);
   if (context.machine_version() >= kHubPushRulesVersion) retention.ExpireAsBookkeeping();
   ASSIGN_OR_RETURN(RetentionOutcome outcome, retention.Run(fiber, horizon_ms));
@@ -758,6 +819,8 @@ absl::StatusOr<HubReply> HubMachine::AnswerService(Fiber& fiber, const HubCall& 
   if (call.what == "token-hash") return FindTokenHash(fiber, view, call.body);
   if (call.what == "erasure") return ReadErasure(fiber, view, call.body);
   if (call.what == "purge-due") return ReadPurgeDue(fiber, view, call.body);
+  if (call.what == "jwts") return AdmitJwts(fiber, view);
+  if (call.what.starts_with("metadata-")) return ReadMetadata(fiber, call, view);
   if (call.what == "changed") {
     const auto scopes = recent_.Between(fields.Number("after"), fields.Number("until"));
     if (!scopes) return HubReply();
@@ -781,7 +844,7 @@ absl::StatusOr<HubReply> HubMachine::AnswerService(Fiber& fiber, const HubCall& 
 
 absl::StatusOr<HubReply> HubMachine::Answer(Fiber& fiber, const HubCall& call,
                                             const machine::StoreView& view) {
-  ASSIGN_OR_RETURN(const Admission admission, Admit(fiber, view, call, call.now_ms));
+  ASSIGN_OR_RETURN(const Admission admission, AdmitQuery(fiber, view, call));
   if (admission.is_refused) return admission.refusal;
   if (call.what == "claims") return HubReply{200, Encode(admission.claims)};
   if (call.what == "pull") return ReadPull(fiber, call, admission.claims, view);
@@ -812,6 +875,10 @@ uint32_t HubMachine::HighestMachineVersion() const { return kHubMergeVersion; }
 
 absl::Status HubMachine::MigrateToMachineVersion(Fiber& fiber, uint32_t version,
                                                  machine::ApplyContext& context) {
+  if (version == kHubTrimVersion) {
+    HubChanges changes(context.store(), HubPolicy(), context.time().ns / kNanosecondsPerMs);
+    return FinishEarlierPurges(fiber, context.store(), changes);
+  }
   return version == kHubRevisionClockVersion ? RevisionClock::Migrate(fiber, context)
                                              : absl::OkStatus();
 }

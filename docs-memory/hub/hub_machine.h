@@ -32,6 +32,8 @@ struct HubCall final {
   Document vouched = {};
 };
 std::string Encode(const HubCall& call);
+// With the proposer's quota of a namespace, by which all members trim (space_trimmer.h).
+std::string EncodeCommand(const HubCall& call, int64_t space_limit);
 
 struct HubReply final {
   int status = 200;
@@ -78,6 +80,8 @@ std::optional<HubReply> CheckScope(const Claims& claims, Permission permission,
 //   version    The result: {version} of the state machine
 //   changed    {after, until}: indexes of the log. The result: {scopes}, or {} if it may be any
 //   usage      {owner}. The result: {bytes}
+//   metadata-usage, metadata-of-COMMAND  as usage and the growths, for CountMetadataBytes
+//   jwts       refused while JWTs are suspended
 //   stats      HubStats, for metrics
 //
 // A token is checked where its call is carried out: one that was revoked before is good nowhere.
@@ -98,13 +102,17 @@ class HubMachine final : public machine::StateMachine {
                                        machine::ApplyContext& context) override;
 
  private:
+  // `store`: the context's, through the command's SpaceTrimmer.
   absl::StatusOr<HubReply> Execute(Fiber& fiber, const HubCall& call,
-                                   machine::ApplyContext& context);
-  absl::StatusOr<HubReply> Push(Fiber& fiber, const HubCall& call, machine::ApplyContext& context);
+                                   machine::ApplyContext& context,
+                                   machine::StoreTransaction& store);
+  absl::StatusOr<HubReply> Push(Fiber& fiber, const HubCall& call, machine::ApplyContext& context,
+                                machine::StoreTransaction& store);
   absl::StatusOr<HubReply> ExecuteApi(Fiber& fiber, const HubCall& call,
-                                      machine::ApplyContext& context);
-  absl::StatusOr<HubReply> Retain(Fiber& fiber, const HubCall& call,
-                                  machine::ApplyContext& context);
+                                      machine::ApplyContext& context,
+                                      machine::StoreTransaction& store);
+  absl::StatusOr<HubReply> Retain(Fiber& fiber, const HubCall& call, machine::ApplyContext& context,
+                                  machine::StoreTransaction& store);
   absl::StatusOr<std::string> Read(Fiber& fiber, std::string_view request,
                                    const machine::StoreView& view);
   absl::StatusOr<HubReply> Answer(Fiber& fiber, const HubCall& call,

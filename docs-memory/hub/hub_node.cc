@@ -21,6 +21,8 @@ namespace lockstep::docs {
 namespace {
 
 absl::Status FinishHubRestore(bool keeps_tokens, Fiber& fiber, const RestoredState& state) {
+  if (state.protocol_version >= replica::kHistoriesVersion)
+    RETURN_IF_ERROR(RememberHubEpoch(fiber, state.rows));
   SetHubEpoch(state.cluster.value() >> 1, state.rows);
   if (keeps_tokens || state.protocol_version < replica::kHistoriesVersion) {
     state.report("tokens that were revoked after the backup work again: revoke them once more");
@@ -31,6 +33,10 @@ absl::Status FinishHubRestore(bool keeps_tokens, Fiber& fiber, const RestoredSta
                                 ") are suspended, because later revocations are lost: repeat "
                                 "those, and then run `lockstep docs token --reinstate-all`"));
     }
+    RETURN_IF_ERROR(SuspendJwts(fiber, state.rows));
+    state.report(
+        "JWTs are refused until you have repeated later erasures of users and run `lockstep docs "
+        "token --reinstate-all`");
   }
   ASSIGN_OR_RETURN(const uint32_t version, machine::ReadMachineVersion(fiber, state.rows));
   if (version >= kHubUsersVersion) {

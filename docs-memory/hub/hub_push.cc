@@ -12,6 +12,7 @@
 #include "docs-memory/store/bookkeeping.h"
 #include "docs-memory/store/catalog.h"
 #include "docs-memory/store/portable.h"
+#include "docs-memory/store/synced_purge.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 
@@ -59,6 +60,7 @@ void Audit(const PushChange& change, const ChangeVerdict& verdict, PushOutcome& 
   outcome.audited.push_back({change.collection, change.id, change.edit.head.rev,
                              change.edit.head.deleted ? "delete" : "put",
                              std::string(NameOf(verdict.verdict)), verdict.code});
+  if (verdict.detail == kPurgedDetail) outcome.audited.back().what = "erase";
 }
 
 }  // namespace
@@ -148,6 +150,7 @@ absl::StatusOr<bool> HubPush::Recall(Fiber& fiber, const PushChange& change, Pus
   }
   ASSIGN_OR_RETURN(const HubDocument document, Load(fiber, KeyOfDocument(change)));
   Complete(document, known.verdict);
+  NoteUnapplied(change, document);
   outcome.answer.verdicts.push_back(std::move(known.verdict));
   return true;
 }
@@ -177,9 +180,34 @@ absl::Status HubPush::Process(Fiber& fiber, const PushChange& change, ChangeVerd
   }
   node_.last = std::max(node_.last, change.number);
   Complete(document, verdict);
+  if (verdict.verdict != Verdict::kApplied) NoteUnapplied(change, document);
   store_.Put(Column::kPrimary, VerdictKey(scope_, node_id_, change.number),
              EncodeHubVerdict({rev, verdict}));
   return absl::OkStatus();
+}
+
+bool HubPush::Purges(const Edit& edit) const { return allows_purges_ && IsPurge(edit); }
+
+// It also takes versions that its author has not seen, because they may quote the others.
+absl::Status HubPush::Purge(Fiber& fiber, const PushChange& change, const std::string& key,
+                            HubDocument& document, ChangeVerdict& verdict) {
+  if (document.heads.erased == change.edit.head.rev) {
+    verdict.verdict = Verdict::kDuplicate;
+    verdict.sequence = document.heads.sequence;
+    return absl::OkStatus();
+  }
+  document.collection = change.collection;
+  document.id = change.id;
+  verdict.verdict = Verdict::kApplied;
+  verdict.detail = kPurgedDetail;
+  verdict.sequence = ++counts_.last;
+  needs_file_purge_ = true;
+  return changes_.Erase(fiber, scope_, key, change.edit, counts_.last, document);
+}
+
+// The hub's own erasures, of node 0, leave the files to compaction.
+void HubPush::NoteUnapplied(const PushChange& change, const HubDocument& document) {
+  if (!change.edit.head.deleted && document.heads.erased.node != 0) needs_file_purge_ = true;
 }
 
 bool HubPush::IsBookkeeping(const Edit& edit) const {
@@ -217,7 +245,7 @@ absl::StatusOr<std::string> HubPush::RefusalOf(Fiber& fiber, const PushChange& c
     const absl::Status broken = schema->Check(edit.head.document);
     if (!broken.ok()) return refuse(CodeOf(broken), std::string(broken.message()));
   }
-  if (node_.refused == 0) return std::string();
+  if (node_.refused == 0 || Purges(edit)) return std::string();
   std::vector<Revision> needed = edit.resolves;
   if (!edit.base.none()) needed.push_back(edit.base);
   for (const Revision& rev : needed) {
@@ -279,6 +307,7 @@ absl::Status HubPush::Apply(Fiber& fiber, const PushChange& change, const std::s
                             HubDocument& document, ChangeVerdict& verdict) {
   ASSIGN_OR_RETURN(const bool known, IsKnown(fiber, change, key, document, verdict));
   if (known) return absl::OkStatus();
+  if (Purges(change.edit)) return Purge(fiber, change, key, document, verdict);
   Edit edit = change.edit;
   if (filters_) {
     const bool is_current = FollowBookkeeping(document.heads, edit);

@@ -57,6 +57,10 @@ class HubPush final {
 
   absl::StatusOr<PushOutcome> Run(Fiber& fiber, const PushRequest& request,
                                   RevisionClock& revisions);
+  // Otherwise a purge is a plain deletion.
+  void AllowPurges() { allows_purges_ = true; }
+  // After Run: whether the files, or this push in the log, may hold an erased document.
+  bool needs_file_purge() const { return needs_file_purge_; }
 
  private:
   absl::Status LoadNode(Fiber& fiber, const PushRequest& request);
@@ -75,6 +79,10 @@ class HubPush final {
   absl::StatusOr<std::string> LatenessOf(Fiber& fiber, const PushChange& change,
                                          const HubDocument& document, bool is_base_unknown);
   absl::StatusOr<bool> HasCopies(Fiber& fiber, const Revision& rev);
+  bool Purges(const Edit& edit) const;
+  absl::Status Purge(Fiber& fiber, const PushChange& change, const std::string& key,
+                     HubDocument& document, ChangeVerdict& verdict);
+  void NoteUnapplied(const PushChange& change, const HubDocument& document);
   bool IsBookkeeping(const Edit& edit) const;
   std::string KeyOfDocument(const PushChange& change) const;
   absl::StatusOr<HubDocument> Load(Fiber& fiber, const std::string& key);
@@ -86,6 +94,8 @@ class HubPush final {
   bool merges_ = false;
   std::string scope_;
   uint64_t node_id_ = 0;
+  bool allows_purges_ = false;
+  bool needs_file_purge_ = false;
   HubNode node_;
   HubScope counts_;
   HubChanges changes_;

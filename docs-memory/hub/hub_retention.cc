@@ -155,15 +155,9 @@ absl::Status HubRetention::PurgeScope(Fiber& fiber, const std::string& scope) {
     }
     outcome_.more = outcome_.more || outcome_.purged == kStepMax();
     if (outcome_.purged == kStepMax()) break;
-    ASSIGN_OR_RETURN(const auto key, store_.Get(fiber, Column::kIndex, ChangeKey(scope, sequence)));
-    if (!key) return absl::DataLossError("hub: a tombstone is not found under its sequence");
-    ASSIGN_OR_RETURN(const auto row, store_.Get(fiber, Column::kPrimary, *key));
-    if (!row) return absl::DataLossError("hub: a tombstone is not there");
-    ASSIGN_OR_RETURN(const HubDocument document, DecodeHubDocument(*row));
+    ASSIGN_OR_RETURN(const HubDocument document,
+                     changes_.DropTombstone(fiber, scope, sequence, *counts));
     const Revision rev = document.heads.winner()->rev;
-    RETURN_IF_ERROR(changes_.Forget(fiber, scope, *key, document));
-    counts->floor = std::max(counts->floor, sequence);
-    counts->grave = std::max(counts->grave, rev);
     audited_[scope].push_back({document.collection, document.id, rev, "purge", "", ""});
     ++outcome_.purged;
   }

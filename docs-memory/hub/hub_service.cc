@@ -30,6 +30,7 @@ constexpr Duration kNewsPause = Milliseconds(10);
 // A hub that was restored from an old backup raises its machine version after it starts to serve.
 constexpr Duration kFirstUpgradePatience = Seconds(2);
 constexpr uint32_t kFirstUpgradeProtocol = 7;  // see Group::RaiseFirstVersion
+constexpr int64_t kMetadataQuotaMin = int64_t{1} << 20;
 constexpr Duration kCountTimeout = Seconds(600);
 constexpr std::string_view kHeadersOfPages =
     "Authorization, Content-Type, Last-Event-ID, X-Docs-Protocol, traceparent, tracestate";
@@ -64,7 +65,11 @@ HubService::HubService(Group group, runtime::Environment& environment, HubServic
       tenant_quota_(environment.scheduler, options_.tenant_bytes_max,
                     std::bind_front(&HubService::CountBytes, this)),
       space_quota_(environment.scheduler, options_.space_bytes_max,
-                   std::bind_front(&HubService::CountBytes, this)) {
+                   std::bind_front(&HubService::CountBytes, this)),
+      metadata_quota_(
+          environment.scheduler,
+          options_.SpaceLimit() > 0 ? std::max(options_.SpaceLimit(), kMetadataQuotaMin) : 0,
+          std::bind_front(&HubService::AskBytes, this, "metadata-usage")) {
   if (options_.app_tokens) app_tokens_.emplace(environment, *options_.app_tokens);
   AddCounters();
   metrics_.AddGroup([this](Fiber& fiber, edge::MetricText& text) { WriteState(fiber, text); });
@@ -72,7 +77,18 @@ HubService::HubService(Group group, runtime::Environment& environment, HubServic
 
 void HubService::Examine(Fiber& fiber, std::vector<Condition>& found) {
   quota_.Examine(fiber, found);
-  if (app_tokens_) app_tokens_->Examine(found);
+  if (!app_tokens_) return;
+  app_tokens_->Examine(found);
+  const auto jwts = DecodeReply(
+      group_.QueryLocally(fiber, Encode(HubCaller().Call("jwts")), fiber.now() + Milliseconds(250))
+          .value_or(""));
+  if (!jwts.ok() || jwts->status != 401) return;
+  found.push_back({Condition::Severity::kCritical,
+                   "jwts_suspended",
+                   "all JWTs are refused, because the hub was restored",
+                   {{"Repeat the erasures and revocations since the backup, and then run `lockstep "
+                     "docs token --reinstate-all`."}},
+                   /*is_of_cluster=*/true});
 }
 
 edge::HttpResponse HubService::Handle(Fiber& fiber, const edge::HttpRequest& request) {
@@ -176,7 +192,8 @@ HubReply HubService::Route(Fiber& fiber, const edge::HttpRequest& request,
 }
 
 HubReply HubService::Propose(Fiber& fiber, const HubCall& call) {
-  const auto result = group_.Propose(fiber, Encode(call), fiber.now() + options_.push_timeout);
+  const auto result = group_.Propose(fiber, EncodeCommand(call, options_.SpaceLimit()),
+                                     fiber.now() + options_.push_timeout);
   if (!result.ok()) return Unavailable(result.status());
   auto reply = DecodeReply(*result);
   return reply.ok() ? *std::move(reply) : Malformed(reply.status());
@@ -221,15 +238,39 @@ HubReply HubService::ProposeWrite(Fiber& fiber, const HubCall& call, const Claim
                                            "deletions wait behind them until they free as much"
                                          : ""));
   }
-  return Propose(fiber, call);
+  return ProposeWithMetadata(fiber, call, claims);
+}
+
+HubReply HubService::ProposeWithMetadata(Fiber& fiber, const HubCall& call, const Claims& claims) {
+  const std::string space = Fields(call.body.view()).StringOr("ns", "");
+  if (!CheckName("ns", space).ok() || !claims.Reaches(space)) return Propose(fiber, call);
+  HubReply examined;
+  const auto examine = [&]() -> absl::StatusOr<access::Growth> {
+    examined = AskFreshly(fiber, HubCaller().Call("metadata-of-" + call.what, call.body));
+    if (examined.status != 200) return absl::AbortedError("the reply is the answer");
+    return static_cast<access::Growth>(Fields(examined.body.view()).Number("growth"));
+  };
+  const auto fits = metadata_quota_.Admit(fiber, ScopeOf(claims.tenant, space),
+                                          call.body.bytes().size(), examine);
+  if (!fits.ok()) return examined;
+  if (*fits) return Propose(fiber, call);
+  return Fail(507, "E_QUOTA",
+              absl::StrCat("the devices, receipts, filters and schemas of the namespace have "
+                           "reached their quota of ",
+                           metadata_quota_.bytes_max(),
+                           " bytes: sync again, write without request_id until receipts expire "
+                           "after a day, or have --namespace-space-limit raised"));
+}
+
+absl::StatusOr<int64_t> HubService::AskBytes(const char* query, Fiber& fiber,
+                                             const std::string& owner) {
+  const HubReply reply = Ask(fiber, HubCaller().Call(query, {{"owner", owner}}), kCountTimeout);
+  if (reply.status != 200) return absl::UnavailableError(CodeIn(reply));
+  return reply.body.Find("bytes")->int64();
 }
 
 absl::StatusOr<int64_t> HubService::CountBytes(Fiber& fiber, const std::string& owner) {
-  const auto count_rows = [&]() -> absl::StatusOr<int64_t> {
-    const HubReply reply = Ask(fiber, HubCaller().Call("usage", {{"owner", owner}}), kCountTimeout);
-    if (reply.status != 200) return absl::UnavailableError(CodeIn(reply));
-    return reply.body.Find("bytes")->int64();
-  };
+  const auto count_rows = [&] { return AskBytes("usage", fiber, owner); };
   if (!owner.empty()) return count_rows();
   return quota_.CountStore(group_.StoreBytes(fiber, fiber.now() + options_.read_timeout),
                            count_rows);
@@ -375,8 +416,11 @@ HubReply HubService::Register(Fiber& fiber, const edge::HttpRequest& request,
                               const HubCaller& caller, const char* what) {
   auto envelope = EnvelopeOf(request);
   if (!envelope.ok()) return Malformed(envelope.status());
-  if (HubReply claims = AskClaims(fiber, caller, *envelope); claims.status != 200) return claims;
-  return Propose(fiber, caller.Call(what, *std::move(envelope)));
+  HubReply claims = AskClaims(fiber, caller, *envelope);
+  if (claims.status != 200) return claims;
+  const auto granted = DecodeClaims(claims.body.view());
+  if (!granted.ok()) return Malformed(granted.status());
+  return ProposeWithMetadata(fiber, caller.Call(what, *std::move(envelope)), *granted);
 }
 
 // POST /v1/retention {...}, or GET; POST /v1/epoch {} after the hub was restored from a backup; and

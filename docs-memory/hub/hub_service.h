@@ -32,6 +32,8 @@ struct HubServiceOptions final {
   int64_t space_bytes_max = 0;   // --namespace-space-limit
   std::optional<AppTokenOptions> app_tokens = {};
 
+  // The most that one namespace can hold; 0: no limit.
+  int64_t SpaceLimit() const { return space_bytes_max > 0 ? space_bytes_max : tenant_bytes_max; }
   bool IsAdmin(std::string_view token) const;
 };
 
@@ -83,7 +85,7 @@ class HubService final : public edge::HttpHandler {
 
   edge::HttpResponse Handle(Fiber& fiber, const edge::HttpRequest& request) override;
   edge::HttpResponse Refuse(const edge::HttpRefusal& refusal) override;
-  // Reports the quota and the key server. Suspends.
+  // Reports the quota, the key server and suspended JWTs. Suspends.
   void Examine(Fiber& fiber, std::vector<Condition>& found);
   // Suspends while it looks for the key of a JWT.
   HubCaller Identify(Fiber& fiber, std::string_view token);
@@ -143,6 +145,9 @@ class HubService final : public edge::HttpHandler {
   HubReply Propose(Fiber& fiber, const HubCall& call);
   // The same for a push or a commit, unless a quota forbids it.
   HubReply ProposeWrite(Fiber& fiber, const HubCall& call, const Claims& claims);
+  // Proposes the call, unless the namespace has too much metadata (CountMetadataBytes).
+  HubReply ProposeWithMetadata(Fiber& fiber, const HubCall& call, const Claims& claims);
+  absl::StatusOr<int64_t> AskBytes(const char* query, Fiber& fiber, const std::string& owner);
   // `owner`: see CountHubBytes.
   absl::StatusOr<int64_t> CountBytes(Fiber& fiber, const std::string& owner);
   HubReply Ask(Fiber& fiber, HubCall call, Duration extra_time = {});
@@ -175,6 +180,7 @@ class HubService final : public edge::HttpHandler {
   access::Quota quota_;
   access::Quota tenant_quota_;
   access::Quota space_quota_;
+  access::Quota metadata_quota_;
 };
 
 }  // namespace lockstep::docs

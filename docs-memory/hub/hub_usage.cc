@@ -9,6 +9,7 @@
 #include "docs-memory/hub/hub_keys.h"
 #include "docs-memory/hub/hub_read.h"
 #include "docs-memory/hub/hub_receipt.h"
+#include "docs-memory/hub/hub_schema.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
@@ -74,6 +75,50 @@ absl::StatusOr<access::Growth> GrowthOfCommit(Fiber& fiber, const machine::Store
   const std::string key = HubReceiptKey(ScopeOf(commit->tenant, commit->space), commit->request_id);
   ASSIGN_OR_RETURN(const auto receipt, ReadHubReceipt(fiber, view, key));
   return receipt ? access::Growth::kNone : access::Growth::kData;
+}
+
+absl::StatusOr<int64_t> CountMetadataBytes(Fiber& fiber, const machine::StoreView& view,
+                                           std::string_view scope) {
+  int64_t bytes = 0;
+  for (const std::string& key :
+       {NodePrefix(scope), VerdictPrefix(scope, 0), CopiedKey(scope, 0), HubReceiptKey(scope, ""),
+        FilterKey(scope, 0), SchemaKey(scope, "")}) {
+    const std::string prefix = key.substr(0, 1 + scope.size());
+    const std::string end = KeyAfterPrefix(prefix);
+    // Most of these ranges have few rows, for which CountRowBytes would read a whole page.
+    const auto row = view.NewIterator(machine::Column::kPrimary);
+    row->SetBounds(prefix, end);
+    for (row->Seek(fiber, prefix); row->Valid() && row->key() < end; row->Next(fiber))
+      bytes += std::ssize(row->key()) + std::ssize(row->value());
+    RETURN_IF_ERROR(row->status());
+  }
+  return bytes;
+}
+
+absl::StatusOr<access::Growth> GrowthOfMetadata(Fiber& fiber, const machine::StoreView& view,
+                                                std::string_view what, const Document& body) {
+  using access::Growth;
+  if (what == "filter") return Growth::kData;
+  if (what == "schema")
+    return Fields(body.view()).DocumentOr("schema", {}).empty() ? Growth::kNone : Growth::kData;
+  if (what == "commit") {
+    const auto commit = DecodeHubCommit(body);
+    if (!commit.ok() || commit->request_id.empty()) return Growth::kNone;
+    const std::string key =
+        HubReceiptKey(ScopeOf(commit->tenant, commit->space), commit->request_id);
+    ASSIGN_OR_RETURN(const auto receipt, ReadHubReceipt(fiber, view, key));
+    return receipt ? Growth::kNone : Growth::kData;
+  }
+  const auto push = DecodePushRequest(body.view());
+  if (!push.ok()) return Growth::kNone;
+  const std::string key = NodeKey(ScopeOf(push->tenant, push->space), push->node);
+  ASSIGN_OR_RETURN(const auto row, view.Get(fiber, machine::Column::kPrimary, key));
+  if (!row) return Growth::kData;
+  ASSIGN_OR_RETURN(const HubNode node, DecodeHubNode(*row));
+  // A known device may go further, because it confirms its verdicts after its next pull.
+  const bool adds = !push->changes.empty() &&
+                    node.confirmed + push->changes.size() > std::min(push->confirmed, node.last);
+  return adds ? Growth::kCleanup : Growth::kNone;
 }
 
 }  // namespace lockstep::docs

@@ -11,7 +11,7 @@
 namespace lockstep::docs {
 
 // The bytes of the current documents of a tenant or a scope, or for "" those of all documents and
-// their history. The audit trail does not count, because nothing removes it.
+// their history.
 absl::StatusOr<int64_t> CountHubBytes(Fiber& fiber, const machine::StoreView& view,
                                       std::string_view owner);
 
@@ -20,6 +20,14 @@ absl::StatusOr<access::Growth> GrowthOfPush(Fiber& fiber, const machine::StoreVi
                                             const Claims& claims, const Document& body);
 absl::StatusOr<access::Growth> GrowthOfCommit(Fiber& fiber, const machine::StoreView& view,
                                               const Document& body);
+
+// The rows of a scope that are no documents and cannot be trimmed without breaking a promise:
+// devices, their unconfirmed verdicts, receipts, filters and schemas.
+absl::StatusOr<int64_t> CountMetadataBytes(Fiber& fiber, const machine::StoreView& view,
+                                           std::string_view scope);
+// What the command `what` with that body does to those rows.
+absl::StatusOr<access::Growth> GrowthOfMetadata(Fiber& fiber, const machine::StoreView& view,
+                                                std::string_view what, const Document& body);
 
 }  // namespace lockstep::docs
 

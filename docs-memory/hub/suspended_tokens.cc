@@ -1,16 +1,23 @@
 #include "docs-memory/hub/suspended_tokens.h"
 
+#include <algorithm>
 #include <string>
 #include <vector>
 
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/hub/hub_keys.h"
+#include "docs-memory/hub/token.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
 namespace {
 
 constexpr char kSuspendedField[] = "suspended";
+
+std::string HashOfJwts() {
+  std::string hash(32, '\0');
+  return hash;
+}
 
 absl::StatusOr<std::vector<machine::Row>> ReadTokenRows(Fiber& fiber,
                                                         const machine::StoreView& view,
@@ -43,7 +50,27 @@ absl::StatusOr<int64_t> SetSuspended(Fiber& fiber, std::string_view hash, bool i
     writer.Finish();
     store.Put(machine::Column::kPrimary, row.key, bytes);
   }
-  return std::ssize(rows);
+  return std::ranges::count_if(rows, [](const machine::Row& row) { return !IsRowOfJwts(row.key); });
+}
+
+bool IsRowOfJwts(std::string_view key) { return key == TokenKey(HashOfJwts()); }
+
+absl::Status SuspendJwts(Fiber& fiber, machine::StoreTransaction& store) {
+  Claims claims;
+  claims.tenant = "jwts";
+  claims.spaces = {"*"};
+  claims.permissions = kMayRead;
+  claims.not_after_ms = 1;
+  store.Put(machine::Column::kPrimary, TokenKey(HashOfJwts()), Encode(claims).bytes());
+  return SetSuspended(fiber, HashOfJwts(), true, store).status();
+}
+
+absl::StatusOr<bool> AreJwtsSuspended(Fiber& fiber, const machine::StoreView& view) {
+  ASSIGN_OR_RETURN(const auto row,
+                   view.Get(fiber, machine::Column::kPrimary, TokenKey(HashOfJwts())));
+  if (!row) return false;
+  ASSIGN_OR_RETURN(const Document claims, ParseDocument(*row));
+  return IsSuspended(claims);
 }
 
 }  // namespace lockstep::docs

@@ -19,6 +19,12 @@ bool IsSuspended(const Document& row);
 absl::StatusOr<int64_t> SetSuspended(Fiber& fiber, std::string_view hash, bool is_suspended,
                                      machine::StoreTransaction& store);
 
+// Nor can a backup know which users were erased later. One row among the tokens stands for all
+// JWTs, so that members of every version reinstate it with the others. No token has its hash.
+bool IsRowOfJwts(std::string_view key);
+absl::Status SuspendJwts(Fiber& fiber, machine::StoreTransaction& store);
+absl::StatusOr<bool> AreJwtsSuspended(Fiber& fiber, const machine::StoreView& view);
+
 }  // namespace lockstep::docs
 
 #endif  // LOCKSTEP_DOCS_MEMORY_HUB_SUSPENDED_TOKENS_H_

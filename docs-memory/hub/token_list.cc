@@ -61,6 +61,7 @@ absl::StatusOr<HubReply> ListTokens(Fiber& fiber, const machine::StoreView& view
   const auto row = view.NewIterator(machine::Column::kPrimary);
   for (row->Seek(fiber, after.empty() ? all : KeyAfterPrefix(after));
        row->Valid() && row->key().starts_with(all); row->Next(fiber)) {
+    if (IsRowOfJwts(row->key())) continue;
     ASSIGN_OR_RETURN(const Document stored, ParseDocument(row->value()));
     ASSIGN_OR_RETURN(const Claims claims, DecodeClaims(stored.view()));
     if (!tenant.empty() && claims.tenant != tenant) continue;

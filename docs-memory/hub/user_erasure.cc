@@ -8,6 +8,7 @@
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/hub/api_request.h"
 #include "docs-memory/hub/hub_audit.h"
+#include "docs-memory/hub/hub_epoch.h"
 #include "docs-memory/hub/hub_keys.h"
 #include "docs-memory/hub/hub_request.h"
 #include "docs-memory/hub/user_sweep.h"
@@ -20,6 +21,9 @@ namespace lockstep::docs {
 namespace {
 
 using machine::Column;
+
+constexpr char kErasedUserText[] =
+    "the user of this namespace was erased, and it cannot be used again";
 
 struct ErasedUser final {
   int64_t erased_ms = 0;  // when its last row was removed
@@ -72,9 +76,8 @@ absl::StatusOr<std::vector<replica::Member>> ReadHubMembers(Fiber& fiber,
 
 absl::Status WantPurge(Fiber& fiber, std::string_view scope, int64_t erased_ms,
                        machine::StoreTransaction& store) {
-  ASSIGN_OR_RETURN(const uint64_t last, ReadWantedPurge(fiber, store));
-  store.Put(Column::kPrimary, kWantedPurgeKey, BigEndian64(last + 1));
-  WriteErasedUser(scope, {erased_ms, last + 1}, store);
+  ASSIGN_OR_RETURN(const uint64_t purge, RequestFilePurge(fiber, store));
+  WriteErasedUser(scope, {erased_ms, purge}, store);
   return absl::OkStatus();
 }
 
@@ -125,8 +128,26 @@ absl::StatusOr<std::optional<HubReply>> RefuseErasedUser(Fiber& fiber,
   ASSIGN_OR_RETURN(const bool was_of_user, WasOfUser(fiber, view, call, scope));
   const bool reaches = claims != nullptr && claims->tenant == tenant && claims->Reaches(space);
   if (!was_of_user && !reaches) return std::nullopt;
-  return Fail(was_of_user ? 410 : 403, "E_ERASED",
-              "the user of this namespace was erased, and it cannot be used again");
+  return Fail(was_of_user ? 410 : 403, "E_ERASED", kErasedUserText);
+}
+
+absl::StatusOr<std::optional<HubReply>> RefuseFormerDevice(Fiber& fiber,
+                                                           const machine::StoreView& view,
+                                                           const HubCall& call) {
+  const auto scope = ScopeOfUser(call.body);
+  if (!scope.ok()) return std::nullopt;
+  ASSIGN_OR_RETURN(const auto erased, ReadErasedUser(fiber, view, *scope));
+  if (!erased) return std::nullopt;
+  const uint64_t epoch = DecodePullRequest(call.body.view()).value_or(PullRequest()).epoch;
+  ASSIGN_OR_RETURN(const bool is_former, IsFormerHubEpoch(fiber, view, epoch));
+  if (!is_former && call.token_hash != TokenHash(*scope)) return std::nullopt;
+  return Fail(403, "E_ERASED", kErasedUserText);
+}
+
+absl::StatusOr<uint64_t> RequestFilePurge(Fiber& fiber, machine::StoreTransaction& store) {
+  ASSIGN_OR_RETURN(const uint64_t last, ReadWantedPurge(fiber, store));
+  store.Put(Column::kPrimary, kWantedPurgeKey, BigEndian64(last + 1));
+  return last + 1;
 }
 
 absl::StatusOr<HubReply> BeginErasure(Fiber& fiber, const Document& body, int64_t now_ms,

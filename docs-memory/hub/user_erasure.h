@@ -31,6 +31,15 @@ absl::StatusOr<std::optional<HubReply>> RefuseErasedUser(Fiber& fiber,
                                                          const machine::StoreView& view,
                                                          const HubCall& call, const Claims* claims);
 
+// For a query whose token was refused: E_ERASED if it is about an erased namespace, and comes with
+// an expired JWT of that user or a checkpoint from before a restore.
+absl::StatusOr<std::optional<HubReply>> RefuseFormerDevice(Fiber& fiber,
+                                                           const machine::StoreView& view,
+                                                           const HubCall& call);
+
+// Makes every member rewrite its files. Returns the number of that purge.
+absl::StatusOr<uint64_t> RequestFilePurge(Fiber& fiber, machine::StoreTransaction& store);
+
 // The command "erase-user": {tenant, ns}. It may be repeated.
 absl::StatusOr<HubReply> BeginErasure(Fiber& fiber, const Document& body, int64_t now_ms,
                                       machine::StoreTransaction& store);

@@ -48,6 +48,8 @@ HubReply DescribeErasure(const HubCall& user, const HubReply& erasure) {
 }  // namespace
 
 HubCaller HubService::Identify(Fiber& fiber, std::string_view token) {
+  // It could spell a scope, whose hash stands for the JWTs of that user.
+  if (token.find('\0') != token.npos) token = "";
   HubCaller caller{.token_hash = TokenHash(token)};
   if (!app_tokens_ || !LooksLikeJwt(token) || options_.IsAdmin(token)) return caller;
   const absl::StatusOr<Claims> claims = app_tokens_->Read(fiber, token);
@@ -55,11 +57,14 @@ HubCaller HubService::Identify(Fiber& fiber, std::string_view token) {
     const std::string why(claims.status().message());
     caller.refusal = absl::IsUnavailable(claims.status()) ? Fail(503, "E_KEY_SERVER", why, true)
                                                           : Fail(401, "E_AUTH", why);
+    // It opens nothing, but its holder may learn that this user was erased.
+    if (const auto former = app_tokens_->ReadExpired(token))
+      caller.token_hash = TokenHash(ScopeOf(former->tenant, former->spaces[0]));
     return caller;
   }
   caller.refusal = RequireUsersVersion(fiber);
   if (caller.refusal) return caller;
-  // The same for all JWTs of a user, so that a new one brings no new rate. No token has zero bytes.
+  // The same for all JWTs of a user, so that a new one brings no new rate.
   caller.token_hash = TokenHash(ScopeOf(claims->tenant, claims->spaces[0]));
   caller.vouched = Encode(*claims);
   return caller;
@@ -90,7 +95,8 @@ HubReply HubService::NoteDevice(Fiber& fiber, const HubCaller& caller, const Pul
   if (HubReply known = Ask(fiber, call); known.status != 404) return known;
   call.what = "push";
   call.salt = environment_.random.Draw("hub.epoch") >> 1;
-  return Propose(fiber, call);
+  const auto claims = DecodeClaims(caller.vouched.view());
+  return claims.ok() ? ProposeWithMetadata(fiber, call, *claims) : Malformed(claims.status());
 }
 
 // POST /v1/users/erase {tenant, ns or subject, wait_ms?, force?}

@@ -10,6 +10,7 @@
 #include "docs-memory/hub/hub_keys.h"
 #include "docs-memory/hub/hub_receipt.h"
 #include "docs-memory/hub/hub_schema.h"
+#include "docs-memory/hub/space_trimmer.h"
 #include "docs-memory/hub/suspended_tokens.h"
 #include "docs-memory/hub/token.h"
 #include "docs-memory/store/record.h"
@@ -34,7 +35,7 @@ struct SweepPhase final {
 };
 
 // The order is part of the state machine's version. The scope's row goes after the lists from which
-// retention would write it again, and the audit trail last, when nothing is added to it any more.
+// retention would write it again, and the audit trail late, when nothing is added to it any more.
 std::vector<SweepPhase> SweepPhasesOf(const std::string& scope) {
   const std::string documents = HubDocumentPrefix(scope);
   std::vector<SweepPhase> phases = {{Swept::kDocument, Column::kPrimary, documents},
@@ -49,6 +50,7 @@ std::vector<SweepPhase> SweepPhasesOf(const std::string& scope) {
                                  DefinitionPrefix(scope), HubReceiptKey(scope, "")})
     phases.push_back({Swept::kRow, Column::kPrimary, key.substr(0, 1 + scope.size())});
   phases.push_back({Swept::kAuditRecord, Column::kHistory, HubAuditPrefix(TenantOf(scope))});
+  phases.push_back({Swept::kRow, Column::kIndex, TrimQueuePrefix(scope)});
   return phases;
 }
 

@@ -10,6 +10,7 @@
 #include "docs-memory/store/bookkeeping.h"
 #include "docs-memory/store/mutants.h"
 #include "docs-memory/store/retention.h"
+#include "docs-memory/store/synced_purge.h"
 #include "docs-memory/store/text_rows.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
@@ -464,7 +465,10 @@ absl::Status Applier::PreparePurge(Fiber& fiber, const machine::StoreView& view,
   const CollectionInfo* const info = catalog_->Find(change.mutation.collection);
   if (info == nullptr) return absl::DataLossError("documents: a mutation of an unknown collection");
   const std::string id = KeyOf(change.mutation.id);
-  if (old_row) {
+  if (state_.sync.Covers(info->name)) {
+    // The row is the tombstone that takes the purge to the hub.
+    RETURN_IF_ERROR(PurgeSyncRows(fiber, view, change));
+  } else if (old_row) {
     ASSIGN_OR_RETURN(const Record old, DecodeRecord(*old_row));
     RETURN_IF_ERROR(PrepareEntries(fiber, view, *info, id, old.document, "", false, change));
     if (old.meta.expires_ms != 0) {

@@ -10,6 +10,7 @@
 #include "docs-memory/store/mutants.h"
 #include "docs-memory/store/pick.h"
 #include "docs-memory/store/retention.h"
+#include "docs-memory/store/synced_purge.h"
 #include "docs-memory/store/write_checks.h"
 #include "framework/base/status_macros.h"
 
@@ -234,7 +235,9 @@ absl::Status DocumentWriter::Purge(Fiber& fiber, const Operation& operation, Wri
   RETURN_IF_ERROR(CheckId(*id));
   const CollectionInfo* const info = work_.catalog()->Find(operation.collection);
   if (info == nullptr) return absl::OkStatus();
-  if (work_.state().sync.Covers(info->name)) {
+  const bool is_synced = work_.state().sync.Covers(info->name);
+  // A token with registered filters cannot erase.
+  if (is_synced && work_.state().sync.scope->filter_id != 0) {
     return Error(ErrorCode::kSynced, "_id", ToText(*id),
                  "the collection is synced: the others and the hub have the document, too. Erase "
                  "it at the hub with POST /v1/erase");
@@ -249,6 +252,12 @@ absl::Status DocumentWriter::Purge(Fiber& fiber, const Operation& operation, Wri
   purge.collection = info->id;
   purge.base = record.meta.rev;
   purge.id = *id;
+  if (is_synced) {
+    Mutation remove = purge;
+    remove.op = MutationOp::kDelete;
+    remove.resolves = {kPurgeMark};
+    RETURN_IF_ERROR(work_.Apply(fiber, std::move(remove)));
+  }
   RETURN_IF_ERROR(work_.Apply(fiber, std::move(purge), result));
   if (row) ++result.deleted;
   return absl::OkStatus();

@@ -46,7 +46,7 @@ bool Heads::Apply(const Edit& edit) {
   const bool drops_losers = mutant::Enabled(mutant::kM102ConflictDropped);
   std::erase_if(all, [&](const Head& head) {
     const auto& taken_in = edit.resolves;
-    return drops_losers || head.rev == edit.base ||
+    return drops_losers || edit.erases || head.rev == edit.base ||
            std::find(taken_in.begin(), taken_in.end(), head.rev) != taken_in.end();
   });
   const auto place = std::find_if(all.begin(), all.end(),

@@ -9,6 +9,7 @@
 #include "docs-memory/store/bookkeeping.h"
 #include "docs-memory/store/merge_request.h"
 #include "docs-memory/store/mutants.h"
+#include "docs-memory/store/synced_purge.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
@@ -158,6 +159,33 @@ absl::Status DropBodiesOfDeadLetters(Fiber& fiber, const machine::StoreView& vie
 }
 
 }  // namespace
+
+// Queued versions become deletions. They keep their numbers and revisions, which the hub may know.
+absl::Status PurgeSyncRows(Fiber& fiber, const machine::StoreView& view, Change& change) {
+  const uint32_t collection = change.mutation.collection;
+  const std::string id = KeyOf(change.mutation.id);
+  const std::string prefix = QueuedOfPrefix(collection, id);
+  const auto queue = view.NewIterator(Column::kHistory);
+  for (queue->Seek(fiber, prefix); queue->Valid() && queue->key().starts_with(prefix);
+       queue->Next(fiber)) {
+    const uint64_t number = FromBigEndian(queue->key().substr(prefix.size()));
+    ASSIGN_OR_RETURN(auto queued, QueuedAt(fiber, view, number));
+    if (!queued || queued->op != MutationOp::kPut) continue;
+    queued->op = MutationOp::kDelete;
+    queued->expires_ms = 0;
+    queued->document.clear();
+    PutQueued(number, *queued, change);
+  }
+  RETURN_IF_ERROR(queue->status());
+  ASSIGN_OR_RETURN(const auto old_base, view.Get(fiber, Column::kHistory, BaseKey(collection, id)));
+  if (!old_base) return absl::DataLossError("documents: a queued purge has no base");
+  ASSIGN_OR_RETURN(Heads base, DecodeHeads(*old_base));
+  for (Head& head : base.all) head = {head.rev, true, head.time_ms, 0, ""};
+  std::string row;
+  EncodeHeads(base, row);
+  change.writes.push_back({Column::kHistory, BaseKey(collection, id), std::move(row)});
+  return DropBodiesOfDeadLetters(fiber, view, collection, id, change);
+}
 
 absl::Status Applier::PrepareSync(Fiber& fiber, const machine::StoreView& view,
                                   Change& change) const {
@@ -309,6 +337,10 @@ absl::Status Applier::PreparePull(Fiber& fiber, const machine::StoreView& view,
   RETURN_IF_ERROR(
       Rebase(fiber, view, *info, change.mutation.id, pulled.heads, pulled.dropped, change));
   if (pulled.heads.erased.none()) return absl::OkStatus();
+  // Queued bookkeeping has the content too, and may be dropped after the erasure was carried out.
+  const Head* const winner = pulled.heads.winner();
+  if (!pulled.dropped.empty() && winner != nullptr && winner->rev == pulled.heads.erased)
+    change.erases = true;
   return CarryOutErasure(fiber, view, info->id, KeyOf(change.mutation.id), pulled.heads.erased,
                          change);
 }

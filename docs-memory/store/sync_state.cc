@@ -6,6 +6,7 @@
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/store/mutants.h"
+#include "docs-memory/store/synced_purge.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 
@@ -145,6 +146,7 @@ Edit EditOf(Mutation mutation) {
   edit.head.document = std::move(mutation.document);
   edit.base = mutation.base;
   edit.resolves = std::move(mutation.resolves);
+  edit.erases = IsPurge(edit);
   return edit;
 }
 

@@ -7,6 +7,7 @@
 #include "absl/algorithm/container.h"
 #include "docs-memory/store/bookkeeping.h"
 #include "docs-memory/store/document_past.h"
+#include "docs-memory/store/synced_purge.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
@@ -109,6 +110,9 @@ class VersionComparison final {
       edit.base = std::max(edit.base, theirs.rev);
     }
     named.erase(edit.base);
+    named.erase(kPurgeMark);
+    // A store's purge is repeated. The hub's own erasures, of node 0, are the administrator's.
+    if (head.rev == past_.erased && head.rev.node != 0) named.insert(kPurgeMark);
     if (!past_.erased.none()) named.insert({past_.erased.ms, past_.erased.counter, kErasureNode});
     edit.resolves.assign(named.begin(), named.end());
     return edit;

@@ -13,6 +13,7 @@
 #include "docs-memory/store/portable.h"
 #include "docs-memory/store/scope_change.h"
 #include "docs-memory/store/sync_reader.h"
+#include "docs-memory/store/synced_purge.h"
 #include "docs-memory/sync/erased_store.h"
 #include "docs-memory/sync/marks.h"
 #include "docs-memory/sync/mutants.h"
@@ -100,6 +101,21 @@ bool IsOverLimit(const absl::Status& pushed) {
   return CodeOf(pushed) == "E_QUOTA" || CodeOf(pushed) == "E_TOO_LARGE";
 }
 
+absl::Status CheckPurgesDone(const PushRequest& request, const PushAnswer& answer) {
+  for (size_t i = 0; i < std::min(request.changes.size(), answer.verdicts.size()); ++i) {
+    const PushChange& change = request.changes[i];
+    const ChangeVerdict& verdict = answer.verdicts[i];
+    if (!IsPurge(change.edit) || verdict.verdict != Verdict::kApplied ||
+        verdict.detail == kPurgedDetail)
+      continue;
+    return absl::FailedPreconditionError(absl::StrCat(
+        "E_UPGRADE: the hub has deleted ", ToText(change.id), " in ", change.collection,
+        ", but has not purged it. It does so when its upgrade is finished, unless this token has "
+        "registered filters. Its administrator can also POST /v1/erase. Sync again to continue"));
+  }
+  return absl::OkStatus();
+}
+
 SyncOptions Sorted(SyncOptions options) {
   std::sort(options.scope.collections.begin(), options.scope.collections.end());
   return options;
@@ -147,7 +163,13 @@ absl::Status Syncer::Once(Fiber& fiber) {
   const MonoTime patient_until = fiber.now() + options_.timeout;
   for (int failures = 0;;) {
     is_throttled_ = false;
-    const absl::Status status = OnceThrough(fiber);
+    absl::Status status = OnceThrough(fiber);
+    // A restored hub may recognize this store only by its epoch, which those requests lack.
+    if (CodeOf(status) == "E_AUTH" && Lineage().epoch != 0 &&
+        (state().queued > 0 || state().reconciling)) {
+      const auto refusal = Probe(fiber, options_.scope, options_.timeout);
+      if (refusal.ok() && refusal->code == "E_ERASED") status = FailPull(*refusal);
+    }
     if (OrdersErasure(status)) return EraseStore(fiber, store_);
     if (!IsHubFailure(status)) return status;
     // A sync takes more requests than a token with a low rate may make at once.
@@ -170,7 +192,9 @@ absl::Status Syncer::OnceThrough(Fiber& fiber) {
     pushed = PushAll(fiber);
     // A hub that takes no more changes can still be read. A refused first sync binds nothing.
     const bool may_only_pull = is_push_forbidden_ && state().epoch != 0;
-    if (!IsOverLimit(pushed) && !may_only_pull) RETURN_IF_ERROR(pushed);
+    // Only a pull takes an unfinished purge out of the queue.
+    const bool awaits_upgrade = CodeOf(pushed) == "E_UPGRADE";
+    if (!IsOverLimit(pushed) && !may_only_pull && !awaits_upgrade) RETURN_IF_ERROR(pushed);
     RETURN_IF_ERROR(PullAll(fiber, PullWait::kLinear));
   } while (std::exchange(must_push_, false));
   if (is_push_forbidden_) RETURN_IF_ERROR(HoldBookkeeping(fiber).status());
@@ -427,6 +451,7 @@ absl::StatusOr<bool> Syncer::PushSome(Fiber& fiber) {
   RETURN_IF_ERROR(Settle(fiber, life));
   if (answer->value.verdicts.empty())
     return HubFailure(absl::StatusCode::kUnavailable, "the hub has processed nothing of a push");
+  RETURN_IF_ERROR(CheckPurgesDone(request, answer->value));
   return true;
 }
 

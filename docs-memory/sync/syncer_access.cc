@@ -81,7 +81,7 @@ absl::StatusOr<WireError> Syncer::Probe(Fiber& fiber, const SyncScope& scope, Du
   // From the beginning, every sync would download the namespace's oldest document again. In a known
   // scope, callers heed only a refusal for the token's filters, which the hub checks first.
   if (state().scope != nullptr && IsAcceptedByHub(state()) && *state().scope == scope) {
-    request.epoch = state().epoch;
+    request.epoch = state().epoch != 0 ? state().epoch : Lineage().epoch;
     request.since = state().checkpoint;
   }
   absl::Status failure;

@@ -54,6 +54,11 @@ absl::Status JwtVerifier::Verify(Fiber& fiber, const Jwt& jwt) {
                                         : "the JWT has a wrong signature");
 }
 
+bool JwtVerifier::WasIssued(const Jwt& jwt) const {
+  return jwt.String("iss") == issuer_.name && jwt.Lists("aud", issuer_.audience) &&
+         keys_.Check(jwt) == KeySet::Match::kSigned;
+}
+
 absl::Status JwtVerifier::CheckClaims(const Jwt& jwt) const {
   const auto refuse = [](const char* why) { return absl::UnauthenticatedError(why); };
   // [RFC 7515 4.1.11]

@@ -36,6 +36,8 @@ class JwtVerifier final {
   // UNAUTHENTICATED says what is wrong with the token. UNAVAILABLE: its key is unknown, and the key
   // server is away. Suspends while it looks for an unknown key.
   absl::Status Verify(Fiber& fiber, const Jwt& jwt);
+  // Whether the issuer has signed it for this audience with a current key. Its times are ignored.
+  bool WasIssued(const Jwt& jwt) const;
   // Reports a key server that is away.
   void Examine(std::vector<Condition>& conditions) const;
 

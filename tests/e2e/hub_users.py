@@ -5,6 +5,7 @@ import hashlib
 import json
 import pathlib
 import secrets
+import shutil
 import ssl
 import subprocess
 import time
@@ -56,6 +57,14 @@ class Device:
 
     def ids(self):
         return [json.loads(line)["_id"] for line in self.docs("find", "notes", "{}").splitlines()]
+
+    def tool(self, name, **arguments):
+        """Calls a tool of the MCP server."""
+        hello = {"protocolVersion": "2025-06-18", "capabilities": {}, "clientInfo": {"name": "test", "version": "1"}}
+        calls = [("initialize", hello), ("tools/call", {"name": name, "arguments": arguments})]
+        lines = "".join(json.dumps({"jsonrpc": "2.0", "id": method, "method": method, "params": params}) + "\n" for method, params in calls)
+        said = subprocess.check_output([self.hub.tools.lockstep, "docs", "mcp", self.path], input=lines, text=True, timeout=60)
+        check(not json.loads(said.splitlines()[-1])["result"].get("isError"), said)
 
     def sync_command(self):
         return [self.hub.tools.lockstep, "docs", "sync", self.path, "--hub", self.hub.urls(), *self.hub.trust(),
@@ -348,8 +357,125 @@ def a_restored_backup_is_erased_again(tools, directory):
         same(holders(secret, node.data_dir, laptop.path, phone.path), [])
 
 
+def a_restore_suspends_jwts_and_an_erasure_reaches_later_devices(tools, directory):
+    with users_hub(tools, 1, directory) as (hub, login):
+        node, api, backup = hub.nodes[0], Api(hub), directory + "/backup"
+        operator = ["--endpoints", hub.endpoints(), "--token-file", hub.admin]
+        api.ok("put", login.token("bob"), coll="notes", doc={"_id": 1})
+        same(run([tools.lockstep, "backup", "create", backup, *operator]).returncode, 0)
+        phone = Device(hub, directory, "phone", "bob", login.token("bob"))
+        tablet = Device(hub, directory, "tablet", "bob", api.new_token(ns=["bob"]))
+        for device in (phone, tablet):
+            device.sync()
+            device.put(_id="queued")
+        node.terminate()
+        shutil.rmtree(node.data_dir)
+        place = [word for flag in ("--name", "--data-dir", "--initial-cluster", "--initial-advertise-peer-urls")
+                 for word in (flag, node.command[node.command.index(flag) + 1])]
+        restored = run([tools.lockstep, "backup", "restore", backup, *place])
+        check(restored.returncode == 0, restored.stderr)
+        hub.start()
+        phone.sync("--reinstate-all")
+        api.refused("401 E_AUTH", "find", login.token("bob"), coll="notes", filter={})
+        check("all JWTs are refused" in run([tools.lockstep, "doctor", *operator]).stdout, "the doctor is silent")
+        same(admin(hub, "erase-user", "--tenant", "acme", "--subject", "bob").returncode, 0)
+        api.refused("401 E_AUTH", "pull", login.token("ann", -1), tenant="acme", ns="bob")
+        api.refused("403 E_ERASED", "pull", login.token("bob", -1), tenant="acme", ns="bob")
+        phone.token_file.write_text(login.token("bob", -1))
+        for device in (phone, tablet):
+            device.sync("E_ERASED")
+            same(device.ids(), [])
+        same(admin(hub, "token", "--reinstate-all").returncode, 0)
+        same(who(api, login.token("ann")), "ann")
+
+
+def what_a_user_leaves_behind_is_trimmed(tools, directory):
+    with users_hub(tools, 1, directory, "--namespace-space-limit", "50000", "--quota-backend-bytes", "400000") as (hub, login):
+        api, bob = Api(hub), login.token("bob")
+        phone = Device(hub, directory, "phone", "bob", bob)
+        phone.put(_id="deleted")
+        phone.sync()
+        phone.put(_id="offline")
+        for version in range(2):
+            api.ok("put", login.token("ann"), coll="notes", doc={"_id": 1, "version": version})
+        for _ in range(40):
+            api.ok("put", bob, coll="notes", docs=[{"text": secrets.token_hex(500)} for _ in range(20)])
+            api.ok("delete", bob, coll="notes", filter={}, all=True)
+        api.ok("put", login.token("ann"), coll="notes", doc={"_id": 2})
+        same(len(api.call("/v1/history/notes/1?tenant=acme&ns=ann", token=login.token("ann"))[1]["versions"]), 2)
+        spaces = [one["act"].get("ns") for one in api.call("/v1/audit?tenant=acme&limit=1000")[1]["records"]]
+        check(spaces.count("ann") == 3 and "bob" in spaces and len(spaces) < 25, spaces)
+        phone.sync()
+        same(phone.ids(), ["offline"])
+
+
+def receipts_count_for_their_user(tools, directory):
+    with users_hub(tools, 1, directory, "--namespace-space-limit", "500000") as (hub, login):
+        api, bob = Api(hub), login.token("bob")
+        phone = Device(hub, directory, "phone", "bob", bob)
+        phone.sync()
+        write = {"coll": "notes", "docs": [{"_id": "%0200d" % number} for number in range(300)]}
+        statuses = [api.call("/v1/put", {**write, "request_id": str(number)}, bob)[0] for number in range(20)]
+        check(statuses[10] == 200 and statuses[-1] == 507, statuses)
+        check(api.ok("put", bob, **write, request_id="0")["replayed"], "a receipt is lost")
+        api.ok("put", login.token("ann"), **write, request_id="0")
+        phone.put(_id=1)
+        phone.sync()
+
+
+def a_purged_memory_leaves_the_hub_and_all_devices(tools, directory):
+    secret = secrets.token_hex(12)
+    with users_hub(tools, 1, directory) as (hub, login):
+        node = hub.nodes[0]
+        laptop, phone = (Device(hub, directory, name, "ann", login.token("ann")) for name in ("laptop", "phone"))
+        laptop.docs("put", "memories", json.dumps({"_id": "code", "text": secret}))
+        for device in (laptop, phone):
+            device.sync()
+            device.docs("update", "memories", '{"_id": "code"}', '{"$set": {"tags": ["door"]}}')
+        backup = hub.back_up(node)
+        check(all(holders(secret, path) for path in (laptop.path, phone.path, node.data_dir)), "the search finds nothing")
+        laptop.tool("forget", id="code", purge=True)
+        same(holders(secret, laptop.path), [])
+
+        def spreads():
+            for device in (laptop, phone):
+                device.sync()
+                device.docs("doctor")
+                wait_until("the hub's rewrite", lambda: not holders(secret, node.data_dir), 60)
+            same(holders(secret, laptop.path, phone.path), [])
+        spreads()
+        hub.restore(node, backup)
+        spreads()
+        laptop.docs("put", "memories", json.dumps({"_id": "code", "text": "another life"}))
+        spreads()
+        check("another life" in phone.docs("find", "memories", "{}"), "the id cannot be used again")
+
+
+def a_purge_waits_for_the_upgrade(tools, directory):
+    secret = secrets.token_hex(12)
+    with users_hub(tools, 1, directory, "--max-protocol-version", "6") as (hub, _):
+        node = hub.nodes[0]
+        laptop, phone = (Device(hub, directory, name, "default", Api(hub).token) for name in ("laptop", "phone"))
+        laptop.docs("put", "memories", json.dumps({"_id": "code", "text": secret}))
+        laptop.sync()
+        phone.sync()
+        laptop.tool("forget", id="code", purge=True)
+        laptop.sync("E_UPGRADE")
+        laptop.sync()
+        phone.sync()
+        same(phone.docs("find", "memories", "{}"), "")
+        node.terminate()
+        del node.command[-2:]
+        hub.start()
+        same(run([tools.lockstep, "upgrade", "finish", "--endpoints", hub.endpoints(), "--token-file", hub.admin]).returncode, 0)
+        phone.sync()
+        wait_until("the rewrites", lambda: not holders(secret, node.data_dir, laptop.path, phone.path), 60)
+
+
 if __name__ == "__main__":
     main([a_jwt_opens_its_own_namespace_only, keys_rotate_and_their_server_goes_away, wrong_flags_are_refused,
           keys_come_over_https_once_the_upgrade_is_finished,
           a_live_sync_follows_its_token_file, tokens_are_listed_and_revoked_by_id, a_full_namespace_stops_only_its_user,
-          deletions_behind_a_long_queue_free_a_quota, erasure_reaches_all_files_and_devices, a_restored_backup_is_erased_again])
+          deletions_behind_a_long_queue_free_a_quota, erasure_reaches_all_files_and_devices, a_restored_backup_is_erased_again,
+          a_restore_suspends_jwts_and_an_erasure_reaches_later_devices, what_a_user_leaves_behind_is_trimmed,
+          receipts_count_for_their_user, a_purged_memory_leaves_the_hub_and_all_devices, a_purge_waits_for_the_upgrade])

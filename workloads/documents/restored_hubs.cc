@@ -11,6 +11,7 @@
 #include "framework/recovery/restore.h"
 #include "sim/cluster/recovery_drill.h"
 #include "sim/cluster/simulated_store.h"
+#include "workloads/documents/hub_operator.h"
 
 namespace lockstep::docs {
 namespace {
@@ -55,15 +56,32 @@ class RepeatedRestore final {
       stage_.Boot(*member, std::bind_front(&RepeatedRestore::RestoreAndServe, this, member));
     const std::string put =
         absl::StrCat(R"({"coll": "notes", "request_id": "r", "doc": {"_id": ")", id, "\"}}");
-    RETURN_IF_ERROR(Post(fiber, "/v1/put", put).status());
+    RETURN_IF_ERROR(EraseAndReinstate(fiber));
+    RETURN_IF_ERROR(Post(fiber, "/v1/put", put, backup_.token).status());
     ASSIGN_OR_RETURN(const Document found,
-                     Post(fiber, "/v1/find", R"({"coll": "notes", "filter": {}})"));
+                     Post(fiber, "/v1/find", R"({"coll": "notes", "filter": {}})", backup_.token));
     for (sim::SimNode* member : members_) {
       member->PowerLoss();
       while (member->state() != sim::SimNode::State::kOff) fiber.SleepFor(Milliseconds(1));
       member->disk().Wipe();
     }
     return Fields(found.view()).String("checkpoint");
+  }
+
+  absl::Status EraseAndReinstate(Fiber& fiber) {
+    RETURN_IF_ERROR(
+        Post(fiber, "/v1/find", R"({"coll": "notes", "filter": {}})", backup_.token, 401).status());
+    const std::string user = R"({"tenant": "ours", "ns": "newcomer", )";
+    RETURN_IF_ERROR(Post(fiber, "/v1/users/erase", user + R"("force": true, "wait_ms": 0})",
+                         HubOperator::kToken)
+                        .status());
+    RETURN_IF_ERROR(Post(fiber, "/v1/pull", user + R"("since": "0"})", "none", 401).status());
+    // The backup has neither this device nor its token.
+    RETURN_IF_ERROR(Post(fiber, "/v1/pull",
+                         absl::StrCat(user, R"("since": ")", HexOf(backup_.epoch), ".1\"}"), "none",
+                         403)
+                        .status());
+    return Post(fiber, "/v1/tokens/reinstate", R"({"all": true})", HubOperator::kToken).status();
   }
 
   absl::Status RestoreAndServe(sim::SimNode* host, Fiber& fiber,
@@ -88,18 +106,20 @@ class RepeatedRestore final {
     return replica::RunNode(fiber, environment, options, shared, never);
   }
 
-  absl::StatusOr<Document> Post(Fiber& fiber, const std::string& path, const std::string& body) {
+  absl::StatusOr<Document> Post(Fiber& fiber, const std::string& path, const std::string& body,
+                                const std::string& token, int status = 200) {
     edge::HttpRequest request{"POST", path, {}, body};
     request.headers.Add(kProtocolHeader, kProtocolVersion);
-    request.headers.Add("Authorization", "Bearer " + backup_.token);
+    request.headers.Add("Authorization", "Bearer " + token);
     request.headers.Add("Content-Type", kJsonType);
     edge::HttpClient http(desk_.environment(ShardId(0)).network, members_[0]->name() + ":2379");
     for (const MonoTime end = fiber.now() + kPatience;; fiber.SleepFor(sim::Stage::kStep)) {
       const auto response = http.Send(fiber, request, fiber.now() + Seconds(3));
-      if (response.ok() && response->status == 200) return ParseEnvelope(response->body, kJsonType);
+      if (response.ok() && response->status == status)
+        return ParseEnvelope(response->body, kJsonType);
       if (fiber.now() < end) continue;
       return absl::DeadlineExceededError(
-          "a restored hub does not serve: " +
+          absl::StrCat("a restored hub does not answer ", path, " with ", status, ": ") +
           (response.ok() ? response->body : response.status().ToString()));
     }
   }

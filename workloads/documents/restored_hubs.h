@@ -12,7 +12,8 @@ namespace lockstep::docs {
 struct HubBackup final {
   std::string bytes;
   std::function<void(replica::NodeOptions&)> configure;
-  std::string token;  // may write and read after a restore
+  std::string token;   // may write and read after a restore
+  uint64_t epoch = 0;  // of the hub before the restore
 };
 
 // Each restored hub takes another write. Fails the run if both then give the same checkpoint, from

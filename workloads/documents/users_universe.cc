@@ -162,7 +162,9 @@ class UsersUniverse final {
     for (const Device& device : devices_) {
       if (device.user == kErased && device.has_synced) ExpectNoTrace(*fleet_.host(device.node));
     }
-    if (!backup_.empty()) CheckRepeatedRestore(stage_, {backup_, ConfigureUsersHub, JwtOf("ann")});
+    CheckPurges(hub);
+    if (!backup_.empty())
+      CheckRepeatedRestore(stage_, {backup_, ConfigureUsersHub, JwtOf("ann"), epoch_});
   }
 
  private:
@@ -245,6 +247,7 @@ class UsersUniverse final {
     administer("/v1/tokens/revoke", R"({"id": ")" + TokenIdOf(TokenHash(revoked_token_)) + "\"}");
     is_revoked_ = true;
     RETURN_IF_ERROR(FillQuota(fiber, environment));
+    RETURN_IF_ERROR(Churn(fiber, environment));
     for (const MonoTime until = fiber.now() + kPatience;; fiber.SleepFor(Milliseconds(200))) {
       const auto [status, answer] = administer("/v1/users/erase", erase);
       if (status == 200) break;
@@ -303,6 +306,59 @@ class UsersUniverse final {
     return absl::InternalError("a user stores far more than the quota");
   }
 
+  // In the namespace of two devices, which then lose the tombstones that they have yet to pull.
+  absl::Status Churn(Fiber& fiber, runtime::Environment& environment) {
+    const std::string token = JwtOf("ann");
+    const std::string put = absl::StrCat(R"({"coll": "drafts", "doc": {"_id": 0, "x": ")",
+                                         std::string(kQuota / 5, 'x'), R"(", "n": )");
+    std::string scraps = R"({"coll": "scraps", "docs": [{})";
+    for (int i = 0; i < 60; ++i) scraps += ", {}";
+    scraps += "]}";
+    for (int round = 0; round < 8; ++round) {
+      for (const auto& [path, body] : std::vector<std::pair<const char*, std::string>>{
+               {"/v1/put", absl::StrCat(put, round, "}}")},
+               {"/v1/put", scraps},
+               {"/v1/delete", R"({"coll": "scraps", "filter": {}, "all": true})"}}) {
+        const auto [status, answer] = Post(fiber, environment, token, path, body);
+        if (status != 200)
+          return absl::InternalError("editing locks a user out: " + ToJson(answer));
+      }
+    }
+    const auto history = admin_.Call(fiber, environment, token, "GET",
+                                     "/v1/history/drafts/0?tenant=ours&ns=ann", "");
+    marks::Sometimes(history.ok() && history->first == 200, {"hub.history_trimmed"});
+    if (history.ok() && std::ssize(history->second.bytes()) > kQuota)
+      return absl::InternalError("a user's history exceeds the quota");
+    return absl::OkStatus();
+  }
+
+  // Either device edits or purges a secret. None is inserted twice, so a purge is final.
+  absl::Status WriteSecret(Fiber& fiber, Store& store) {
+    Collection secrets(store, "secrets");
+    const auto id = static_cast<int64_t>(random_.Below(4));
+    if (told_.insert(id).second)
+      return secrets.InsertOne(fiber, Document{{"_id", id}, {"text", SecretOf(id)}}).status();
+    if (random_.Below(3) != 0)
+      return secrets
+          .UpdateOne(fiber, Document{{"_id", id}}, Document{{"$set", Document{{"n", ++writes_}}}})
+          .status();
+    ASSIGN_OR_RETURN(const WriteResult result, secrets.Purge(fiber, Value(id)));
+    if (result.deleted > 0) purged_.insert(id);
+    return absl::OkStatus();
+  }
+
+  static std::string SecretOf(int64_t id) { return absl::StrCat("secret ", id, " of ann"); }
+
+  void CheckPurges(sim::Cluster& hub) {
+    if (purged_.empty()) return;
+    stage_.Count({"edge.synced_purge"});
+    stage_.RunFor(Seconds(20));  // members rewrite their files in the background
+    for (const int64_t id : purged_) {
+      for (const auto& node : hub.nodes()) ExpectNoTrace(*node, SecretOf(id));
+      for (const Device& device : devices_) ExpectNoTrace(*fleet_.host(device.node), SecretOf(id));
+    }
+  }
+
   absl::Status Live(Fiber& fiber, Store& store, Device& device) {
     device.node = store.environment().node;
     RETURN_IF_ERROR(VerifyStore(fiber, *store.state()));
@@ -328,6 +384,7 @@ class UsersUniverse final {
       absl::Status written = store.Write(fiber, std::move(write)).status();
       return is_erasure_begun_ && CodeOf(written) == "E_ERASED" ? absl::OkStatus() : written;
     }
+    if (device.user == "ann" && random_.Below(2) == 0) return WriteSecret(fiber, store);
     const std::string id = absl::StrCat(device.user, ++writes_);
     RETURN_IF_ERROR(Collection(store, "notes").InsertOne(fiber, Document{{"_id", id}}).status());
     lasting_[device.user].insert(id);
@@ -355,6 +412,7 @@ class UsersUniverse final {
     if (IsHubFailure(status)) return absl::OkStatus();
     if (status.ok()) {
       device.has_synced = true;
+      epoch_ = store.state()->state.sync.epoch;
       return must_fail ? absl::InternalError(device.user + " still syncs") : status;
     }
     marks::Sometimes(CodeOf(status) == "E_ERASED" && device.has_synced, {"edge.user_erased"});
@@ -364,9 +422,9 @@ class UsersUniverse final {
     return is_expected ? absl::OkStatus() : status;
   }
 
-  void ExpectNoTrace(sim::SimNode& node) {
-    const std::string path = FileWithText(node.disk(), "", kConfided);
-    if (!path.empty()) stage_.Fail(absl::StrCat(node.name(), " has the erased user in ", path));
+  void ExpectNoTrace(sim::SimNode& node, const std::string& text = kConfided) {
+    const std::string path = FileWithText(node.disk(), "", text.c_str());
+    if (!path.empty()) stage_.Fail(absl::StrCat(node.name(), " still has '", text, "' in ", path));
   }
 
   sim::Stage& stage_;
@@ -383,6 +441,9 @@ class UsersUniverse final {
   std::map<std::string, std::set<std::string>> lasting_;  // acknowledged ids, by user
   std::string revoked_token_;
   std::string backup_;  // if one succeeded after the members agreed on histories
+  std::set<int64_t> told_;
+  std::set<int64_t> purged_;
+  uint64_t epoch_ = 0;
   int64_t writes_ = 0;
   bool is_erasure_begun_ = false;
   bool is_erased_ = false;  // the hub has acknowledged it

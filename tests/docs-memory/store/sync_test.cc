@@ -137,11 +137,12 @@ TEST(SyncedStore, QueuesWhatWasThereBeforeAndWhatComes) {
     MustEnable(fiber, store);
     ASSERT_TRUE(c.InsertOne(fiber, Json(R"({"_id": "new"})")).ok());
     EXPECT_EQ(Queue(fiber, store), "1:\"old\" 2:\"new\" ");
-    EXPECT_TRUE(Is(c.Purge(fiber, Value("old")).status(), ErrorCode::kSynced));
+    EXPECT_TRUE(c.Purge(fiber, Value("old")).ok());
   });
   device.LosePower();
   device.Live([](Fiber& fiber, Store& store) {
-    EXPECT_EQ(Queue(fiber, store), "1:\"old\" 2:\"new\" ");
+    EXPECT_EQ(Queue(fiber, store), "1:\"old\" 2:\"new\" 3:\"old\" ");
+    EXPECT_EQ((*ReadQueue(fiber, *store.state(), 1, 1, 1))[0].mutation.document, "");
     EXPECT_TRUE(VerifyStore(fiber, *store.state()).ok());
   });
 }

@@ -41,7 +41,6 @@ absl::Status CheckBadWrite(Fiber& fiber, Store& store, Generator& draw) {
        "E_BATCH"},
       {SnapshotOp("no name"), "E_SNAPSHOT"}};
   if (store.state()->state.sync.Covers(kFixed)) {
-    cases.emplace_back(PurgeOp(kFixed, Value(0)), "E_SYNCED");
     cases.emplace_back(InsertOp(kFixed, {Document{{"a", std::string(kSyncedBytesMax, 'a')}}}),
                        "E_DOC_TOO_LARGE");
   }

@@ -1,0 +1,199 @@
+#include "docs-memory/hub/space_trimmer.h"
+
+#include <algorithm>
+#include <array>
+#include <map>
+
+#include "docs-memory/hub/hub_audit.h"
+#include "docs-memory/hub/hub_change.h"
+#include "docs-memory/hub/hub_keys.h"
+#include "framework/base/status_macros.h"
+
+namespace lockstep::docs {
+namespace {
+
+using machine::Column;
+
+constexpr std::string_view kSpaceLimitKey = "B";
+// After the quota was lowered, a command frees so much more than it adds.
+constexpr uint64_t kTrimCatchUpBytes = uint64_t{256} * 1024;
+// Of a ReplacedKey, before the key of the version.
+constexpr size_t kReplacedHeadBytes = 9;
+
+struct TrimCharge final {
+  std::string scope;   // empty: no user has caused the row
+  uint64_t bytes = 0;  // of the other rows that go with it
+};
+
+absl::StatusOr<TrimCharge> ChargeVersion(Fiber& fiber, const machine::StoreView& view,
+                                         const machine::Row& row) {
+  const std::string key = row.key.substr(kReplacedHeadBytes);
+  ASSIGN_OR_RETURN(const auto version, view.Get(fiber, Column::kHistory, key));
+  return TrimCharge{ScopeOfKey(key.substr(1)), version ? key.size() + version->size() : 0};
+}
+
+absl::Status TrimVersion(Fiber& fiber, machine::StoreTransaction& store, const std::string& key) {
+  const std::string version = key.substr(kReplacedHeadBytes);
+  const std::string scope = ScopeOfKey(version.substr(1));
+  ASSIGN_OR_RETURN(HubScope counts, ReadScope(fiber, store, scope));
+  counts.forgotten = std::max(counts.forgotten, RevisionIn(version));
+  store.Put(Column::kPrimary, ScopeKey(scope), EncodeHubScope(counts));
+  store.Delete(Column::kHistory, version);
+  store.Delete(Column::kIndex, key);
+  return absl::OkStatus();
+}
+
+uint64_t SequenceOfGrave(std::string_view key) { return FromBigEndian(key.substr(key.size() - 8)); }
+
+absl::StatusOr<TrimCharge> ChargeTombstone(Fiber& fiber, const machine::StoreView& view,
+                                           const machine::Row& row) {
+  const std::string scope = ScopeOfKey(row.key);
+  ASSIGN_OR_RETURN(const machine::Row document,
+                   ReadTombstone(fiber, view, scope, SequenceOfGrave(row.key)));
+  // The history has the heads again, and the list of changes has the key.
+  return TrimCharge{scope, 3 * document.key.size() + 2 * document.value.size()};
+}
+
+absl::Status TrimTombstone(Fiber& fiber, machine::StoreTransaction& store, const std::string& key) {
+  const std::string scope = ScopeOfKey(key);
+  ASSIGN_OR_RETURN(HubScope counts, ReadScope(fiber, store, scope));
+  HubChanges changes(store, HubPolicy(), 0);
+  RETURN_IF_ERROR(changes.DropTombstone(fiber, scope, SequenceOfGrave(key), counts).status());
+  store.Put(Column::kPrimary, ScopeKey(scope), EncodeHubScope(counts));
+  return absl::OkStatus();
+}
+
+absl::StatusOr<TrimCharge> ChargeAuditRow(Fiber&, const machine::StoreView&,
+                                          const machine::Row& row) {
+  const std::optional<std::string> space = SpaceThatCaused(row.value);
+  return TrimCharge{space ? ScopeOf(TenantOf(row.key.substr(1)), *space) : ""};
+}
+
+absl::StatusOr<TrimCharge> ChargeRefusal(Fiber&, const machine::StoreView&,
+                                         const machine::Row& row) {
+  return TrimCharge{ScopeOfKey(row.key)};
+}
+
+absl::Status TrimRefusal(Fiber&, machine::StoreTransaction& store, const std::string& key) {
+  store.Delete(Column::kPrimary, key);
+  return absl::OkStatus();
+}
+
+struct TrimKind final {
+  Column column;
+  std::string_view prefix;
+  uint64_t share_min;  // the share is half of the quota, or this
+  decltype(&ChargeVersion) charge;
+  decltype(&TrimVersion) trim;
+};
+
+constexpr std::array<TrimKind, 4> kTrimKinds = {{
+    {Column::kIndex, kReplacedPrefix, 0, ChargeVersion, TrimVersion},
+    {Column::kIndex, kGravePrefix, 0, ChargeTombstone, TrimTombstone},
+    {Column::kHistory, kHubAuditPrefix, uint64_t{16} * 1024, ChargeAuditRow, TrimAuditRow},
+    // A mark must outlast a whole push, which its store has yet to hear of.
+    {Column::kPrimary, kRefusedPrefix, uint64_t{512} * 1024, ChargeRefusal, TrimRefusal},
+}};
+
+// An entry stays if something else removes its row, so `bytes_` is an upper bound.
+class TrimQueue final {
+ public:
+  TrimQueue(machine::StoreTransaction& store, const TrimKind& kind, std::string_view scope)
+      : store_(store), kind_(kind), key_(TrimQueuePrefix(scope).append(kind.prefix)) {}
+
+  absl::Status Load(Fiber& fiber) {
+    ASSIGN_OR_RETURN(const auto row, store_.Get(fiber, Column::kIndex, key_));
+    if (!row) return absl::OkStatus();
+    if (row->size() != 24) return Corrupt();
+    first_ = FromBigEndian(row->substr(0, 8));
+    next_ = FromBigEndian(row->substr(8, 8));
+    bytes_ = loaded_bytes_ = FromBigEndian(row->substr(16));
+    return absl::OkStatus();
+  }
+
+  void Add(const std::string& key, uint64_t bytes) {
+    bytes += key_.size() + 16 + key.size();
+    store_.Put(Column::kIndex, key_ + BigEndian64(next_++), BigEndian64(bytes) + key);
+    bytes_ += bytes;
+  }
+
+  absl::Status TrimAndSave(Fiber& fiber, uint64_t limit) {
+    const uint64_t share = std::max(limit / 2, kind_.share_min);
+    while (bytes_ > share && bytes_ + kTrimCatchUpBytes > loaded_bytes_) {
+      const std::string oldest = key_ + BigEndian64(first_++);
+      ASSIGN_OR_RETURN(const auto entry, store_.Get(fiber, Column::kIndex, oldest));
+      if (!entry || entry->size() <= 8) return Corrupt();
+      store_.Delete(Column::kIndex, oldest);
+      bytes_ -= FromBigEndian(entry->substr(0, 8));
+      const std::string key = entry->substr(8);
+      ASSIGN_OR_RETURN(const auto row, store_.Get(fiber, kind_.column, key));
+      if (row) RETURN_IF_ERROR(kind_.trim(fiber, store_, key));
+    }
+    store_.Put(Column::kIndex, key_,
+               BigEndian64(first_) + BigEndian64(next_) + BigEndian64(bytes_));
+    return absl::OkStatus();
+  }
+
+ private:
+  static absl::Status Corrupt() {
+    return absl::DataLossError("hub: a queue of rows to trim is corrupt");
+  }
+
+  machine::StoreTransaction& store_;
+  const TrimKind& kind_;
+  const std::string key_;
+  uint64_t first_ = 0;
+  uint64_t next_ = 0;
+  uint64_t bytes_ = 0;
+  uint64_t loaded_bytes_ = 0;
+};
+
+absl::StatusOr<uint64_t> UpdateSpaceLimit(Fiber& fiber, machine::StoreTransaction& store,
+                                          std::optional<uint64_t> given) {
+  ASSIGN_OR_RETURN(const auto row, store.Get(fiber, Column::kPrimary, kSpaceLimitKey));
+  const uint64_t stored = row ? FromBigEndian(*row) : 0;
+  const uint64_t limit = given.value_or(stored);
+  if (limit != stored) store.Put(Column::kPrimary, kSpaceLimitKey, BigEndian64(limit));
+  return limit;
+}
+
+}  // namespace
+
+std::string TrimQueuePrefix(std::string_view scope) { return std::string("b").append(scope); }
+
+void SpaceTrimmer::Put(Column column, std::string_view key, std::string_view value) {
+  store_.Put(column, key, value);
+  for (size_t kind = 0; kind < kTrimKinds.size(); ++kind) {
+    if (column == kTrimKinds[kind].column && key.starts_with(kTrimKinds[kind].prefix))
+      written_.emplace_back(kind, key);
+  }
+}
+
+absl::Status SpaceTrimmer::Trim(Fiber& fiber, std::optional<uint64_t> limit) {
+  if (written_.empty()) return absl::OkStatus();
+  ASSIGN_OR_RETURN(const uint64_t quota, UpdateSpaceLimit(fiber, store_, limit));
+  if (quota == 0) return absl::OkStatus();
+  // Keys and their bytes, by scope and kind.
+  std::map<std::pair<std::string, size_t>, std::vector<std::pair<std::string, uint64_t>>> added;
+  for (const auto& [kind, key] : written_) {
+    ASSIGN_OR_RETURN(const auto value, store_.Get(fiber, kTrimKinds[kind].column, key));
+    if (!value) continue;
+    ASSIGN_OR_RETURN(const TrimCharge charge,
+                     kTrimKinds[kind].charge(fiber, store_, {key, *value}));
+    if (!charge.scope.empty())
+      added[{charge.scope, kind}].emplace_back(key, key.size() + value->size() + charge.bytes);
+  }
+  for (const auto& [owner, rows] : added) {
+    // The sweep of an erased user may be past the queues.
+    ASSIGN_OR_RETURN(const auto erased,
+                     store_.Get(fiber, Column::kPrimary, ErasedUserKey(owner.first)));
+    if (erased) continue;
+    TrimQueue queue(store_, kTrimKinds[owner.second], owner.first);
+    RETURN_IF_ERROR(queue.Load(fiber));
+    for (const auto& [key, bytes] : rows) queue.Add(key, bytes);
+    RETURN_IF_ERROR(queue.TrimAndSave(fiber, quota));
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace lockstep::docs

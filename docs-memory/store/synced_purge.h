@@ -1,0 +1,30 @@
+// The purge of a synced document is a deletion that also resolves kPurgeMark. So it keeps its place
+// in the queue and is applied once, and older programs take it for a plain deletion.
+#ifndef LOCKSTEP_DOCS_MEMORY_STORE_SYNCED_PURGE_H_
+#define LOCKSTEP_DOCS_MEMORY_STORE_SYNCED_PURGE_H_
+
+#include <algorithm>
+#include <cstdint>
+#include <string_view>
+
+#include "docs-memory/store/applier.h"
+#include "docs-memory/store/heads.h"
+
+namespace lockstep::docs {
+
+// No version has this revision.
+inline constexpr Revision kPurgeMark{1, 0, UINT64_MAX};
+// The detail of the hub's verdict, if it has done more than delete.
+inline constexpr std::string_view kPurgedDetail = "purged";
+
+inline bool IsPurge(const Edit& edit) {
+  return edit.head.deleted && std::ranges::count(edit.resolves, kPurgeMark) > 0;
+}
+
+// Takes the content of the change's document out of the queue, its base and the dead letters.
+// Suspends in the store.
+absl::Status PurgeSyncRows(Fiber& fiber, const machine::StoreView& view, Change& change);
+
+}  // namespace lockstep::docs
+
+#endif  // LOCKSTEP_DOCS_MEMORY_STORE_SYNCED_PURGE_H_
