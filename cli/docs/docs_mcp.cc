@@ -57,6 +57,7 @@ absl::StatusOr<mcp::ToolOptions> McpOptionsOf(const McpFlags& flags) {
   mcp::ToolOptions options = flags.tools;
   options.collection = flags.memory.collection;
   options.scope = flags.memory.Scope();
+  options.time_zone = flags.memory.time_zone;
   if (flags.expire_after) {
     options.expire_after_seconds = ParseDurationMs(*flags.expire_after).value_or(0) / 1000;
     if (options.expire_after_seconds < 1 || options.expire_after_seconds > mcp::kExpirySecondsMax)

@@ -48,7 +48,7 @@ void AddJsonField(CLI::App& app, MemoryCall& call, const std::string& flag, cons
 void AddDateField(CLI::App& app, MemoryCall& call, const char* flag, const char* field,
                   const char* about) {
   const auto add = [&call, flag, field](const std::string& text) {
-    const auto date = docs::mcp::DateArgument(flag, text);
+    const auto date = docs::mcp::DateArgument(flag, text, call.memory.time_zone);
     if (date.ok()) call.fields.Add(field, *date);
     call.parsed.Update(date.status());
   };
@@ -147,7 +147,11 @@ Command AddDocsRecall(CLI::App& docs) {
   app.add_option("--tier", call->tiers, "Only this tier; may be repeated");
   app.add_flag("--touch", call->touch, "Count a use of each result");
   AddDocsFormat(app, call->memory.docs, {"simple", "json"});
-  return {&app, [call] { return FinishMemoryCall("recall", *call, IfMissing::kFail); }};
+  return {&app, [call] {
+            if (!call->memory.time_zone.empty())
+              call->fields.Add("timeZone", call->memory.time_zone);
+            return FinishMemoryCall("recall", *call, IfMissing::kFail);
+          }};
 }
 
 absl::StatusOr<std::unique_ptr<docs::BlockingStore>> OpenOrCreateDocs(const DocsFlags& flags) {
@@ -185,6 +189,13 @@ void AddMemoryFlags(CLI::App& app, MemoryFlags& flags) {
   app.add_option_function<std::string>(
       "--agent", [&flags](const std::string& name) { flags.agent = name; },
       "The agent whose memories these are");
+  // Options are read in the order of their definition, so this one is known to the dates.
+  app.add_option("--time-zone", flags.time_zone, "The user's time zone, such as Europe/Berlin")
+      ->check([](const std::string& name) {
+        return docs::TimeZone::Find(name)
+                   ? ""
+                   : "must be an IANA name such as Europe/Berlin, or an offset such as +02:00";
+      });
 }
 
 absl::StatusOr<docs::mcp::RunCommand> OpenMemory(const MemoryFlags& flags, IfMissing if_missing) {

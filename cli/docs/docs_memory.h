@@ -18,6 +18,7 @@ struct MemoryFlags final {
   std::string collection = "memories";
   std::optional<std::string> user;
   std::optional<std::string> agent;
+  std::string time_zone;
 
   // The fields `user` and `agent` of a command.
   docs::Document Scope() const;

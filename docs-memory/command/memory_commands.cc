@@ -6,6 +6,7 @@
 
 #include "docs-memory/bson/document_builder.h"
 #include "docs-memory/bson/error.h"
+#include "docs-memory/command/machine_zone.h"
 #include "docs-memory/memory/browse.h"
 #include "docs-memory/memory/indexes.h"
 #include "docs-memory/memory/memory_writer.h"
@@ -196,6 +197,13 @@ absl::StatusOr<memory::RecallRequest> RecallRequestOf(const Fields& fields) {
   return request;
 }
 
+absl::StatusOr<memory::Calendar> CalendarOf(const Fields& fields, int64_t now_ms) {
+  if (!fields.Has("timeZone")) return memory::Calendar{MachineZone(now_ms), /*is_assumed=*/true};
+  if (const auto zone = TimeZone::Find(fields.String("timeZone"))) return memory::Calendar{*zone};
+  return Error(ErrorCode::kCommand, "timeZone", fields.String("timeZone"),
+               "must be an IANA name such as Europe/Berlin, or an offset such as +02:00");
+}
+
 }  // namespace
 
 absl::Status Remember(CommandContext& context, const CommandCall& call, Writer& reply) {
@@ -220,8 +228,10 @@ absl::Status Recall(CommandContext& context, const CommandCall& call, Writer& re
   ASSIGN_OR_RETURN(const memory::RecallRequest request, RecallRequestOf(call.fields));
   memory::Recalled recalled;
   const auto read = [&](Fiber& fiber, const MemoryView& view) -> Reply {
-    ASSIGN_OR_RETURN(recalled,
-                     memory::RecallAsOf(fiber, view, request, call.fields.DateMs("asOf")));
+    ASSIGN_OR_RETURN(const auto calendar,
+                     CalendarOf(call.fields, request.now_ms.value_or(view.now_ms)));
+    ASSIGN_OR_RETURN(
+        recalled, memory::RecallAsOf(fiber, view, request, call.fields.DateMs("asOf"), calendar));
     return std::move(recalled.reply);
   };
   RETURN_IF_ERROR(WithView(context, call, reply, read));

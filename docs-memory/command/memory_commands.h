@@ -79,6 +79,7 @@ inline constexpr FieldRule kRecall[] = {
     {"minScore"},
     {"now", kDate},
     {"asOf", kDate},
+    {"timeZone", kString},
     {"touch", kBool},
     kUser,
     kAgent,

@@ -8,15 +8,17 @@
 #include "absl/status/statusor.h"
 #include "docs-memory/bson/date_text.h"
 #include "docs-memory/bson/value.h"
+#include "docs-memory/query/time_zone.h"
 
 namespace lockstep::docs::mcp {
 
-// A time with an offset, or a day, which stands for its start in UTC. `name` is for the error.
-inline absl::StatusOr<Value> DateArgument(std::string_view name, std::string_view text) {
-  for (const char* missing : {"", "T00:00Z"}) {
-    const auto date = ParseDate(std::string(text) + missing);
-    if (date.ok()) return Value::Date(date->ms);
-  }
+// A time with an offset, or a day, which stands for its start in `zone`, or in UTC if that is
+// empty. `name` is for the error.
+inline absl::StatusOr<Value> DateArgument(std::string_view name, std::string_view text,
+                                          std::string_view zone) {
+  if (const auto time = ParseDate(std::string(text)); time.ok()) return Value::Date(time->ms);
+  if (const auto day = ParseDate(std::string(text) + "T00:00Z"); day.ok())
+    return Value::Date(TimeZone::Find(zone).value_or(TimeZone()).ToUtc(day->ms));
   return absl::InvalidArgumentError(
       std::string(name) +
       " must be a time with an offset, such as 2026-03-01T08:00:00Z, or a day, such as 2026-03-01");

@@ -1,6 +1,7 @@
 #include "docs-memory/mcp/tools.h"
 
 #include <algorithm>
+#include <cstdlib>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -31,19 +32,34 @@ absl::StatusOr<int64_t> PositiveUpTo(const Element& argument, int64_t max) {
       absl::StrCat(std::string(argument.name), " must be a whole number from 1 to ", max));
 }
 
+TimeZone ZoneOf(const ToolOptions& options) {
+  return TimeZone::Find(options.time_zone).value_or(TimeZone());
+}
+
+// With the zone's offset, so that the model names the user's day. REQUIRES: HasDateText(ms).
+std::string LocalDateText(int64_t ms, const TimeZone& zone) {
+  constexpr int64_t kMinuteMs = 60'000;
+  int64_t minutes = zone.OffsetAt(ms) / kMinuteMs;
+  if (!HasDateText(ms + minutes * kMinuteMs)) minutes = 0;
+  std::string text;
+  AppendDateText(ms + minutes * kMinuteMs, text);
+  if (minutes == 0) return text;
+  text.back() = minutes < 0 ? '-' : '+';
+  return absl::StrCat(text, absl::Dec(std::abs(minutes) / 60, absl::kZeroPad2), ":",
+                      absl::Dec(std::abs(minutes) % 60, absl::kZeroPad2));
+}
+
 // A reply for a model: dates are text, and fields that only cost tokens are left out.
-Document ForModel(ValueRef container) {
+Document ForModel(ValueRef container, const TimeZone& zone) {
   DocumentBuilder plain;
   ElementReader reader(container);
   for (Element field; reader.Next(&field);) {
     const auto [name, value] = field;
     if (name == "ok" || name == "parts") continue;
     if (value.is(Type::kDate) && HasDateText(value.int64())) {
-      std::string text;
-      AppendDateText(value.int64(), text);
-      plain.Add(name, text);
+      plain.Add(name, LocalDateText(value.int64(), zone));
     } else if (value.is_container() && name != "metadata") {
-      plain.Add(name, Value::Of(value.type, ForModel(value).bytes()));
+      plain.Add(name, Value::Of(value.type, ForModel(value, zone).bytes()));
     } else {
       plain.Add(name, value);
     }
@@ -119,7 +135,7 @@ std::optional<Document> Tools::Call(std::string_view name, const Document& argum
     if (!reply.ok())
       return Document{{"content", TextContent(std::string(reply.status().message()))},
                       {"isError", true}};
-    Document result = ForModel(reply->ref());
+    Document result = ForModel(reply->ref(), ZoneOf(options_));
     if (result.empty()) result = {{"done", true}};
     return Document{{"content", TextContent(ToJson(result))}, {"structuredContent", result}};
   }
@@ -147,8 +163,8 @@ absl::StatusOr<Document> Tools::RunWithin(const Tool& tool, const Document& comm
   ASSIGN_OR_RETURN(
       const Document reply,
       RunChecked(run_, counts_at_once ? WithFields(command, {{"touch", true}}) : command));
-  Document answer =
-      FitAnswer(ForModel(reply.ref()), tool.name == "history" ? "versions" : "results", chars_max);
+  Document answer = FitAnswer(ForModel(reply.ref(), ZoneOf(options_)),
+                              tool.name == "history" ? "versions" : "results", chars_max);
   const auto results = answer.Find("results");
   const auto shown = results ? static_cast<int64_t>(CountElements(*results)) : 0;
   if (!counts_uses || counts_at_once || shown == 0) return answer;
@@ -163,6 +179,8 @@ absl::StatusOr<Document> Tools::CommandOf(const Tool& tool, const Document& argu
   DocumentBuilder command;
   command.Add(tool.command, options_.collection);
   command.AddAll(options_.scope);
+  if (tool.name == "recall" && !options_.time_zone.empty())
+    command.Add("timeZone", options_.time_zone);
   std::vector<std::string> unused = ArgumentsOf(tool);
   ElementReader reader(arguments.view());
   for (Element argument; reader.Next(&argument);) {
@@ -196,7 +214,7 @@ absl::StatusOr<Document> Tools::FieldOf(const Element& argument) const {
     return ExpiryIn(seconds);
   }
   if (name == "at" || name == "validUntil" || name == "asOf") {
-    ASSIGN_OR_RETURN(const Value date, DateArgument(name, text));
+    ASSIGN_OR_RETURN(const Value date, DateArgument(name, text, options_.time_zone));
     return Document{{name, date}};
   }
   if (name == "maxChars") RETURN_IF_ERROR(PositiveUpTo(argument, INT64_MAX).status());

@@ -32,7 +32,8 @@ struct ToolOptions final {
   int64_t memories_max = 0;          // in the scope; 0: any number
   int64_t expire_after_seconds = 0;  // the default and the longest life of a memory; 0: forever
   int64_t calls_per_second_max = 10'000;
-  bool takes_vectors = true;  // false if the server computes them
+  bool takes_vectors = true;   // false if the server computes them
+  std::string time_zone = {};  // the user's; empty: not known
 };
 
 // Any thread may use it.

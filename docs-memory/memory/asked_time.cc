@@ -25,8 +25,8 @@ constexpr size_t kWordsOfDateMax = 5;
 
 class AskedTimeReader final {
  public:
-  AskedTimeReader(std::string_view question, Cutoff present)
-      : question_(question), present_(present) {
+  AskedTimeReader(std::string_view question, Cutoff present, const Calendar& calendar)
+      : question_(question), present_(present), calendar_(calendar) {
     words_ = absl::StrSplit(absl::AsciiStrToLower(std::string(question)),
                             absl::ByAnyChar(" \t\r\n,.;:?!()\"'"), absl::SkipEmpty());
     is_past_ = Has(kPastWords);
@@ -45,6 +45,7 @@ class AskedTimeReader final {
     return AskedTime::At(present_);
   }
   bool is_past() const { return is_past_; }
+  bool WantsEarliest() const { return is_past_ && Has("|earliest|first|"); }
 
  private:
   std::string_view Word(size_t at) const {
@@ -63,7 +64,7 @@ class AskedTimeReader final {
   // The span of all dates in the text. A date without a year is the nearest one in the direction of
   // the question's tense, and is ignored in the present tense.
   std::optional<Period> Choose(std::string_view text) const {
-    const NamedPeriods named = FindPeriods(text, present_.ms);
+    const NamedPeriods named = calendar_.PeriodsIn(text, present_.ms);
     if (named.periods.empty()) return std::nullopt;
     const bool has_year = std::ranges::any_of(named.words, [](const std::string& word) {
       return word.size() == 4 && word.find_first_not_of("0123456789") == std::string::npos;
@@ -73,7 +74,7 @@ class AskedTimeReader final {
                     std::ranges::max(named.periods, {}, &Period::end_ms).end_ms};
     }
     std::optional<Period> nearest;
-    for (const Period& period : FindPeriods(text, present_.ms + 366 * kDayMs).periods) {
+    for (const Period& period : calendar_.PeriodsIn(text, present_.ms + 366 * kDayMs).periods) {
       if (is_past_ ? period.begin_ms > present_.ms : !is_future_ || period.end_ms <= present_.ms)
         continue;
       if (!nearest || (period.begin_ms > nearest->begin_ms) == is_past_) nearest = period;
@@ -90,7 +91,7 @@ class AskedTimeReader final {
       phrase.push_back(words_[i]);
     }
     const std::string text = absl::StrJoin(phrase, " ");
-    const std::vector<std::string> spelled = FindPeriods(text, present_.ms).words;
+    const std::vector<std::string> spelled = calendar_.PeriodsIn(text, present_.ms).words;
     const bool starts_here = IsListed("|last|next|tomorrow|yesterday|", Word(at)) ||
                              (!spelled.empty() && Word(at).starts_with(spelled[0]));
     return starts_here ? Choose(text) : std::nullopt;
@@ -127,6 +128,7 @@ class AskedTimeReader final {
 
   const std::string_view question_;
   const Cutoff present_;
+  const Calendar calendar_;
   std::vector<std::string> words_;
   bool is_past_ = false;
   bool is_future_ = false;
@@ -134,10 +136,11 @@ class AskedTimeReader final {
 
 }  // namespace
 
-AskedTime ReadAskedTime(std::string_view question, Cutoff present) {
-  const AskedTimeReader reader(question, present);
+AskedTime ReadAskedTime(std::string_view question, Cutoff present, const Calendar& calendar) {
+  const AskedTimeReader reader(question, present, calendar);
   AskedTime asked = reader.Read();
   asked.is_past_tense = reader.is_past();
+  asked.wants_earliest = reader.WantsEarliest();
   asked.present = present;
   return asked;
 }

@@ -6,6 +6,8 @@
 #include <cstdint>
 #include <string_view>
 
+#include "docs-memory/memory/calendar.h"
+
 namespace lockstep::docs::memory {
 
 // Later than every date of a memory (ClampDate).
@@ -35,7 +37,8 @@ struct AskedTime final {
   Cutoff last;
   Source source = Source::kPresent;
   bool is_past_tense = false;
-  Cutoff present = {};  // set if the time is in the question
+  Cutoff present = {};          // set if the time is in the question
+  bool wants_earliest = false;  // "When did I first ...?"
 
   static AskedTime At(Cutoff instant, Source source = Source::kPresent) {
     return {instant, instant, source};
@@ -44,7 +47,7 @@ struct AskedTime final {
 };
 
 // docs/agent-memory.md lists the phrases. REQUIRES: present.ms is clamped (ClampDate).
-AskedTime ReadAskedTime(std::string_view question, Cutoff present);
+AskedTime ReadAskedTime(std::string_view question, Cutoff present, const Calendar& calendar = {});
 
 }  // namespace lockstep::docs::memory
 

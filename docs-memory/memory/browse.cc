@@ -8,6 +8,7 @@
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/bson/document_builder.h"
 #include "docs-memory/bson/error.h"
+#include "docs-memory/memory/caller_filter.h"
 #include "docs-memory/memory/index_cache.h"
 #include "docs-memory/memory/shortlist.h"
 #include "docs-memory/memory/tiers.h"
@@ -107,9 +108,9 @@ class Summary final {
 
 // For a filter that an index of the store may answer, such as a list of ids.
 absl::StatusOr<std::vector<std::string>> ListNewestMatching(Fiber& fiber, const MemoryView& view,
-                                                            const Document& filter) {
+                                                            const CallerFilter& filter) {
   std::set<std::pair<int64_t, std::string>> sorted;
-  RETURN_IF_ERROR(view.ForEach(fiber, filter, "", {}, [&](const Memory& memory) {
+  RETURN_IF_ERROR(filter.ForEach(fiber, view, [&](const Memory& memory) {
     sorted.emplace(-memory.at_ms(), KeyOf(memory.id()));
     return absl::OkStatus();
   }));
@@ -123,12 +124,12 @@ absl::StatusOr<std::vector<std::string>> ListNewestMatching(Fiber& fiber, const 
 absl::StatusOr<std::vector<Memory>> FindPage(Fiber& fiber, const MemoryView& view,
                                              const SearchRequest& request) {
   if (request.skip < 0) return Error(ErrorCode::kQuery, "skip", "", "may not be negative");
-  ASSIGN_OR_RETURN(const Filter filter, view.ParseFilter(request.filter, request.search));
+  ASSIGN_OR_RETURN(const auto filter, CallerFilter::Parse(view, request.filter, request.search));
   const auto wanted = static_cast<size_t>(request.budget.items + 1);
   for (size_t count = static_cast<size_t>(request.skip) + wanted;; count *= 16) {
     std::vector<std::string> ids;
     if (request.search.empty() && !request.filter.empty()) {
-      ASSIGN_OR_RETURN(ids, ListNewestMatching(fiber, view, request.filter));
+      ASSIGN_OR_RETURN(ids, ListNewestMatching(fiber, view, filter));
     } else {
       RETURN_IF_ERROR(ReadScopeIndex(fiber, view, [&](const IndexSnapshot& index) {
         ids = ListIds(index, filter.text(), count);
@@ -138,7 +139,7 @@ absl::StatusOr<std::vector<Memory>> FindPage(Fiber& fiber, const MemoryView& vie
     int64_t skip = request.skip;
     for (const std::string& id : ids) {
       ASSIGN_OR_RETURN(auto memory, view.GetByIdKey(fiber, id));
-      if (!memory || !filter.Matches(memory->stored.document.view()) || skip-- > 0) continue;
+      if (!memory || !filter.Matches(*memory) || skip-- > 0) continue;
       page.push_back(*std::move(memory));
       if (page.size() == wanted) return page;
     }

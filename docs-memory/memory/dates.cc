@@ -1,5 +1,6 @@
 #include "docs-memory/memory/dates.h"
 
+#include <cstdlib>
 #include <string>
 
 #include "docs-memory/bson/date_text.h"
@@ -10,6 +11,8 @@ namespace {
 
 // A smaller Unix time is in seconds. As milliseconds, it would be before March 1973.
 constexpr int64_t kUnixSecondsMax = 100'000'000'000;
+// From reading the clock for `at` to the write.
+constexpr int64_t kWriteDelayMsMax = 10'000;
 
 std::optional<int64_t> DateMsOf(ValueRef value) {
   if (value.is(Type::kDate)) return value.int64();
@@ -32,6 +35,15 @@ std::optional<int64_t> DateMsOf(ValueRef value) {
 std::optional<int64_t> DateField(const Memory& memory, std::string_view field) {
   const auto ms = DateMsOf(memory.stored.document.Find(field).value_or(ValueRef()));
   return ms ? std::optional(ClampDate(*ms)) : std::nullopt;
+}
+
+std::optional<int64_t> EventDate(const Memory& memory) {
+  const auto at_ms = DateField(memory, "at");
+  if (!at_ms || !memory.String("key").empty() || DateField(memory, kClockAt) == at_ms)
+    return std::nullopt;
+  // Releases up to 0.5 set `clockAt` only with a key.
+  const int64_t written_ms = TimeOfChange(memory.stored.meta.rev, memory.stored.meta.updated_ms);
+  return std::abs(written_ms - *at_ms) <= kWriteDelayMsMax ? std::nullopt : at_ms;
 }
 
 }  // namespace lockstep::docs::memory

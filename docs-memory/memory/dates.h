@@ -19,6 +19,9 @@ inline constexpr std::string_view kClockAt = "clockAt";
 // A BSON date, ISO 8601 text or a Unix time, clamped. Nothing for any other value.
 std::optional<int64_t> DateField(const Memory& memory, std::string_view field);
 
+// When an event happened, if its writer said so. Nothing for a fact with a key.
+std::optional<int64_t> EventDate(const Memory& memory);
+
 inline bool HasEndedBy(const Memory& memory, int64_t ms) {
   return DateField(memory, kValidUntil).value_or(INT64_MAX) <= ms;
 }

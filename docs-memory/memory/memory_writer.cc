@@ -7,6 +7,7 @@
 #include "docs-memory/bson/document_builder.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/memory/browse.h"
+#include "docs-memory/memory/caller_filter.h"
 #include "docs-memory/memory/conflicts.h"
 #include "docs-memory/memory/dates.h"
 #include "docs-memory/memory/indexes.h"
@@ -76,8 +77,7 @@ absl::Status DateNewText(Fiber& fiber, const MemoryView& view, const Draft& draf
   if (!is_dated) {
     const int64_t now_ms = PresentAfterPulled(view);
     const Value at = Value::Date(newest ? std::max(now_ms, newest->at_ms() + 1) : now_ms);
-    const bool needs_mark = !memory.String("key").empty() || now_ms > view.now_ms;
-    document = Overlay(document, {{"at", at}, {kClockAt, needs_mark ? at : Value()}});
+    document = Overlay(document, {{"at", at}, {kClockAt, at}});
     if (!draft.content.Find(kValidUntil) && HasEndedBy(memory, view.now_ms))
       document = Overlay(document, {{kValidUntil, Value()}});
   } else if (newest && newest->at_ms() == memory.at_ms()) {
@@ -344,7 +344,8 @@ absl::StatusOr<Tidied> MemoryWriter::Tidy(Fiber& fiber, const Document& filter) 
     fiber.Yield();  // other writes share this thread
     return absl::OkStatus();
   };
-  RETURN_IF_ERROR(View().ForEach(fiber, filter, "", {}, tidy_one));
+  ASSIGN_OR_RETURN(const auto wanted, CallerFilter::Parse(View(), filter));
+  RETURN_IF_ERROR(wanted.ForEach(fiber, View(), tidy_one));
   return tidied;
 }
 

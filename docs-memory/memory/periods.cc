@@ -160,7 +160,7 @@ class PeriodReader final {
 
   bool AddUnitsAgo(std::string_view unit, int64_t count) {
     if (unit.ends_with('s')) unit.remove_suffix(1);
-    if (unit == "day" || unit == "night") {
+    if (IsListed("|afternoon|day|evening|morning|night|", unit)) {
       Add(today_ - count);
     } else if (unit == "week") {
       Add(absl::PrevWeekday(today_ + 1, absl::Weekday::monday) - 7 * count, 7);

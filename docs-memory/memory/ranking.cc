@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "docs-memory/bson/compare.h"
+#include "docs-memory/memory/dates.h"
 #include "docs-memory/memory/links.h"
 #include "docs-memory/memory/mutants.h"
 #include "docs-memory/memory/shortlist.h"
@@ -56,12 +57,22 @@ absl::StatusOr<Ranking::Node*> Ranking::Insert(Fiber& fiber, Memory memory) {
   bytes_ += memory.stored.document.bytes().size();
   node.moment = memory.moment();
   node.repeat_key = {RepeatSignature(memory.text()), std::string(memory.String("user")),
-                     std::string(memory.String("key")), std::string(memory.String("author"))};
-  node.is_wanted = rules_.filter.Matches(memory.stored.document.view()) &&
+                     std::string(memory.String("key")), std::string(memory.String("author")),
+                     OccasionOf(memory)};
+  node.is_wanted = rules_.filter.Matches(memory) &&
                    (rules_.tiers.empty() || rules_.tiers.contains(TierOf(memory, rules_.now_ms))) &&
                    (rules_.asked.source != AskedTime::Source::kAsOf || standing.is_valid());
   node.ranked.memory = std::move(memory);
   return &node;
+}
+
+// Equal texts are repeats only if this is equal too. A text without a date of its own may be a fact
+// that was said again or an event that recurred, so the question decides.
+std::string Ranking::OccasionOf(const Memory& memory) const {
+  if (const auto at_ms = EventDate(memory)) return std::to_string(*at_ms);
+  const bool asks_for_events = rules_.asked.is_past_tense || !rules_.question.dates.periods.empty();
+  if (!asks_for_events || !memory.String("key").empty()) return "";
+  return "day " + std::to_string(rules_.calendar.DayOf(memory.at_ms()));
 }
 
 // "Ann lived in Oslo in 2022" is about 2022, even if it was said later.
@@ -154,14 +165,15 @@ void Ranking::PassOnMatch(const Node& outdated) const {
   successor.is_listed = true;
 }
 
-bool Ranking::RanksBefore(const Node* a, const Node* b) {
+bool Ranking::RanksBefore(const Node* a, const Node* b) const {
   const Ranked& first = a->ranked;
   const Ranked& second = b->ranked;
   if (first.score.total != second.score.total) return first.score.total > second.score.total;
   if ((a->successor == nullptr) != (b->successor == nullptr)) return a->successor == nullptr;
   if (mutant::Enabled(mutant::kM391TiesByArrival))
     return first.memory.stored.meta.sequence > second.memory.stored.meta.sequence;
-  if (a->moment.at_ms != b->moment.at_ms) return a->moment.at_ms > b->moment.at_ms;
+  if (a->moment.at_ms != b->moment.at_ms)
+    return (a->moment.at_ms < b->moment.at_ms) == rules_.asked.wants_earliest;
   return Compare(first.memory.id(), second.memory.id()) < 0;
 }
 
@@ -169,7 +181,7 @@ bool Ranking::RanksBefore(const Node* a, const Node* b) {
 // edit in another store may have outdated.
 std::vector<Ranked*> Ranking::FoldRepeats(const std::vector<Node*>& sorted) {
   std::vector<Ranked*> kept;
-  std::map<std::array<std::string, 4>, size_t> place_by_text;
+  std::map<std::array<std::string, 5>, size_t> place_by_text;
   std::map<std::string, size_t> place_by_id;
   for (Node* const node : sorted) {
     const Memory& memory = node->ranked.memory;
@@ -204,7 +216,8 @@ std::vector<Ranked*> Ranking::Order() {
   for (auto& [id, node] : nodes_) {
     if (node.is_listed) listed.push_back(&node);
   }
-  std::sort(listed.begin(), listed.end(), RanksBefore);
+  std::sort(listed.begin(), listed.end(),
+            [this](const Node* a, const Node* b) { return RanksBefore(a, b); });
   return FoldRepeats(listed);
 }
 

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "docs-memory/memory/caller_filter.h"
 #include "docs-memory/memory/memory_view.h"
 #include "docs-memory/memory/question.h"
 #include "docs-memory/memory/score.h"
@@ -30,11 +31,12 @@ class Ranking final {
   struct Rules final {
     const Question& question;
     const KeywordMatcher& keywords;
-    const Filter& filter;
+    const CallerFilter& filter;
     const std::set<Tier>& tiers;  // empty: all
     Signals weights;
     int64_t now_ms = 0;
     AskedTime asked;
+    Calendar calendar;
   };
   Ranking(const MemoryView& view, const Rules& rules)
       : view_(view), rules_(rules), timeline_(view, rules.asked) {}
@@ -49,7 +51,7 @@ class Ranking final {
   struct Node final {
     Ranked ranked;
     Moment moment;
-    std::array<std::string, 4> repeat_key;
+    std::array<std::string, 5> repeat_key;
     bool is_wanted = false;         // by the filter, the tiers and `asOf`
     std::optional<Score> own = {};  // nothing: it is here only as a successor
     Signals match = {};
@@ -59,6 +61,7 @@ class Ranking final {
 
   // REQUIRES: its links are read.
   absl::StatusOr<Node*> Insert(Fiber& fiber, Memory memory);
+  std::string OccasionOf(const Memory& memory) const;
   bool SpellsAskedDate(const Memory& memory) const;
   Score ScoreOfNode(const Node& node, const Signals& match) const;
   // These three return null if there is none.
@@ -67,7 +70,7 @@ class Ranking final {
   absl::StatusOr<Node*> FindSuccessor(Fiber& fiber, const Node& node);
   bool IsSingledOut(const Memory& older, const Memory& newer) const;
   void PassOnMatch(const Node& outdated) const;
-  static bool RanksBefore(const Node* a, const Node* b);
+  bool RanksBefore(const Node* a, const Node* b) const;
   static std::vector<Ranked*> FoldRepeats(const std::vector<Node*>& sorted);
 
   const MemoryView& view_;

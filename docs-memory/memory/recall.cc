@@ -28,28 +28,38 @@ constexpr size_t kBytesToWidenMax = size_t{8} << 20;
 constexpr size_t kFilterTriesPerCandidate = 8;
 
 AskedTime AskedTimeOf(const RecallRequest& request, std::optional<int64_t> as_of_ms,
-                      int64_t clock_ms) {
+                      int64_t clock_ms, const Calendar& calendar) {
   if (as_of_ms) return AskedTime::At({ClampDate(*as_of_ms)}, AskedTime::Source::kAsOf);
   // A caller may have read `now` from its clock shortly before the last write.
-  return ReadAskedTime(request.query, request.now_ms
-                                          ? Cutoff{ClampDate(*request.now_ms), kClockErrorMsMax}
-                                          : Cutoff::Present(ClampDate(clock_ms)));
+  return ReadAskedTime(request.query,
+                       request.now_ms ? Cutoff{ClampDate(*request.now_ms), kClockErrorMsMax}
+                                      : Cutoff::Present(ClampDate(clock_ms)),
+                       calendar.ForFacts());
+}
+
+Question QuestionOf(std::string_view query, std::string_view user, int64_t now_ms,
+                    const Calendar& calendar) {
+  Question question = ReadQuestion(query, user, now_ms);
+  if (!question.dates.periods.empty()) question.dates = calendar.PeriodsIn(query, now_ms);
+  return question;
 }
 
 // One run of Recall.
 class Recaller final {
  public:
-  Recaller(const MemoryView& view, const RecallRequest& request, std::optional<int64_t> as_of_ms)
+  Recaller(const MemoryView& view, const RecallRequest& request, std::optional<int64_t> as_of_ms,
+           const Calendar& calendar)
       : view_(view),
         request_(request),
+        calendar_(calendar),
         now_ms_(request.now_ms.value_or(as_of_ms.value_or(view.now_ms))),
-        asked_(AskedTimeOf(request, as_of_ms, view.now_ms)),
+        asked_(AskedTimeOf(request, as_of_ms, view.now_ms, calendar)),
         limit_(static_cast<size_t>(request.budget.items)),
-        question_(ReadQuestion(request.query, view.scope.user, now_ms_)),
+        question_(QuestionOf(request.query, view.scope.user, now_ms_, calendar)),
         keywords_(question_.keywords, view.word_form()) {}
 
   absl::StatusOr<Recalled> Run(Fiber& fiber) {
-    ASSIGN_OR_RETURN(filter_, view_.ParseFilter(request_.filter, ""));
+    ASSIGN_OR_RETURN(filter_, CallerFilter::Parse(view_, request_.filter));
     if (request_.vector) {
       ASSIGN_OR_RETURN(near_, view_.CheckVectorOf(fiber, request_.vector_model, *request_.vector));
     }
@@ -59,8 +69,8 @@ class Recaller final {
       if (list.weights == Signals{})
         return Error(ErrorCode::kCommand, "weights", "",
                      "at least one signal in use needs a weight above 0");
-      Ranking ranking(
-          view_, {question_, keywords_, filter_, request_.tiers, list.weights, now_ms_, asked_});
+      Ranking ranking(view_, {question_, keywords_, filter_, request_.tiers, list.weights, now_ms_,
+                              asked_, calendar_});
       ASSIGN_OR_RETURN(const std::vector<Ranked*> ranked, Rank(fiber, list, ranking));
       if (!list.has_more || ranked.size() >= limit_ || ranking.bytes() > kBytesToWidenMax ||
           attempt + 1 == std::size(kWidths))
@@ -72,11 +82,13 @@ class Recaller final {
   absl::StatusOr<Shortlist> Gather(Fiber& fiber, size_t width) {
     ShortlistRequest wanted{nullptr, request_.weights, now_ms_, width};
     wanted.asked = asked_;
+    wanted.calendar = calendar_;
     const bool has_words = !request_.query.empty() && !question_.asks_for_overview;
     if (question_.asks_for_overview)
       wanted.weights[kImportance] += wanted.weights[kWords] + wanted.weights[kVector];
     // What happened long ago answers "What did ...?" as well as what happened yesterday.
     if (asked_.is_past_tense) wanted.weights[kRecency] = (wanted.weights[kRecency] + 4) / 5;
+    if (asked_.wants_earliest && wanted.weights[kWords] > 0) wanted.weights[kRecency] = 0;
     if (!has_words) wanted.weights[kWords] = 0;
     if (!near_) wanted.weights[kVector] = 0;
     if (has_words || near_) wanted.question = &question_;
@@ -107,12 +119,12 @@ class Recaller final {
     std::vector<std::string> ids;
     for (const Candidate& candidate : list.candidates) {
       ASSIGN_OR_RETURN(const auto memory, view_.GetByIdKey(fiber, candidate.id));
-      if (memory && filter_.Matches(memory->stored.document.view())) ids.push_back(candidate.id);
+      if (memory && filter_.Matches(*memory)) ids.push_back(candidate.id);
       if (ids.size() == enough) return ids;
     }
     if (!list.has_more) return ids;
     ids.clear();
-    RETURN_IF_ERROR(view_.ForEach(fiber, request_.filter, "", {}, [&](const Memory& memory) {
+    RETURN_IF_ERROR(filter_.ForEach(fiber, view_, [&](const Memory& memory) {
       ids.push_back(KeyOf(memory.id()));
       return absl::OkStatus();
     }));
@@ -121,18 +133,24 @@ class Recaller final {
 
   // Fills `nearest_`, and returns its ids.
   absl::StatusOr<std::vector<std::string>> FindNearest(Fiber& fiber, size_t width) {
-    Document filter = request_.filter;
+    Document filter = filter_.superset();
     if (!request_.vector_model.empty())
       filter = {{"vectorModel", request_.vector_model}, {"$and", Value::Array({filter})}};
-    const FindOptions options{.near = {{"vector", *request_.vector}},
-                              .limit = static_cast<int64_t>(width)};
-    std::vector<std::string> ids;
-    RETURN_IF_ERROR(view_.ForEach(fiber, filter, "", options, [&](Memory memory) {
-      ids.push_back(KeyOf(memory.id()));
-      nearest_.emplace(ids.back(), std::move(memory));
-      return absl::OkStatus();
-    }));
-    return ids;
+    for (size_t count = width;; count *= kFilterTriesPerCandidate) {
+      const FindOptions options{.near = {{"vector", *request_.vector}},
+                                .limit = static_cast<int64_t>(count)};
+      std::vector<std::string> ids;
+      size_t seen = 0;
+      nearest_.clear();
+      RETURN_IF_ERROR(view_.ForEach(fiber, filter, "", options, [&](Memory memory) {
+        ++seen;
+        if (ids.size() == width || !filter_.Matches(memory)) return absl::OkStatus();
+        ids.push_back(KeyOf(memory.id()));
+        nearest_.emplace(ids.back(), std::move(memory));
+        return absl::OkStatus();
+      }));
+      if (ids.size() == width || seen < count) return ids;
+    }
   }
 
   // Reads only the candidates that can be among the results.
@@ -244,12 +262,13 @@ class Recaller final {
 
   const MemoryView& view_;
   const RecallRequest& request_;
+  const Calendar calendar_;
   const int64_t now_ms_;
   const AskedTime asked_;
   const size_t limit_;
   const Question question_;
   const KeywordMatcher keywords_;
-  Filter filter_;
+  CallerFilter filter_;
   std::optional<NearSearch> near_;
   std::map<std::string, Memory> nearest_;  // by the key of the id, until they are admitted
 };
@@ -262,13 +281,14 @@ absl::StatusOr<Recalled> Recall(Fiber& fiber, const MemoryView& view,
 }
 
 absl::StatusOr<Recalled> RecallAsOf(Fiber& fiber, const MemoryView& view,
-                                    const RecallRequest& request, std::optional<int64_t> as_of_ms) {
+                                    const RecallRequest& request, std::optional<int64_t> as_of_ms,
+                                    const Calendar& calendar) {
   RETURN_IF_ERROR(request.budget.Check());
   if (request.query.size() > kTextBytesMax)
     return Error(ErrorCode::kCommand, "query", "", "is longer than 64 KiB; shorten it");
   MemoryView cached = view;
   if (cached.cache == nullptr) cached.cache = NewIndexCache();
-  return Recaller(cached, request, as_of_ms).Run(fiber);
+  return Recaller(cached, request, as_of_ms, calendar).Run(fiber);
 }
 
 }  // namespace lockstep::docs::memory

@@ -5,13 +5,16 @@
 #include <cstdint>
 #include <optional>
 
+#include "docs-memory/memory/calendar.h"
 #include "docs-memory/memory/recall.h"
 
 namespace lockstep::docs::memory {
 
-// Recall among the memories that hold at `as_of_ms`. Without that date, the same as Recall.
+// Recall among the memories that hold at `as_of_ms`. Without that date, the same as Recall, whose
+// days are those of UTC.
 absl::StatusOr<Recalled> RecallAsOf(Fiber& fiber, const MemoryView& view,
-                                    const RecallRequest& request, std::optional<int64_t> as_of_ms);
+                                    const RecallRequest& request, std::optional<int64_t> as_of_ms,
+                                    const Calendar& calendar = {});
 
 }  // namespace lockstep::docs::memory
 

@@ -84,9 +84,12 @@ bool HaveOtherSubjects(const Memory& a, const Memory& b) {
 
 // `statement` is that of `a`.
 std::optional<Relation> Relate(const Memory& a, const Statement& statement, const Memory& b) {
-  if (RepeatSignature(a.text()) == RepeatSignature(b.text()))
+  if (RepeatSignature(a.text()) == RepeatSignature(b.text())) {
+    if (a.at_ms() != b.at_ms() && EventDate(a) != EventDate(b))
+      return Relation{kSimilar, "the same words for another time"};
     return Relation{a.String("author") == b.String("author") ? kRepeats : kSimilar,
                     "the same words"};
+  }
   const bool overlap = !HasEndedBy(a, b.at_ms()) && !HasEndedBy(b, a.at_ms());
   if (overlap && HaveSameKey(a, b)) return Relation{kContradicts, kSameKey};
   const std::optional<Relation> wording = statement.Compare(Statement(b.text()));

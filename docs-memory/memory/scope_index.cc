@@ -69,16 +69,18 @@ void ScopeIndex::Add(std::string id, const Memory& memory, Sequence sequence) {
   identities_.push_back({std::move(id), memory.moment()});
   Identity& identity = identities_.back();
   identity.replaced = std::exchange(newest_.try_emplace(identity.id, kNoSlot).first->second, slot);
-  entries_.push_back({.added = sequence,
-                      .expires_ms = expires_ms == 0 ? INT64_MAX : expires_ms,
-                      .at_ms = identity.moment.at_ms,
-                      .importance = static_cast<int16_t>(memory.importance()),
-                      .trust = static_cast<int16_t>(memory.trust()),
-                      .pinned_tier = TierNamed(memory.String("tier")),
-                      .has_key = !memory.String("key").empty() || DateField(memory, kValidUntil),
-                      .has_thread = !memory.String("thread").empty(),
-                      .has_author = !author.empty(),
-                      .is_question = HasQuestionMark(text)});
+  entries_.push_back(
+      {.added = sequence,
+       .expires_ms = expires_ms == 0 ? INT64_MAX : expires_ms,
+       .at_ms = identity.moment.at_ms,
+       .importance = static_cast<int16_t>(memory.importance()),
+       .trust = static_cast<int16_t>(memory.trust()),
+       .pinned_tier = TierNamed(memory.String("tier")),
+       .has_key = !memory.String("key").empty() || DateField(memory, kValidUntil),
+       .has_thread = !memory.String("thread").empty(),
+       .has_author = !author.empty(),
+       .is_question = HasQuestionMark(text),
+       .is_dated_by_day = memory.String("at").size() == std::string_view("2001-01-01").size()});
   sketches_.emplace_back();
   for (const Path& path : paths_) {
     VisitPathAndElements(document, path, [&](const ValueRef* value) {

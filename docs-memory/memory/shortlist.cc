@@ -81,10 +81,11 @@ class TermScorer final {
   int64_t idf_ = 0;
 };
 
-// Keeps the `count` slots with the highest scores. Ties go to the newer, then to the smaller id.
+// Keeps the `count` slots with the highest scores. Ties go by date, then to the smaller id.
 class BestSlots final {
  public:
-  BestSlots(const ScopeIndex& index, size_t count) : before_{index}, count_(count) {}
+  BestSlots(const ScopeIndex& index, size_t count, bool oldest_first = false)
+      : before_{index, oldest_first}, count_(count) {}
 
   void Offer(Slot slot, int64_t score) {
     if (cutoff_ && !before_({score, slot}, *cutoff_)) return;
@@ -105,10 +106,12 @@ class BestSlots final {
   using Scored = std::pair<int64_t, Slot>;
   struct Before final {
     const ScopeIndex& index;
+    bool oldest_first;
     bool operator()(const Scored& a, const Scored& b) const {
       if (a.first != b.first) return a.first > b.first;
       const int64_t newer_by = index.entry(a.second).at_ms - index.entry(b.second).at_ms;
-      return newer_by != 0 ? newer_by > 0 : index.id(a.second) < index.id(b.second);
+      return newer_by != 0 ? (newer_by < 0) == oldest_first
+                           : index.id(a.second) < index.id(b.second);
     }
   };
 
@@ -159,7 +162,7 @@ class Shortlister final {
     if (request_.only) only_ = SlotsOf(*request_.only);
     Shortlist list;
     list.weights = Calibrate(also);
-    BestSlots best(index_, request_.count);
+    BestSlots best(index_, request_.count, request_.asked.wants_earliest);
     ForEachCandidate([&](Slot slot, const Evidence& evidence) {
       Candidate one = Describe(slot, evidence);
       if (MayHold(index_.entry(slot))) one.signals = IfHolding(one.signals);
@@ -194,8 +197,7 @@ class Shortlister final {
     }
     if (question.dates.periods.empty() || request_.weights[kTime] == 0) return;
     for (Slot slot = 0; slot < index_.slots(); ++slot) {
-      if (question.dates.Closeness(index_.entry(slot).at_ms) == kOne && snapshot_.Has(slot))
-        Reach(slot);
+      if (Closeness(index_.entry(slot)) == kOne && snapshot_.Has(slot)) Reach(slot);
     }
   }
 
@@ -374,13 +376,18 @@ class Shortlister final {
     return entry.has_author ? kMentionOfAuthor : kOne;
   }
 
+  Fraction Closeness(const ScopeIndex::Entry& entry) const {
+    return request_.question->dates.Closeness(
+        request_.calendar.InstantOf(entry.at_ms, entry.is_dated_by_day));
+  }
+
   Fraction TimeSignal(const ScopeIndex::Entry& entry, const Evidence& evidence) const {
     const Question& question = *request_.question;
     if (question.dates.periods.empty())
       return question.asks_when && entry.has_thread && entry.mentions_time ? kMentionOfTime : 0;
     if (date_terms_ > 0 && evidence.date_terms == date_terms_) return kOne;
     // The date alone must not beat the best match of the words.
-    return question.dates.Closeness(entry.at_ms) / (evidence.passage.sum > 0 ? 1 : 2);
+    return Closeness(entry) / (evidence.passage.sum > 0 ? 1 : 2);
   }
 
   const IndexSnapshot& snapshot_;

@@ -23,6 +23,7 @@ struct ShortlistRequest final {
   std::optional<std::vector<std::string>> only = {};  // no other ids are candidates
   std::vector<std::string> also = {};                 // listed whatever their score
   AskedTime asked = {};
+  Calendar calendar = {};
 };
 
 struct Candidate final {

@@ -17,6 +17,8 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import date, datetime, timedelta, timezone
 from decimal import Decimal
+from unittest import mock
+from zoneinfo import ZoneInfo
 
 import lockstep_docs as docs
 from lockstep_docs import _native
@@ -236,6 +238,20 @@ class Collections(StoreCase):
         self.assertEqual([(one["text"], one["validUntil"]) for one in memory.recall("Ann", as_of=datetime(2002, 1, 1))],
                          [("Ann lives in Oslo", until)])
         self.assertEqual(memory.recall("Ann", as_of=until), [])
+
+    def test_memory_has_the_days_of_the_user(self):
+        memory, zone, question = self.store.memory(), ZoneInfo("America/Chicago"), "Who called yesterday?"
+        for day, name in (8, "Ann"), (9, "Bob"), (10, "Eve"):  # the clocks change on the 10th
+            memory.remember(name + " called", id=name, at=datetime(2024, 3, day, 23, 30, tzinfo=zone))
+        now = datetime(2024, 3, 10, 12, tzinfo=zone)
+        self.assertEqual(memory.recall(question, now=now)[0]["id"], "Bob")
+        now = now.astimezone(timezone.utc)
+        self.assertEqual(memory.recall(question, now=now)[0]["id"], "Ann")
+        self.assertEqual(self.store.memory(time_zone=zone).recall(question, now=now)[0]["id"], "Bob")
+        for day in 1, 2:
+            memory.remember("Tom called", id=str(day), at=datetime(2024, 6, day))
+        with mock.patch.dict("os.environ", TZ=zone.key):
+            self.assertEqual([memory.recall(f"Who called on {day} 2024?")[0]["id"] for day in ("9 March", "1 June")], ["Bob", "1"])
 
     def test_closed_and_encrypted_stores(self):
         self.store.close()

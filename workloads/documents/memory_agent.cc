@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -25,6 +26,7 @@ constexpr char kFactUser[] = "facts";
 constexpr char kHome[] = "home";
 constexpr int kFirstYear = 1950;
 constexpr int kYears = 12;
+constexpr int64_t kLaterEventMs = 20 * memory::kDayMs;
 constexpr const char* kSharedTexts[] = {"Ann likes tea",     "Ann does not like tea",
                                         "Bob likes tea",     "Ann lives in Bern",
                                         "Ann lives in Oslo", "Eve likes tea"};
@@ -152,6 +154,34 @@ absl::Status CheckHomes(Fiber& fiber, const memory::MemoryView& view, int year) 
                      {}, at_end);
 }
 
+// The shared texts recur on two dates (DrawDraft). Each is found once for each date, and the later
+// date is "yesterday" exactly when the user's clock says so.
+absl::Status CheckEvents(Fiber& fiber, const memory::MemoryView& view) {
+  const Document keyless{{"key", Document{{"$exists", false}}}};
+  const auto occasions = [](const std::vector<memory::Memory>& memories) {
+    std::set<std::pair<int64_t, std::string>> all;
+    for (const memory::Memory& one : memories) all.emplace(one.at_ms(), one.text());
+    return all;
+  };
+  ASSIGN_OR_RETURN(const auto stored, view.Find(fiber, keyless, "", {}));
+  memory::RecallRequest request{.filter = keyless, .budget = {100}};
+  ASSIGN_OR_RETURN(const auto listed, memory::Recall(fiber, view, request));
+  if (occasions(listed.memories) != occasions(stored))
+    return absl::InternalError("an event is hidden as a repeat: " + ToJson(listed.reply));
+  request.query = "What happened yesterday?";
+  request.now_ms = kLaterEventMs + memory::kDayMs / 2;
+  const bool has_event = std::ranges::count(stored, kLaterEventMs, &memory::Memory::at_ms) > 0;
+  for (const auto& [zone, is_next_day] :
+       {std::pair{"America/Denver", true}, {"Asia/Tokyo", false}}) {
+    ASSIGN_OR_RETURN(const auto found,
+                     memory::RecallAsOf(fiber, view, request, {}, {*TimeZone::Find(zone)}));
+    if (found.memories.empty() == (has_event && is_next_day))
+      return absl::InternalError(
+          absl::StrCat("the wrong day in ", zone, ": ", ToJson(found.reply)));
+  }
+  return absl::OkStatus();
+}
+
 // The last undated fact of an agent is current in every store, whatever the clocks and the plans.
 absl::Status CheckCurrent(Fiber& fiber, memory::MemoryView view, const std::string& agent) {
   ASSIGN_OR_RETURN(const std::vector<Fact> facts, FactsOfKey(fiber, view, agent));
@@ -181,7 +211,7 @@ memory::Draft MemoryAgent::DrawDraft(const std::string& text) {
   return {{{"text", text},
            {"importance", below(2)},
            {"trust", below(2)},
-           {"at", Value::Date(20 * memory::kDayMs * below(2))},
+           {"at", Value::Date(kLaterEventMs * below(2))},
            {"thread", absl::StrCat("t", text.size() % 2)},
            {"author", text.starts_with("Ann") ? "Eve" : "Bob"},
            {"vector", Value::Array({1, below(3), below(3)})}}};
@@ -311,6 +341,7 @@ absl::StatusOr<std::string> MemoryAgent::Answers(Fiber& fiber, Store& store) con
     return absl::InternalError(absl::StrCat(uses, " uses are counted of ", uses_.acknowledged));
   for (int year = kFirstYear - 1; year <= kFirstYear + kYears; ++year)
     RETURN_IF_ERROR(CheckHomes(fiber, WriterFor(store, kFactUser, cache_).View(), year));
+  RETURN_IF_ERROR(CheckEvents(fiber, WriterFor(store, kSharedUser, cache_).View()));
   const Value vector = Value::Array({1, 2, 0});
   const memory::RecallRequest requests[] = {{},
                                             {.query = "Who likes tea?"},

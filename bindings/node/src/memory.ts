@@ -62,6 +62,8 @@ export interface RecallOptions extends Selection {
   weights?: Signals;
   minScore?: number;
   now?: Date;
+  /** The zone of days such as "yesterday": an IANA name or an offset. By default that of store.memory(), or the machine's. */
+  timeZone?: string;
   /** Returns only the memories that hold at this time. */
   asOf?: Date;
   /** Counts a use of each result. */
@@ -105,6 +107,7 @@ export class Memory {
     private readonly collection: string,
     private readonly scope: Scope,
     private readonly embedder?: Embedder,
+    private readonly timeZone?: string,
   ) {
     if (embedder && !(embedder instanceof Embedder)) throw new TypeError("embedder must be new Embedder({model, embed})");
   }
@@ -115,7 +118,8 @@ export class Memory {
 
   /** The memories that fit best, each with its score and the reason. */
   async recall(query?: string, options?: RecallOptions): Promise<Recalled[]> {
-    return (await this.runEmbedded("recall", query, { query }, options)).results;
+    const zoned = { timeZone: this.timeZone, ...withOptions({}, options) };
+    return (await this.runEmbedded("recall", query, { query }, zoned)).results;
   }
 
   /** Text search by words alone. Without a query, the newest memories. */

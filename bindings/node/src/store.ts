@@ -79,11 +79,11 @@ export class Store {
   }
 
   /** An agent's memory. With `user` or `agent` it sees and changes only their memories. */
-  memory(options: Scope & { collection?: string; embedder?: Embedder } = {}): Memory {
+  memory(options: Scope & { collection?: string; embedder?: Embedder; timeZone?: string } = {}): Memory {
     if (typeof options !== "object") throw new TypeError("memory takes an object: {user, agent, collection}");
-    const { collection = "memories", embedder, ...scope } = options;
+    const { collection = "memories", embedder, timeZone, ...scope } = options;
     if (this.requiresScope && !scope.user && !scope.agent) throw new TypeError("this store requires a scope: pass user or agent to memory()");
-    return new Memory(this.connection, collection, scope, embedder);
+    return new Memory(this.connection, collection, scope, embedder, timeZone);
   }
 
   /** Runs any command of docs/documents.md, and resolves to its reply. */

@@ -1,7 +1,7 @@
 """An agent's memory. docs/agent-memory.md of Lockstep explains ranking, tiers and all fields."""
 
 from collections.abc import Iterable, Sequence
-from datetime import datetime, timedelta
+from datetime import datetime, timedelta, tzinfo
 from typing import Any
 
 from ._commands import fields
@@ -11,14 +11,25 @@ from .embedder import Embedder, EmbeddingError
 from .errors import LockstepError
 
 
+def _zone_name(zone: str | tzinfo | None, now: object) -> str | None:
+    """Without a zone, that of `now`. A zone that has no IANA name counts with its offset at that time."""
+    if zone is None and isinstance(now, datetime):
+        zone = now.tzinfo or "UTC"
+    if not isinstance(zone, tzinfo):
+        return zone
+    name = getattr(zone, "key", None) or getattr(zone, "zone", None)  # of zoneinfo, of pytz
+    return name or (now if isinstance(now, datetime) else datetime.now()).astimezone(zone).strftime("%z")[:5]
+
+
 class Memory:
     """The memories of a collection that belong to one user and agent. `options` are further fields of the command, in snake case."""
 
     def __init__(self, connection: Connection, collection: str, user: str | None, agent: str | None,
-                 embedder: Embedder | None = None) -> None:
+                 embedder: Embedder | None = None, time_zone: str | tzinfo | None = None) -> None:
         if embedder is not None and not isinstance(embedder, Embedder):
             raise TypeError('embedder must be lockstep_docs.Embedder(function, "name of the model")')
         self._embedder = embedder
+        self._time_zone = time_zone
         self._connection = connection
         self._collection = collection
         self._scope = fields(user=user, agent=agent)
@@ -78,10 +89,15 @@ class Memory:
                                   expires_at=expires_at, thread=thread, author=author, at=at, valid_until=valid_until, **options)
 
     def recall(self, /, query: str | None = None, *, vector: Iterable[float] | None = None, limit: int | None = None,
-               max_chars: int | None = None, as_of: datetime | None = None, **options: Any) -> list[Document]:
-        """The memories that fit best, each with id, text, score and why. With `as_of`, only those that hold at that time."""
+               max_chars: int | None = None, as_of: datetime | None = None, time_zone: str | tzinfo | None = None,
+               **options: Any) -> list[Document]:
+        """The memories that fit best, each with id, text, score and why. With `as_of`, only those that hold at that time.
+
+        Days such as "yesterday" are those of `time_zone`, here or in store.memory(), or else of `now`, `as_of` or the machine.
+        """
+        zone = _zone_name(time_zone or self._time_zone, options.get("now") or as_of)
         return list(self._run_embedded("recall", query=query, vector=vector, limit=limit, max_chars=max_chars, as_of=as_of,
-                                       **options)["results"])
+                                       time_zone=zone, **options)["results"])
 
     def search(self, /, query: str | None = None, **options: Any) -> list[Document]:
         """Text search by words alone. Without a query, the newest memories."""

@@ -7,6 +7,7 @@ import os
 import time
 import warnings
 from collections.abc import Iterator, Mapping
+from datetime import tzinfo
 from typing import Any, Callable, TypeVar, overload
 
 from ._commands import Filter, document_of, fields
@@ -85,11 +86,12 @@ class Store:
         return self.get_collection(name)
 
     def memory(self, collection: str = "memories", *, user: str | None = NOT_GIVEN, agent: str | None = NOT_GIVEN,
-               embedder: Embedder | None = None) -> Memory:
+               embedder: Embedder | None = None, time_zone: str | tzinfo | None = None) -> Memory:
         """An agent's memory in a collection. With `user` or `agent` it sees and changes only their memories."""
-        return self._memory(collection, user, agent, embedder)
+        return self._memory(collection, user, agent, embedder, time_zone)
 
-    def _memory(self, collection: str, user: str | None, agent: str | None, embedder: Embedder | None) -> Memory:
+    def _memory(self, collection: str, user: str | None, agent: str | None, embedder: Embedder | None,
+                time_zone: str | tzinfo | None) -> Memory:
         scope = {name: value for name, value in (("user", user), ("agent", agent)) if value is not NOT_GIVEN}
         if self._requires_scope and (not scope or None in scope.values()):
             raise ValueError("this store requires a scope: pass user or agent to memory(), and neither as None")
@@ -97,7 +99,7 @@ class Store:
         for name in (name for name, value in scope.items() if value is None):
             warnings.warn(f"memory({name}=None) sees the memories of every {name}; leave the argument out if that is intended",
                           LockstepWarning, stacklevel=3)
-        return Memory(self._connection, collection, scope.get("user"), scope.get("agent"), embedder)
+        return Memory(self._connection, collection, scope.get("user"), scope.get("agent"), embedder, time_zone)
 
     def command(self, /, command: str | Mapping[str, Any], value: Any = 1, **options: Any) -> Document:
         """Runs any command of docs/documents.md, and returns its reply."""

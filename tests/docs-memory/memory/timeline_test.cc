@@ -233,6 +233,68 @@ TEST_F(TimelineTest, ForgetNamesTheRepeatsThatRemain) {
   EXPECT_EQ(At(Do("forget", {{"id", "first"}}), "warning"), "none");
 }
 
+TEST(Calendar, DaysFollowTheClocksOfTheZone) {
+  // The zone, the present, and the start and the end of yesterday.
+  const char* const cases[][4] = {
+      {"+05:45", "2024-01-10T19:00Z", "2024-01-09T18:15Z", "2024-01-10T18:15Z"},
+      {"America/New_York", "2024-03-12T03:00Z", "2024-03-10T05:00Z", "2024-03-11T04:00Z"},
+      {"America/Havana", "2023-03-13T12:00Z", "2023-03-12T05:00Z", "2023-03-13T04:00Z"},
+      {"America/Havana", "2023-11-06T12:00Z", "2023-11-05T04:00Z", "2023-11-06T05:00Z"},
+      {"America/Sao_Paulo", "2018-02-18T12:00Z", "2018-02-17T02:00Z", "2018-02-18T03:00Z"}};
+  for (const auto& [zone, now, begin, end] : cases) {
+    const memory::Calendar calendar{*TimeZone::Find(zone)};
+    const auto day = calendar.PeriodsIn("yesterday", ParseDate(now)->ms).periods.at(0);
+    EXPECT_EQ(day.begin_ms, ParseDate(begin)->ms) << now;
+    EXPECT_EQ(day.end_ms, ParseDate(end)->ms) << now;
+  }
+}
+
+TEST_F(TimelineTest, EventsAndFactsHaveTheDaysOfTheUser) {
+  const auto in_denver = [&](const char* query) {
+    return Ids({{"query", query}, {"timeZone", "America/Denver"}, {"limit", 1}});
+  };
+  Import({{"_id", "a"}, {"text", "Swam"}, {"at", "2024-05-02T18:00-06:00"}});
+  Import({{"_id", "b"}, {"text", "Swam"}, {"at", "2024-05-03T18:00-06:00"}});
+  Import({{"_id", "c"}, {"text", "Swam"}, {"at", "2024-05-05"}});
+  Import({{"_id", "d"}, {"text", "Swam"}, {"at", "2024-05-06"}});
+  EXPECT_EQ(in_denver("Did I swim on 3 May 2024?") + in_denver("Did I swim on 5 May 2024?"), "bc");
+  PutCity("o", "Ann lives in Oslo", Day("2020-01-01"));
+  PutCity("r", "Ann lives in Rome", Value::Date(ParseDate("2022-12-31T20:00-07:00")->ms));
+  EXPECT_EQ(in_denver("Where did Ann live before 2023?"), "r");
+  EXPECT_EQ(Code("recall", {{"timeZone", "Mars/Olympus"}}), "E_COMMAND");
+}
+
+TEST_F(TimelineTest, AnEventThatRecursIsNotARepeat) {
+  Put("a", "Ran a race", {{"at", InDays(-30)}});
+  EXPECT_EQ(At(Put("b", "Ran a race", {{"at", InDays(-20)}}), "related.0.type"), "\"similar\"");
+  for (const char* id : {"c", "d"}) Put(id, "Ran a race", {{"at", Day("2020-01-01")}});
+  EXPECT_EQ(Ids({{"query", "race"}}), "bac");
+  EXPECT_EQ(First("When was my first race?") + First("When was my last race?"), "cb");
+  for (const Value& at : {InDays(-5), InDays(-9)})
+    Import({{"text", "Has a headache"}, {"at", at}, {"clockAt", at}});
+  EXPECT_EQ(Result("headache", "1"), "none");
+  EXPECT_NE(Result("When did I have a headache?", "1"), "none");
+}
+
+TEST_F(TimelineTest, AFilterComparesImportedDatesAsDates) {
+  const Value near = Value::Array({1, 0});
+  const Value far = Value::Array({1, 1});
+  Import({{"_id", "a"}, {"text", "tea"}, {"at", "2012-01-01"}, {"vector", far}});
+  Import({{"_id", "b"}, {"text", "tea"}, {"at", 1'200'000'000}, {"vector", far}});
+  const Document later{{"text", "tea"}, {"at", "2021-01-01T00:00Z"}, {"vector", near}};
+  ASSERT_TRUE(c().InsertMany(std::vector<Document>(250, later)).ok());
+  const Value end = Day("2020-01-01");
+  for (const Document& early :
+       {Document{{"$lt", end}}, Document{{"$not", Document{{"$gte", end}}}}}) {
+    const Document filter{{"at", early}};
+    EXPECT_EQ(Ids({{"query", "tea"}, {"filter", filter}}), "ab");
+    EXPECT_EQ(Ids({{"vector", near}, {"filter", filter}}), "ab");
+    EXPECT_EQ(Ids({{"filter", filter}}, "searchMemories"), "ab");
+    EXPECT_EQ(At(Do("tidyMemories", {{"filter", filter}}), "examined"), "2");
+  }
+  EXPECT_EQ(Ids({{"filter", Document{{"at", "2012-01-01"}}}}), "a");
+}
+
 TEST(UnreadFields, AreThoseThatRecallWouldMisread) {
   using memory::DescribeUnreadFields;
   EXPECT_EQ(DescribeUnreadFields({{"text", "x"},

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+from datetime import tzinfo
 from typing import Any, AsyncIterator, Awaitable, Callable, TypeVar, overload
 
 from .._commands import Filter
@@ -74,8 +75,8 @@ class AsyncStore:
         return self.get_collection(name)
 
     def memory(self, collection: str = "memories", *, user: str | None = NOT_GIVEN, agent: str | None = NOT_GIVEN,
-               embedder: Embedder | None = None) -> AsyncMemory:
-        return AsyncMemory(self._blocking._memory(collection, user, agent, embedder))
+               embedder: Embedder | None = None, time_zone: str | tzinfo | None = None) -> AsyncMemory:
+        return AsyncMemory(self._blocking._memory(collection, user, agent, embedder, time_zone))
 
     async def watch(self, filter: Filter | None = None, *, resume_after: int | None = None, newest_only: bool = False) -> AsyncChangeStream:
         return await self[""].watch(filter, resume_after=resume_after, newest_only=newest_only)

@@ -1,0 +1,31 @@
+// Calendar: where the days of the user begin.
+#ifndef LOCKSTEP_DOCS_MEMORY_MEMORY_CALENDAR_H_
+#define LOCKSTEP_DOCS_MEMORY_MEMORY_CALENDAR_H_
+
+#include <cstdint>
+#include <string_view>
+
+#include "docs-memory/memory/periods.h"
+#include "docs-memory/query/time_zone.h"
+
+namespace lockstep::docs::memory {
+
+struct Calendar final {
+  TimeZone zone = {};
+  // The zone is the machine's. A caller that names none gives a bare day as its start in UTC, and
+  // that must not become the evening before.
+  bool is_assumed = false;
+
+  // FindPeriods, with the days of the zone.
+  NamedPeriods PeriodsIn(std::string_view question, int64_t now_ms) const;
+  // The instant to compare with those periods. `is_day`: the date was given without a time.
+  int64_t InstantOf(int64_t at_ms, bool is_day) const;
+  // Counted from 1 January 1970.
+  int64_t DayOf(int64_t ms) const;
+  // The calendar that chooses among facts, most of which begin on a bare day.
+  Calendar ForFacts() const { return is_assumed ? Calendar() : *this; }
+};
+
+}  // namespace lockstep::docs::memory
+
+#endif  // LOCKSTEP_DOCS_MEMORY_MEMORY_CALENDAR_H_

@@ -1,0 +1,85 @@
+#include "docs-memory/memory/caller_filter.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "docs-memory/bson/document_builder.h"
+#include "docs-memory/memory/dates.h"
+#include "framework/base/status_macros.h"
+
+namespace lockstep::docs::memory {
+namespace {
+
+bool ComparesWithDate(const std::vector<FilterNode>& nodes, std::string_view field) {
+  const auto is_date = [](const Value& value) { return value.type() == Type::kDate; };
+  return std::ranges::any_of(nodes, [&](const FilterNode& node) {
+    return (node.field == field &&
+            (is_date(node.operand) || std::ranges::any_of(node.list, is_date))) ||
+           ComparesWithDate(node.children, field);
+  });
+}
+
+std::vector<std::string_view> ComparedDateFields(const Filter& filter) {
+  std::vector<std::string_view> fields{"at", kValidUntil};
+  std::erase_if(
+      fields, [&](std::string_view field) { return !ComparesWithDate(filter.conjuncts(), field); });
+  return fields;
+}
+
+// Lets imported dates pass each condition on a date. The other conditions keep their indexes.
+absl::Status AddWidened(ValueRef filter, std::vector<Document>& conditions) {
+  ElementReader reader(filter);
+  for (Element field; reader.Next(&field);) {
+    if (field.name == "$and") {
+      ElementReader parts(field.value);
+      for (Element part; parts.Next(&part);) RETURN_IF_ERROR(AddWidened(part.value, conditions));
+      continue;
+    }
+    std::vector<Document> any{Document{{field.name, field.value}}};
+    ASSIGN_OR_RETURN(const Filter parsed, Filter::Parse(any[0].view()));
+    for (const std::string_view name : ComparedDateFields(parsed))
+      any.push_back({{name, Document{{"$type", Value::Array({"string", "number"})}}}});
+    conditions.push_back(any.size() == 1 ? any[0] : Document{{"$or", BuildArray(any)}});
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+absl::StatusOr<CallerFilter> CallerFilter::Parse(const MemoryView& view, const Document& filter,
+                                                 const std::string& search) {
+  CallerFilter result;
+  ASSIGN_OR_RETURN(result.parsed_, view.ParseFilter(filter, search));
+  result.superset_ = filter;
+  result.date_fields_ = ComparedDateFields(result.parsed_);
+  if (result.date_fields_.empty()) return result;
+  std::vector<Document> conditions;
+  RETURN_IF_ERROR(AddWidened(filter.ref(), conditions));
+  result.superset_ = {{"$and", BuildArray(conditions)}};
+  return result;
+}
+
+bool CallerFilter::Matches(const Memory& memory) const {
+  if (date_fields_.empty()) return parsed_.Matches(memory.stored.document.view());
+  DocumentBuilder dated;
+  ElementReader reader(memory.stored.document.view());
+  for (Element field; reader.Next(&field);) {
+    const bool is_imported =
+        !field.value.is(Type::kDate) && std::ranges::count(date_fields_, field.name) > 0;
+    if (const auto ms = is_imported ? DateField(memory, field.name) : std::nullopt) {
+      dated.Add(field.name, Value::Date(*ms));
+    } else {
+      dated.Add(field.name, field.value);
+    }
+  }
+  return parsed_.Matches(dated.Build().view());
+}
+
+absl::Status CallerFilter::ForEach(Fiber& fiber, const MemoryView& view,
+                                   absl::FunctionRef<absl::Status(Memory)> visit) const {
+  return view.ForEach(fiber, superset_, "", {}, [&](Memory memory) {
+    return date_fields_.empty() || Matches(memory) ? visit(std::move(memory)) : absl::OkStatus();
+  });
+}
+
+}  // namespace lockstep::docs::memory

@@ -1,0 +1,35 @@
+// CallerFilter: the filter of a command. Where it compares `at` or `validUntil` with a date, it
+// reads imported text and Unix times as dates, like the rest of recall.
+#ifndef LOCKSTEP_DOCS_MEMORY_MEMORY_CALLER_FILTER_H_
+#define LOCKSTEP_DOCS_MEMORY_MEMORY_CALLER_FILTER_H_
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "docs-memory/memory/memory_view.h"
+
+namespace lockstep::docs::memory {
+
+class CallerFilter final {
+ public:
+  // `search` is a text search, or empty. E_QUERY.
+  static absl::StatusOr<CallerFilter> Parse(const MemoryView& view, const Document& filter,
+                                            const std::string& search = "");
+
+  bool Matches(const Memory& memory) const;
+  absl::Status ForEach(Fiber& fiber, const MemoryView& view,
+                       absl::FunctionRef<absl::Status(Memory)> visit) const;
+  // A filter for the store that passes at least the memories that match.
+  const Document& superset() const { return superset_; }
+  const TextSearch* text() const { return parsed_.text(); }
+
+ private:
+  Filter parsed_;
+  Document superset_;
+  std::vector<std::string_view> date_fields_;
+};
+
+}  // namespace lockstep::docs::memory
+
+#endif  // LOCKSTEP_DOCS_MEMORY_MEMORY_CALLER_FILTER_H_
