@@ -2,10 +2,12 @@ lockstep_library(docs_memory
   SOURCES browse.cc conflicts.cc fraction.cc indexes.cc memory.cc memory_view.cc memory_writer.cc meta_documents.cc recall.cc relations.cc
           results.cc score.cc tiers.cc wording.cc
           index_cache.cc lookalikes.cc periods.cc question.cc ranking.cc scope_index.cc shortlist.cc statement.cc
-          asked_time.cc calendar.cc caller_filter.cc dates.cc explanation.cc inflections.cc links.cc timeline.cc unread_fields.cc
+          asked_time.cc calendar.cc caller_filter.cc dates.cc explanation.cc
+          centred_query.cc fusion.cc inflections.cc links.cc timeline.cc unread_fields.cc
   HEADERS browse.h conflicts.h fraction.h indexes.h memory.h memory_view.h memory_writer.h meta_documents.h mutants.h recall.h relations.h
           results.h score.h tiers.h wording.h
           index_cache.h lookalikes.h periods.h probe_map.h question.h ranking.h scope_index.h shortlist.h statement.h
-          asked_time.h calendar.h caller_filter.h dates.h explanation.h inflections.h links.h recall_as_of.h timeline.h unread_fields.h
+          asked_time.h calendar.h caller_filter.h dates.h explanation.h
+          centred_query.h fusion.h inflections.h links.h recall_as_of.h timeline.h unread_fields.h
   DEPS lockstep_base lockstep_docs_bson lockstep_docs_query lockstep_docs_index lockstep_docs_store
   LIBS absl::status absl::statusor absl::function_ref absl::strings absl::btree absl::flat_hash_map absl::time)

@@ -146,6 +146,9 @@ std::set<std::string> MinorWords(std::string_view query, const std::vector<std::
   for (const char* word : {"kind", "kinds", "type", "types"}) {
     if (HasWordPair(words, word, "of")) minor.insert(word);
   }
+  for (const char* word : {"big", "far", "fast", "high", "large", "long", "often"}) {
+    if (HasWordPair(words, "how", word)) minor.insert(word);
+  }
   // Pairs of characters keep the order that tells one word from another.
   ForEachToken(query, {}, [&](const TextToken& token) {
     if (token.is_unspaced && !token.is_searched) minor.insert(token.word);

@@ -8,11 +8,13 @@
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/memory/explanation.h"
+#include "docs-memory/memory/fusion.h"
 #include "docs-memory/memory/index_cache.h"
 #include "docs-memory/memory/indexes.h"
 #include "docs-memory/memory/ranking.h"
 #include "docs-memory/memory/recall_as_of.h"
 #include "docs-memory/memory/shortlist.h"
+#include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs::memory {
@@ -74,7 +76,7 @@ class Recaller final {
       ASSIGN_OR_RETURN(const std::vector<Ranked*> ranked, Rank(fiber, list, ranking));
       if (!list.has_more || ranked.size() >= limit_ || ranking.bytes() > kBytesToWidenMax ||
           attempt + 1 == std::size(kWidths))
-        return FillBudget(ranked);
+        return FillBudget(ranked, std::max<Fraction>(list.evidence, 1));
     }
   }
 
@@ -100,6 +102,9 @@ class Recaller final {
     }
     ASSIGN_OR_RETURN(Shortlist list, AskIndex(fiber, wanted));
     list.has_more = list.has_more || wanted.also.size() == width;
+    if (near_) RETURN_IF_ERROR(AddVectors(fiber, *near_, list));
+    if (wanted.weights[kWords] + wanted.weights[kVector] == 0) list.evidence = kOne;
+    CHECK(list.evidence >= 0 && list.evidence <= kOne);
     return list;
   }
 
@@ -131,7 +136,7 @@ class Recaller final {
     return ids;
   }
 
-  // Fills `nearest_`, and returns its ids.
+  // Fills `read_`, and returns its ids.
   absl::StatusOr<std::vector<std::string>> FindNearest(Fiber& fiber, size_t width) {
     Document filter = filter_.superset();
     if (!request_.vector_model.empty())
@@ -141,12 +146,12 @@ class Recaller final {
                                 .limit = static_cast<int64_t>(count)};
       std::vector<std::string> ids;
       size_t seen = 0;
-      nearest_.clear();
+      read_.clear();
       RETURN_IF_ERROR(view_.ForEach(fiber, filter, "", options, [&](Memory memory) {
         ++seen;
         if (ids.size() == width || !filter_.Matches(memory)) return absl::OkStatus();
         ids.push_back(KeyOf(memory.id()));
-        nearest_.emplace(ids.back(), std::move(memory));
+        read_.emplace(ids.back(), std::move(memory));
         return absl::OkStatus();
       }));
       if (ids.size() == width || seen < count) return ids;
@@ -156,7 +161,7 @@ class Recaller final {
   // Reads only the candidates that can be among the results.
   absl::StatusOr<std::vector<Ranked*>> Rank(Fiber& fiber, const Shortlist& list, Ranking& ranking) {
     if (near_) {
-      RETURN_IF_ERROR(AdmitWithVectors(fiber, list, ranking));
+      RETURN_IF_ERROR(Admit(fiber, list.candidates, ranking));
       return ranking.Order();
     }
     std::span<const Candidate> rest = list.candidates;
@@ -211,15 +216,31 @@ class Recaller final {
     return contenders;
   }
 
+  bool HasVector(const Memory& memory) const {
+    return near_ && near_->LengthIn(memory.stored.document.view()) == near_->length() &&
+           (request_.vector_model.empty() || memory.String("vectorModel") == request_.vector_model);
+  }
+
   // The index knows no cosine, so every candidate is read.
-  absl::Status AdmitWithVectors(Fiber& fiber, const Shortlist& list, Ranking& ranking) {
+  absl::Status AddVectors(Fiber& fiber, const NearSearch& near, Shortlist& list) {
     std::map<std::string, Signals> by_id;
-    for (const auto& [id, memory] : nearest_) by_id[id] = {};
+    for (const auto& [id, memory] : read_) by_id[id] = {};
     for (const Candidate& candidate : list.candidates) by_id[candidate.id] = candidate.signals;
-    std::vector<Candidate> all;
-    all.reserve(by_id.size());
-    for (const auto& [id, signals] : by_id) all.push_back({id, signals});
-    return Admit(fiber, all, ranking);
+    list.candidates.clear();
+    std::vector<VectorMatch> matches;
+    for (const auto& [id, signals] : by_id) {
+      const bool is_nearest = read_.contains(id);
+      if (!is_nearest) {
+        ASSIGN_OR_RETURN(auto found, view_.GetByIdKey(fiber, id));
+        if (!found) continue;
+        read_.emplace(id, *std::move(found));
+      }
+      const Memory& memory = read_.at(id);
+      matches.push_back({is_nearest || HasVector(memory) ? &memory : nullptr, is_nearest});
+      list.candidates.push_back({id, signals});
+    }
+    FuseVectors(near, matches, list);
+    return absl::OkStatus();
   }
 
   absl::Status Admit(Fiber& fiber, std::span<const Candidate> candidates, Ranking& ranking) {
@@ -227,26 +248,33 @@ class Recaller final {
     std::vector<Signals> matches;
     for (const Candidate& candidate : candidates) {
       std::optional<Memory> memory;
-      if (auto read = nearest_.extract(candidate.id)) {
+      if (auto read = read_.extract(candidate.id)) {
         memory = std::move(read.mapped());
       } else {
         ASSIGN_OR_RETURN(memory, view_.GetByIdKey(fiber, candidate.id));
       }
       if (!memory) continue;
       matches.push_back(candidate.signals);
-      if (near_ &&
-          (request_.vector_model.empty() || memory->String("vectorModel") == request_.vector_model))
-        matches.back()[kVector] = CosineOf(*near_, *memory);
       memories.push_back(*std::move(memory));
     }
     return ranking.Add(fiber, std::move(memories), matches);
   }
 
-  Recalled FillBudget(const std::vector<Ranked*>& ranked) const {
+  // Turns the score that ranks within this query into the one that the caller sees.
+  void FinishScore(Ranked& ranked, Fraction evidence) const {
+    Score& score = ranked.score;
+    score.total = ScaleUp(score.total, evidence);
+    for (Fraction& part : score.parts) part = ScaleUp(part, evidence);
+    score.signals[kVector] =
+        near_ && HasVector(ranked.memory) ? CosineOf(*near_, ranked.memory) : 0;
+  }
+
+  Recalled FillBudget(const std::vector<Ranked*>& ranked, Fraction evidence) const {
     Recalled recalled;
     ResultList results(request_.budget, now_ms_);
     int64_t omitted = 0;
     for (Ranked* const one : ranked) {
+      FinishScore(*one, evidence);
       if (results.is_full() || one->score.total < request_.score_min) break;
       if (results.HasRoomFor(one->memory) &&
           results.Add(one->memory, ExplainResult(*one, keywords_, now_ms_))) {
@@ -270,7 +298,7 @@ class Recaller final {
   const KeywordMatcher keywords_;
   CallerFilter filter_;
   std::optional<NearSearch> near_;
-  std::map<std::string, Memory> nearest_;  // by the key of the id, until they are admitted
+  std::map<std::string, Memory> read_;  // by the key of the id, until they are admitted
 };
 
 }  // namespace

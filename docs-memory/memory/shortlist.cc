@@ -7,6 +7,7 @@
 
 #include "docs-memory/index/text_terms.h"
 #include "docs-memory/memory/inflections.h"
+#include "docs-memory/memory/wording.h"
 
 namespace lockstep::docs::memory {
 namespace {
@@ -35,6 +36,13 @@ constexpr Fraction kFirstPersonBonus = Percent(80);
 // The lengths of a turn, in words, that get the whole thread signal.
 constexpr int64_t kTurnWordsMin = 10;
 constexpr int64_t kTurnWordsMax = 60;
+// In a scope of three memories, every word that occurs at all would look common.
+constexpr uint64_t kUnseenMemories = 32;
+// A memory answers these by its date, not by its text.
+constexpr std::string_view kRelativeDateWords =
+    "|after|afternoon|ago|before|day|days|evening|friday|happen|happened|last|monday|month|months"
+    "|morning|next|night|saturday|since|sunday|thursday|today|tomorrow|tuesday|until|wednesday|week"
+    "|weeks|year|years|yesterday|";
 
 // The visible postings of several terms, as if they were one term.
 Postings UnitePostings(const IndexSnapshot& snapshot, const std::vector<const Postings*>& lists) {
@@ -59,6 +67,13 @@ Postings UnitePostings(const IndexSnapshot& snapshot, const std::vector<const Po
 // In 1/256 words.
 int64_t MeanLength(const ScopeIndex& index) {
   return static_cast<int64_t>(1 + index.words() * 256 / std::max<uint64_t>(index.memories(), 1));
+}
+
+// The inverse document frequency of a term that `found` memories have, if any.
+int64_t Rarity(const ScopeIndex& index, size_t found) {
+  // Counting halves gives Bm25 a frequency above 0.
+  const uint64_t all = 2 * (std::max<uint64_t>(index.memories(), found) + kUnseenMemories);
+  return 1 + static_cast<int64_t>(Bm25({all, all}, std::max<uint64_t>(2 * found, 1), 1, 1));
 }
 
 // Bm25 for one term, with the logarithm taken once.
@@ -142,9 +157,10 @@ struct SumOfBest final {
 
 // What the terms of a question say about one memory.
 struct Evidence final {
-  SumOfBest words;    // its own words, and shares of its neighbours' words
-  SumOfBest passage;  // all words within kThreadReach turns
-  uint8_t term = 0;   // the last one that reached it
+  SumOfBest words;     // its own words, and shares of its neighbours' words
+  SumOfBest passage;   // all words within kThreadReach turns
+  int32_t rarity = 0;  // of the keywords that it has itself
+  uint8_t term = 0;    // the last one that reached it
   uint8_t author_terms = 0;
   uint8_t date_terms = 0;
   bool mentions_author = false;
@@ -164,6 +180,7 @@ class Shortlister final {
     list.weights = Calibrate(also);
     BestSlots best(index_, request_.count, request_.asked.wants_earliest);
     ForEachCandidate([&](Slot slot, const Evidence& evidence) {
+      if (request_.question != nullptr) NoteCoverage(index_.entry(slot), evidence, list);
       Candidate one = Describe(slot, evidence);
       if (MayHold(index_.entry(slot))) one.signals = IfHolding(one.signals);
       best.Offer(slot, one.factor * std::inner_product(one.signals.begin(), one.signals.end(),
@@ -185,17 +202,9 @@ class Shortlister final {
       std::vector<std::string> terms = TermsOfKeyword(keyword, index_.form());
       std::erase_if(terms, [&](const std::string& term) { return !seen.insert(term).second; });
       if (terms.empty()) continue;
-      Fraction weight = question.minor_keywords.contains(keyword) ? kMinorKeyword : kOne;
-      Postings postings = PostingsOf(terms);
-      // Beside the word itself, its derivations add more wrong matches than right ones.
-      if (postings.empty()) {
-        postings = PostingsOf(DerivedTerms(keyword, index_.form()));
-        if (postings.empty()) postings = ForeignPostingsOf(InflectedTerms(keyword, index_.form()));
-        weight = weight * kDerivedTerm / kOne;
-      }
-      MatchTerm(postings, weight, std::ranges::count(question.dates.words, keyword) > 0);
+      MatchKeyword(keyword, PostingsOf(terms));
     }
-    if (question.dates.periods.empty() || request_.weights[kTime] == 0) return;
+    if (!HasDate()) return;
     for (Slot slot = 0; slot < index_.slots(); ++slot) {
       if (Closeness(index_.entry(slot)) == kOne && snapshot_.Has(slot)) Reach(slot);
     }
@@ -222,10 +231,40 @@ class Shortlister final {
     return postings;
   }
 
-  void MatchTerm(const Postings& postings, Fraction weight, bool is_date) {
+  // Of the memories that have a derivation of the keyword, but not the keyword.
+  Postings DerivedPostingsOf(const std::string& keyword, const Postings& exact) const {
+    Postings derived = PostingsOf(DerivedTerms(keyword, index_.form()));
+    if (exact.empty())
+      return derived.empty() ? ForeignPostingsOf(InflectedTerms(keyword, index_.form())) : derived;
+    std::erase_if(derived, [&](const ScopeIndex::Posting& one) {
+      return one.is_author ||
+             std::ranges::binary_search(exact, one.slot, {}, &ScopeIndex::Posting::slot);
+    });
+    return derived;
+  }
+
+  void MatchKeyword(const std::string& keyword, const Postings& exact) {
+    const Question& question = *request_.question;
+    const bool is_date = std::ranges::count(question.dates.words, keyword) > 0;
     ++term_;
     if (is_date) ++date_terms_;
-    const TermScorer scorer(index_, postings.size());
+    const Fraction weight = question.minor_keywords.contains(keyword) ? kMinorKeyword : kOne;
+    const Postings derived = DerivedPostingsOf(keyword, exact);
+    const size_t found = exact.size() + derived.size();
+    const bool is_topic = !HasDate() || !(is_date || IsListed(kRelativeDateWords, keyword));
+    const int64_t rarity = is_topic ? ScaleUp(Rarity(index_, found), weight) : 0;
+    asked_rarity_ += rarity;
+    MatchTerm(exact, {index_, exact.size()}, weight, rarity, is_date);
+    MatchTerm(derived, {index_, found}, ScaleUp(weight, kDerivedTerm),
+              ScaleUp(rarity, kDerivedTerm), is_date);
+  }
+
+  bool HasDate() const {
+    return !request_.question->dates.periods.empty() && request_.weights[kTime] > 0;
+  }
+
+  void MatchTerm(const Postings& postings, const TermScorer& scorer, Fraction weight,
+                 int64_t rarity, bool is_date) {
     const bool is_name = std::ranges::any_of(postings, &ScopeIndex::Posting::is_author);
     const bool is_shared =
         !is_name && request_.weights[kThread] > 0 && postings.size() <= kSharedPostingsMax;
@@ -236,6 +275,7 @@ class Shortlister final {
       Evidence& own = Reach(posting.slot);
       own.words.Offer(score);
       own.passage.Offer(score);
+      own.rarity += static_cast<int32_t>(rarity);
       own.mentions_author |= is_name;
       if (posting.is_author) ++own.author_terms;
       if (is_date) ++own.date_terms;
@@ -325,8 +365,28 @@ class Shortlister final {
     Signals weights = request_.weights;
     if (!has_thread) weights[kThread] = 0;
     if (!has_time) weights[kTime] = 0;
+    // "What happened yesterday?" may match by its date alone.
+    if (has_time && HasDate() && best_words_ == 1) weights[kWords] = 0;
     if (best_author_terms_ == 0) weights[kAuthor] = 0;
     return weights;
+  }
+
+  // A date counts as one rare word.
+  void NoteCoverage(const ScopeIndex::Entry& entry, const Evidence& evidence,
+                    Shortlist& list) const {
+    const int64_t covered = request_.weights[kWords] > 0 ? evidence.rarity * kOne : 0;
+    if (covered > list.coverage * asked_rarity_) list.coverage = covered / asked_rarity_;
+    if (!HasDate()) {
+      list.evidence = list.coverage;
+      return;
+    }
+    const Fraction fit = MayHold(entry) || SpellsDate(evidence) ? kOne : Closeness(entry);
+    list.evidence =
+        std::max(list.evidence, (covered + fit * date_rarity_) / (asked_rarity_ + date_rarity_));
+  }
+
+  bool SpellsDate(const Evidence& evidence) const {
+    return date_terms_ > 0 && evidence.date_terms == date_terms_;
   }
 
   bool MayHold(const ScopeIndex::Entry& entry) const {
@@ -385,7 +445,7 @@ class Shortlister final {
     const Question& question = *request_.question;
     if (question.dates.periods.empty())
       return question.asks_when && entry.has_thread && entry.mentions_time ? kMentionOfTime : 0;
-    if (date_terms_ > 0 && evidence.date_terms == date_terms_) return kOne;
+    if (SpellsDate(evidence)) return kOne;
     // The date alone must not beat the best match of the words.
     return Closeness(entry) / (evidence.passage.sum > 0 ? 1 : 2);
   }
@@ -393,11 +453,13 @@ class Shortlister final {
   const IndexSnapshot& snapshot_;
   const ScopeIndex& index_;
   const ShortlistRequest& request_;
+  const int64_t date_rarity_ = Rarity(index_, 1);
   std::vector<Slot> only_;
   std::vector<std::pair<Slot, Evidence>> reached_;
   ProbeMap<Slot, uint32_t> places_;  // in `reached_`
   uint8_t term_ = 0;
   uint8_t date_terms_ = 0;
+  int64_t asked_rarity_ = 0;  // of all keywords
   int64_t best_words_ = 1;
   int64_t best_passage_ = 1;
   uint8_t best_author_terms_ = 0;

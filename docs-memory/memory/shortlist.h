@@ -38,7 +38,17 @@ struct Shortlist final {
   std::vector<Candidate> candidates;  // best first, then those of `also`
   Signals weights = {};               // 0 for thread, author and time if no candidate has them
   bool has_more = false;
+  // The largest share of the question's words, weighted by rarity, that one candidate has.
+  Fraction coverage = 0;
+  // How well the best candidate matches, its date included. Signals are relative to the best match,
+  // so this is what makes scores comparable between queries.
+  Fraction evidence = 0;
 };
+
+// The product, rounded up so that every match counts.
+constexpr Fraction ScaleUp(Fraction value, Fraction factor) {
+  return (value * factor + kOne - 1) / kOne;
+}
 
 // The signals of a fact that holds at a date in the question. Its time signal grows with its match,
 // and stays below that of an event on that date: "What did Ann do in May?" is not about her name.

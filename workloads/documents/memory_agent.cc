@@ -182,6 +182,18 @@ absl::Status CheckEvents(Fiber& fiber, const memory::MemoryView& view) {
   return absl::OkStatus();
 }
 
+// One word in common is no answer, whatever else the scope has.
+absl::Status CheckThreshold(Fiber& fiber, const memory::MemoryView& view) {
+  memory::RecallRequest request{.query = "Which ships carried tea from Canton?",
+                                .score_min = memory::Percent(30)};
+  ASSIGN_OR_RETURN(const auto by_words, memory::Recall(fiber, view, request));
+  request.vector = Value::Array({-1, 0, 0});
+  ASSIGN_OR_RETURN(const auto by_both, memory::Recall(fiber, view, request));
+  if (by_words.memories.empty() && by_both.memories.empty()) return absl::OkStatus();
+  return absl::InternalError("a stray word scores high: " + ToJson(by_words.reply) +
+                             ToJson(by_both.reply));
+}
+
 // The last undated fact of an agent is current in every store, whatever the clocks and the plans.
 absl::Status CheckCurrent(Fiber& fiber, memory::MemoryView view, const std::string& agent) {
   ASSIGN_OR_RETURN(const std::vector<Fact> facts, FactsOfKey(fiber, view, agent));
@@ -342,6 +354,7 @@ absl::StatusOr<std::string> MemoryAgent::Answers(Fiber& fiber, Store& store) con
   for (int year = kFirstYear - 1; year <= kFirstYear + kYears; ++year)
     RETURN_IF_ERROR(CheckHomes(fiber, WriterFor(store, kFactUser, cache_).View(), year));
   RETURN_IF_ERROR(CheckEvents(fiber, WriterFor(store, kSharedUser, cache_).View()));
+  RETURN_IF_ERROR(CheckThreshold(fiber, WriterFor(store, kSharedUser, cache_).View()));
   const Value vector = Value::Array({1, 2, 0});
   const memory::RecallRequest requests[] = {{},
                                             {.query = "Who likes tea?"},

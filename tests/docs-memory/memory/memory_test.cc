@@ -82,6 +82,45 @@ TEST_F(MemoryTest, ScoresByTheFormulaAndSaysWhy) {
   EXPECT_EQ(Ids({{"query", "tea"}, {"minScore", 0.9}}), "");
 }
 
+TEST_F(MemoryTest, OneThresholdSeparatesAnswersFromStrayWords) {
+  Put("w", "I enjoy long hikes");
+  Put("c", "My commute takes an hour");
+  Put("y", "Saw a film", {{"at", InDays(-1)}});
+  const auto answer = [&](const char* query) {
+    return Ids({{"query", query}, {"minScore", 0.3}, {"timeZone", "UTC"}, {"limit", 1}});
+  };
+  EXPECT_EQ(answer("How long is the Danube?") + answer("Who directed the film Alien?"), "");
+  EXPECT_EQ(answer("How long is my commute?") + answer("What happened yesterday?"), "cy");
+  EXPECT_EQ(Ids({{"query", "How long is the Danube?"}}), "w");
+}
+
+TEST_F(MemoryTest, TheStrongerEvidenceDecidesBetweenWordsAndVectors) {
+  // Some models give all texts a large common component.
+  for (const int bias : {0, 20}) {
+    const std::string user = std::to_string(bias);
+    const auto put = [&](int axis, const std::string& text, int nearness) {
+      std::vector<Value> vector(32, 0);
+      vector[0] = bias;
+      vector[1] = nearness;
+      vector[static_cast<size_t>(axis)] = 8;
+      Do("remember", {{"text", text}, {"user", user}, {"vector", BuildArray(vector)}});
+    };
+    put(2, "Cannot swim", 6);
+    put(3, "Nice printer", 0);
+    for (int axis = 4; axis < 32; ++axis) put(axis, "Invoice x" + std::to_string(axis), 1);
+    Do("remember", {{"text", "Kayak"}, {"user", user}});
+    std::vector<Value> query{bias, 10};
+    query.resize(32, 0);
+    const auto result = [&](const char* words, const std::string& rank) {
+      return At(Do("recall", {{"query", words}, {"user", user}, {"vector", BuildArray(query)}}),
+                "results." + rank + ".text");
+    };
+    EXPECT_EQ(result("Plan a nice boat trip", "0"), "\"Cannot swim\"") << bias;
+    EXPECT_EQ(result("invoice x17", "0"), "\"Invoice x17\"") << bias;
+    EXPECT_EQ(result("Plan a short kayak trip down some wild river", "1"), "\"Kayak\"") << bias;
+  }
+}
+
 TEST_F(MemoryTest, KeepsTheBudgetInCodePoints) {
   Put("a", "äöü", {{"importance", 1}});
   Put("b", "a text that is too long", {{"importance", 0.8}});
@@ -344,14 +383,14 @@ TEST_F(MemoryTest, AgeAloneDoesNotOutweighABetterMatch) {
   EXPECT_EQ(Ids({{"query", "green tea"}}), "no");
 }
 
-TEST_F(MemoryTest, FindsADerivationIfNoMemoryHasTheWord) {
+TEST_F(MemoryTest, FindsADerivationAfterTheWordItself) {
   Put("a", "Ann is allergic to peanuts");
   Put("c", "The shop on the corner");
   EXPECT_THAT(At(Do("recall", {{"query", "allergies"}}), "results.0.why"),
               HasSubstr("matches 'allergies'"));
   EXPECT_EQ(Ids({{"query", "corn"}}), "");
   Put("b", "Bob has an allergy");
-  EXPECT_EQ(Ids({{"query", "allergies"}}), "b");
+  EXPECT_EQ(Ids({{"query", "allergies"}}), "ba");
   Do("forget", {{"id", "b"}});
   EXPECT_EQ(Ids({{"query", "allergies"}}), "a");
 }
