@@ -21,7 +21,7 @@ Finding = namedtuple("Finding", "path line rule message")
 
 # Where the real world is allowed. Everything else must be replayable.
 REAL_WORLD = ("net", "disk", "docs-memory/vector", "docs-memory/blocking", "docs-memory/command", "docs-memory/c", "bindings", "cli",
-              "docs-memory/mcp", "bench", "tests", "framework/arguments", "workloads/simulator")
+              "docs-memory/embedding", "docs-memory/mcp", "bench", "tests", "framework/arguments", "workloads/simulator")
 
 # It composes the real world, as a main does.
 REAL_WORLD += ("server",)

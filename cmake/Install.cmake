@@ -28,7 +28,8 @@ set_target_properties(lockstep_replica PROPERTIES EXPORT_NAME replica_folder)
 set_target_properties(lockstep_node PROPERTIES EXPORT_NAME node_folder)
 
 # Documents, in exports of their own: only who links lockstep::docs needs libbson, and who links lockstep::docs_c nothing.
-foreach(name docs_bson docs_query docs_update docs_aggregate docs_index docs_crypto docs_store docs_sync docs_share docs_vector docs_memory docs_blocking docs_command)
+foreach(name docs_bson docs_query docs_update docs_aggregate docs_index docs_crypto docs_store docs_sync docs_share docs_vector
+    docs_embedding docs_memory docs_blocking docs_command)
   set_target_properties(lockstep_${name} PROPERTIES EXPORT_NAME ${name})
   add_dependencies(lockstep_packaged lockstep_${name})
   install(TARGETS lockstep_${name} EXPORT lockstep-docs-targets

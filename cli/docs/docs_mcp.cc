@@ -45,6 +45,7 @@ struct McpFlags final {
   std::string language;
   std::string import_file;
   mcp::EmbeddingOptions embedding;
+  std::optional<std::string> embedder;
   std::string embedding_key_file;
   std::string embedding_ca_file = disk::SystemTrustFile();
 };
@@ -122,6 +123,18 @@ absl::StatusOr<mcp::EmbedTexts> OpenMcpEmbedding(const McpFlags& flags) {
   return mcp::OpenEmbeddingEndpoint(options);
 }
 
+mcp::EmbedTexts EmbedLocally(const mcp::RunCommand& run, const std::string& directory) {
+  return [run, directory](const std::vector<std::string>& texts,
+                          const std::stop_token&) -> absl::StatusOr<std::vector<docs::Value>> {
+    ASSIGN_OR_RETURN(const auto reply, mcp::RunChecked(run, {{"embed", directory},
+                                                             {"texts", docs::BuildArray(texts)}}));
+    std::vector<docs::Value> vectors;
+    docs::ElementReader reader(*reply.Find("vectors"));
+    for (docs::Element one; reader.Next(&one);) vectors.emplace_back(one.value);
+    return vectors;
+  };
+}
+
 absl::Status ImportMcpGraph(const McpFlags& flags) {
   ASSIGN_OR_RETURN(const mcp::ToolOptions options, McpOptionsOf(flags));
   ASSIGN_OR_RETURN(const auto source, TextSource::Open(flags.import_file, ""));
@@ -135,13 +148,19 @@ absl::Status ImportMcpGraph(const McpFlags& flags) {
 
 absl::StatusOr<std::unique_ptr<mcp::Tools>> OpenMcpTools(const McpFlags& flags) {
   ASSIGN_OR_RETURN(mcp::ToolOptions options, McpOptionsOf(flags));
-  ASSIGN_OR_RETURN(const mcp::EmbedTexts embed, OpenMcpEmbedding(flags));
+  ASSIGN_OR_RETURN(mcp::EmbedTexts embed, OpenMcpEmbedding(flags));
   ASSIGN_OR_RETURN(mcp::RunCommand run, OpenMcpStore(flags, options));
+  mcp::EmbeddingOptions embedding = flags.embedding;
+  if (flags.embedder) {
+    ASSIGN_OR_RETURN(const auto loaded, mcp::RunChecked(run, {{"embed", *flags.embedder}}));
+    embedding.model = mcp::StringIn(loaded, "model").value_or("");
+    embed = EmbedLocally(run, *flags.embedder);
+  }
   if (embed) {
     options.takes_vectors = false;
     const auto report = [](const std::string& message) { PrintError("docs mcp", message); };
-    run = std::bind_front(&mcp::Embedder::Run, std::make_shared<mcp::Embedder>(
-                                                   run, embed, flags.embedding, options, report));
+    run = std::bind_front(&mcp::Embedder::Run,
+                          std::make_shared<mcp::Embedder>(run, embed, embedding, options, report));
   }
   return std::make_unique<mcp::Tools>(std::move(run), WallClockMs, std::move(options));
 }
@@ -258,6 +277,10 @@ void AddMcpMatching(CLI::App& app, McpFlags& flags) {
   url->needs(app.add_option("--embedding-model", flags.embedding.model,
                             "Embedding model; a new name re-embeds the memories")
                  ->needs(url));
+  app.add_option_function<std::string>(
+         "--embedder", [&flags](const std::string& directory) { flags.embedder = directory; },
+         "Directory of a local embedding model, such as WordLlama's")
+      ->excludes(url);
   app.add_option("--embedding-key-file", flags.embedding_key_file,
                  "File whose first line is the API key (default: $LOCKSTEP_EMBEDDING_KEY)")
       ->needs(url);
@@ -299,8 +322,8 @@ Command AddDocsMcp(CLI::App& docs) {
   const CLI::Option* const import_file =
       app.add_option("--import", flags->import_file,
                      "Import the MCP memory server's memory.jsonl, and exit")
-          ->excludes("--http", "--read-only", "--expire-after", "--max-memories",
-                     "--embedding-url");
+          ->excludes("--http", "--read-only", "--expire-after", "--max-memories", "--embedding-url",
+                     "--embedder");
   return {&app, [flags, http, import_file] {
             if (import_file->count() > 0) return FinishDocs("mcp", ImportMcpGraph(*flags));
             return FinishDocs("mcp",

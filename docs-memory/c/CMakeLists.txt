@@ -9,7 +9,8 @@ lockstep_library(docs_c
 # replaced by somebody else's of the same name, and could not be inlined.)
 foreach(name
     base ciphers mutants_off fiber raft wire store metrics log net disk edge docs_sync docs_share
-    docs_bson docs_query docs_update docs_aggregate docs_index docs_crypto docs_store docs_vector docs_memory docs_blocking docs_command docs_c)
+    docs_bson docs_query docs_update docs_aggregate docs_index docs_crypto docs_store docs_vector docs_memory
+    docs_embedding docs_blocking docs_command docs_c)
   set_target_properties(lockstep_${name} PROPERTIES POSITION_INDEPENDENT_CODE ON)
   target_compile_options(lockstep_${name} PRIVATE -fno-semantic-interposition)
 endforeach()

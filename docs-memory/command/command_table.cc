@@ -1,6 +1,7 @@
 #include "docs-memory/command/command_table.h"
 
 #include "docs-memory/bson/error.h"
+#include "docs-memory/command/embed_command.h"
 #include "docs-memory/command/handlers.h"
 #include "docs-memory/command/memory_commands.h"
 #include "framework/base/status_macros.h"
@@ -163,6 +164,7 @@ constexpr FieldRule kSetPolicyFields[] = {
     {"policy", kDocument, true, {}, kPolicyFields},
 };
 
+constexpr FieldRule kEmbedFields[] = {{"embed", kString, true}, {"texts", kStrings}};
 constexpr FieldRule kHistoryFields[] = {{"history", kString, true}, {"id", kAny, true}};
 constexpr FieldRule kDiffFields[] = {
     {"diff", kString, true},
@@ -221,6 +223,7 @@ constexpr CommandRule kCommands[] = {
     {memory_commands::kHistory, memory_commands::History},
     {memory_commands::kSummary, memory_commands::Summary},
     {memory_commands::kTidy, memory_commands::Tidy},
+    {kEmbedFields, RunEmbed},
     {kHistoryFields, RunHistory},
     {kDiffFields, RunDiff},
     {kRestoreFields, RunRestore},

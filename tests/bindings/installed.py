@@ -17,6 +17,7 @@ from pathlib import Path
 
 from docs_sync import Hub
 from support import check, main
+from toy_model import write_model
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
@@ -61,11 +62,12 @@ def hub_settings(tools, directory, prefix="LOCKSTEP", flags=()):
 
 
 def run_mcp(directory, command):
-    for tool, arguments in [("remember", {"text": "Ann drinks green tea"}), ("recall", {"query": "tea"})]:
+    model = write_model(Path(directory, "mcp-model"))
+    for tool, arguments in [("remember", {"text": "vet"}), ("recall", {"query": "job"})]:
         request = {"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": {"name": tool, "arguments": arguments}}
-        done = subprocess.run([command, "mcp-store", "--user", "ann"], cwd=directory, input=json.dumps(request), capture_output=True,
-                              text=True, timeout=100)
-    check(done.returncode == 0 and "Ann drinks green tea" in done.stdout, done)
+        done = subprocess.run([command, "mcp-store", "--user", "ann", "--embedder", model], cwd=directory, input=json.dumps(request),
+                              capture_output=True, text=True, timeout=100)
+    check(done.returncode == 0 and "cosine 0.60" in done.stdout, done)
     done = subprocess.run([command, "mcp-store", "--usr", "ann"], cwd=directory, input="", capture_output=True, text=True, timeout=100)
     check(done.returncode == 2 and "--usr" in done.stderr, done)
 
@@ -133,6 +135,7 @@ def python(tools, directory):
 def node(tools, directory):
     Path(directory, "package.json").write_text("{}")
     output(directory, "npm", "install", "--no-audit", "--no-fund", "--prefer-offline", git_url(directory), LOCKSTEP_BUILD_DIR=tools.build)
+    write_model(Path(directory, "model"))
     output(directory, "node", shutil.copy(HERE / "node_test.mjs", directory))
     run_example(tools, directory, "node", "memory.mjs")
     run_manual("node", ROOT / "bindings/node/README.md", "js", Path(directory, "manual.mjs"))

@@ -19,6 +19,15 @@ const range = (length) => Array.from({ length }, (_, n) => n);
 const stored = async (items, v) => (await items.get((await items.insertOne({ v }, { durability: "async" })).insertedId)).v;
 const program = (directory, body) => `require("lockstep-docs").open(${JSON.stringify(directory)}).then(async (store) => { ${body} })`;
 
+storeTest("a memory takes a local model and a time zone", async (_, store) => {
+  const memory = store.memory({ embedder: "model", timeZone: "Asia/Tokyo" });
+  for (const id of ["1", "2"]) await memory.remember("vet", { id, at: new Date(`2024-05-0${id}T07:00+09:00`) });
+  assert.deepEqual((await store.collection("memories").get("1")).vector.toFloat32Array(), Float32Array.of(0, 0.6, -0.8));
+  assert.equal((await memory.recall("job on 2024-05-01"))[0].id, "1");
+  assert.equal((await memory.recall("job on 2024-05-01", { timeZone: "UTC" }))[0].id, "2");
+  await fails("E_COMMAND", store.memory({ embedder: "missing" }).remember("vet"));
+});
+
 storeTest("values come back", async (items) => {
   const values = [null, true, -0, 2 ** 40, NaN, "a\0ß😀", "\ufeffx", "é".repeat(5000), [[], {}], new Date(-1), new UUID(), new ObjectId(),
     new Decimal128("1.10"), new Timestamp({ t: 1, i: 2 }), JSON.parse('{"__proto__": {"a": 1}, "_bsontype": "x", "toBSON": 1}')];

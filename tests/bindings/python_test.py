@@ -23,6 +23,7 @@ from zoneinfo import ZoneInfo
 import lockstep_docs as docs
 from lockstep_docs import _native
 from lockstep_docs.aio import AsyncCollection, AsyncMemory, AsyncStore
+from toy_model import write_model
 
 try:
     import bson
@@ -252,6 +253,27 @@ class Collections(StoreCase):
             memory.remember("Tom called", id=str(day), at=datetime(2024, 6, day))
         with mock.patch.dict("os.environ", TZ=zone.key):
             self.assertEqual([memory.recall(f"Who called on {day} 2024?")[0]["id"] for day in ("9 March", "1 June")], ["Bob", "1"])
+
+    def test_a_local_model_finds_the_meaning(self):
+        for text in "I am a vet", "I have a cat":
+            self.store.memory().remember(text)
+        vectors = {"job": [0, 1, 0], "vet": [0, 0.6, -0.8], "job<s><s> <s><s>": [0, 0.6, 0.8], "é": [1, 0, 0], "": [0, 0, 0],
+                   "job".ljust(7999) + "é vet": [0, 1, 0]}
+        for dtype in "F16", "F32":
+            model = write_model(self.directory + dtype, dtype)
+            reply = self.store.command({"embed": str(model), "texts": list(vectors)})
+            self.assertEqual(reply["vectors"], [docs.Vector(one) for one in vectors.values()])
+            best = self.store.memory(embedder=model).recall("My job?")[0]
+            self.assertEqual((best["text"], best["vectorModel"]), ("I am a vet", reply["model"]))
+
+    def test_a_broken_local_model_is_refused(self):
+        self.fails("E_COMMAND", self.store.memory, embedder=self.directory)
+        faults = [("tokenizer.json", b"BPE", b"WordPiece"), ("tokenizer.json", b": 255", b": 999"), ("tokenizer.json", b"v e", b"v x"),
+                  ("weights/toy.safetensors", b"F16", b"F32")]
+        for number, (name, old, new) in enumerate(faults):
+            model = write_model(f"{self.directory}-model{number}")
+            (model / name).write_bytes((model / name).read_bytes().replace(old, new))
+            self.fails("E_COMMAND", self.store.memory, embedder=model)
 
     def test_closed_and_encrypted_stores(self):
         self.store.close()

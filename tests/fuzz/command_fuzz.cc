@@ -36,9 +36,9 @@ class Target final {
   }
 
   void Run(std::string_view command) {
-    // A sync would connect to whatever address the input names.
+    // A sync would connect to whatever address the input names, and `embed` would read its path.
     if (const auto parsed = ParseDocument(command, kCommandBytesMax);
-        parsed.ok() && parsed->Find("sync"))
+        parsed.ok() && (parsed->Find("sync") || parsed->Find("embed")))
       return;
     const Document reply = commands_->Run(command);
     CHECK_OK(ParseDocument(reply.view()).status());

@@ -5,6 +5,7 @@ import { withOptions } from "./commands";
 import type { Connection } from "./connection";
 import { Embedder } from "./embedder";
 import { LockstepError } from "./errors";
+import { localEmbedder } from "./local_embedder";
 import { recheckSoon, Reembedding, warn } from "./reembedding";
 import type { Embedding, WriteOptions } from "./types";
 
@@ -106,10 +107,12 @@ export class Memory {
     private readonly connection: Connection,
     private readonly collection: string,
     private readonly scope: Scope,
-    private readonly embedder?: Embedder,
+    private embedder?: Embedder | string,
     private readonly timeZone?: string,
   ) {
-    if (embedder && !(embedder instanceof Embedder)) throw new TypeError("embedder must be new Embedder({model, embed})");
+    if (embedder && typeof embedder !== "string" && !(embedder instanceof Embedder)) {
+      throw new TypeError("embedder must be new Embedder({model, embed}), or the directory of a local model");
+    }
   }
 
   remember(text: string, options?: RememberOptions & { id?: string }): Promise<Remembered> {
@@ -157,25 +160,31 @@ export class Memory {
 
   /** Embeds the memories that have no vector of the embedder's model, and resolves to their number. After an error, call it again. */
   async reembed(): Promise<number> {
-    return (await this.reembedding().run()).count;
+    const embedder = typeof this.embedder === "string" ? await this.load(this.embedder) : this.embedder;
+    if (!embedder) throw new TypeError("reembed needs store.memory({embedder})");
+    return (await this.reembedding(embedder).run()).count;
   }
 
-  private reembedding(): Reembedding {
-    if (!this.embedder) throw new TypeError("reembed needs store.memory({embedder})");
+  private async load(directory: string): Promise<Embedder> {
+    this.embedder = await localEmbedder(this.connection, directory);
+    return this.embedder;
+  }
+
+  private reembedding(embedder: Embedder): Reembedding {
     const scope = Object.fromEntries(Object.entries(this.scope).map(([name, value]) => [name, { $eq: value }]));
     const fieldsOf = ([vector]: Float32Array[]) => ({ vector, vectorLength: vector.length });
-    return new Reembedding(new Collection(this.connection, this.collection), scope, this.embedder, "text", fieldsOf);
+    return new Reembedding(new Collection(this.connection, this.collection), scope, embedder, "text", fieldsOf);
   }
 
   /** Adds the vector of the text. If there is none to be had, runs the command without it and warns. */
   private async runEmbedded<R = Document>(name: string, text: unknown, fields: Document, options?: Document): Promise<R> {
-    const { embedder } = this;
+    const embedder = typeof this.embedder === "string" ? await this.load(this.embedder) : this.embedder;
     if (embedder && options?.vector) return this.run(name, fields, { vectorModel: embedder.model, ...options });
     if (!embedder || typeof text !== "string" || !text.trim()) return this.run(name, fields, options);
     const isRecall = name === "recall";
     try {
       const vector = isRecall ? await embedder.query(text) : (await embedder.documents([text]))[0];
-      if (isRecall) await this.reembedding().catchUp(this.connection, this.collection);
+      if (isRecall) await this.reembedding(embedder).catchUp(this.connection, this.collection);
       return await this.run(name, { ...fields, vector, vectorModel: embedder.model }, options);
     } catch (error) {
       if (!(error instanceof LockstepError && (error.code === "E_EMBEDDING" || error.field === "vector"))) throw error;

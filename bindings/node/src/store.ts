@@ -79,7 +79,7 @@ export class Store {
   }
 
   /** An agent's memory. With `user` or `agent` it sees and changes only their memories. */
-  memory(options: Scope & { collection?: string; embedder?: Embedder; timeZone?: string } = {}): Memory {
+  memory(options: Scope & { collection?: string; embedder?: Embedder | string; timeZone?: string } = {}): Memory {
     if (typeof options !== "object") throw new TypeError("memory takes an object: {user, agent, collection}");
     const { collection = "memories", embedder, timeZone, ...scope } = options;
     if (this.requiresScope && !scope.user && !scope.agent) throw new TypeError("this store requires a scope: pass user or agent to memory()");

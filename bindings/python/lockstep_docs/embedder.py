@@ -2,11 +2,13 @@
 
 import inspect
 import math
+import os
 import time
 from collections.abc import Awaitable, Sequence
 from concurrent import futures
 from typing import Any, Callable
 
+from ._connection import Connection
 from ._workers import CALLER_LOOP, Workers
 from .errors import LockstepError
 from .values import Vector
@@ -100,3 +102,12 @@ class Embedder:
         if length is not None and len(vector) != length:
             raise self._error(f"returned {len(vector)} numbers instead of {length}; if the model has changed, give it a new name")
         return vector
+
+
+EmbedderOrPath = Embedder | str | os.PathLike[str]
+
+
+def local_embedder(connection: Connection, directory: str | os.PathLike[str]) -> Embedder:
+    """The static model in that directory, which the library runs."""
+    command = {"embed": os.path.abspath(directory)}
+    return Embedder(lambda texts: connection.run({**command, "texts": texts})["vectors"], connection.run(command)["model"])

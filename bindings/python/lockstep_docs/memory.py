@@ -1,5 +1,6 @@
 """An agent's memory. docs/agent-memory.md of Lockstep explains ranking, tiers and all fields."""
 
+import os
 from collections.abc import Iterable, Sequence
 from datetime import datetime, timedelta, tzinfo
 from typing import Any
@@ -7,7 +8,7 @@ from typing import Any
 from ._commands import fields
 from ._connection import Connection, Document
 from ._reembedding import Reembedding, recheck_soon, warn
-from .embedder import Embedder, EmbeddingError
+from .embedder import Embedder, EmbedderOrPath, EmbeddingError, local_embedder
 from .errors import LockstepError
 
 
@@ -25,9 +26,11 @@ class Memory:
     """The memories of a collection that belong to one user and agent. `options` are further fields of the command, in snake case."""
 
     def __init__(self, connection: Connection, collection: str, user: str | None, agent: str | None,
-                 embedder: Embedder | None = None, time_zone: str | tzinfo | None = None) -> None:
+                 embedder: EmbedderOrPath | None = None, time_zone: str | tzinfo | None = None) -> None:
+        if isinstance(embedder, (str, os.PathLike)):
+            embedder = local_embedder(connection, embedder)
         if embedder is not None and not isinstance(embedder, Embedder):
-            raise TypeError('embedder must be lockstep_docs.Embedder(function, "name of the model")')
+            raise TypeError('embedder must be lockstep_docs.Embedder(function, "name of the model"), or the directory of a local model')
         self._embedder = embedder
         self._time_zone = time_zone
         self._connection = connection

@@ -17,7 +17,7 @@ from ._pydantic import is_model
 from ._reembedding import recheck_soon
 from .collection import Collection
 from .cursor import ChangeStream, CommandCursor
-from .embedder import Embedder
+from .embedder import EmbedderOrPath
 from .errors import ConflictError, LockstepWarning
 from .memory import Memory
 from .tokens import TokenRenewal, first_token
@@ -86,11 +86,11 @@ class Store:
         return self.get_collection(name)
 
     def memory(self, collection: str = "memories", *, user: str | None = NOT_GIVEN, agent: str | None = NOT_GIVEN,
-               embedder: Embedder | None = None, time_zone: str | tzinfo | None = None) -> Memory:
+               embedder: EmbedderOrPath | None = None, time_zone: str | tzinfo | None = None) -> Memory:
         """An agent's memory in a collection. With `user` or `agent` it sees and changes only their memories."""
         return self._memory(collection, user, agent, embedder, time_zone)
 
-    def _memory(self, collection: str, user: str | None, agent: str | None, embedder: Embedder | None,
+    def _memory(self, collection: str, user: str | None, agent: str | None, embedder: EmbedderOrPath | None,
                 time_zone: str | tzinfo | None) -> Memory:
         scope = {name: value for name, value in (("user", user), ("agent", agent)) if value is not NOT_GIVEN}
         if self._requires_scope and (not scope or None in scope.values()):

@@ -7,7 +7,7 @@ from typing import Any, AsyncIterator, Awaitable, Callable, TypeVar, overload
 
 from .._commands import Filter
 from .._connection import Document
-from ..embedder import Embedder
+from ..embedder import EmbedderOrPath
 from ..errors import ConflictError
 from ..store import NOT_GIVEN, Directory, Store
 from ..transaction import TransactionWrites, retry_pause
@@ -75,7 +75,7 @@ class AsyncStore:
         return self.get_collection(name)
 
     def memory(self, collection: str = "memories", *, user: str | None = NOT_GIVEN, agent: str | None = NOT_GIVEN,
-               embedder: Embedder | None = None, time_zone: str | tzinfo | None = None) -> AsyncMemory:
+               embedder: EmbedderOrPath | None = None, time_zone: str | tzinfo | None = None) -> AsyncMemory:
         return AsyncMemory(self._blocking._memory(collection, user, agent, embedder, time_zone))
 
     async def watch(self, filter: Filter | None = None, *, resume_after: int | None = None, newest_only: bool = False) -> AsyncChangeStream:
