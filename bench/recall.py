@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""How much of the evidence for a question does recall return, and how much does SQLite's FTS5?
+"""How much of the evidence for a question does recall return, and how much do SQLite's FTS5 and the cosine alone?
 
 bench/README.md has the method and credits the data sets. A set that is missing is skipped.
 """
 import argparse
+import base64
 import ctypes
 import importlib
 import json
@@ -14,20 +15,24 @@ import statistics
 import subprocess
 import tempfile
 from contextlib import closing
+from dataclasses import replace
 from functools import cache, partial
 from pathlib import Path
 from typing import Any, Callable
 
-from recall_sets import READERS, Conversation
+from recall_sets import READERS, UNRELATED_QUESTIONS, Conversation, read_unrelated
 
 LIMIT = 10
+THRESHOLD = 0.3
+UNRELATED_PER_SET = 200
 RESAMPLES = 2000
 FIELDS_BY_ROW: dict[str, tuple[str, ...]] = {
     "all": ("thread", "author", "at"), "text": (), "thread": ("thread",), "author": ("author",), "at": ("at",)}
 DEFAULT_ROWS = (*FIELDS_BY_ROW, "mcp")
 
-# For each question of a conversation, the ids of the results.
-Search = Callable[[Conversation], list[list[str]]]
+# For each question of a conversation, the scores of the results by their ids.
+Found = list[dict[str, float]]
+Search = Callable[[Conversation], Found]
 
 
 class Lockstep:
@@ -57,7 +62,7 @@ def lockstep_stop_words() -> set[str]:
     return set(re.findall(r"\w+", source.split("kStopWords =")[1].split(";")[0]))
 
 
-def search_fts5(conversation: Conversation) -> list[list[str]]:
+def search_fts5(conversation: Conversation) -> Found:
     ignored = lockstep_stop_words()
     with closing(sqlite3.connect(":memory:")) as database:
         database.execute("CREATE VIRTUAL TABLE turns USING fts5(id UNINDEXED, text, tokenize='porter')")
@@ -66,7 +71,7 @@ def search_fts5(conversation: Conversation) -> list[list[str]]:
         for question, _ in conversation.questions:
             words = set(re.findall(r"\w+", question.lower()))
             match = " OR ".join(f'"{word}"' for word in sorted(words - ignored or words))
-            found.append([row[0] for row in database.execute("SELECT id FROM turns(?) ORDER BY rank LIMIT ?", (match, LIMIT))])
+            found.append(dict(database.execute("SELECT id, -rank FROM turns(?) ORDER BY rank LIMIT ?", (match, LIMIT))))
         return found
 
 
@@ -77,21 +82,40 @@ def load_model() -> Any:
     return package.WordLlama.load(cache_dir=Path(package.__path__[0]), disable_download=True)
 
 
+@cache
+def embedding_of(text: str) -> Any:
+    return load_model().embed([text], norm=True)[0]
+
+
 def vector_of(text: str) -> dict[str, Any]:
-    return {"vector": load_model().embed([text], norm=True)[0].tolist()}
+    packed = b"\x27\0" + embedding_of(text).astype("<f4").tobytes()  # BSON's vector of float32
+    return {"vector": {"$binary": {"base64": base64.b64encode(packed).decode(), "subType": "09"}}}
+
+
+def search_cosine(conversation: Conversation) -> Found:
+    matrix = importlib.import_module("numpy").array([embedding_of(turn["text"]) for turn in conversation.turns])
+    rows = (matrix @ embedding_of(question) for question, _ in conversation.questions)
+    return [{conversation.turns[place]["id"]: cosines[place] for place in (-cosines).argsort()[:LIMIT]} for cosines in rows]
+
+
+def scores_of(reply: dict[str, Any]) -> dict[str, float]:
+    """MCP leaves out scores to fit its budget."""
+    return {result["id"]: result.get("score", 0) for result in reply["results"]}
 
 
 def search_library(build: Path, fields: tuple[str, ...], conversation: Conversation,
-                   embed: Callable[[str], dict[str, Any]] = lambda text: {}) -> list[list[str]]:
-    now = {"now": conversation.turns[-1]["at"]} if "at" in fields else {}
+                   embed: Callable[[str], dict[str, Any]] = lambda text: {}) -> Found:
+    fields = tuple(field for field in fields if field in conversation.turns[0])
+    now = {"now": conversation.turns[-1]["at"], "timeZone": "UTC"} if "at" in fields else {}
     with tempfile.TemporaryDirectory() as directory, closing(Lockstep(build / "lib/liblockstep-docs.so", directory)) as store:
-        for turn in conversation.turns:
-            store.run(remember="turns", **{field: turn[field] for field in ("id", "text", *fields)}, **embed(turn["text"]))
-        return [[result["id"] for result in store.run(recall="turns", query=question, limit=LIMIT, **now, **embed(question))["results"]]
+        documents = [{"_id": turn["id"], "position": place, **{field: turn[field] for field in ("text", *fields)}, **embed(turn["text"])}
+                     for place, turn in enumerate(conversation.turns)]
+        store.run(insert="turns", documents=documents)
+        return [scores_of(store.run(recall="turns", query=question, limit=LIMIT, **now, **embed(question)))
                 for question, _ in conversation.questions]
 
 
-def search_mcp(build: Path, conversation: Conversation) -> list[list[str]]:
+def search_mcp(build: Path, conversation: Conversation) -> Found:
     """Passes only the required arguments, so an answer has at most 8000 characters and each recall counts as a use."""
     with tempfile.TemporaryDirectory() as directory:
         with closing(Lockstep(build / "lib/liblockstep-docs.so", directory)) as store:  # faster than a durable tool call for each turn
@@ -107,21 +131,23 @@ def search_mcp(build: Path, conversation: Conversation) -> list[list[str]]:
 
             ask("initialize", hello)
             answers = [ask("tools/call", {"name": "recall", "arguments": {"query": question}}) for question, _ in conversation.questions]
-    return [[result["id"] for result in answer["structuredContent"]["results"]] for answer in answers]
+    return [scores_of(answer["structuredContent"]) for answer in answers]
 
 
-def search_langgraph(conversation: Conversation) -> list[list[str]]:
+def search_langgraph(conversation: Conversation) -> Found:
     """Uses the installed Python package, without an embedding model."""
     package, adapters = importlib.import_module("lockstep_docs"), importlib.import_module("lockstep_docs.langgraph")
     with tempfile.TemporaryDirectory() as directory, package.Store(directory, durability="async") as store:
         items = adapters.LockstepStore(store)
         for turn in conversation.turns:
             items.put(("turns",), turn["id"], {"text": turn["text"]})
-        return [[item.key for item in items.search(("turns",), query=question)] for question, _ in conversation.questions]
+        return [{item.key: item.score or 0 for item in items.search(("turns",), query=question)}
+                for question, _ in conversation.questions]
 
 
-def recalls(search: Search, conversation: Conversation) -> list[float]:
-    return [len(evidence.intersection(found)) / len(evidence) for (_, evidence), found in zip(conversation.questions, search(conversation))]
+def recalls(conversations: list[Conversation], found: list[Found], threshold: float = -1) -> list[list[float]]:
+    return [[sum(score >= threshold for turn, score in scores.items() if turn in evidence) / len(evidence)
+             for (_, evidence), scores in zip(one.questions, results)] for one, results in zip(conversations, found)]
 
 
 def with_interval(values: list[list[float]], sign: str = "") -> str:
@@ -134,21 +160,33 @@ def with_interval(values: list[list[float]], sign: str = "") -> str:
     return f"{mean(values):{sign}.3f} ({cuts[0]:.3f} to {cuts[-1]:.3f})"
 
 
-def report(name: str, conversations: list[Conversation], searches: dict[str, Search]) -> None:
+def report(name: str, conversations: list[Conversation], searches: dict[str, Search], unrelated: list[str]) -> None:
     print(f"\n{name}: {len(conversations)} conversations, {sum(len(one.turns) for one in conversations)} turns,",
-          f"{sum(len(one.questions) for one in conversations)} questions\n\n| Search | Recall@{LIMIT} | Above FTS5 |\n|---|---|---|")
-    baseline = [recalls(search_fts5, one) for one in conversations]
-    print(f"| FTS5 {sqlite3.sqlite_version} | {with_interval(baseline)} | |", flush=True)
+          f"{sum(len(one.questions) for one in conversations)} questions\n\n| Search | Recall@{LIMIT} | Above the better baseline |",
+          f"With minScore {THRESHOLD} | Unrelated questions that then get nothing |\n|---|---|---|---|---|")
+    peers: dict[str, Search] = {f"FTS5 {sqlite3.sqlite_version}": search_fts5}
+    if any("vector" in title for title in searches):
+        peers["cosine"] = search_cosine
+    baselines = {title: recalls(conversations, list(map(search, conversations))) for title, search in peers.items()}
+    for title, values in baselines.items():
+        print(f"| {title} | {with_interval(values)} | | | |", flush=True)
+    baseline = max(baselines.values(), key=lambda groups: sum(sum(group) for group in groups))
+    asked = [replace(one, questions=one.questions + [(text, set()) for text in unrelated[number:UNRELATED_PER_SET:len(conversations)]])
+             for number, one in enumerate(conversations)]
     for title, search in searches.items():
-        values = [recalls(search, one) for one in conversations]
+        found = list(map(search, asked))
+        values = recalls(conversations, found)
         gains = [[ours - theirs for ours, theirs in zip(*pair)] for pair in zip(values, baseline)]
-        print(f"| {title} | {with_interval(values)} | {with_interval(gains, '+')} |", flush=True)
+        silent = [[float(max(scores.values(), default=0) < THRESHOLD) for scores in results[len(one.questions):]]
+                  for one, results in zip(conversations, found)]
+        print(f"| {title} | {with_interval(values)} | {with_interval(gains, '+')} |",
+              f"{with_interval(recalls(conversations, found, THRESHOLD))} | {with_interval(silent) if unrelated else ''} |", flush=True)
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build", type=Path, help="the build directory")
-    parser.add_argument("data", type=Path, help="a directory with clones of " + ", ".join(READERS))
+    parser.add_argument("data", type=Path, help="a directory with clones of " + ", ".join([*READERS, UNRELATED_QUESTIONS]))
     parser.add_argument("--sets", nargs="+", choices=READERS, default=list(READERS))
     parser.add_argument("--rows", nargs="+", choices=(*DEFAULT_ROWS, "langgraph", "text+vector", "all+vector"), default=DEFAULT_ROWS,
                         help="what Lockstep gets (default: the rows that need no other package)")
@@ -163,7 +201,7 @@ def main() -> None:
         clone = arguments.data / name
         conversations = READERS[name](clone, arguments.tuning) if clone.is_dir() else []
         if conversations:
-            report(name, conversations, {row: searches[row] for row in arguments.rows})
+            report(name, conversations, {row: searches[row] for row in arguments.rows}, read_unrelated(arguments.data, arguments.tuning))
         else:
             print(f"\n{name}: skipped, no conversations in {clone}")
 

@@ -2,6 +2,7 @@
 
 Each reader takes a clone of the set's repository. It returns the conversations that the ranking was tuned on, or those that are reported.
 """
+import csv
 import json
 import re
 from dataclasses import dataclass
@@ -12,6 +13,9 @@ from typing import Any, Callable
 LOCOMO_TUNING = 3  # the first conversations of the file
 LOCOMO_UNANSWERABLE = 5  # the category of adversarial questions
 BEAM_TUNING = 12  # the first conversations of chats/500K
+BANKING_SCOPES = 10
+BANKING_WORDINGS = 4  # of each request in a scope: one is the question, and the others are its evidence
+UNRELATED_QUESTIONS = "dataset-factoid-webquestions"
 
 
 @dataclass
@@ -102,6 +106,43 @@ def read_realtalk(clone: Path, tuning: bool) -> list[Conversation]:
     return chats
 
 
+def make_notes(name: str, texts: list[str], questions: list[tuple[str, list[str]]]) -> Conversation:
+    """Separate statements without dates, threads or authors. A question names its evidence by its text."""
+    ids = {text: str(number) for number, text in enumerate(texts)}
+    return Conversation(name, [{"id": number, "text": text} for text, number in ids.items()],
+                        [(question, {ids[text] for text in evidence}) for question, evidence in questions])
+
+
+def read_prefeval(clone: Path, tuning: bool) -> list[Conversation]:
+    """The requests of each topic search the preferences of ten topics."""
+    files = sorted((clone / "benchmark_dataset/explicit_preference").glob("*.json"))[0 if tuning else 1::2]
+    topics = {file.stem: json.loads(file.read_bytes()) for file in files}
+    texts = [pair["preference"] for pairs in topics.values() for pair in pairs]
+    return [make_notes(name, texts, [(pair["question"], [pair["preference"]]) for pair in pairs]) for name, pairs in topics.items()]
+
+
+def read_banking(clone: Path, tuning: bool) -> list[Conversation]:
+    if tuning:
+        return []
+    wordings: dict[str, list[str]] = {}
+    with (clone / "banking_data/test.csv").open(encoding="utf-8", newline="") as file:
+        for row in csv.DictReader(file):
+            wordings.setdefault(row["category"], []).append(row["text"].strip())
+    scopes = []
+    for number in range(BANKING_SCOPES):
+        groups = [texts[number::BANKING_SCOPES][:BANKING_WORDINGS] for texts in wordings.values()]
+        scopes.append(make_notes(f"banking-{number}", [text for group in groups for text in group[1:]],
+                                 [(group[0], group[1:]) for group in groups]))
+    return scopes
+
+
+def read_unrelated(data: Path, tuning: bool) -> list[str]:
+    """Questions of general knowledge, which are taken to have no answer in any set."""
+    file = data / UNRELATED_QUESTIONS / "main" / ("val.json" if tuning else "test.json")
+    return [one["qText"] for one in json.loads(file.read_bytes())] if file.exists() else []
+
+
 # By the name of the repository.
 READERS: dict[str, Callable[[Path, bool], list[Conversation]]] = {
-    "locomo": read_locomo, "BEAM": read_beam, "QMSum": read_qmsum, "REALTALK": read_realtalk}
+    "locomo": read_locomo, "BEAM": read_beam, "QMSum": read_qmsum, "REALTALK": read_realtalk,
+    "PrefEval": read_prefeval, "task-specific-datasets": read_banking}
