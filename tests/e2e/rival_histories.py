@@ -96,6 +96,8 @@ def keep(tools: Tools, cluster: Cluster, kept: Node, asked: Node, keys: str) -> 
     if "--force-new-cluster" in advice:
         kept.kill()
         force(kept)
+    if "/readyz" in advice:
+        wait_until("a ready kept side", lambda: page(kept, "/readyz")[0] == 200, 60)
     for command in re.findall("`lockstep (.*?)`", advice):
         must(tools, *command.split())
     for node in dropped:
@@ -209,7 +211,7 @@ def a_stale_side_serves_on_no_thread_until_it_is_chosen(tools: Tools, directory:
         refusals = [line for line in forced.log().splitlines() if "peer.refused" in line]
         check(0 < len(refusals) <= 8, f"{len(refusals)} refusals are logged")
         restart_stale(tools, forced)
-        for words in ("get b", "get b", "put x v", "ranges get k"):
+        for words in ("get b", "get b", "put x v", "ranges get k", "member add n4 --learner --peer-urls http://" + majority[0].peer):
             check(run([tools.lockstep, *words.split(), "--endpoints", forced.client, "--command-timeout", "1s"]).returncode != 0, words)
         for kind, save in (("backup", "create"), ("snapshot", "save")):
             must(tools, kind, save, f"{directory}/{kind}", "--endpoints", forced.client)

@@ -14,6 +14,8 @@
 #include "framework/members/agreement.h"
 #include "framework/node/modules/group_modules.h"
 #include "framework/node/safety/copy_report.h"
+#include "framework/node/safety/giving_way.h"
+#include "framework/node/safety/rival_watch.h"
 #include "framework/node/timeouts.h"
 #include "framework/raft/configuration.h"
 
@@ -193,8 +195,12 @@ absl::StatusOr<Risks> MemberSafety::Check(Fiber& fiber, absl::string_view reques
 absl::StatusOr<Risks> MemberSafety::CheckChange(Fiber& fiber, GroupClient& group,
                                                 const MemberChange& change,
                                                 const edge::Metadata& metadata, MonoTime deadline) {
+  const RivalWatch* const rivals = group.local().rivals;
+  const bool is_superseded = rivals != nullptr && rivals->finding().is_superseded;
   std::set<NodeId> nodes;
   for (const MemberStep& step : change.steps) {
+    // A new member has no stored verdict, and would serve this side while the rival is down.
+    if (step.kind == MemberStep::Kind::kAdd && is_superseded) return GivingWayError();
     if (step.kind == MemberStep::Kind::kRemove) nodes.insert(step.member.id);
   }
   MemberSafety* const safety = group.local().safety;

@@ -177,6 +177,7 @@ std::string ChoiceOf(const RivalSide& kept, const RivalSide& dropped) {
         "restart one kept member once with --force-new-cluster, and start the others with --join.";
     return step;
   }
+  if (IsStaleBeside(kept, dropped)) step += "Wait until /readyz passes on the kept members. ";
   std::vector<std::string> endpoints;
   std::vector<NodeId> replaced;
   for (const Member& member : kept.report.cluster.list.members) {
