@@ -41,9 +41,12 @@ absl::Status LocalGroup::Start(Fiber& fiber, MonoTime deadline) {
   ASSIGN_OR_RETURN(
       const std::string has_started,
       group_.QueryLocally(fiber, internal::EncodeRequest(kStartedQuery, ""), deadline));
-  if (has_started.empty())
-    RETURN_IF_ERROR(
-        group_.Propose(fiber, internal::EncodeRequest(kStartCommand, ""), deadline).status());
+  // As upkeep, or a recovered cluster would seem to have clients' writes that its origin lacks.
+  if (has_started.empty()) {
+    const auto started = client().Propose(fiber, internal::EncodeRequest(kStartCommand, ""),
+                                          deadline, machine::Purpose::kUpkeep);
+    RETURN_IF_ERROR(started.status());
+  }
   is_started_ = true;
   return absl::OkStatus();
 }

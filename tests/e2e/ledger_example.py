@@ -10,6 +10,7 @@ import http.server
 import json
 import os
 import random
+import re
 import shlex
 import shutil
 import socket
@@ -286,11 +287,14 @@ def a_stale_side_pays_nothing_and_sends_its_callers_on(tools, directory):
             node.kill()
         forced.command.append("--force-new-cluster")
         forced.start()
+        ledger.balance("ann")
         ledger.must("AddTenant", token="root", name="other", token_sha256=sha256("other"))
         marks = [node.data_dir + "/shard-0/GAVE_WAY" for node in stale]
         for node in stale:
             node.start()
         wait_until("the old majority to give way", lambda: all(map(os.path.exists, marks)), 60)
+        check(re.search(r"forced, has a quorum and has applied 1 write\(s\) to its main group \([^)]*\)\.", stale[0].log()),
+              "the service's own commands count as writes")
         for node in ledger.nodes:
             node.kill()
         ledger.provider.busy = False

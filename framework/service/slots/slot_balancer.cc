@@ -87,8 +87,11 @@ std::string SlotBalancer::Report(Fiber& fiber, bool probes_all) {
 
 absl::Status SlotBalancer::Replace(Fiber& fiber, const SlotMap& next) {
   const MonoTime deadline = fiber.now() + kBalancerTimeout;
+  RETURN_IF_ERROR(groups_.main().Start(fiber, deadline));
   ASSIGN_OR_RETURN(const std::string result,
-                   groups_.main().Propose(fiber, kSlotMapCommand, Encoded(next), deadline));
+                   groups_.main().client().Propose(
+                       fiber, internal::EncodeRequest(kSlotMapCommand, Encoded(next)), deadline,
+                       machine::Purpose::kUpkeep));
   if (result.empty()) return absl::AbortedError("another leader has changed the map");
   return groups_.ReadMap(fiber, /*is_linearizable=*/false, deadline);
 }
