@@ -34,12 +34,18 @@ absl::StatusOr<TrimCharge> ChargeVersion(Fiber& fiber, const machine::StoreView&
 
 absl::Status TrimVersion(Fiber& fiber, machine::StoreTransaction& store, const std::string& key) {
   const std::string version = key.substr(kReplacedHeadBytes);
-  const std::string scope = ScopeOfKey(version.substr(1));
-  ASSIGN_OR_RETURN(HubScope counts, ReadScope(fiber, store, scope));
-  counts.forgotten = std::max(counts.forgotten, RevisionIn(version));
-  store.Put(Column::kPrimary, ScopeKey(scope), EncodeHubScope(counts));
-  store.Delete(Column::kHistory, version);
   store.Delete(Column::kIndex, key);
+  ASSIGN_OR_RETURN(const auto kept, store.Get(fiber, Column::kHistory, version));
+  if (!kept) return absl::OkStatus();
+  store.Delete(Column::kHistory, version);
+  // The version may be seconds old. Noted in the scope, it would make the hub reject a copied
+  // store's earlier changes to all documents.
+  const std::string owner = version.substr(1, version.size() - 1 - kRevisionBytes);
+  ASSIGN_OR_RETURN(const auto row, store.Get(fiber, Column::kPrimary, owner));
+  if (!row) return absl::OkStatus();
+  ASSIGN_OR_RETURN(HubDocument document, DecodeHubDocument(*row));
+  document.forgotten = std::max(document.forgotten, RevisionIn(version));
+  store.Put(Column::kPrimary, owner, EncodeHubDocument(document));
   return absl::OkStatus();
 }
 

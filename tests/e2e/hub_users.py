@@ -409,6 +409,27 @@ def what_a_user_leaves_behind_is_trimmed(tools, directory):
         same(phone.ids(), ["offline"])
 
 
+def push_out_history(api, token):
+    for _ in range(4):
+        api.ok("put", token, coll="drafts", doc={"_id": 1, "text": secrets.token_hex(7000)})
+
+
+def trimming_spares_the_edits_of_a_restored_device(tools, directory):
+    with users_hub(tools, 1, directory, "--namespace-space-limit", "50000") as (hub, login):
+        api, bob = Api(hub), login.token("bob")
+        phone = Device(hub, directory, "phone", "bob", bob)
+        phone.put(_id=1)
+        phone.sync()
+        copy = shutil.copytree(phone.path, phone.path + "-copy")
+        phone.put(_id=2)
+        phone.sync()
+        phone.path = copy
+        phone.docs("update", "notes", '{"_id": 1}', '{"$set": {"text": "edited"}}')
+        push_out_history(api, bob)
+        phone.sync()
+        check("edited" in phone.docs("find", "notes", "{}"), "the edit is lost")
+
+
 def receipts_count_for_their_user(tools, directory):
     with users_hub(tools, 1, directory, "--namespace-space-limit", "500000") as (hub, login):
         api, bob = Api(hub), login.token("bob")
@@ -478,4 +499,5 @@ if __name__ == "__main__":
           a_live_sync_follows_its_token_file, tokens_are_listed_and_revoked_by_id, a_full_namespace_stops_only_its_user,
           deletions_behind_a_long_queue_free_a_quota, erasure_reaches_all_files_and_devices, a_restored_backup_is_erased_again,
           a_restore_suspends_jwts_and_an_erasure_reaches_later_devices, what_a_user_leaves_behind_is_trimmed,
+          trimming_spares_the_edits_of_a_restored_device,
           receipts_count_for_their_user, a_purged_memory_leaves_the_hub_and_all_devices, a_purge_waits_for_the_upgrade])
