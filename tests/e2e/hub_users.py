@@ -430,6 +430,25 @@ def trimming_spares_the_edits_of_a_restored_device(tools, directory):
         check("edited" in phone.docs("find", "notes", "{}"), "the edit is lost")
 
 
+def a_purge_needs_no_tombstone(tools, directory):
+    secret = secrets.token_hex(12)
+    with users_hub(tools, 1, directory, "--namespace-space-limit", "50000") as (hub, login):
+        api, bob = Api(hub), login.token("bob")
+        phone = Device(hub, directory, "phone", "bob", bob)
+        phone.docs("put", "memories", json.dumps({"_id": "code", "text": secret}))
+        phone.sync()
+        api.ok("delete", bob, coll="memories", filter={}, all=True)
+        for _ in range(3):
+            api.ok("put", bob, coll="scraps", docs=[{}] * 50)
+            api.ok("delete", bob, coll="scraps", filter={}, all=True)
+        phone.sync()
+        phone.tool("forget", id="code", purge=True)
+        same(holders(secret, phone.path), [])
+        phone.sync()
+        phone.docs("doctor")
+        wait_until("the hub's rewrite", lambda: not holders(secret, hub.nodes[0].data_dir), 60)
+
+
 def receipts_count_for_their_user(tools, directory):
     with users_hub(tools, 1, directory, "--namespace-space-limit", "500000") as (hub, login):
         api, bob = Api(hub), login.token("bob")
@@ -500,4 +519,5 @@ if __name__ == "__main__":
           deletions_behind_a_long_queue_free_a_quota, erasure_reaches_all_files_and_devices, a_restored_backup_is_erased_again,
           a_restore_suspends_jwts_and_an_erasure_reaches_later_devices, what_a_user_leaves_behind_is_trimmed,
           trimming_spares_the_edits_of_a_restored_device,
+          a_purge_needs_no_tombstone,
           receipts_count_for_their_user, a_purged_memory_leaves_the_hub_and_all_devices, a_purge_waits_for_the_upgrade])
