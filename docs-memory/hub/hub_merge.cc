@@ -232,7 +232,7 @@ class MergePlanner final {
   absl::StatusOr<bool> LoadLastLive(Fiber& fiber) {
     if (heads_.winner() == nullptr) {
       const int64_t expiry = merge_.seen[0].expires_ms();
-      return expiry != 0 && expiry != edit_.head.expires_ms;
+      return expiry != 0 && expiry <= input_.now_ms && expiry != edit_.head.expires_ms;
     }
     ASSIGN_OR_RETURN(auto version, FindVersion(fiber, heads_.winner()->rev));
     const bool has_expired = version && IsSameWrite(version->head.rev, version->base);

@@ -25,6 +25,7 @@ struct MergeInput final {
   const Edit& edit;             // after FollowBookkeeping
   const Document& request;      // PushChange::merge
   uint64_t writer;              // the node of the new revisions
+  int64_t now_ms;
   // Whether the change's token may read and write that version.
   absl::FunctionRef<bool(const Head&)> may_access;
 };

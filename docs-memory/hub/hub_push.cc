@@ -347,8 +347,9 @@ absl::Status HubPush::Apply(Fiber& fiber, const PushChange& change, const std::s
       return !filters_->RefusalOf({head, {}, {}}, {});
     };
     const uint64_t writer = WriterOf(1, epoch_ + counts_.last);  // as for the JSON API
-    ASSIGN_OR_RETURN(merged, PlanMerge(fiber, store_,
-                                       {scope_, document, edit, change.merge, writer, may_access}));
+    ASSIGN_OR_RETURN(
+        merged, PlanMerge(fiber, store_,
+                          {scope_, document, edit, change.merge, writer, now_ms_, may_access}));
   }
   RETURN_IF_ERROR(changes_.Apply(fiber, scope_, key, edit, counts_.last, document));
   for (const Edit& next : merged)

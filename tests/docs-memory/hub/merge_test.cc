@@ -43,6 +43,7 @@ class HubMergeTest : public testing::Test {
     head.time_ms = ms;
     head.deleted = update.empty();
     if (!head.deleted) {
+      if (life_ms_ != 0) head.expires_ms = ms + life_ms_;
       const Document parsed = Parse(update);
       head.document =
           Update::Parse(parsed.view())->Apply(Document::FromBytes(base.document), {})->bytes();
@@ -112,6 +113,7 @@ class HubMergeTest : public testing::Test {
 
   MergeRules rules_ = MergeRules::kMemory;
   uint32_t version_ = kHubMergeVersion;
+  int64_t life_ms_ = 0;
   std::optional<Document> request_;
   std::function<void(ApiHub&)> before_push_ = [](ApiHub&) {};
   std::function<void(ApiHub&)> after_pushes_ = [](ApiHub&) {};
@@ -207,6 +209,8 @@ TEST_F(HubMergeTest, NeedsNeitherTheAncestorNorTheTombstone) {
   };
   const std::string first = "{'text': 'a', 'n': 1}";
   EXPECT_EQ(InAnyOrder(first, {Sets("'text': 'b'"), Sets("'n': 2")}), Texts{"{text:b,n:2}"});
+  EXPECT_EQ(InAnyOrder(first, {Deletes(), Sets("'n': 2")}), Texts{"deleted"});
+  life_ms_ = int64_t{1000} * 24 * 3600 * 1000;
   EXPECT_EQ(InAnyOrder(first, {Deletes(), Sets("'n': 2")}), Texts{"deleted"});
   request_ = Document{{"rules", "memory"}};
   EXPECT_EQ(InAnyOrder(first, {Sets("'text': 'b'"), Sets("'n': 2")}).size(), 2U);
