@@ -291,8 +291,13 @@ absl::StatusOr<std::string> HubPush::LatenessOf(Fiber& fiber, const PushChange& 
   const Revision& rev = change.edit.head.rev;
   const bool is_new = document.heads.all.empty();
   const bool is_first = change.edit.base.none();
+  // An erasure puts the grave above all revisions, so only the author can tell what came later.
+  const Revision& erased = document.heads.erased;
+  const bool follows_erasure =
+      merges_ && !erased.none() && change.merge.Find("erased") == Value(erased.ToText()).ref();
   // Planted bug M200: only what is not there is watched.
-  const bool may_be_deleted = rev <= document.grave && (is_first || is_base_unknown) &&
+  const bool may_be_deleted = !follows_erasure && rev <= document.grave &&
+                              (is_first || is_base_unknown) &&
                               (is_new || !mutant::Enabled(mutant::kM200NewLifeTakesOldChanges));
   if (may_be_deleted && !is_first) return std::string(kDeleted);
   // (Of what is not there, nothing but a purge has taken versions away.)

@@ -1,4 +1,4 @@
-// What a pushed change tells the hub about merging it: {rules, base?}.
+// What a pushed change tells the hub about merging it: {rules, base?, erased?}.
 //
 // A store records it when it queues the change. By the time of the push, both the store and the hub
 // may have trimmed the version that the change replaced.

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "docs-memory/bson/compare.h"
+#include "docs-memory/bson/document_builder.h"
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/store/applier.h"
 #include "docs-memory/store/bookkeeping.h"
@@ -48,6 +49,25 @@ absl::Status PutQueuedAs(Fiber& fiber, const machine::StoreView& view, uint64_t 
   ASSIGN_OR_RETURN(const auto merge_request, view.Get(fiber, Column::kHistory, key));
   PutQueued(number, mutation, change, merge_request.value_or(""));
   return absl::OkStatus();
+}
+
+// Tells the hub that the change cannot quote the erased document. After an earlier queued change it
+// could, because that one may be from before the erasure.
+absl::StatusOr<Document> WithKnownErasure(Fiber& fiber, const machine::StoreView& view,
+                                          const Mutation& mutation, const Document& request) {
+  const std::string id = KeyOf(mutation.id);
+  ASSIGN_OR_RETURN(const auto erased,
+                   view.Get(fiber, Column::kHistory, ErasedKey(mutation.collection, id)));
+  if (!erased || erased->size() != kRevisionBytes) return request;
+  const std::string prefix = QueuedOfPrefix(mutation.collection, id);
+  const auto queue = view.NewIterator(Column::kHistory);
+  queue->Seek(fiber, prefix);
+  RETURN_IF_ERROR(queue->status());
+  if (queue->Valid() && queue->key().starts_with(prefix)) return request;
+  DocumentBuilder extended;
+  extended.AddAll(request);
+  extended.Add("erased", Revision::FromBytes(*erased).ToText());
+  return extended.Build();
 }
 
 void DropQueued(uint64_t number, const Mutation& mutation, Change& change) {
@@ -275,7 +295,9 @@ absl::Status Applier::PrepareQueued(Fiber& fiber, const machine::StoreView& view
   std::string merge_request;
   if (const auto rules = MergeRulesOf(info); rules && old_row && !KeepsTimeOfBase(mutation)) {
     ASSIGN_OR_RETURN(const Record old, DecodeRecord(*old_row));
-    merge_request = MakeMergeRequest(*rules, HeadOf(old), EditOf(mutation).head).bytes();
+    Document request = MakeMergeRequest(*rules, HeadOf(old), EditOf(mutation).head);
+    ASSIGN_OR_RETURN(request, WithKnownErasure(fiber, view, mutation, request));
+    merge_request = request.bytes();
   }
   PutQueued(sync.next_number, mutation, change, std::move(merge_request));
   ++sync.next_number;

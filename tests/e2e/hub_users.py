@@ -449,6 +449,24 @@ def a_purge_needs_no_tombstone(tools, directory):
         wait_until("the hub's rewrite", lambda: not holders(secret, hub.nodes[0].data_dir), 60)
 
 
+def a_purged_id_merges_again_without_its_history(tools, directory):
+    with users_hub(tools, 1, directory, "--namespace-space-limit", "50000") as (hub, login):
+        api, bob = Api(hub), login.token("bob")
+        phone = Device(hub, directory, "phone", "bob", bob)
+        phone.tool("remember", text="This makes it a collection of memories")
+        phone.docs("put", "memories", '{"_id": "code", "text": "first"}')
+        phone.sync()
+        phone.tool("forget", id="code", purge=True)
+        phone.docs("put", "memories", '{"_id": "code", "text": "second"}')
+        phone.sync()
+        phone.docs("update", "memories", '{"_id": "code"}', '{"$set": {"text": "corrected"}}')
+        api.ok("put", bob, coll="memories", doc={"_id": "code", "text": "second", "tags": ["door"]})
+        push_out_history(api, bob)
+        phone.sync()
+        merged = json.loads(phone.docs("find", "memories", '{"_id": "code"}'))
+        same((merged["text"], merged["tags"]), ("corrected", ["door"]))
+
+
 def receipts_count_for_their_user(tools, directory):
     with users_hub(tools, 1, directory, "--namespace-space-limit", "500000") as (hub, login):
         api, bob = Api(hub), login.token("bob")
@@ -520,4 +538,5 @@ if __name__ == "__main__":
           a_restore_suspends_jwts_and_an_erasure_reaches_later_devices, what_a_user_leaves_behind_is_trimmed,
           trimming_spares_the_edits_of_a_restored_device,
           a_purge_needs_no_tombstone,
+          a_purged_id_merges_again_without_its_history,
           receipts_count_for_their_user, a_purged_memory_leaves_the_hub_and_all_devices, a_purge_waits_for_the_upgrade])
