@@ -58,8 +58,14 @@ class MergePlanner final {
 
   absl::StatusOr<std::vector<Edit>> Run(Fiber& fiber) {
     ASSIGN_OR_RETURN(const bool merges, LoadRules(fiber));
-    if (merges) RETURN_IF_ERROR(LoadSeen(fiber));
-    if (merge_.seen.empty()) return plan_;
+    if (!merges) return plan_;
+    RETURN_IF_ERROR(LoadSeen(fiber));
+    if (merge_.seen.empty()) {
+      // Nothing tells a tag from a correction, so the deletion shows as a conflict.
+      if (heads_.all.empty() && !edit_.head.deleted && input_.has_missed_tombstones)
+        Replace({edit_.head.rev}, {edit_.head, Tombstone()});
+      return plan_;
+    }
     merge_.edited = edit_.head;
     if (heads_.winner() == nullptr || heads_.winner()->deleted) {
       RETURN_IF_ERROR(PlanOnDeleted(fiber));
@@ -219,6 +225,7 @@ class MergePlanner final {
     if (has_expired) {
       Replace(replaced, std::move(merged));
     } else if (ContentOf(edit_.head) != base.content()) {
+      if (heads_.all.empty()) merged.push_back(Tombstone());
       Replace({edit_.head.rev}, std::move(merged));
     } else {
       // The merged fields go into the history, for a correction that may still arrive.

@@ -26,6 +26,7 @@ struct MergeInput final {
   const Document& request;      // PushChange::merge
   uint64_t writer;              // the node of the new revisions
   int64_t now_ms;
+  bool has_missed_tombstones;  // the hub has dropped some that the author had not pulled
   // Whether the change's token may read and write that version.
   absl::FunctionRef<bool(const Head&)> may_access;
 };

@@ -11,6 +11,7 @@
 #include "docs-memory/hub/mutants.h"
 #include "docs-memory/store/bookkeeping.h"
 #include "docs-memory/store/catalog.h"
+#include "docs-memory/store/merge_request.h"
 #include "docs-memory/store/portable.h"
 #include "docs-memory/store/synced_purge.h"
 #include "framework/base/check.h"
@@ -336,6 +337,23 @@ absl::Status HubPush::Apply(Fiber& fiber, const PushChange& change, const std::s
     document.grave = counts_.grave;
   }
   ASSIGN_OR_RETURN(verdict.code, LatenessOf(fiber, change, document, verdict.base_unknown));
+  bool may_merge = merges_ && verdict.code.empty();
+  // A change that describes its base needs no tombstone, unless a copy may have pushed it before.
+  if (merges_ && is_new && verdict.code == kDeleted && BaseOfRequest(change.merge, edit.head)) {
+    ASSIGN_OR_RETURN(const bool has_copies, HasCopies(fiber, edit.head.rev));
+    may_merge = !has_copies;
+  }
+  std::vector<Edit> merged;
+  if (may_merge) {
+    const auto may_access = [this](const Head& head) {
+      return !filters_->RefusalOf({head, {}, {}}, {});
+    };
+    const uint64_t writer = WriterOf(1, epoch_ + counts_.last + 1);  // as for the JSON API
+    ASSIGN_OR_RETURN(merged, PlanMerge(fiber, store_,
+                                       {scope_, document, edit, change.merge, writer, now_ms_,
+                                        node_.checkpoint < counts_.floor, may_access}));
+    if (!merged.empty()) verdict.code.clear();
+  }
   if (!verdict.code.empty()) {
     verdict.verdict = Verdict::kRejected;
     verdict.detail = verdict.code == kDeleted
@@ -346,16 +364,6 @@ absl::Status HubPush::Apply(Fiber& fiber, const PushChange& change, const std::s
   }
   verdict.verdict = Verdict::kApplied;
   verdict.sequence = ++counts_.last;
-  std::vector<Edit> merged;
-  if (merges_) {
-    const auto may_access = [this](const Head& head) {
-      return !filters_->RefusalOf({head, {}, {}}, {});
-    };
-    const uint64_t writer = WriterOf(1, epoch_ + counts_.last);  // as for the JSON API
-    ASSIGN_OR_RETURN(
-        merged, PlanMerge(fiber, store_,
-                          {scope_, document, edit, change.merge, writer, now_ms_, may_access}));
-  }
   RETURN_IF_ERROR(changes_.Apply(fiber, scope_, key, edit, counts_.last, document));
   for (const Edit& next : merged)
     RETURN_IF_ERROR(changes_.Apply(fiber, scope_, key, next, ++counts_.last, document));

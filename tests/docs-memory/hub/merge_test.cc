@@ -210,9 +210,14 @@ TEST_F(HubMergeTest, NeedsNeitherTheAncestorNorTheTombstone) {
   const std::string first = "{'text': 'a', 'n': 1}";
   EXPECT_EQ(InAnyOrder(first, {Sets("'text': 'b'"), Sets("'n': 2")}), Texts{"{text:b,n:2}"});
   EXPECT_EQ(InAnyOrder(first, {Deletes(), Sets("'n': 2")}), Texts{"deleted"});
+  const Device deletes_later{{kDelete}, 2000};
+  EXPECT_EQ(InAnyOrder(first, {deletes_later, Sets("'n': 2")}), Texts{"deleted"});
+  EXPECT_EQ(InAnyOrder(first, {deletes_later, Sets("'text': 'b'")}),
+            (Texts{"{text:b,n:1}", "deleted"}));
   life_ms_ = int64_t{1000} * 24 * 3600 * 1000;
   EXPECT_EQ(InAnyOrder(first, {Deletes(), Sets("'n': 2")}), Texts{"deleted"});
   request_ = Document{{"rules", "memory"}};
+  EXPECT_EQ(InAnyOrder(first, {Deletes(), Sets("'n': 2")}), (Texts{"{text:a,n:2}", "deleted"}));
   EXPECT_EQ(InAnyOrder(first, {Sets("'text': 'b'"), Sets("'n': 2")}).size(), 2U);
 }
 
