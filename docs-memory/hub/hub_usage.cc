@@ -10,6 +10,7 @@
 #include "docs-memory/hub/hub_read.h"
 #include "docs-memory/hub/hub_receipt.h"
 #include "docs-memory/hub/hub_schema.h"
+#include "docs-memory/sync/fields.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {

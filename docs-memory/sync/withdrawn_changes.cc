@@ -2,8 +2,10 @@
 
 #include <utility>
 
+#include "docs-memory/store/portable.h"
 #include "docs-memory/store/sync_reader.h"
 #include "docs-memory/store/sync_state.h"
+#include "docs-memory/store/synced_purge.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
@@ -31,6 +33,8 @@ absl::StatusOr<size_t> BytesFreedBy(Fiber& fiber, const ReadState& state,
   ASSIGN_OR_RETURN(const QueuedDocument queued,
                    ReadQueuedDocument(fiber, state, collection, change.mutation.id));
   const Head* const base = queued.base ? queued.base->winner() : nullptr;
+  // A purge has emptied the base, so its size is unknown. The hub's hard limit still holds.
+  if (base != nullptr && IsPurge(EditOf(change.mutation))) return kPortableBytesMax;
   const bool is_last = !queued.numbers.empty() && queued.numbers.back() == change.number;
   return is_last && base != nullptr ? base->document.size() : 0;
 }

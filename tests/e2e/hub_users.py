@@ -248,6 +248,15 @@ def deletions_behind_a_long_queue_free_a_quota(tools, directory):
         phone.sync()
         same(phone.docs("count", "notes", "{}").strip(), "1099")
 
+        tablet = Device(hub, directory, "tablet", "bob", login.token("bob"))
+        big = pathlib.Path(directory, "big.jsonl")
+        big.write_text(json.dumps({"_id": "big", "text": "big", "x": "x" * 210_000}))
+        for collection, source, refusal in ("memories", big, None), ("notes", file, "E_QUOTA"):
+            tablet.docs("import", collection, str(source))
+            tablet.sync(refusal)
+        tablet.tool("forget", id="big", purge=True)
+        tablet.sync()
+
 
 def fill(hub, api, directory, login, user, secret):
     """Puts the secret into every kind of row of the hub, and into history, conflicts and dead letters of devices."""
