@@ -190,10 +190,13 @@ absl::Status PurgeSyncRows(Fiber& fiber, const machine::StoreView& view, Change&
        queue->Next(fiber)) {
     const uint64_t number = FromBigEndian(queue->key().substr(prefix.size()));
     ASSIGN_OR_RETURN(auto queued, QueuedAt(fiber, view, number));
-    if (!queued || queued->op != MutationOp::kPut) continue;
-    queued->op = MutationOp::kDelete;
-    queued->expires_ms = 0;
-    queued->document.clear();
+    if (!queued) continue;
+    if (queued->op == MutationOp::kPut) {
+      queued->op = MutationOp::kDelete;
+      queued->expires_ms = 0;
+      queued->document.clear();
+    }
+    // Without the merge request: a short text can be guessed from its hash.
     PutQueued(number, *queued, change);
   }
   RETURN_IF_ERROR(queue->status());

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "docs-memory/store/heads.h"
+#include "docs-memory/store/merge_request.h"
 #include "docs-memory/store/mutants.h"
 #include "docs-memory/store/sync_reader.h"
 #include "framework/base/mutant_on.h"
@@ -144,6 +145,21 @@ TEST(SyncedStore, QueuesWhatWasThereBeforeAndWhatComes) {
     EXPECT_EQ(Queue(fiber, store), "1:\"old\" 2:\"new\" 3:\"old\" ");
     EXPECT_EQ((*ReadQueue(fiber, *store.state(), 1, 1, 1))[0].mutation.document, "");
     EXPECT_TRUE(VerifyStore(fiber, *store.state()).ok());
+  });
+}
+
+TEST(SyncedStore, APurgeLeavesNoHashInTheQueue) {
+  Device device;
+  device.Live([](Fiber& fiber, Store& store) {
+    Collection c(store, "c");
+    CollectionPolicy policy;
+    policy.merge_fields = true;
+    ASSERT_TRUE(c.SetPolicy(fiber, policy).ok());
+    MustEnable(fiber, store);
+    ASSERT_TRUE(c.InsertOne(fiber, Json(R"({"_id": "pin", "text": "4711"})")).ok());
+    ASSERT_TRUE(c.Purge(fiber, Value("pin")).ok());
+    const auto queue = ReadQueue(fiber, *store.state(), 1, 100, SIZE_MAX);
+    EXPECT_FALSE(ReadMergeRequest(fiber, *store.state(), queue->at(1))->Find("base"));
   });
 }
 
