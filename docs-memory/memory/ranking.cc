@@ -183,6 +183,7 @@ std::vector<Ranked*> Ranking::FoldRepeats(const std::vector<Node*>& sorted) {
   std::vector<Ranked*> kept;
   std::map<std::array<std::string, 5>, size_t> place_by_text;
   std::map<std::string, size_t> place_by_id;
+  std::set<std::array<std::string_view, 4>> texts;
   for (Node* const node : sorted) {
     const Memory& memory = node->ranked.memory;
     size_t place = kept.size();
@@ -194,6 +195,8 @@ std::vector<Ranked*> Ranking::FoldRepeats(const std::vector<Node*>& sorted) {
     place = place_by_text.emplace(node->repeat_key, place).first->second;
     if (!memory.links.empty()) place_by_id[KeyOf(memory.id())] = place;
     if (place == kept.size()) {
+      const auto& [text, user, key, author, occasion] = node->repeat_key;
+      node->ranked.recurs = !texts.insert({text, user, key, author}).second;
       kept.push_back(&node->ranked);
     } else {
       ++kept[place]->repeats;

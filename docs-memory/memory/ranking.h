@@ -23,6 +23,7 @@ struct Ranked final {
   int64_t repeats = 0;  // how many other memories it stands for
   Standing standing = {};
   bool inherits_from_future = false;  // the match that counts for it is a later fact
+  bool recurs = false;                // a better one has the same text for another time
 };
 
 // Borrows its arguments for one recall.

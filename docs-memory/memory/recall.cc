@@ -73,10 +73,12 @@ class Recaller final {
                      "at least one signal in use needs a weight above 0");
       Ranking ranking(view_, {question_, keywords_, filter_, request_.tiers, list.weights, now_ms_,
                               asked_, calendar_});
-      ASSIGN_OR_RETURN(const std::vector<Ranked*> ranked, Rank(fiber, list, ranking));
-      if (!list.has_more || ranked.size() >= limit_ || ranking.bytes() > kBytesToWidenMax ||
-          attempt + 1 == std::size(kWidths))
-        return FillBudget(ranked, std::max<Fraction>(list.evidence, 1));
+      ASSIGN_OR_RETURN(std::vector<Ranked*> ranked, Rank(fiber, list, ranking));
+      const Fraction evidence = std::max<Fraction>(list.evidence, 1);
+      if (IsCrowded(ranked)) ranked = WithRoomForOtherTexts(ranked, evidence);
+      if (!list.has_more || (ranked.size() >= limit_ && !IsCrowded(ranked)) ||
+          ranking.bytes() > kBytesToWidenMax || attempt + 1 == std::size(kWidths))
+        return FillBudget(ranked, evidence);
     }
   }
 
@@ -180,9 +182,39 @@ class Recaller final {
     return ranking.Order();
   }
 
-  // Whether the first `limit_` exist and fit the budget.
+  // Whether recurrences take most of the results, although the question is not about times. They
+  // may be one fact that was said on many dates.
+  bool IsCrowded(const std::vector<Ranked*>& ranked) const {
+    if (question_.asks_when || !question_.dates.periods.empty() || ranked.size() < limit_)
+      return false;
+    const auto recurrences =
+        std::ranges::count_if(std::span(ranked).first(limit_), &Ranked::recurs);
+    return static_cast<size_t>(recurrences) > recurrences_min();
+  }
+
+  size_t recurrences_min() const { return (limit_ - 1) / 2; }
+
+  // Recurrences yield only to texts with at least half the best score.
+  std::vector<Ranked*> WithRoomForOtherTexts(const std::vector<Ranked*>& ranked,
+                                             Fraction evidence) const {
+    size_t room = limit_;
+    for (const Ranked* const one : ranked) {
+      if (room > recurrences_min() && !one->recurs &&
+          2 * one->score.total >= ranked[0]->score.total &&
+          ScaleUp(one->score.total, evidence) >= request_.score_min)
+        --room;
+    }
+    std::vector<Ranked*> kept;
+    size_t recurrences = 0;
+    for (Ranked* const one : ranked) {
+      if (!one->recurs || recurrences++ < room) kept.push_back(one);
+    }
+    return kept;
+  }
+
+  // Whether the first `limit_` exist, will stay, and fit the budget.
   bool FillsLimit(const std::vector<Ranked*>& ranked) const {
-    if (ranked.size() < limit_) return false;
+    if (ranked.size() < limit_ || IsCrowded(ranked)) return false;
     int64_t bytes = 0;
     for (size_t i = 0; i < limit_; ++i) bytes += std::ssize(ranked[i]->memory.text());
     return bytes <= request_.budget.chars;

@@ -276,6 +276,15 @@ TEST_F(TimelineTest, AnEventThatRecursIsNotARepeat) {
   EXPECT_NE(Result("When did I have a headache?", "1"), "none");
 }
 
+TEST_F(TimelineTest, ATextWithManyDatesLeavesRoomForOthers) {
+  Put("x", "Ann likes old maps", {{"at", InDays(-400)}});
+  for (int day = 1; day <= 250; ++day)
+    Import({{"_id", std::to_string(day)}, {"text", "Ann likes tea"}, {"at", InDays(-day)}});
+  EXPECT_EQ(Ids({{"query", "What does Ann like?"}, {"limit", 4}}), "123x");
+  EXPECT_EQ(Ids({{"query", "tea"}, {"limit", 4}}), "1234");
+  EXPECT_EQ(Ids({{"query", "When did Ann like it?"}, {"limit", 4}}), "1234");
+}
+
 TEST_F(TimelineTest, AFilterComparesImportedDatesAsDates) {
   const Value near = Value::Array({1, 0});
   const Value far = Value::Array({1, 1});
