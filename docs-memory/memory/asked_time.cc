@@ -142,6 +142,11 @@ AskedTime ReadAskedTime(std::string_view question, Cutoff present, const Calenda
   asked.is_past_tense = reader.is_past();
   asked.wants_earliest = reader.WantsEarliest();
   asked.present = present;
+  for (Cutoff* const cutoff : {&asked.first, &asked.last}) {
+    const int64_t day = calendar.DayOf(cutoff->ms + 1);
+    if (*cutoff != present && day != calendar.DayOf(cutoff->ms) && day * kDayMs <= cutoff->ms)
+      cutoff->next_day_ms = day * kDayMs;
+  }
   return asked;
 }
 

@@ -4,6 +4,7 @@
 #define LOCKSTEP_DOCS_MEMORY_MEMORY_ASKED_TIME_H_
 
 #include <cstdint>
+#include <optional>
 #include <string_view>
 
 #include "docs-memory/memory/calendar.h"
@@ -18,6 +19,9 @@ struct Cutoff final {
   int64_t ms = 0;
   // Clocks differ, so a fact that held when it was written may be dated this much later.
   int64_t slack_ms = 0;
+  // At the end of a day west of UTC: the next day's start in UTC. A fact with exactly that date was
+  // given as a bare day, so it has not begun.
+  std::optional<int64_t> next_day_ms = {};
 
   // By the store's clock, which may be any amount behind that of a writer.
   static Cutoff Present(int64_t now_ms) { return {now_ms, kEndOfTimeMs}; }

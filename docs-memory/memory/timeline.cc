@@ -79,6 +79,7 @@ bool Replaces(const std::optional<Memory>& other, const Memory& memory) {
 
 absl::StatusOr<bool> HasBegun(Fiber& fiber, const MemoryView& view, const Memory& memory,
                               Cutoff cutoff) {
+  if (memory.at_ms() == cutoff.next_day_ms) return false;
   const int64_t ahead_ms = memory.at_ms() - cutoff.ms;
   if (ahead_ms <= 0 || ahead_ms > cutoff.slack_ms) return ahead_ms <= 0;
   return HeldWhenWritten(fiber, view, memory);
@@ -112,7 +113,8 @@ absl::StatusOr<const Timeline::KeyFacts*> Timeline::FactsOf(Fiber& fiber, const 
   if (!is_new) return &facts;
   const auto narrow = [&](const std::optional<Memory>& newest,
                           Cutoff cutoff) -> absl::StatusOr<std::optional<Memory>> {
-    if (!newest || newest->at_ms() <= cutoff.ms) return newest;
+    if (!newest || (newest->at_ms() <= cutoff.ms && newest->at_ms() != cutoff.next_day_ms))
+      return newest;
     return FindNewest(fiber, view_, memory, cutoff);
   };
   ASSIGN_OR_RETURN(facts.newest, FindNewest(fiber, view_, memory, {kEndOfTimeMs}));

@@ -261,6 +261,11 @@ TEST_F(TimelineTest, EventsAndFactsHaveTheDaysOfTheUser) {
   PutCity("o", "Ann lives in Oslo", Day("2020-01-01"));
   PutCity("r", "Ann lives in Rome", Value::Date(ParseDate("2022-12-31T20:00-07:00")->ms));
   EXPECT_EQ(in_denver("Where did Ann live before 2023?"), "r");
+  PutCity("l", "Ann lives in Lima", Day("2024-01-01"));
+  EXPECT_EQ(in_denver("Where did Ann live in 2023?") +
+                in_denver("Where did Ann live before 2024?") +
+                in_denver("Where did Ann live on 1 January 2024?"),
+            "rrl");
   EXPECT_EQ(Code("recall", {{"timeZone", "Mars/Olympus"}}), "E_COMMAND");
 }
 
