@@ -136,8 +136,10 @@ class PeriodReader final {
 
   // "yesterday", "last week", "last Friday", "three months ago", "next year".
   bool ReadRelative() {
-    if (Word(0) == "yesterday") return AddUnitsAgo("day", 1);
-    if (Word(0) == "tomorrow") return AddUnitsAgo("day", -1);
+    if (Word(0) == "yesterday")
+      return AddUnitsAgo("day", Word(-2) == "day" && Word(-1) == "before" ? 2 : 1);
+    if (Word(0) == "tomorrow")
+      return AddUnitsAgo("day", Word(-2) == "day" && Word(-1) == "after" ? -2 : -1);
     // "The next day" follows some event, not today.
     if (Word(0) == "next" && Word(-1) != "the") return AddUnitsAgo(Word(1), -1);
     if (Word(0) == "ago") {

@@ -458,6 +458,8 @@ TEST(Periods, ReadsTheDatesThatTheManualLists) {
                                   {"in 2020", "2020-01-01+366"},
                                   {"last week", "2024-03-04+7"},
                                   {"last Friday", "2024-03-08+1"},
+                                  {"the day before yesterday", "2024-03-11+1"},
+                                  {"the day after tomorrow", "2024-03-15+1"},
                                   {"three months ago", "2023-12-01+31"},
                                   {"what did I do today", "2024-03-13+1"},
                                   {"what to cook today", ""},
