@@ -67,7 +67,7 @@ constexpr std::string_view kArgumentSchemas = R"({
   "limit": {"type": "integer", "minimum": 1, "maximum": 100,
     "description": "The most results to return; default 10"},
   "minScore": {"type": "number", "minimum": 0, "maximum": 1,
-    "description": "Drops weaker results; below 0.3 a memory is probably unrelated"},
+    "description": "Drops weaker results; 0.3 drops most unrelated memories, but also paraphrases"},
   "skip": {"type": "integer", "minimum": 0, "description": "Results to skip, for the next page"},
   "maxChars": {"type": "integer", "minimum": 1,
     "description": "The most characters in the whole answer; 8000 by default in recall and search"},

@@ -43,6 +43,8 @@ constexpr std::string_view kRelativeDateWords =
     "|after|afternoon|ago|before|day|days|evening|friday|happen|happened|last|monday|month|months"
     "|morning|next|night|saturday|since|sunday|thursday|today|tomorrow|tuesday|until|wednesday|week"
     "|weeks|year|years|yesterday|";
+constexpr std::string_view kCountWords = "|eight|five|four|nine|one|seven|six|ten|three|two|";
+constexpr std::string_view kOrderWords = "|earliest|first|last|latest|recent|recently|time|";
 
 // The visible postings of several terms, as if they were one term.
 Postings UnitePostings(const IndexSnapshot& snapshot, const std::vector<const Postings*>& lists) {
@@ -251,12 +253,23 @@ class Shortlister final {
     const Fraction weight = question.minor_keywords.contains(keyword) ? kMinorKeyword : kOne;
     const Postings derived = DerivedPostingsOf(keyword, exact);
     const size_t found = exact.size() + derived.size();
-    const bool is_topic = !HasDate() || !(is_date || IsListed(kRelativeDateWords, keyword));
+    const bool is_topic = !(is_date && HasDate()) && !IsAnsweredByDate(keyword);
     const int64_t rarity = is_topic ? ScaleUp(Rarity(index_, found), weight) : 0;
     asked_rarity_ += rarity;
     MatchTerm(exact, {index_, exact.size()}, weight, rarity, is_date);
     MatchTerm(derived, {index_, found}, ScaleUp(weight, kDerivedTerm),
               ScaleUp(rarity, kDerivedTerm), is_date);
+  }
+
+  // "Two days ago", "When did I last ...?"
+  bool IsAnsweredByDate(const std::string& keyword) const {
+    const Question& question = *request_.question;
+    if (question.asks_when && request_.asked.is_past_tense && IsListed(kOrderWords, keyword))
+      return true;
+    const bool is_count = IsListed(kCountWords, keyword) ||
+                          keyword.find_first_not_of("0123456789") == std::string::npos;
+    return HasDate() && (IsListed(kRelativeDateWords, keyword) ||
+                         (is_count && std::ranges::count(question.keywords, "ago") > 0));
   }
 
   bool HasDate() const {

@@ -92,6 +92,8 @@ TEST_F(MemoryTest, OneThresholdSeparatesAnswersFromStrayWords) {
   EXPECT_EQ(answer("How long is the Danube?") + answer("Who directed the film Alien?"), "");
   EXPECT_EQ(answer("How long is my commute?") + answer("What happened yesterday?"), "cy");
   EXPECT_EQ(Ids({{"query", "How long is the Danube?"}}), "w");
+  for (const char* query : {"When was the last time I saw a film?", "Which film one day ago?"})
+    EXPECT_EQ(Ids({{"query", query}, {"minScore", 0.7}, {"timeZone", "UTC"}}), "y") << query;
 }
 
 TEST_F(MemoryTest, TheStrongerEvidenceDecidesBetweenWordsAndVectors) {
