@@ -138,6 +138,35 @@ class Saver(StoreCase):
             self.assertTrue(written == {one.metadata["run_id"]: (one.checkpoint["channel_values"]["v"], one.pending_writes[0][2])
                                         for one in LockstepSaver(self.store).list(thread("t"))}, step)
 
+    def test_damaged_extents_are_refused_and_stop_no_other_thread(self):
+        records, refused = self.store.checkpoints, 0
+        for seed in range(80):
+            draw = random.Random(seed)
+            value = draw.randbytes(2000) * draw.choice([1, 40])
+            checkpoint = {**empty_checkpoint(), "channel_values": {"v": value}}
+            LockstepSaver(self.store).put(thread("t"), checkpoint, {}, {})
+            record = draw.choice(records.find({"thread": "t", "kind": draw.choice(["checkpoint", "chunk"])}, sort={"sizes": 1}).to_list())
+            part = record.get("entries", [record])[0]
+            field = draw.choice(["data", "sizes"] if part is record else ["extents", "height"])
+            if field == "height":
+                part[field] = draw.choice([-1, 0.5, 7, 1 << 30])
+            else:
+                # Another well-formed list would just be another value, so the length never fits.
+                part[field] = part[field][:draw.randrange(len(part[field])) | 1][:len(part[field]) - 1]
+                part[field] += b"" if field == "data" else draw.randbytes(2 * draw.randrange(20))
+            records.replace_one({"_id": record["_id"]}, record)
+            records.insert_one({"thread": None, "kind": "release", "ns": "blocks", "position": 0, "of": "t", "stage": 2, "pieces": []})
+            saver = LockstepSaver(self.store)
+            saver.put(thread("other"), empty_checkpoint(), {}, {})
+            try:
+                self.assertTrue(saver.get_tuple(thread("t")).checkpoint["channel_values"] == {"v": value}, seed)
+            except lockstep_docs.LockstepError as error:
+                self.assertEqual(error.code, "E_INCOMPLETE", seed)
+                refused += 1
+            self.assertTrue(saver.get_tuple(saver.put(thread("t"), checkpoint, {}, {})).checkpoint == checkpoint, seed)
+            saver.delete_thread("t")
+        self.assertGreater(refused, 40)
+
     def test_a_clock_that_goes_back_changes_no_history(self):
         def story(saver, hours):
             inner = single(lambda state: {"transcript": state.get("transcript", "") + "x"}).compile(checkpointer=True)

@@ -2,6 +2,7 @@
 // An entry stands for a value. It has the value's type, and either its data or the extents of blocks that make it up.
 import type { Document } from "bson";
 import { EXTENT_BYTES, KEY_BYTES } from "./chunking";
+import { LockstepError } from "./errors";
 import { type Block, Packer, Pool, sizeOf } from "./packing";
 import { digest, ignoreUnreadable, type Records } from "./records";
 import type { Shared, SortedOut } from "./releases";
@@ -15,20 +16,42 @@ const CACHE_THREADS = 256;
 const SEARCH_BYTES = 2048; // a write that adds more looks for them in the thread's last steps
 const RECENT_RECORDS = 24;
 const BLOCKS_PER_COMMAND = 128;
+const HEIGHT_MAX = 20; // each height has at most a third of the extents below it
+const VALUE_BYTES_MAX = 2 ** 32;
 
 const entriesOf = (records: Document[]): Document[] => records.flatMap(({ entries }) => entries ?? []).filter(({ extents }) => extents);
 const anchorOf = (thread: string): Document => ({ thread, kind: "piece", ns: ANCHOR, position: 0, key: ANCHOR, base: null });
 
-function extentsOf(listed: Buffer): { key: string; start: number; end: number }[] {
-  return Array.from({ length: listed.length / EXTENT_BYTES }, (_, index) => {
+function damaged(thread: string): LockstepError {
+  const message = `E_INCOMPLETE: a record of the thread "${thread}" is damaged`;
+  return new LockstepError({ code: "E_INCOMPLETE", message, advice: "continue from an earlier checkpoint, or delete the thread" });
+}
+
+function extentsOf(thread: string, listed: Buffer): { key: string; start: number; end: number }[] {
+  if (!listed.length || listed.length % EXTENT_BYTES) throw damaged(thread);
+  const extents = Array.from({ length: listed.length / EXTENT_BYTES }, (_, index) => {
     const at = index * EXTENT_BYTES + KEY_BYTES;
     return { key: listed.toString("hex", at - KEY_BYTES, at), start: listed.readUInt16LE(at), end: listed.readUInt16LE(at + 2) };
   });
+  if (extents.reduce((sum, { start, end }) => sum + end - start, 0) > VALUE_BYTES_MAX) throw damaged(thread);
+  return extents;
+}
+
+function heightOf(thread: string, { height }: Document): number {
+  if (!Number.isInteger(height) || height < 0 || height > HEIGHT_MAX) throw damaged(thread);
+  return height;
+}
+
+function sliceOf(thread: string, { data }: Block, start: number, end: number): string {
+  if (start >= end || end > data.length) throw damaged(thread);
+  return data.slice(start, end);
 }
 
 function blockOf({ _id: id, key, data, sizes: packed }: Document): Block {
   const bytes = Buffer.from(packed.value());
   const sizes = Array.from({ length: bytes.length / 2 }, (_, index) => bytes.readUInt16LE(2 * index));
+  // No new value builds on a damaged block.
+  if (sizes.reduce((sum, size) => sum + size, 0) !== data.length()) sizes.length = 0;
   return { key, data: Buffer.from(data.value()).toString("latin1"), sizes, id, witness: id };
 }
 
@@ -75,13 +98,13 @@ export class Blocks implements Shared {
     const isSynced = await this.records.isSynced();
     let data = Buffer.from(entry.extents.value());
     await this.withPool(thread, async (pool) => {
-      for (let height = entry.height; height >= 0; height--) {
-        const extents = extentsOf(data);
+      for (let height = heightOf(thread, entry); height >= 0; height--) {
+        const extents = extentsOf(thread, data);
         const keys = new Set(extents.map(({ key }) => key));
         // Sync may have deleted cached blocks. They must be restored while the history still has them.
         if (isSynced && !(await this.records.hasAll([...keys].flatMap((key) => pool.blocks.get(key)?.id ?? [])))) pool.clear();
         for (const key of await this.fetch(thread, pool, keys)) pool.add(blockOf(await this.records.recover(thread, key, deleted)));
-        data = Buffer.from(extents.map(({ key, start, end }) => (pool.blocks.get(key) as Block).data.slice(start, end)).join(""), "latin1");
+        data = Buffer.from(extents.map(({ key, start, end }) => sliceOf(thread, pool.blocks.get(key) as Block, start, end)).join(""), "latin1");
       }
       pool.needed = Math.max(pool.needed, data.length);
     });
@@ -135,11 +158,20 @@ export class Blocks implements Shared {
 
   /** The blocks that these entries use, and whether those are all: sync may not have delivered every list of extents yet. */
   private async reach(thread: string, pool: Pool, entries: Document[]): Promise<{ keys: Set<string>; isComplete: boolean }> {
+    return this.follow(thread, pool, entries).catch((error) => {
+      // Any thread's run may finish this one's releases, and must not fail for its damage.
+      if (!(error instanceof LockstepError && error.code === "E_INCOMPLETE")) throw error;
+      return { keys: new Set<string>(), isComplete: false };
+    });
+  }
+
+  private async follow(thread: string, pool: Pool, entries: Document[]): Promise<{ keys: Set<string>; isComplete: boolean }> {
     const reached = { keys: new Set<string>(), isComplete: true };
     let lists: Buffer[] = [];
-    for (let height = entries.reduce((most: number, entry) => Math.max(most, entry.height), 0); height >= 0; height--) {
+    for (let height = entries.reduce((most: number, entry) => Math.max(most, heightOf(thread, entry)), 0); height >= 0; height--) {
       const roots = entries.filter((entry) => entry.height === height).map(({ extents }) => Buffer.from(extents.value()));
-      const extents = [...new Map(lists.concat(roots).flatMap(extentsOf).map((one) => [`${one.key} ${one.start} ${one.end}`, one])).values()];
+      const all = lists.concat(roots).flatMap((listed) => extentsOf(thread, listed));
+      const extents = [...new Map(all.map((one) => [`${one.key} ${one.start} ${one.end}`, one])).values()];
       for (const { key } of extents) reached.keys.add(key);
       if (!height) break;
       const recovered = new Map<string, Block>();
@@ -148,7 +180,10 @@ export class Blocks implements Shared {
         if (record) recovered.set(key, blockOf(record));
         else reached.isComplete = false;
       }
-      lists = extents.map(({ key, start, end }) => Buffer.from((pool.blocks.get(key) ?? recovered.get(key))?.data.slice(start, end) ?? "", "latin1"));
+      lists = extents.flatMap(({ key, start, end }) => {
+        const block = pool.blocks.get(key) ?? recovered.get(key);
+        return block ? [Buffer.from(sliceOf(thread, block, start, end), "latin1")] : [];
+      });
     }
     return reached;
   }

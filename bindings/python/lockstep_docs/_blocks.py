@@ -23,6 +23,32 @@ _CACHE_THREADS = 256
 _SEARCH_BYTES = 2048  # a write that adds more looks for them in the thread's last steps
 _RECENT_RECORDS = 24
 _BLOCKS_PER_COMMAND = 128
+_HEIGHT_MAX = 20  # each height has at most a third of the extents below it
+_VALUE_BYTES_MAX = 1 << 32
+
+
+def _damaged(thread: str) -> LockstepError:
+    return LockstepError({"code": "E_INCOMPLETE", "message": f"E_INCOMPLETE: a record of the thread {thread!r} is damaged",
+                          "advice": "continue from an earlier checkpoint, or delete the thread"})
+
+
+def _extents_of(thread: str, listed: bytes | bytearray) -> list[tuple[bytes, int, int]]:
+    extents = [] if len(listed) % EXTENT.size else [(block, start, end) for block, start, end in EXTENT.iter_unpack(listed)]
+    if not 0 < sum(end - start for _, start, end in extents) <= _VALUE_BYTES_MAX:
+        raise _damaged(thread)
+    return extents
+
+
+def _height_of(thread: str, entry: Document) -> int:
+    if entry["height"] not in range(_HEIGHT_MAX + 1):
+        raise _damaged(thread)
+    return int(entry["height"])
+
+
+def _slice(thread: str, block: Block, start: int, end: int) -> bytearray:
+    if not start < end <= len(block.data):
+        raise _damaged(thread)
+    return block.data[start:end]
 
 
 def entries_of(records: Iterable[Document]) -> list[Document]:
@@ -31,7 +57,9 @@ def entries_of(records: Iterable[Document]) -> list[Document]:
 
 def _block_of(record: Document) -> Block:
     id = record.get("_id") or digest(record["thread"], record["key"])
-    sizes = struct.unpack(f"<{len(record['sizes']) // 2}H", record["sizes"])
+    sizes = struct.unpack_from(f"<{len(record['sizes']) // 2}H", record["sizes"])
+    if sum(sizes) != len(record["data"]):
+        sizes = ()  # so that no new value builds on a damaged block
     return Block(bytes.fromhex(record["key"]), bytearray(record["data"]), list(sizes), id, id)
 
 
@@ -76,15 +104,15 @@ class Blocks:
         deleted: list[Document] = []
         is_synced = self._records.is_synced()
         with self._pool(thread) as pool:
-            for _ in range(entry["height"] + 1):
-                extents = list(EXTENT.iter_unpack(data))
+            for _ in range(_height_of(thread, entry) + 1):
+                extents = _extents_of(thread, data)
                 keys = {key for key, _, _ in extents}
                 # Sync may have deleted cached blocks. They must be restored while the history still has them.
                 if is_synced and not self._records.has_all([pool.blocks[key].id for key in keys if key in pool.blocks]):
                     pool.clear()
                 for key in self._fetch(thread, pool, keys):
                     pool.add(_block_of(self._records.recover(thread, key.hex(), deleted)))
-                data = b"".join([pool.blocks[key].data[start:end] for key, start, end in extents])
+                data = b"".join([_slice(thread, pool.blocks[key], start, end) for key, start, end in extents])
             pool.needed = max(pool.needed, len(data))
         if deleted:
             self._records.restore(thread, record["key"], [self._anchor(thread), *deleted])
@@ -140,12 +168,21 @@ class Blocks:
 
     def _reach(self, thread: str, pool: Pool, entries: list[Document]) -> tuple[set[bytes], bool]:
         """The blocks that these entries use, and whether those are all: sync may not have delivered every list of extents yet."""
+        try:
+            return self._follow(thread, pool, entries)
+        except LockstepError as error:
+            # Any thread's run may finish this one's releases, and must not fail for its damage.
+            if error.code != "E_INCOMPLETE":
+                raise
+            return set(), False
+
+    def _follow(self, thread: str, pool: Pool, entries: list[Document]) -> tuple[set[bytes], bool]:
         keys: set[bytes] = set()
         lists: list[bytes | bytearray] = []
         is_complete = True
-        for height in range(max((entry["height"] for entry in entries), default=0), -1, -1):
+        for height in range(max((_height_of(thread, entry) for entry in entries), default=0), -1, -1):
             lists += [entry["extents"] for entry in entries if entry["height"] == height]
-            extents = {extent for listed in lists for extent in EXTENT.iter_unpack(listed)}
+            extents = {extent for listed in lists for extent in _extents_of(thread, listed)}
             level = {key for key, _, _ in extents}
             keys |= level
             if height:
@@ -155,7 +192,8 @@ class Blocks:
                         recovered[key] = _block_of(self._records.recover(thread, key.hex(), []))
                     except (Pruned, LockstepError):
                         is_complete = False
-                lists = [block.data[start:end] for key, start, end in extents if (block := pool.blocks.get(key) or recovered.get(key))]
+                lists = [_slice(thread, block, start, end) for key, start, end in extents
+                         if (block := pool.blocks.get(key) or recovered.get(key))]
         return keys, is_complete
 
     def keys(self, thread: str) -> set[str]:

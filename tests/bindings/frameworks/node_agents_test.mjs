@@ -1,6 +1,6 @@
 // Tests of the installed Node package: embedding functions, and the adapters inside of their frameworks. All models are fakes.
 import assert from "node:assert/strict";
-import { randomBytes } from "node:crypto";
+import { createHash, randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -169,6 +169,26 @@ test("a turn stores only what it adds in any shape", async (t) => {
     const added = (await storedBytes(store)) - before;
     assert.ok(added < 15_000, `${name}: ${added}`);
     assert.ok(contentOf((await graph().getState(chat)).values) === contentOf(state), name);
+  }
+});
+
+test("damaged extents are refused and stop no other thread", async (t) => {
+  const store = await fresh(t);
+  const records = store.collection("checkpoints");
+  for (let seed = 0; seed < 40; seed++) {
+    const noise = createHash("shake256", { outputLength: 2000 }).update(`${seed}`).digest();
+    const [thread, v] = [`t${seed}`, new Uint8Array(Buffer.concat(Array(noise[0] % 2 ? 1 : 40).fill(noise)))];
+    const put = (thread_id) => new LockstepSaver(store).put({ configurable: { thread_id } }, { ...lg.emptyCheckpoint(), channel_values: { v } }, {}, { v: 1 });
+    const config = await put(thread);
+    const [kind, $set] = [
+      ["checkpoint", { "entries.0.height": [-1, 0.5, 7, 1 << 30][noise[1] % 4] }],
+      ["checkpoint", { "entries.0.extents": noise.subarray(0, noise[1] % 33) }],
+      ["chunk", { data: noise.subarray(0, noise[1]) }],
+    ][seed % 3];
+    await records.updateMany({ thread, kind }, { $set });
+    await records.insertOne({ thread: null, kind: "release", ns: "blocks", position: 0, of: thread, stage: 2, pieces: [] });
+    await put(`other${seed}`);
+    await assert.rejects(new LockstepSaver(store).getTuple(config), { code: "E_INCOMPLETE" }, `seed ${seed}`);
   }
 });
 
