@@ -211,6 +211,12 @@ class Saver(StoreCase):
         saver.put(running, empty_checkpoint(), {"step": 2}, {})
         self.assertEqual([said(saver, fork) for fork in saver.forks(thread("t"))], [["b"]])
 
+    def test_a_copied_checkpoint_is_not_a_fork(self):
+        saver = LockstepSaver(self.store)
+        say(saver, "a")
+        chat_on(saver).update_state(saver.get_tuple(thread("t")).config, None, "__copy__")
+        self.assertEqual([said(saver), saver.forks(thread("t"))], [["a"], []])
+
     def test_any_edit_of_a_value_reads_back(self):
         self.check_edits(3)
         self.assertGreater(self.store.checkpoints.count_documents({"entries.height": {"$gt": 0}}), 10)

@@ -121,7 +121,7 @@ export class LockstepSaver extends BaseCheckpointSaver {
     const order = await this.heads.nextOrder(thread, ns, position, Boolean(continues));
     // Older packages take the position for the id.
     if (order !== position) Object.assign(record, this.layout === 3 ? { position: order, id: position } : { order });
-    if (isAfterLatest) record.afterLatest = true;
+    if (isAfterLatest && metadata?.source !== "fork") record.afterLatest = true; // LangGraph's name for a deliberate branch
     await this.blocks.write(thread, put.large, [...put.records, record], [], !this.hasExpiry);
     this.heads.wrote(record, position);
     return configOf(thread, ns, position);

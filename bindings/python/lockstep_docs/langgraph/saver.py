@@ -180,7 +180,7 @@ class LockstepSaver(BaseCheckpointSaver[str]):
                 record.update(payload=_refusal(3), metadata=_refusal(3), channels=ANCHOR_CHANNELS, body=state, about=about, entries=entries)
         if order != id:  # older packages take the position for the id
             record.update({"position": order, "id": id} if self._layout == 3 else {"order": order})
-        if is_after_latest:
+        if is_after_latest and metadata.get("source") != "fork":  # LangGraph's name for a deliberate branch
             record["afterLatest"] = True
         large = [entry for entry in record.get("entries", ()) if len(entry.get("data", b"")) > _inline_bytes(checkpoint)]
         self._blocks.write(thread, large, [*records, record], [], not self._has_expiry)
