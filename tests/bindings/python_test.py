@@ -254,6 +254,14 @@ class Collections(StoreCase):
         with mock.patch.dict("os.environ", TZ=zone.key):
             self.assertEqual([memory.recall(f"Who called on {day} 2024?")[0]["id"] for day in ("9 March", "1 June")], ["Bob", "1"])
 
+    def test_memory_keeps_a_bare_day_in_the_zone_of_the_user(self):
+        for zone in "America/Chicago", "-03:30", "-08", timezone(timedelta(hours=-5)), ZoneInfo("Asia/Tokyo"):
+            memory = self.store.memory(user=str(zone), time_zone=zone)
+            for day, name in enumerate(["Ann", "Bob", "Eve"], 1):
+                memory.remember(name + " called", at=datetime(2024, 6, day))
+            self.assertEqual(memory.recall("Who called on 2 June 2024?")[0]["text"], "Bob called")
+            self.assertEqual(len(memory.recall("called", as_of=datetime(2024, 6, 2))), 2)
+
     def test_a_local_model_finds_the_meaning(self):
         for text in "I am a vet", "I have a cat":
             self.store.memory().remember(text)

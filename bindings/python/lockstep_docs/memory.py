@@ -2,8 +2,9 @@
 
 import os
 from collections.abc import Iterable, Sequence
-from datetime import datetime, timedelta, tzinfo
+from datetime import datetime, time, timedelta, timezone, tzinfo
 from typing import Any
+from zoneinfo import ZoneInfo
 
 from ._commands import fields
 from ._connection import Connection, Document
@@ -20,6 +21,18 @@ def _zone_name(zone: str | tzinfo | None, now: object) -> str | None:
         return zone
     name = getattr(zone, "key", None) or getattr(zone, "zone", None)  # of zoneinfo, of pytz
     return name or (now if isinstance(now, datetime) else datetime.now()).astimezone(zone).strftime("%z")[:5]
+
+
+def _within_day(date: object, zone: str | tzinfo | None) -> object:
+    """Midnight without a zone is a bare day. West of UTC it would otherwise be the evening before."""
+    if not zone or not isinstance(date, datetime) or date.tzinfo or date.time() != time():
+        return date
+    name = str(_zone_name(zone, date.replace(tzinfo=timezone.utc)))
+    try:
+        local = datetime.strptime(name.ljust(5, "0"), "%z").tzinfo if name[0] in "+-" else ZoneInfo(name)
+    except (KeyError, ValueError):
+        raise ValueError(f"Python does not know the time zone {name!r}; correct it, or install the package tzdata") from None
+    return max(date.replace(tzinfo=timezone.utc), date.replace(tzinfo=local))
 
 
 class Memory:
@@ -42,6 +55,8 @@ class Memory:
         # Options often come from a model, which must not leave the scope.
         if fixed := named.keys() & {name, *self._scope}:
             raise TypeError(f"store.memory() has set {', '.join(sorted(fixed))}; call it again for another scope")
+        for field in named.keys() & {"at", "validUntil", "asOf", "now"}:
+            named[field] = _within_day(named[field], self._time_zone)
         return {name: self._collection, **named, **self._scope}
 
     def _run(self, name: str, /, **options: Any) -> Document:
