@@ -1,5 +1,6 @@
 #include "docs-memory/embedding/model_files.h"
 
+#include <algorithm>
 #include <filesystem>
 #include <fstream>
 #include <map>
@@ -27,10 +28,13 @@ absl::StatusOr<std::string> ReadModelFile(const fs::path& directory, const char*
     for (fs::directory_iterator file(folder, error); file != fs::directory_iterator();
          file.increment(error)) {
       const std::string name = file->path().filename();
-      if (name.ends_with(suffix) && name.find(part) != std::string::npos)
+      if (!name.starts_with('.') && name.ends_with(suffix) && name.find(part) != std::string::npos)
         found.push_back(file->path());
     }
   }
+  // Hugging Face saves tokenizer_config.json beside tokenizer.json.
+  const auto is_inexact = [&](const fs::path& one) { return one.filename() != part + suffix; };
+  if (!std::ranges::all_of(found, is_inexact)) std::erase_if(found, is_inexact);
   if (found.size() != 1) {
     return absl::InvalidArgumentError(absl::StrCat("found ", found.size(), " files named ",
                                                    part.empty() ? "" : "*", part, "*", suffix,

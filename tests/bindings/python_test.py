@@ -269,6 +269,8 @@ class Collections(StoreCase):
                    "job".ljust(7999) + "é vet": [0, 1, 0]}
         for dtype in "F16", "F32":
             model = write_model(self.directory + dtype, dtype)
+            for stray in "tokenizer_config.json", "weights/._toy.safetensors":
+                (model / stray).write_text("{}")
             reply = self.store.command({"embed": str(model), "texts": list(vectors)})
             self.assertEqual(reply["vectors"], [docs.Vector(one) for one in vectors.values()])
             best = self.store.memory(embedder=model).recall("My job?")[0]
