@@ -167,6 +167,19 @@ class Saver(StoreCase):
             saver.delete_thread("t")
         self.assertGreater(refused, 40)
 
+    def test_a_turn_during_pruning_keeps_the_blocks_that_it_reuses(self):
+        pruner, note = LockstepSaver(self.store), os.urandom(2000).hex()
+        graph, delete = single(lambda _: {}).compile(LockstepSaver(self.store)), pruner._blocks.delete
+        graph.invoke({"transcript": note}, thread("t"))
+        earlier = graph.get_state(thread("t")).config
+        graph.invoke({"transcript": "short"}, thread("t"))
+        graph = single(lambda _: {}).compile(LockstepSaver(self.store))
+        graph.get_state(earlier)
+        with mock.patch.object(pruner._blocks, "delete", lambda *keys: (graph.invoke({"transcript": note}, thread("t")), delete(*keys))):
+            pruner.prune(["t"])
+        self.store.without_history.insert_many(self.store.checkpoints.find().to_list())
+        self.assertEqual(LockstepSaver(self.store, "without_history").get(thread("t"))["channel_values"]["transcript"], note)
+
     def test_a_clock_that_goes_back_changes_no_history(self):
         def story(saver, hours):
             inner = single(lambda state: {"transcript": state.get("transcript", "") + "x"}).compile(checkpointer=True)

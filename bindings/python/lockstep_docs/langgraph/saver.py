@@ -320,6 +320,11 @@ class LockstepSaver(BaseCheckpointSaver[str]):
             keys |= self._blocks.keys(thread) - self._releases.released(BLOCKS, thread)
         unused, undecided = self._blocks.sort_out(thread, keys, set())
         self._releases.release(BLOCKS, thread, unused | undecided if has_grace else unused)
+        if unused and not has_grace and unused & self._blocks.used_by(thread, self._records.users(thread, "entries"))[0]:
+            # A run has reused some of them meanwhile. Reading restores them while the history still has them.
+            self._blocks.forget(thread)
+            for _ in self.list({"configurable": {"thread_id": thread}}):
+                pass
 
     def delete_for_runs(self, run_ids: Sequence[str]) -> None:
         query = {"kind": "checkpoint", "run": {"$in": [str(id) for id in run_ids]}}
