@@ -74,6 +74,19 @@ absl::StatusOr<int64_t> LeaseCopy::Ensure(Fiber& fiber, int64_t id) {
   return id;
 }
 
+absl::Status LeaseCopy::EnsureAll(Fiber& fiber) {
+  etcdserverpb::LeaseLeasesResponse living;
+  const absl::Status listed = source_.Call(fiber, "/etcdserverpb.Lease/LeaseLeases",
+                                           etcdserverpb::LeaseLeasesRequest(), living);
+  if (!absl::IsUnimplemented(listed)) RETURN_IF_ERROR(listed);
+  for (const etcdserverpb::LeaseStatus& lease : living.leases()) {
+    if (granted_.contains(lease.id()) || in_target_[lease.id()].was_revoked) continue;
+    RETURN_IF_ERROR(Ensure(fiber, lease.id()).status());
+    if (IsDue(fiber.now())) RETURN_IF_ERROR(Renew(fiber));
+  }
+  return absl::OkStatus();
+}
+
 std::vector<int64_t> LeaseCopy::Stale(MonoTime now) const {
   std::vector<int64_t> ids;
   for (const auto& [id, lease] : granted_) {
@@ -159,7 +172,10 @@ absl::Status LeaseCopy::Renew(Fiber& fiber, bool is_last) {
   if (stale.empty()) return absl::OkStatus();
   client::Stream stream(target_.connection(), "/etcdserverpb.Lease/LeaseKeepAlive");
   // Whatever fails here is tried again by the next call: a lease outlives several of them.
-  if (!stream.Open(fiber, fiber.now() + SteadyClient::kAnswerTimeout).ok()) return absl::OkStatus();
+  if (!stream.Open(fiber, fiber.now() + SteadyClient::kAnswerTimeout).ok()) {
+    ++failed_renewals_;
+    return absl::OkStatus();
+  }
   for (size_t sent = 0, answered = 0; answered < stale.size(); ++answered) {
     for (; sent < stale.size() && sent < answered + kTogether(); ++sent) {
       etcdserverpb::LeaseKeepAliveRequest renewal;
@@ -172,6 +188,7 @@ absl::Status LeaseCopy::Renew(Fiber& fiber, bool is_last) {
     if (!stream.Read(fiber, message, fiber.now() + kRenewalTimeout) ||
         !answer.ParseFromString(message)) {
       stream.Close().IgnoreError();
+      ++failed_renewals_;
       return absl::OkStatus();
     }
     if (answer.ttl() > 0) {
@@ -181,6 +198,7 @@ absl::Status LeaseCopy::Renew(Fiber& fiber, bool is_last) {
       // If it has expired in the target, the last comparison brings its keys back.
       in_target_[answer.id()].NoteEnded(fiber.now());
       granted_.erase(answer.id());
+      ++failed_renewals_;
     }
   }
   return absl::OkStatus();

@@ -30,6 +30,8 @@ class LeaseCopy final {
   // What a key with that lease gets in the target, where it is granted if need be: the same, or 0
   // if it has ended meanwhile, or if the target knows no leases.
   absl::StatusOr<int64_t> Ensure(Fiber& fiber, int64_t id);
+  // Grants the source's other leases, such as those of idle sessions. REQUIRES: as for Renew.
+  absl::Status EnsureAll(Fiber& fiber);
 
   // Whether it is time to call Renew: every few seconds, whatever else goes on.
   bool IsDue(MonoTime now) const;
@@ -37,6 +39,8 @@ class LeaseCopy final {
   // no write that needs a lease of Ensure is still to be sent. A lease that nobody renews in the
   // source is left to run down too, except in the last call.
   absl::Status Renew(Fiber& fiber, bool is_last = false);
+  // Grows whenever Renew gets no answer, or finds that a lease has ended in the target.
+  uint64_t failed_renewals() const { return failed_renewals_; }
 
   // FAILED_PRECONDITION if an id was reused, so that the target has a shorter TTL than the source.
   absl::Status CheckTtls(Fiber& fiber);
@@ -84,6 +88,7 @@ class LeaseCopy final {
   MonoTime looked_;                        // when Renew was called last
   std::map<int64_t, InTarget> in_target_;  // by id; outlives Forget
   LeaseExpiry expiry_{source_, target_};
+  uint64_t failed_renewals_ = 0;
   bool is_unsupported_ = false;
 };
 

@@ -15,6 +15,7 @@ namespace {
 constexpr Duration kSayPause = Seconds(2);
 constexpr Duration kRewatchPause = Seconds(1);
 constexpr int64_t kRevisionStep = 1'000'000'000;
+constexpr int kLastComparisonsMax = 5;
 
 // All keys of a cluster in their order.
 class KeyReader final {
@@ -249,7 +250,8 @@ void LiveCopy::NoteLostLease() {
 
 absl::Status LiveCopy::Run(Fiber& fiber, fiber::Event& stopped) {
   if (!keys_.has_begun()) RETURN_IF_ERROR(CountTarget(fiber).status());
-  for (;;) {
+  for (int last_comparisons = 0;;) {
+    const uint64_t failed_renewals = leases_.failed_renewals();
     const absl::StatusOr<Compared> copied = MakeEqual(fiber);
     if (absl::IsOutOfRange(copied.status())) {
       say_("the source was compacted while it was read: once more");
@@ -260,8 +262,18 @@ absl::Status LiveCopy::Run(Fiber& fiber, fiber::Event& stopped) {
       continue;
     }
     RETURN_IF_ERROR(copied.status());
-    if (stopped.is_set() && copied->put + copied->deleted == 0) {
+    const bool is_last = stopped.is_set() && copied->put + copied->deleted == 0;
+    RETURN_IF_ERROR(leases_.EnsureAll(fiber));
+    if (is_last) {
       RETURN_IF_ERROR(leases_.Renew(fiber, /*is_last=*/true));
+      // Keys that were equal may have expired since.
+      if (leases_.failed_renewals() != failed_renewals) {
+        if (++last_comparisons < kLastComparisonsMax) continue;
+        return absl::UnavailableError(
+            absl::StrCat("cannot keep the leases alive in ", target_.name(),
+                         ", so keys may be missing. Run `lockstep doctor` there, then import again "
+                         "with --replace"));
+      }
       if (copied->orphaned > 0) {
         say_(absl::StrCat(copied->orphaned,
                           " key(s) have expired in the source. The target keeps them until their "

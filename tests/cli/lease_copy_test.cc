@@ -117,6 +117,7 @@ TEST_F(LeaseCopyTest, GrantsAgainWhatHasEndedInTheTarget) {
     EXPECT_EQ(copy.Ensure(fiber, 5).value(), 5);
     EXPECT_TRUE(copy.Renew(fiber).ok());
     EXPECT_EQ(TakeAsked(), (Asked{"grant 5", "renew 5"}));
+    EXPECT_EQ(copy.failed_renewals(), 1U);
     EXPECT_EQ(copy.Ensure(fiber, 5).value(), 5);
     EXPECT_EQ(TakeAsked(), Asked{"grant 5"});
   });

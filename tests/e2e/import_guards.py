@@ -115,6 +115,28 @@ def an_equal_write_and_a_revoke_are_kept_but_an_expiry_is_repaired(tools, direct
         check(holds(target, equal="v", held="v"), "the copy is wrong")
 
 
+def leases_without_keys_are_copied_even_after_an_expiry(tools, directory):
+    with serving(tools.serve, directory, "old") as source, serving(tools.serve, directory, "new") as target:
+        def renew():
+            return run([tools.lockstep, "lease", "keep-alive", "--once", "1", "--endpoints", source.client]).returncode == 0
+
+        def copied():
+            return {one["ID"] for one in must(target, "lease/leases").get("leases", [])}
+
+        must(source, "lease/grant", ID=1, TTL=5)
+        with importing(tools, source, target) as process:
+            wait_until("the copy", lambda: renew() and copied())
+            await_copy(process)
+            process.send_signal(signal.SIGSTOP)
+            wait_until("the expiry", lambda: renew() and not copied())
+            must(source, "lease/grant", ID=2, TTL=600)
+            process.send_signal(signal.SIGINT)
+            process.send_signal(signal.SIGCONT)
+            wait_until("the end", lambda: renew() and process.poll() is not None)
+            check_end(process, 0, "keys are equal")
+        check(copied() == {"1", "2"}, "a lease is missing")
+
+
 def a_reused_lease_id_does_not_shorten_the_life_of_keys(tools, directory):
     with serving(tools.serve, directory, "old") as source, serving(tools.serve, directory, "new") as target:
         lease_key(source, "a", 1, 300)
@@ -245,5 +267,5 @@ def a_restore_is_told_from_a_compaction(tools, directory):
 if __name__ == "__main__":
     main([writes_of_a_client_that_moved_early_are_kept, keys_behind_a_login_are_not_copied_into_the_open,
           keys_behind_a_certificate_are_not_copied_into_the_open, the_copy_outlives_a_source_that_returns_without_its_data,
-          the_lock_of_a_holder_that_moved_is_kept, a_restore_is_told_from_a_compaction,
+          the_lock_of_a_holder_that_moved_is_kept, a_restore_is_told_from_a_compaction, leases_without_keys_are_copied_even_after_an_expiry,
           an_equal_write_and_a_revoke_are_kept_but_an_expiry_is_repaired, a_reused_lease_id_does_not_shorten_the_life_of_keys])
