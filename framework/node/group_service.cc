@@ -86,11 +86,14 @@ void AddGroupService(edge::GrpcRegistry& registry, GroupClient& client, runtime:
     registry.AddUnary(method, [&client, forecast](Fiber& fiber, const edge::GrpcRequest& request,
                                                   std::string* response) {
       const std::string_view command(request.message.data(), request.message.size());
-      if (forecast->bytes() > 0 && request.room.ReserveForWrite(fiber, forecast->bytes()) == 0)
-        return request.room.Busy();
-      absl::StatusOr<std::string> result = ProposeForCall(fiber, request, client, command);
-      if (result.ok()) forecast->Note(result->size());
-      return Respond(std::move(result), response);
+      const auto propose = [&]() -> absl::StatusOr<std::string> {
+        if (forecast->bytes() > 0 && request.room.ReserveForWrite(fiber, forecast->bytes()) == 0)
+          return absl::ResourceExhaustedError(request.room.Busy().message);
+        absl::StatusOr<std::string> result = ProposeForCall(fiber, request, client, command);
+        if (result.ok()) forecast->Note(result->size());
+        return result;
+      };
+      return Respond(forecast->Admit(fiber, QuorumDeadline(fiber, request), propose), response);
     });
   }
   registry.AddUnary(edge::kGroupQuery, [&client](Fiber& fiber, const edge::GrpcRequest& request,

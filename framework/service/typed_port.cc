@@ -249,12 +249,16 @@ class TypedPort final {
     const uint32_t slot = admitted.slot;
     GroupCall& call = admitted.call;
     call.may_wait = true;
-    const size_t reserved = forecast.bytes();
-    if (reserved > 0 && request.room.ReserveForWrite(fiber, reserved) == 0)
-      return absl::ResourceExhaustedError(request.room.Busy().message);
-    Result first = Run(fiber, request, slot, call);
+    size_t reserved = 0;
+    Result first = forecast.Admit(fiber, replica::QuorumDeadline(fiber, request), [&]() -> Result {
+      reserved = forecast.bytes();
+      if (reserved > 0 && request.room.ReserveForWrite(fiber, reserved) == 0)
+        return absl::ResourceExhaustedError(request.room.Busy().message);
+      Result ran = Run(fiber, request, slot, call);
+      if (ran.ok() && !IsWaitingResult(*ran)) forecast.Note(ran->size());
+      return ran;
+    });
     const bool waits = first.ok() && IsWaitingResult(*first);
-    if (first.ok() && !waits) forecast.Note(first->size());
     // The command that ends the wait may need the room.
     if (waits && reserved > 0) request.room.ReserveForWrite(fiber, 1);
     Result result = WaitOut(fiber, request, slot, std::move(first), [&] {

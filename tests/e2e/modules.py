@@ -100,6 +100,11 @@ def large_results_of_many_commands_take_little_memory(tools, directory):
             connection.finish([connection.send("Group/Propose", b"~" * 10_000, "lockstep")])
         connection.finish([connection.send("Group/Propose", b"x", "lockstep") for _ in range(300)], 250_000)
         check_peak(node, 150)
+        # A new process has seen no result yet.
+        node.kill()
+        connection = Connection(start(tools, cluster))
+        connection.finish([connection.send("Group/Propose", b"x", "lockstep") for _ in range(300)], 250_000)
+        check_peak(node, 150)
 
 
 if __name__ == "__main__":
