@@ -1,12 +1,35 @@
 #include "kv/state/mvcc/response_bound.h"
 
 #include <cstdint>
+#include <iterator>
 
+#include "framework/base/status_macros.h"
 #include "kv/proto/rpc.pb.h"
 #include "kv/state/mvcc/key_codec.h"
 #include "kv/state/mvcc/range.h"
 
 namespace lockstep::kv {
+namespace {
+
+// REQUIRES: `inner` does not begin before `outer`.
+bool CoversKeyRange(const KeyRange& outer, const KeyRange& inner) {
+  if (outer.is_unbounded() || inner.is_point()) return outer.EndsAfter(inner.begin());
+  return !outer.is_point() && !inner.is_unbounded() && inner.end() <= outer.end();
+}
+
+}  // namespace
+
+bool ResponseBound::IsDeleted(const KeyRange& range) const {
+  const auto next = deleted_.upper_bound(range.begin());
+  return next != deleted_.begin() && CoversKeyRange(std::prev(next)->second, range);
+}
+
+void ResponseBound::NoteDeleted(const KeyRange& range) {
+  if (!range.EndsAfter(range.begin()) || IsDeleted(range)) return;
+  auto next = deleted_.lower_bound(range.begin());
+  while (next != deleted_.end() && CoversKeyRange(range, next->second)) next = deleted_.erase(next);
+  deleted_.emplace(range.begin(), range);
+}
 
 absl::Status ResponseBound::Add(Fiber& fiber, const etcdserverpb::RequestOp& op) {
   if (op.has_request_put()) return Add(fiber, op.request_put());
@@ -21,11 +44,13 @@ absl::Status ResponseBound::Add(Fiber& fiber, const etcdserverpb::PutRequest& pu
 }
 
 absl::Status ResponseBound::Add(Fiber& fiber, const etcdserverpb::DeleteRangeRequest& deletion) {
-  has_deleted_ = true;
-  if (!deletion.prev_kv()) return absl::OkStatus();
-  // As in etcd, the check for overlapping writes lets some deletions follow a put of their key.
-  AddPuts(fiber, deletion.key(), deletion.range_end(), /*keys_only=*/false);
-  return AddPrevious(fiber, deletion.key(), deletion.range_end());
+  if (deletion.prev_kv()) {
+    // As in etcd, the check for overlapping writes lets some deletions follow a put of their key.
+    AddPuts(fiber, deletion.key(), deletion.range_end(), /*keys_only=*/false);
+    RETURN_IF_ERROR(AddPrevious(fiber, deletion.key(), deletion.range_end()));
+  }
+  NoteDeleted(KeyRange(deletion.key(), deletion.range_end()));
+  return absl::OkStatus();
 }
 
 void ResponseBound::AddPuts(Fiber& fiber, std::string_view key, std::string_view range_end,
@@ -53,7 +78,7 @@ absl::Status ResponseBound::AddRange(Fiber& fiber, const etcdserverpb::RangeRequ
   AddPuts(fiber, range.key(), range.range_end(), range.keys_only());
   if (!has_kept_value_) {
     const bool may_lose_keys =
-        has_deleted_ || (!put_value_bytes_.empty() && range.max_mod_revision() != 0);
+        !deleted_.empty() || (!put_value_bytes_.empty() && range.max_mod_revision() != 0);
     return AddStored(fiber, range, !may_lose_keys && !NeedsSorting(range));
   }
   // A put that keeps its value gives it a new revision.
@@ -73,6 +98,8 @@ absl::Status ResponseBound::AddStored(Fiber& fiber, const etcdserverpb::RangeReq
   size_t sum = 0;
   size_t largest = 0;
   const auto add = [&](std::string_view key, const Record& record) -> absl::StatusOr<bool> {
+    if (range.revision() <= 0 && IsDeleted(KeyRange(key, "")) && !put_value_bytes_.contains(key))
+      return true;
     const size_t bytes = ObjectBytes(key, "") + (range.keys_only() ? 0 : record.value_bytes());
     keys = std::min(keys + 1, limit);
     sum += bytes;

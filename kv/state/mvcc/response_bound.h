@@ -13,6 +13,7 @@
 #include "absl/status/status.h"
 #include "framework/machine/ordered_store.h"
 #include "kv/state/mvcc/head.h"
+#include "kv/state/mvcc/key_codec.h"
 #include "kv/state/mvcc/scan_pacer.h"
 
 namespace etcdserverpb {
@@ -41,6 +42,8 @@ class ResponseBound final {
   bool is_over_cap() const { return bytes_ > cap_; }
 
  private:
+  void NoteDeleted(const KeyRange& range);
+  bool IsDeleted(const KeyRange& range) const;
   absl::Status AddRange(Fiber& fiber, const etcdserverpb::RangeRequest& range);
   void AddPuts(Fiber& fiber, std::string_view key, std::string_view range_end, bool keys_only);
   absl::Status AddPrevious(Fiber& fiber, std::string_view key, std::string_view range_end);
@@ -55,7 +58,7 @@ class ResponseBound final {
   // Of the operations so far, which later ranges see.
   absl::btree_map<std::string_view, size_t> put_value_bytes_;  // by key
   bool has_kept_value_ = false;
-  bool has_deleted_ = false;
+  absl::btree_map<std::string_view, KeyRange> deleted_;  // by first key; none covers another
   ScanPacer pacer_;
 };
 

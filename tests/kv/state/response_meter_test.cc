@@ -121,6 +121,15 @@ TEST(CappedWrite, CountsOnlyWhatItsRangesCanReturn) {
   etcdserverpb::RequestOp touch = PutOp("k10", "");
   touch.mutable_request_put()->set_ignore_value(true);
   EXPECT_FALSE(fits({touch, changed, changed, changed}));
+
+  const etcdserverpb::RequestOp all = AllMeteredKeys();
+  EXPECT_TRUE(fits({DeleteOp("k20"), DeleteOp("k", "l"), DeleteOp("k30"), all}));
+  EXPECT_TRUE(fits({DeleteOp("k2", "l"), DeleteOp("k", "k3"), all}));
+  EXPECT_FALSE(fits({DeleteOp("k", "k3"), all}));
+  EXPECT_FALSE(fits({all, DeleteOp("k", "l")}));
+  etcdserverpb::RequestOp earlier = all;
+  earlier.mutable_request_range()->set_revision(41);
+  EXPECT_FALSE(fits({DeleteOp("k", "l"), earlier}));
 }
 
 TEST(CappedWrite, IsAppliedAsByOlderMembersUntilTheVersionIsAgreed) {
