@@ -88,6 +88,12 @@ class Replica::DutyContext final : public machine::LeaderContext {
   DutyContext(Replica& replica, raft::Term term) : replica_(replica), term_(term) {}
   absl::StatusOr<std::string> Propose(Fiber& fiber, std::string command,
                                       MonoTime deadline) override {
+    // Clients cannot renew anything here, so a duty must see an outage and expire nothing.
+    if (replica_.founding_->gives_way()) {
+      constexpr Duration kRefusalPause = Milliseconds(100);  // a duty may retry at once
+      fiber.SleepFor(kRefusalPause);
+      return absl::UnavailableError("this node gives way to a second cluster");
+    }
     return replica_.Propose(fiber, std::move(command), deadline, machine::Purpose::kUpkeep);
   }
   bool IsTimeAhead() override { return replica_.ReadTime().is_ahead(); }

@@ -10,6 +10,7 @@ import os
 import re
 import shlex
 import signal
+import time
 
 import large_results as kv
 from backup import member_flags
@@ -118,6 +119,31 @@ def restart_stale(tools: Tools, *nodes: Node) -> None:
         node.kill()
         node.start()
     tools.await_leader(nodes)
+
+
+def leases_do_not_expire_on_a_stale_side(tools: Tools, directory: str) -> None:
+    with Cluster(tools.serve, 3, directory) as cluster:
+        forced, *stale = cluster.nodes
+        bring_up(*cluster.nodes)
+        kv.must(forced, "lease/grant", ID=1, TTL=8)
+        kv.must(forced, "kv/put", key=kv.encode("a"), lease=1)
+        for node in stale:
+            await_keys(tools, node, "a")
+        for node in stale:
+            node.kill()
+        forced.terminate()
+        force(forced)
+        write(tools, forced, "x")
+        for node in stale:
+            node.start()
+        restart_stale(tools, *stale)
+        forced.kill()
+        time.sleep(12)
+        await_keys(tools, stale[0], "a")
+        for node in stale:
+            os.remove(node.data_dir + "/shard-0/GAVE_WAY")
+        wait_until("the expiry on the chosen side",
+                   lambda: not must(tools, "get", "a", "--consistency=s", "--endpoints", stale[0].client).strip(), 60)
 
 
 def two_empty_members_are_another_cluster(tools: Tools, directory: str) -> None:
@@ -318,7 +344,8 @@ def an_upgraded_cluster_keeps_its_id(tools: Tools, directory: str) -> None:
             check(cluster_id(tools, node) == before, "the upgrade has changed the id")
 
 
-main([two_empty_members_are_another_cluster, a_forced_member_does_not_end_the_majority, a_returning_majority_does_not_end_the_forced_member,
+main([leases_do_not_expire_on_a_stale_side,
+      two_empty_members_are_another_cluster, a_forced_member_does_not_end_the_majority, a_returning_majority_does_not_end_the_forced_member,
       two_forced_members_find_each_other, restored_members_outlast_a_leftover, an_upgraded_cluster_keeps_its_id,
       a_stale_side_serves_on_no_thread_until_it_is_chosen, members_can_be_restored_one_at_a_time,
       *([an_older_majority_ends_only_if_the_forced_member_has_written] if PREVIOUS else [])])
