@@ -63,6 +63,19 @@ bool IsTrimmedRow(std::string_view row) {
   return row.size() > kHashBytes && row.substr(kHashBytes) == TrimmedRecord();
 }
 
+bool NeedsAdminPermission(std::string_view record) {
+  Fields fields(record);
+  const std::string action = fields.StringOr("action", "");
+  if (action != "catalog") return action == "erase" || action == "schema" || action == "filter";
+  const Value changes = fields.Any("changes");
+  ElementReader reader(changes.ref());
+  for (Element change; reader.Next(&change);) {
+    // A definition without an index name is a policy.
+    if (Fields(change.value.bytes).StringOr("id", "").empty()) return true;
+  }
+  return false;
+}
+
 void AppendChange(Writer& writer, const AuditedChange& change) {
   writer.AppendString("coll", change.collection);
   writer.Append("id", change.id);
@@ -152,7 +165,7 @@ std::optional<std::string> SpaceThatCaused(std::string_view row) {
   const std::string code = fields.StringOr("code", "");
   if (code == "E_FORBIDDEN" || code == "E_TENANT" || code == "E_PARSE") return "";
   std::string space = fields.StringOr("ns", "");
-  if (space.empty()) return std::nullopt;
+  if (space.empty() || NeedsAdminPermission(row.substr(kHashBytes))) return std::nullopt;
   return space;
 }
 
