@@ -9,6 +9,7 @@
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/hub/hub_merge.h"
 #include "docs-memory/hub/mutants.h"
+#include "docs-memory/hub/tombstone_marks.h"
 #include "docs-memory/store/bookkeeping.h"
 #include "docs-memory/store/catalog.h"
 #include "docs-memory/store/merge_request.h"
@@ -306,6 +307,11 @@ absl::StatusOr<std::string> HubPush::LatenessOf(Fiber& fiber, const PushChange& 
   if (!may_be_deleted && !may_be_forgotten) return std::string();
   ASSIGN_OR_RETURN(const bool has_copies, HasCopies(fiber, rev));
   if (!has_copies) return std::string();
+  if (!may_be_forgotten && document.grave.ms != kRevisionMsMax) {
+    ASSIGN_OR_RETURN(const bool may_repeat,
+                     MayHaveDroppedTombstone(fiber, store_, KeyOfDocument(change), rev));
+    if (!may_repeat) return std::string();
+  }
   return std::string(may_be_deleted ? kDeleted : kForgotten);
 }
 

@@ -6,6 +6,7 @@
 
 #include "docs-memory/hub/hub_receipt.h"
 #include "docs-memory/hub/mutants.h"
+#include "docs-memory/hub/tombstone_marks.h"
 #include "docs-memory/store/bookkeeping.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
@@ -158,6 +159,7 @@ absl::Status HubRetention::PurgeScope(Fiber& fiber, const std::string& scope) {
     ASSIGN_OR_RETURN(const HubDocument document,
                      changes_.DropTombstone(fiber, scope, sequence, *counts));
     const Revision rev = document.heads.winner()->rev;
+    RETURN_IF_ERROR(NoteUnmarkedTombstone(fiber, store_, scope, rev));
     audited_[scope].push_back({document.collection, document.id, rev, "purge", "", ""});
     ++outcome_.purged;
   }

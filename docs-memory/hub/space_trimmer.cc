@@ -7,6 +7,7 @@
 #include "docs-memory/hub/hub_audit.h"
 #include "docs-memory/hub/hub_change.h"
 #include "docs-memory/hub/hub_keys.h"
+#include "docs-memory/hub/tombstone_marks.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
@@ -64,9 +65,13 @@ absl::Status TrimTombstone(Fiber& fiber, machine::StoreTransaction& store, const
   const std::string scope = ScopeOfKey(key);
   ASSIGN_OR_RETURN(HubScope counts, ReadScope(fiber, store, scope));
   HubChanges changes(store, HubPolicy(), 0);
-  RETURN_IF_ERROR(changes.DropTombstone(fiber, scope, SequenceOfGrave(key), counts).status());
+  const Revision grave = counts.grave;
+  ASSIGN_OR_RETURN(const machine::Row row,
+                   ReadTombstone(fiber, store, scope, SequenceOfGrave(key)));
+  ASSIGN_OR_RETURN(const HubDocument document,
+                   changes.DropTombstone(fiber, scope, SequenceOfGrave(key), counts));
   store.Put(Column::kPrimary, ScopeKey(scope), EncodeHubScope(counts));
-  return absl::OkStatus();
+  return MarkTombstone(fiber, store, row.key, document.heads.winner()->rev, grave);
 }
 
 absl::StatusOr<TrimCharge> ChargeAuditRow(Fiber&, const machine::StoreView&,
@@ -75,8 +80,7 @@ absl::StatusOr<TrimCharge> ChargeAuditRow(Fiber&, const machine::StoreView&,
   return TrimCharge{space ? ScopeOf(TenantOf(row.key.substr(1)), *space) : ""};
 }
 
-absl::StatusOr<TrimCharge> ChargeRefusal(Fiber&, const machine::StoreView&,
-                                         const machine::Row& row) {
+absl::StatusOr<TrimCharge> ChargeMark(Fiber&, const machine::StoreView&, const machine::Row& row) {
   return TrimCharge{ScopeOfKey(row.key)};
 }
 
@@ -93,12 +97,13 @@ struct TrimKind final {
   decltype(&TrimVersion) trim;
 };
 
-constexpr std::array<TrimKind, 4> kTrimKinds = {{
+constexpr std::array<TrimKind, 5> kTrimKinds = {{
     {Column::kIndex, kReplacedPrefix, 0, ChargeVersion, TrimVersion},
     {Column::kIndex, kGravePrefix, 0, ChargeTombstone, TrimTombstone},
     {Column::kHistory, kHubAuditPrefix, uint64_t{16} * 1024, ChargeAuditRow, TrimAuditRow},
     // A mark must outlast a whole push, which its store has yet to hear of.
-    {Column::kPrimary, kRefusedPrefix, uint64_t{512} * 1024, ChargeRefusal, TrimRefusal},
+    {Column::kPrimary, kRefusedPrefix, uint64_t{512} * 1024, ChargeMark, TrimRefusal},
+    {Column::kIndex, kTombstoneMarkPrefix, uint64_t{512} * 1024, ChargeMark, TrimTombstoneMark},
 }};
 
 // An entry stays if something else removes its row, so `bytes_` is an upper bound.
@@ -189,17 +194,18 @@ absl::Status SpaceTrimmer::Trim(Fiber& fiber, std::optional<uint64_t> limit) {
     if (!charge.scope.empty())
       added[{charge.scope, kind}].emplace_back(key, key.size() + value->size() + charge.bytes);
   }
+  SpaceTrimmer marks(store_);  // those that trimmed tombstones leave
   for (const auto& [owner, rows] : added) {
     // The sweep of an erased user may be past the queues.
     ASSIGN_OR_RETURN(const auto erased,
                      store_.Get(fiber, Column::kPrimary, ErasedUserKey(owner.first)));
     if (erased) continue;
-    TrimQueue queue(store_, kTrimKinds[owner.second], owner.first);
+    TrimQueue queue(marks, kTrimKinds[owner.second], owner.first);
     RETURN_IF_ERROR(queue.Load(fiber));
     for (const auto& [key, bytes] : rows) queue.Add(key, bytes);
     RETURN_IF_ERROR(queue.TrimAndSave(fiber, quota));
   }
-  return absl::OkStatus();
+  return marks.Trim(fiber, quota);
 }
 
 }  // namespace lockstep::docs

@@ -13,6 +13,7 @@
 #include "docs-memory/hub/space_trimmer.h"
 #include "docs-memory/hub/suspended_tokens.h"
 #include "docs-memory/hub/token.h"
+#include "docs-memory/hub/tombstone_marks.h"
 #include "docs-memory/store/record.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
@@ -50,7 +51,9 @@ std::vector<SweepPhase> SweepPhasesOf(const std::string& scope) {
                                  DefinitionPrefix(scope), HubReceiptKey(scope, "")})
     phases.push_back({Swept::kRow, Column::kPrimary, key.substr(0, 1 + scope.size())});
   phases.push_back({Swept::kAuditRecord, Column::kHistory, HubAuditPrefix(TenantOf(scope))});
-  phases.push_back({Swept::kRow, Column::kIndex, TrimQueuePrefix(scope)});
+  for (const std::string& prefix : {TrimQueuePrefix(scope), UnmarkedTombstoneKey(scope),
+                                    std::string(kTombstoneMarkPrefix) + scope})
+    phases.push_back({Swept::kRow, Column::kIndex, prefix});
   return phases;
 }
 

@@ -458,6 +458,24 @@ def trimming_spares_the_edits_of_a_restored_device(tools, directory):
         check("edited" in phone.docs("find", "notes", "{}"), "the edit is lost")
 
 
+def a_restored_device_keeps_new_inserts_and_revives_none(tools, directory):
+    with users_hub(tools, 1, directory, "--namespace-space-limit", "50000") as (hub, login):
+        api, bob = Api(hub), login.token("bob")
+        phone = Device(hub, directory, "phone", "bob", bob)
+        phone.sync()
+        phone.put(_id="queued in both")
+        copy = shutil.copytree(phone.path, phone.path + "-copy")
+        phone.sync()
+        phone.docs("delete", "notes", '{"_id": "queued in both"}')
+        phone.sync()
+        phone.path = copy
+        phone.put(_id="offline")
+        push_out_tombstones(api, bob)
+        run(phone.sync_command())  # may report the repeated insert
+        phone.sync()
+        same([phone.ids(), len(api.documents("notes", bob))], [["offline"], 1])
+
+
 def a_purge_needs_no_tombstone(tools, directory):
     secret = secrets.token_hex(12)
     with users_hub(tools, 1, directory, "--namespace-space-limit", "50000") as (hub, login):
@@ -562,7 +580,7 @@ if __name__ == "__main__":
           a_live_sync_follows_its_token_file, tokens_are_listed_and_revoked_by_id, a_full_namespace_stops_only_its_user,
           deletions_behind_a_long_queue_free_a_quota, erasure_reaches_all_files_and_devices, a_restored_backup_is_erased_again,
           a_restore_suspends_jwts_and_an_erasure_reaches_later_devices, what_a_user_leaves_behind_is_trimmed,
-          trimming_spares_the_edits_of_a_restored_device,
+          trimming_spares_the_edits_of_a_restored_device, a_restored_device_keeps_new_inserts_and_revives_none,
           trimming_spares_the_records_of_an_administrator, a_purge_needs_no_tombstone,
           a_purged_id_merges_again_without_its_history,
           receipts_count_for_their_user, a_purged_memory_leaves_the_hub_and_all_devices, a_purge_waits_for_the_upgrade])

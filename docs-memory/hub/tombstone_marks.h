@@ -1,0 +1,34 @@
+// A quota may trim a tombstone that is seconds old. A small mark then stays, so that the hub can
+// still tell a copied store's new insert from a repetition of one that was deleted (decision 135).
+//
+// All rows are of Column::kIndex. The functions suspend in the store.
+#ifndef LOCKSTEP_DOCS_MEMORY_HUB_TOMBSTONE_MARKS_H_
+#define LOCKSTEP_DOCS_MEMORY_HUB_TOMBSTONE_MARKS_H_
+
+#include <string>
+#include <string_view>
+
+#include "docs-memory/store/revision.h"
+#include "framework/machine/ordered_store.h"
+
+namespace lockstep::docs {
+
+inline constexpr std::string_view kTombstoneMarkPrefix = "G";
+// The newest tombstone that went without a mark. The row exists from the scope's first mark on.
+std::string UnmarkedTombstoneKey(std::string_view scope);
+
+// `grave`: the scope's, before this tombstone was dropped.
+absl::Status MarkTombstone(Fiber& fiber, machine::StoreTransaction& store,
+                           std::string_view document_key, const Revision& rev,
+                           const Revision& grave);
+absl::Status TrimTombstoneMark(Fiber& fiber, machine::StoreTransaction& store,
+                               const std::string& key);
+absl::Status NoteUnmarkedTombstone(Fiber& fiber, machine::StoreTransaction& store,
+                                   std::string_view scope, const Revision& rev);
+// False only if the marks prove that no dropped tombstone of the document was as new as `rev`.
+absl::StatusOr<bool> MayHaveDroppedTombstone(Fiber& fiber, const machine::StoreView& view,
+                                             std::string_view document_key, const Revision& rev);
+
+}  // namespace lockstep::docs
+
+#endif  // LOCKSTEP_DOCS_MEMORY_HUB_TOMBSTONE_MARKS_H_
