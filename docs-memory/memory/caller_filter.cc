@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "docs-memory/bson/document_builder.h"
+#include "docs-memory/bson/number.h"
 #include "docs-memory/memory/dates.h"
 #include "framework/base/status_macros.h"
 
@@ -16,6 +17,19 @@ bool ComparesWithDate(const std::vector<FilterNode>& nodes, std::string_view fie
     return (node.field == field &&
             (is_date(node.operand) || std::ranges::any_of(node.list, is_date))) ||
            ComparesWithDate(node.children, field);
+  });
+}
+
+// Whether a condition is meant for the field's stored text or number.
+bool TestsStoredForm(const std::vector<FilterNode>& nodes, std::string_view field) {
+  const auto is_stored_form = [](const Value& value) {
+    return value.type() == Type::kString || IsNumber(value.type());
+  };
+  return std::ranges::any_of(nodes, [&](const FilterNode& node) {
+    return (node.field == field &&
+            (is_stored_form(node.operand) || std::ranges::any_of(node.list, is_stored_form) ||
+             !node.regexes.empty() || node.op == FilterOp::kType)) ||
+           TestsStoredForm(node.children, field);
   });
 }
 
@@ -52,6 +66,9 @@ absl::StatusOr<CallerFilter> CallerFilter::Parse(const MemoryView& view, const D
   ASSIGN_OR_RETURN(result.parsed_, view.ParseFilter(filter, search));
   result.superset_ = filter;
   result.date_fields_ = ComparedDateFields(result.parsed_);
+  std::erase_if(result.date_fields_, [&](std::string_view field) {
+    return TestsStoredForm(result.parsed_.conjuncts(), field);
+  });
   if (result.date_fields_.empty()) return result;
   std::vector<Document> conditions;
   RETURN_IF_ERROR(AddWidened(filter.ref(), conditions));

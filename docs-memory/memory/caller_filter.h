@@ -1,4 +1,4 @@
-// CallerFilter: the filter of a command. Where it compares `at` or `validUntil` with a date, it
+// CallerFilter: the filter of a command. Where it compares `at` or `validUntil` only with dates, it
 // reads imported text and Unix times as dates, like the rest of recall.
 #ifndef LOCKSTEP_DOCS_MEMORY_MEMORY_CALLER_FILTER_H_
 #define LOCKSTEP_DOCS_MEMORY_MEMORY_CALLER_FILTER_H_

@@ -307,6 +307,14 @@ TEST_F(TimelineTest, AFilterComparesImportedDatesAsDates) {
     EXPECT_EQ(At(Do("tidyMemories", {{"filter", filter}}), "examined"), "2");
   }
   EXPECT_EQ(Ids({{"filter", Document{{"at", "2012-01-01"}}}}), "a");
+  Import({{"_id", "c"}, {"text", "tea"}, {"at", Day("2001-01-01")}});
+  for (const Document& text : {Document{{"$lt", "2020"}}, Document{{"$regex", "^2012"}}}) {
+    const Document as_text{{"at", text}};
+    const Document as_date{{"at", Document{{"$lt", Day("2005-01-01")}}}};
+    EXPECT_EQ(
+        Ids({{"filter", Document{{"$or", Value::Array({as_text, as_date})}}}}, "searchMemories"),
+        "ac");
+  }
 }
 
 TEST(UnreadFields, AreThoseThatRecallWouldMisread) {
