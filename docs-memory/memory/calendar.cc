@@ -23,7 +23,7 @@ NamedPeriods Calendar::PeriodsIn(std::string_view question, int64_t now_ms) cons
 }
 
 int64_t Calendar::InstantOf(int64_t at_ms, bool is_day) const {
-  return (is_day || is_assumed) && at_ms % kDayMs == 0 ? StartOfDay(zone, at_ms) : at_ms;
+  return is_day && at_ms % kDayMs == 0 ? StartOfDay(zone, at_ms) : at_ms;
 }
 
 int64_t Calendar::DayOf(int64_t ms) const {

@@ -10,15 +10,20 @@
 
 namespace lockstep::docs::memory {
 
+// Whether a date in ISO 8601 has a time other than midnight, in its own zone.
+inline bool NamesTimeOfDay(std::string_view date) {
+  constexpr size_t kTimeAt = std::string_view("2001-01-01T").size();
+  return date.size() > kTimeAt && !date.substr(kTimeAt).starts_with("00:00");
+}
+
 struct Calendar final {
   TimeZone zone = {};
-  // The zone is the machine's. A caller that names none gives a bare day as its start in UTC, and
-  // that must not become the evening before.
+  // The zone is the machine's, because the caller named none.
   bool is_assumed = false;
 
   // FindPeriods, with the days of the zone.
   NamedPeriods PeriodsIn(std::string_view question, int64_t now_ms) const;
-  // The instant to compare with those periods. `is_day`: the date was given without a time.
+  // The instant to compare with those periods. `is_day`: midnight UTC stands for a bare day.
   int64_t InstantOf(int64_t at_ms, bool is_day) const;
   // Counted from 1 January 1970.
   int64_t DayOf(int64_t ms) const;

@@ -10,8 +10,8 @@
 namespace lockstep::docs::memory {
 namespace {
 
-constexpr std::string_view kUnshownFields[] = {"vector",  "vectorLength", "vectorModel",
-                                               "clockAt", "position",     "rev"};
+constexpr std::string_view kUnshownFields[] = {"vector",  "vectorLength", "vectorModel", "clockAt",
+                                               "timedAt", "position",     "rev"};
 
 // REQUIRES: neither is deleted. The names refer to the heads.
 std::set<std::string_view> FieldsThatDiffer(const Head& a, const Head& b) {

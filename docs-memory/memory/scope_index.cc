@@ -6,6 +6,7 @@
 #include <tuple>
 #include <utility>
 
+#include "docs-memory/memory/calendar.h"
 #include "docs-memory/memory/dates.h"
 #include "docs-memory/memory/wording.h"
 #include "docs-memory/query/text.h"
@@ -20,6 +21,13 @@ constexpr limits::Tunable<size_t> kKnownTokensMax{"memory.cached_tokens", 200'00
 constexpr std::string_view kTimeWords =
     "yesterday today tomorrow tonight ago last next recently since week weekend month year monday "
     "tuesday wednesday thursday friday saturday sunday";
+
+// Callers give a bare day as its start in UTC, which must not become the evening before.
+bool IsDatedByDay(const Memory& memory) {
+  const int64_t at_ms = memory.at_ms();
+  return at_ms % kDayMs == 0 && DateField(memory, "timedAt") != at_ms &&
+         !NamesTimeOfDay(memory.String("at"));
+}
 
 }  // namespace
 
@@ -69,18 +77,17 @@ void ScopeIndex::Add(std::string id, const Memory& memory, Sequence sequence) {
   identities_.push_back({std::move(id), memory.moment()});
   Identity& identity = identities_.back();
   identity.replaced = std::exchange(newest_.try_emplace(identity.id, kNoSlot).first->second, slot);
-  entries_.push_back(
-      {.added = sequence,
-       .expires_ms = expires_ms == 0 ? INT64_MAX : expires_ms,
-       .at_ms = identity.moment.at_ms,
-       .importance = static_cast<int16_t>(memory.importance()),
-       .trust = static_cast<int16_t>(memory.trust()),
-       .pinned_tier = TierNamed(memory.String("tier")),
-       .has_key = !memory.String("key").empty() || DateField(memory, kValidUntil),
-       .has_thread = !memory.String("thread").empty(),
-       .has_author = !author.empty(),
-       .is_question = HasQuestionMark(text),
-       .is_dated_by_day = memory.String("at").size() == std::string_view("2001-01-01").size()});
+  entries_.push_back({.added = sequence,
+                      .expires_ms = expires_ms == 0 ? INT64_MAX : expires_ms,
+                      .at_ms = identity.moment.at_ms,
+                      .importance = static_cast<int16_t>(memory.importance()),
+                      .trust = static_cast<int16_t>(memory.trust()),
+                      .pinned_tier = TierNamed(memory.String("tier")),
+                      .has_key = !memory.String("key").empty() || DateField(memory, kValidUntil),
+                      .has_thread = !memory.String("thread").empty(),
+                      .has_author = !author.empty(),
+                      .is_question = HasQuestionMark(text),
+                      .is_dated_by_day = IsDatedByDay(memory)});
   sketches_.emplace_back();
   for (const Path& path : paths_) {
     VisitPathAndElements(document, path, [&](const ValueRef* value) {

@@ -254,6 +254,24 @@ class Collections(StoreCase):
         with mock.patch.dict("os.environ", TZ=zone.key):
             self.assertEqual([memory.recall(f"Who called on {day} 2024?")[0]["id"] for day in ("9 March", "1 June")], ["Bob", "1"])
 
+    def test_memory_tells_a_bare_day_from_an_evening_at_midnight_utc(self):
+        zone = ZoneInfo("America/Chicago")
+        for user, hour, given in ("bare", 0, None), ("utc", 0, timezone.utc), ("evening", 19, zone):
+            memory = self.store.memory(user=user)
+            for day, name in enumerate(["Ann", "Bob", "Eve"], 1):
+                memory.remember(name + " called", at=datetime(2024, 6, day, hour, tzinfo=given))
+            later = datetime(2024, 7, 1, tzinfo=zone)
+            for options in {"now": later}, {"as_of": later}, {"time_zone": zone}:
+                self.assertEqual(memory.recall("Who called on 2 June 2024?", **options)[0]["text"], "Bob called", (user, options))
+
+    def test_memory_keeps_the_days_of_naive_times_on_any_machine(self):
+        for zone, hour in ("America/Chicago", 2), ("Asia/Tokyo", 22):
+            memory = self.store.memory(user=zone)
+            for day, name in enumerate(["Ann", "Bob", "Eve"], 1):
+                memory.remember(name + " called", at=datetime(2024, 6, day, hour))
+            with mock.patch.dict("os.environ", TZ=zone):
+                self.assertEqual(memory.recall("Who called yesterday?", now=datetime(2024, 6, 3, 12))[0]["text"], "Bob called")
+
     def test_memory_keeps_a_bare_day_in_the_zone_of_the_user(self):
         for zone in "America/Chicago", "-03:30", "-08", timezone(timedelta(hours=-5)), ZoneInfo("Asia/Tokyo"):
             memory = self.store.memory(user=str(zone), time_zone=zone)

@@ -26,7 +26,7 @@ constexpr char kFactUser[] = "facts";
 constexpr char kHome[] = "home";
 constexpr int kFirstYear = 1950;
 constexpr int kYears = 12;
-constexpr int64_t kLaterEventMs = 20 * memory::kDayMs;
+constexpr int64_t kLaterEventMs = 20 * memory::kDayMs + 1;  // midnight would be a bare day
 constexpr const char* kSharedTexts[] = {"Ann likes tea",     "Ann does not like tea",
                                         "Bob likes tea",     "Ann lives in Bern",
                                         "Ann lives in Oslo", "Eve likes tea"};

@@ -24,6 +24,8 @@ export interface MemoryFields extends Scope {
   trust?: number;
   /** When it happened, or when the fact begins to hold. */
   at?: Date;
+  /** Set it to `at` if that is an instant. Otherwise exactly midnight UTC is a day without a time. */
+  timedAt?: Date;
   /** When the fact stops holding. */
   validUntil?: Date;
   /** What the fact is about. A fact holds until the next one with its key begins. */

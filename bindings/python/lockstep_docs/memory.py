@@ -55,6 +55,9 @@ class Memory:
         # Options often come from a model, which must not leave the scope.
         if fixed := named.keys() & {name, *self._scope}:
             raise TypeError(f"store.memory() has set {', '.join(sorted(fixed))}; call it again for another scope")
+        at = named.get("at")
+        if isinstance(at, datetime) and at.utcoffset() and at.timestamp() % 86400 == 0:
+            named["timedAt"] = at  # or this midnight of UTC would count as a bare day
         for field in named.keys() & {"at", "validUntil", "asOf", "now"}:
             named[field] = _within_day(named[field], self._time_zone)
         return {name: self._collection, **named, **self._scope}

@@ -111,10 +111,10 @@ class Options(unittest.TestCase):
 
     def test_days_are_those_of_the_time_zone(self):
         with self.serve("--time-zone", "America/St_Johns"):
-            for at in "2024-01-05T23:00-03:30", "2024-01-06":
+            for at in "2024-01-05T20:30-03:30", "2024-01-06":  # the first is midnight UTC
                 self.call("remember", text="It snowed", at=at)
             found = [self.call("recall", query=f"Did it snow on {day} January 2024?")["results"][0]["at"] for day in (5, 6)]
-        self.assertEqual(found, ["2024-01-05T23:00:00-03:30", "2024-01-06T00:00:00-03:30"])
+        self.assertEqual(found, ["2024-01-05T20:30:00-03:30", "2024-01-06T00:00:00-03:30"])
 
     def test_periods_from_the_command_line_survive_export_and_import(self):
         def docs(*arguments):
