@@ -40,7 +40,9 @@ class DivergenceAlarm final {
   void CompareStates(Fiber& fiber);
   void ReceiveStateReport(NodeId from, const wire::StateReport& report);
   const std::optional<Divergence>& divergence() const {
-    return divergence_ ? divergence_ : peer_conflict_;
+    // Conflicting logs make the states differ too, and the conflict is the cause to report.
+    const bool is_right = !divergence_ || (divergence_->is_in_majority && divergence_->is_serving);
+    return is_right && peer_conflict_ ? peer_conflict_ : divergence_;
   }
 
   bool IsServing() const { return !divergence_ || divergence_->is_serving; }

@@ -90,7 +90,11 @@ absl::Status RivalDrill::ConflictAndMeet() {
   Boot(kept);
   RETURN_IF_ERROR(CheckConflict(kept, others));
   Stop(kept);
-  RETURN_IF_ERROR(Await("the end of the report", [&] { return !ReplicaAt(2)->divergence(); }));
+  RETURN_IF_ERROR(Await("the end of the report", [&] {
+    // A difference of the states stays known until the member is repaired or removed.
+    const auto& found = ReplicaAt(2)->divergence();
+    return !found || !found->is_conflict;
+  }));
   // The operator can still choose either side.
   network_.CutBoth(hosts_[0].node->host(), hosts_[2].node->host());
   const auto force = [&](Fiber& fiber, runtime::Environment& environment) {
