@@ -14,6 +14,7 @@ namespace {
 
 constexpr Duration kSayPause = Seconds(2);
 constexpr Duration kRewatchPause = Seconds(1);
+constexpr Duration kLeaseListPause = Seconds(2);
 constexpr int64_t kRevisionStep = 1'000'000'000;
 constexpr int kLastComparisonsMax = 5;
 
@@ -209,6 +210,7 @@ absl::Status LiveCopy::Follow(Fiber& fiber, fiber::Event& stopped, int64_t& revi
   create.set_range_end(std::string(1, '\0'));
   create.set_start_revision(revision + 1);
   stream.Write(fiber, request.SerializeAsString());
+  MonoTime listed = fiber.now();
   while (!stopped.is_set()) {
     std::string message;
     const bool has_message = stream.Read(fiber, message, fiber.now() + Milliseconds(500));
@@ -227,6 +229,11 @@ absl::Status LiveCopy::Follow(Fiber& fiber, fiber::Event& stopped, int64_t& revi
     RETURN_IF_ERROR(Apply(fiber, changes));
     if (changes.events_size() > 0) revision = changes.events().rbegin()->kv().mod_revision();
     if (leases_.IsDue(fiber.now())) RETURN_IF_ERROR(leases_.Renew(fiber));
+    // No event tells of a lease without keys.
+    if (fiber.now() - listed >= kLeaseListPause) {
+      RETURN_IF_ERROR(leases_.EnsureAll(fiber));
+      listed = fiber.now();
+    }
     SayNowAndThen(fiber, [&] {
       return absl::StrCat("following: revision ", revision, ", ", changes_, " changes");
     });

@@ -127,14 +127,16 @@ def leases_without_keys_are_copied_even_after_an_expiry(tools, directory):
         with importing(tools, source, target) as process:
             wait_until("the copy", lambda: renew() and copied())
             await_copy(process)
+            must(source, "lease/grant", ID=3, TTL=600)
+            wait_until("the later lease", lambda: renew() and "3" in copied())
             process.send_signal(signal.SIGSTOP)
-            wait_until("the expiry", lambda: renew() and not copied())
+            wait_until("the expiry", lambda: renew() and "1" not in copied())
             must(source, "lease/grant", ID=2, TTL=600)
             process.send_signal(signal.SIGINT)
             process.send_signal(signal.SIGCONT)
             wait_until("the end", lambda: renew() and process.poll() is not None)
             check_end(process, 0, "keys are equal")
-        check(copied() == {"1", "2"}, "a lease is missing")
+        check(copied() == {"1", "2", "3"}, "a lease is missing")
 
 
 def a_reused_lease_id_does_not_shorten_the_life_of_keys(tools, directory):
