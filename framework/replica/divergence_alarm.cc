@@ -57,6 +57,10 @@ bool DivergenceAlarm::Admits(const raft::Message& message, std::span<const raft:
   if (!found->is_proven) return false;
   const LogConflict conflict{found->index, replica_.ids().NodeOf(message.from)};
   if (journal_ != nullptr) journal_->SetConflict(replica_.group(), conflict);
+  // The comparison of states may have outvoted this member first. Its state is right for its log,
+  // so the operator must be able to back it up and to choose it.
+  if (!IsServing() && replay_.refusal().ok())
+    replay_.SetVerdict(/*is_serving=*/true, raft::Index(0), /*upholds=*/false, {});
   RaiseConflict(conflict);
   replica_.Step(replica_.Core().Withdraw());
   return false;
