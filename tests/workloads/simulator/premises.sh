@@ -19,7 +19,7 @@ M14 kv storm 61 election restriction
 M15 kv default 1 commit evidence
 M140 kv lease 1 lease
 M142 kv lease 1 lease
-M213 kv groups 1 lease
+M213 kv groups 29 lease
 M440 partitions partitions 1 closed timestamp
 M441 partitions partitions 1 timestamp oracle
 M460 partitions partitions 1 lock exclusion
