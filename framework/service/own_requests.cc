@@ -7,8 +7,8 @@
 #include "framework/service/channels.h"
 #include "framework/service/inspector.h"
 #include "framework/service/outbox.h"
+#include "framework/service/service_format.h"
 #include "framework/service/slots/slot_map.h"
-#include "framework/service/typed_machine.h"
 
 namespace lockstep::service {
 namespace {
