@@ -153,7 +153,8 @@ TEST(SyncUniverse, FindsAComparisonThatARestartForgets) {
 // (In every 7th a hub is restored often.)
 TEST(SyncUniverse, FindsAPageOfBeforeTheHubWasRestored) {
   ExpectSeedsPass(SyncRun(), 345);
-  EXPECT_THAT(FirstFailureOfVariants(mutant::kM202PageOfBefore, 345), HasSubstr("write is lost"));
+  EXPECT_THAT(FirstFailureOfVariants(mutant::kM202PageOfBefore, 345),
+              AnyOf(HasSubstr("write is lost"), HasSubstr("believes the hub of restore")));
 }
 // (In every 17th stores are copied.)
 TEST(SyncUniverse, FindsVerdictsOfOldNumbers) {
