@@ -18,7 +18,7 @@ lockstep_library(edge
     accept_loop.h connection_limit.h host_names.h group_protocol.h hex_digit.h memory_budget.h mutants.h shared_count.h shared_port.h
     memory_lease.h
     grpc/budgeted_room.h grpc/grpc_budget.h grpc/grpc_client.h grpc/grpc_client_session.h grpc/grpc_connection.h grpc/grpc_counts.h grpc/grpc_health.h
-    grpc/grpc_health_probe.h grpc/read_throttle.h grpc/response_lanes.h grpc/result_forecast.h
+    grpc/grpc_health_probe.h grpc/read_throttle.h grpc/response_lanes.h grpc/result_forecast.h grpc/slow_start.h
     grpc/grpc_message.h grpc/grpc_method.h grpc/grpc_metrics.h grpc/grpc_server.h grpc/grpc_server_session.h grpc/grpc_service.h
     grpc/grpc_types.h grpc/gzip.h grpc/http2.h grpc/http2_session.h grpc/proto_writer.h grpc/response_overflow.h grpc/stream_places.h
     http/http_client.h http/http_message.h http/http_registry.h http/http_server.h http/http_types.h http/web_socket.h

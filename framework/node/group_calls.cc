@@ -1,6 +1,7 @@
 #include "framework/node/group_calls.h"
 
 #include <algorithm>
+#include <typeinfo>
 #include <utility>
 
 #include "absl/strings/numbers.h"
@@ -10,6 +11,7 @@
 #include "framework/node/main_group_news.h"
 #include "framework/node/safety/giving_way.h"
 #include "framework/replica/keyed_results.h"
+#include "framework/replica/postponement.h"
 
 namespace lockstep::replica {
 
@@ -40,8 +42,20 @@ absl::StatusOr<std::string> ProposeWithKey(Fiber& fiber, GroupClient& client,
                                            const std::optional<CallKey>& key,
                                            std::string_view command, std::string_view retry_prefix,
                                            MonoTime deadline) {
-  if (!key) return client.Propose(fiber, std::string(command), deadline);
+  // A subclass may check, change or fake commands in Propose, which Ask would bypass.
+  if (!key && typeid(client) != typeid(GroupClient))
+    return client.Propose(fiber, std::string(command), deadline);
   if (GivesWay(fiber, client)) return GivingWayError();
+  if (!key) {
+    return client.Ask(
+        fiber, deadline,
+        [bytes = std::string(command), deadline](Fiber& serving, Replica& replica) mutable {
+          if (replica.agreed_version() < kPostponementVersion)
+            return replica.Propose(serving, std::move(bytes), deadline);
+          bytes = EncodeKeyedCommand({.key = "", .command = bytes});
+          return replica.ProposeKeyed(serving, std::move(bytes), deadline);
+        });
+  }
   KeyedCommand keyed{key->key, key->sequence, retry_prefix, command};
   if (keyed.opens_session()) keyed.command = {};
   return client.Ask(

@@ -93,8 +93,8 @@ void AddBudgetedGroupService(edge::GrpcRegistry& registry, GroupClient& client,
                                                   std::string* response) {
       const std::string_view command(request.message.data(), request.message.size());
       const auto propose = [&] { return ProposeForCall(fiber, request, client, command); };
-      return Respond(forecast->Admit(fiber, request.room, QuorumDeadline(fiber, request), propose),
-                     response);
+      const Duration timeout = QuorumDeadline(fiber, request) - fiber.now();
+      return Respond(forecast->Admit(fiber, request.room, "", timeout, propose), response);
     });
   }
   registry.AddUnary(edge::kGroupQuery, [&client](Fiber& fiber, const edge::GrpcRequest& request,

@@ -24,6 +24,7 @@
 #include "framework/replica/malformed_row.h"
 #include "framework/replica/marks.h"
 #include "framework/replica/mutants.h"
+#include "framework/replica/postponement.h"
 #include "framework/replica/replay_check.h"
 #include "framework/replica/store_space.h"
 #include "framework/replica/term_history.h"
@@ -105,8 +106,10 @@ absl::StatusOr<std::string> RunOncePerKey(Fiber& fiber, machine::StoreTransactio
                                           const Envelope& envelope, const Run& run) {
   const std::optional<KeyedCommand> keyed = DecodeKeyedCommand(envelope.command);
   CHECK(keyed.has_value()) << "a malformed command with an idempotency key";
-  // A retry comes through another session.
-  const SessionId owner(base::Checksum64(keyed->key));
+  // A retry comes through another session. The empty key's checksum would let anybody store a value
+  // that passes for a refusal when a command returns it.
+  const SessionId owner =
+      keyed->key.empty() ? envelope.session : SessionId(base::Checksum64(keyed->key));
   ASSIGN_OR_RETURN(
       std::string result,
       ApplyKeyed(
@@ -476,6 +479,9 @@ absl::StatusOr<AppliedRequest> Applier::ApplyCommand(Fiber& fiber, const raft::E
     ApplyBackupReceipt(envelope->command, context.unhashed_store());
     context.agreed = envelope->command;
     if (envelope->command == kAcceptClockCommand) AcceptClock(context);
+  } else if (agreed_version() >= kPostponementVersion && MustPostpone(sessions_, *envelope)) {
+    marks::Reach({"sessions.command_postponed"});
+    request.result = kPostponedOutcome;
   } else {
     ASSIGN_OR_RETURN(request.result, Execute(fiber, *envelope, context));
   }

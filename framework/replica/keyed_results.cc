@@ -5,9 +5,11 @@
 #include "framework/base/bytes.h"
 #include "framework/base/checksum.h"
 #include "framework/base/marks.h"
+#include "framework/base/postponed.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/varint.h"
 #include "framework/members/member_codec.h"
+#include "framework/replica/postponement.h"
 
 namespace lockstep::replica {
 namespace {
@@ -18,7 +20,8 @@ enum class KeyedOutcome : char {
   kKnown = 'k',
   kFinal = 'f',
   kReused = 'r',
-  kExpired = 'e'
+  kExpired = 'e',
+  kPostponed = kPostponedOutcome
 };
 
 std::string WithOutcome(std::string result, KeyedOutcome outcome) {
@@ -166,6 +169,10 @@ absl::StatusOr<std::string> ApplyKeyed(Fiber& fiber, machine::StoreTransaction& 
                                        const KeyedCommand& keyed,
                                        absl::FunctionRef<absl::StatusOr<std::string>()> apply,
                                        uint64_t bytes_max) {
+  if (keyed.key.empty() && !keyed.sequence) {
+    ASSIGN_OR_RETURN(std::string result, apply());
+    return ExecutedKeyedResult(std::move(result));
+  }
   KeyedRows rows(fiber, store, bytes_max);
   const std::string key = RecordKeyOf(keyed);
   ASSIGN_OR_RETURN(std::optional<KeyedRecord> record, ReadKeyedRecord(fiber, store, key));
@@ -227,6 +234,8 @@ absl::StatusOr<std::string> DecodeKeyedResult(std::string encoded) {
           "request");
     case KeyedOutcome::kExpired:
       return absl::OutOfRangeError("the client's session has expired or is at a later sequence");
+    case KeyedOutcome::kPostponed:
+      return base::PostponedError();
   }
   return absl::InternalError("the result of a command with an idempotency key is malformed");
 }

@@ -82,6 +82,8 @@ absl::StatusOr<std::string> LocalGroup::Write(Fiber& fiber, const GroupCall& cal
     if (replica::GivesWay(fiber, client())) return replica::GivingWayError();
     return client().Propose(fiber, call.bytes, deadline, machine::Purpose::kUpkeep);
   }
+  // Only a port proposes a postponed command again.
+  if (!call.is_of_client && !call.key) return client().Propose(fiber, call.bytes, deadline);
   if (call.is_of_client) RETURN_IF_ERROR(quota_.Check(fiber, call.bytes, call.key, deadline));
   return replica::ProposeWithKey(fiber, client(), call.key, call.bytes,
                                  call.may_wait ? kWaitingPrefix : std::string_view(), deadline);

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cstdint>
 #include <deque>
-#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -14,6 +13,7 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "framework/base/postponed.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 #include "framework/calls/routes.h"
@@ -74,8 +74,10 @@ class TypedPort final {
  public:
   TypedPort(ServiceGate& gate, ServiceGroups& groups)
       : handlers_(groups.handlers()), gate_(gate), groups_(groups), authenticator_(groups) {
-    for (uint32_t slot = 0; slot <= groups.slots(); ++slot)
+    for (uint32_t slot = 0; slot <= groups.slots(); ++slot) {
       waits_.emplace_back(groups.environment().scheduler, groups.link(slot));
+      forecasts_.emplace_back(groups.large_response_bytes());
+    }
   }
 
   Authenticator& authenticator() { return authenticator_; }
@@ -232,8 +234,9 @@ class TypedPort final {
     const auto read = [&] { return ReadAgain(fiber, request, admitted.slot, admitted.call.bytes); };
     size_t size = 0;
     {
-      Result result = WaitOut(fiber, request, admitted.slot,
-                              Run(fiber, request, admitted.slot, admitted.call), read);
+      Result result =
+          WaitOut(fiber, request, admitted.slot, Run(fiber, request, admitted.slot, admitted.call),
+                  read, [] { return true; });
       if (!result.ok() || result->size() <= kSmallAnswerBytes()) return result;
       size = result->size();
     }
@@ -247,33 +250,64 @@ class TypedPort final {
     const uint32_t slot = admitted.slot;
     GroupCall& call = admitted.call;
     call.may_wait = true;
-    edge::ResultForecast& forecast =
-        forecasts_.try_emplace({slot, std::string(method)}, groups_.large_response_bytes())
-            .first->second;
-    Result first = forecast.Admit(
-        fiber, request.room, replica::QuorumDeadline(fiber, request),
-        [&] { return Run(fiber, request, slot, call); }, IsWaitingResult);
-    Result result = WaitOut(fiber, request, slot, std::move(first), [&] {
-      const std::string dry_run =
-          internal::EncodeRequest(kDryRunQuery, Pack(groups_.environment().clock.Wall().ns));
-      Result tried = ReadAgain(fiber, request, slot, dry_run + call.bytes);
-      return !tried.ok() || IsWaitingResult(*tried) ? tried : Run(fiber, request, slot, call);
-    });
+    const auto propose = [&] {
+      return forecasts_[slot].Admit(
+          fiber, request.room, method, replica::QuorumDeadline(fiber, request) - fiber.now(),
+          [&] { return Run(fiber, request, slot, call); }, IsWaitingResult);
+    };
+    Result result = propose();
+    if (result.ok() && IsWaitingResult(*result))
+      result = WaitOutCommand(fiber, request, admitted, *std::move(result));
     const bool has_timed_out =
         result.ok() ? IsWaitingResult(*result) : absl::IsAlreadyExists(result.status());
     if (!has_timed_out) return result;
     // The last run's result is stored, so a copy of the call on another node cannot succeed later.
     call.may_wait = false;
-    return Run(fiber, request, slot, std::move(call));
+    return propose();
   }
 
-  // Retries after each event until the handler no longer waits or its time is up.
+  // A dry run tells whether the command still waits, and how much room its result needs.
+  Result WaitOutCommand(Fiber& fiber, const edge::GrpcRequest& request, const Admitted& admitted,
+                        std::string waiting) {
+    size_t needed = 0;
+    size_t reserved = 0;
+    // Returning the previous result gets the call another turn without a new event.
+    const auto retry = [&]() -> Result {
+      const std::string dry_run =
+          internal::EncodeRequest(kDryRunQuery, Pack(groups_.environment().clock.Wall().ns));
+      Result result = ReadAgain(fiber, request, admitted.slot, dry_run + admitted.call.bytes);
+      if (result.ok() && !IsWaitingResult(*result)) {
+        if (result->size() > reserved + kSmallAnswerBytes()) {
+          needed = result->size();
+          return waiting;
+        }
+        std::string().swap(*result);
+        result = Run(fiber, request, admitted.slot, admitted.call);
+        if (base::IsPostponed(result.status())) return waiting;
+      }
+      if (result.ok() && IsWaitingResult(*result)) {
+        waiting = *result;
+        needed = 0;
+      }
+      return result;
+    };
+    const auto reserve = [&] {
+      if (std::exchange(reserved, needed) == needed) return true;
+      return needed == 0 ? request.room.Reserve(fiber, 0)
+                         : request.room.ReserveForWrite(fiber, needed) > 0;
+    };
+    return WaitOut(fiber, request, admitted.slot, waiting, retry, reserve);
+  }
+
+  // Retries after each event until the handler no longer waits or its time is up. The calls that
+  // wait for one event take turns. `reserve` runs between turns, as it may wait for its client.
   Result WaitOut(Fiber& fiber, const edge::GrpcRequest& request, uint32_t slot, Result result,
-                 absl::FunctionRef<Result()> retry) {
+                 absl::FunctionRef<Result()> retry, absl::FunctionRef<bool()> reserve) {
     const MonoTime start = fiber.now();
     const MonoTime last =
         request.deadline - std::min(kAnswerMargin, (request.deadline - start) / 4);
     while (const std::optional<Wait> wait = result.ok() ? WaitOf(*result) : std::nullopt) {
+      if (!reserve()) return absl::ResourceExhaustedError(request.room.Busy().message);
       ASSIGN_OR_RETURN(const bool has_retried,
                        waits_[slot].Await(fiber, *wait, std::min(last, start + wait->timeout),
                                           [&] { result = retry(); }));
@@ -287,8 +321,8 @@ class TypedPort final {
   ServiceGroups& groups_;
   Authenticator authenticator_;
   std::deque<EventWaits> waits_;  // by slot
-  // By slot and method, so that a slot without a quorum holds up no other.
-  std::map<std::pair<uint32_t, std::string>, edge::ResultForecast> forecasts_;
+  // By slot, so that a slot without a quorum holds up no other.
+  std::deque<edge::ResultForecast> forecasts_;
 };
 
 }  // namespace

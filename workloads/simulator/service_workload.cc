@@ -371,6 +371,9 @@ std::unique_ptr<sim::Workload> MakeServiceWorkload(sim::World& world) {
   const bool has_operator = world.rates().member_change_every_ns > 0 || world.rates().upgrades > 0;
   if (!has_operator && world.draws().Chance("shape.service_upgrade", 0, sim::kMillion / 2))
     plan.old_service = std::make_shared<SimulatedQueue>(1, receivers, watch);
+  if (!has_operator && plan.old_service == nullptr &&
+      world.draws().Chance("shape.few_results", 0, sim::kMillion / 2))
+    world.draws().FixLimit("sessions.result_bytes", 2);
   return sim::MakeScenarioWorkload(world, plan);
 }
 

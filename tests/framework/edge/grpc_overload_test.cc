@@ -314,14 +314,14 @@ TEST_F(GrpcOverload, RequestsThatWaitAreBoundedInMemoryAndTime) {
   EXPECT_EQ(burst.size(), 1U);
 }
 
-TEST_F(GrpcOverload, ABurstAfterSmallResultsReservesForItsLargeOnes) {
+TEST_F(GrpcOverload, CommandsReserveAsMuchAsRecentResults) {
   ResultForecast forecast(16 * kMebibyte);
   size_t running = 0;
   size_t running_max = 0;
   size_t result_bytes = 1;
   registry_.AddUnary("/t.T/Command", [&](Fiber& fiber, const GrpcRequest& request, std::string*) {
     const auto result =
-        forecast.Admit(fiber, request.room, kNoDeadline, [&]() -> ResultForecast::Result {
+        forecast.Admit(fiber, request.room, "", Seconds(7), [&]() -> ResultForecast::Result {
           running_max = std::max(running_max, ++running);
           fiber.SleepFor(Milliseconds(40));
           --running;
@@ -345,8 +345,11 @@ TEST_F(GrpcOverload, ABurstAfterSmallResultsReservesForItsLargeOnes) {
   EXPECT_EQ(most_in_flight(1000), 256U) << "one for each 64 KiB of the budget";
   users_.Spawn("pause", [](Fiber& fiber) { fiber.SleepFor(Seconds(2)); });
   Run([this] { return users_.size() == 0; });
-  result_bytes = kMebibyte;
-  EXPECT_LE(most_in_flight(200), 40U);
+  result_bytes = 2 * kMebibyte;
+  EXPECT_LE(most_in_flight(200), 40U) << "an unused window has shrunk";
+  EXPECT_EQ(most_in_flight(20), 4U);
+  result_bytes = 1;
+  EXPECT_GT(most_in_flight(600), 200U) << "those that wait follow the forecast";
 }
 
 TEST_F(GrpcOverload, AFloodLeavesRoomForAnotherClientsLargeRequest) {

@@ -43,6 +43,39 @@ TEST_F(ClientCalls, ACommandWhoseAnswerIsLostIsCarriedOutOnce) {
   });
 }
 
+TEST_F(ClientCalls, ResultsThatSuddenlyGrowAreMadeInBoundedRoundsAndOnlyOnce) {
+  constexpr Command<int, std::string> kGrow{"grow"};
+  constexpr int kCalls = 24;
+  constexpr int kBytes = 4 << 20;
+  int made = 0;
+  int answered = 0;
+  int held_max = 0;
+  adder.Handle(kGrow, [&](Transaction& tx, int bytes) {
+    made = std::max(made, Increment(tx, 1));
+    held_max = std::max(held_max, made - answered);
+    return std::string(static_cast<size_t>(bytes), 'x');
+  });
+  Play([&] {
+    ASSERT_EQ(Grpc(Leader(), "/lockstep.Group/Agree", "9").message, "");
+    edge::GrpcChannel channel(environment->scheduler, environment->network, Address(Leader()));
+    const std::string request = internal::EncodeRequest("grow", Codec<int>::Encode(kBytes - 100));
+    fiber::Scope burst(environment->scheduler);
+    for (int i = 0; i < kCalls; ++i) {
+      burst.Spawn("burst", [&, i](Fiber& fiber) {
+        edge::Metadata metadata;
+        if (i % 4 == 0) metadata.Add("idempotency-key", absl::StrCat(i));
+        const edge::GrpcResult result =
+            channel.Call(fiber, edge::kGroupPropose, request, {kNoDeadline, &metadata});
+        EXPECT_GE(std::ssize(result.response), kBytes - 100) << result.message;
+        ++answered;
+      });
+    }
+    while (burst.size() > 0) self->SleepFor(Milliseconds(100));
+    EXPECT_EQ(Call(kTotal()).value(), kCalls);
+  });
+  EXPECT_LE(held_max, 16) << "a session's limit, and what has reserved its memory";
+}
+
 TEST_F(ClientCalls, TwoOfThreeMembersServeANewClusterAndOneDoesNot) {
   const auto script = [&] {
     EXPECT_EQ(Call(kIncrement(1)).value(), 1);
