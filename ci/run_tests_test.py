@@ -9,6 +9,7 @@ import unittest
 from pathlib import Path
 
 from runner.needs import Needs
+from runner.rounds import rounds
 from runner.selection import ROOT, left_out_of, quick_tests, read_tests, slots
 
 BUILD = Path(sys.argv.pop(1)).absolute()
@@ -81,8 +82,7 @@ class SmallProject(WithFiles):
     def test_it_builds_what_the_tests_need_and_says_why_it_skipped(self) -> None:
         self.assertEqual(self.expect("-R skips", 0, "skipped skips: no moon"), set())
         self.assertEqual(self.expect("-R served", 0, "skipped a part of served: no root\n1 passed"), {"server"})
-        self.assertEqual(self.expect("--ci", 0, "\n2 passed, 0 failed, 1 skipped$"), {"server", "unit"})
-        self.assertIn("benchmark", self.expect("--ci", 0, "2 passed", slot="faults"))
+        self.assertEqual(self.expect("--ci", 0, "\n2 passed, 0 failed, 1 skipped$"), {"server", "unit", "benchmark"})
 
     def test_nothing_fails_silently(self) -> None:
         self.expect("", 1, "quick_tests.txt names tests")
@@ -91,6 +91,29 @@ class SmallProject(WithFiles):
         self.expect("--ci", 1, "FAILED e2e_scale_out", slot="operations")
         self.write({"CMakeLists.txt": PROJECT["CMakeLists.txt"] + "target_link_libraries(unit absent)"})
         self.expect("--ci", 1, "1 NOT RUN.*\n1 passed, 1 failed, 1 skipped\nThe build FAILED")
+
+    def test_a_time_limit_names_what_it_skips_and_never_skips_the_slot(self) -> None:
+        self.environment["LOCKSTEP_MINUTES"] = "soon"
+        self.expect("--ci", 1, "not a whole number")
+        self.environment["LOCKSTEP_MINUTES"] = "0"
+        self.expect("--ci", 1, "SKIPPED 3 .*\n  served skips unit\nFAILED e2e_scale_out.*\n0 passed, 1 failed, 3 skipped", "operations")
+        self.environment["LOCKSTEP_MINUTES"] = "20"
+        self.assertIn("benchmark", self.expect("--ci", 0, "\n2 passed, 0 failed, 1 skipped$", slot="faults"))
+
+
+class Rounds(unittest.TestCase):
+    def sizes(self, *minutes_left: int) -> list[int]:
+        clock = iter(minutes_left)
+        taken = list(rounds(set(map(str, range(203))), {"0"}, {"0", "1", "2", "of another slot"}, lambda: 60 * next(clock)))
+        self.assertEqual(taken[0], {"0"})
+        self.assertLessEqual({"1", "2"}, taken[1])
+        self.assertEqual(sum(map(len, taken)), len(set.union(*taken)), "no test runs twice")
+        return [len(names) for names in taken]
+
+    def test_the_time_left_decides_how_many_other_tests_run(self) -> None:
+        self.assertEqual(self.sizes(45, 20, 10), [1, 122, 80])
+        self.assertEqual(self.sizes(24, 10, 1), [1, 2, 60])
+        self.assertEqual(self.sizes(-5, -30), [1, 2])
 
 
 class ThisProject(unittest.TestCase):

@@ -1,6 +1,7 @@
 """Builds and tests in stages, so that the compiler has the cores while tests wait for real processes."""
 
 import contextlib
+import itertools
 import os
 import signal
 import subprocess
@@ -31,6 +32,7 @@ def _meanwhile(command: list[str], output: int | None = None) -> Iterator[subpro
 class Stages:
     def __init__(self, build: Path, ctest_options: list[str]) -> None:
         self._build, self._options = build, ctest_options
+        self._stage_numbers = itertools.count(1)
         self._jobs = int(subprocess.check_output([ROOT / "ci/jobs.sh"]))
         # A compiler's memory is enough for two tests.
         self._can_overlap = int(subprocess.check_output([ROOT / "ci/jobs.sh", "--memory"])) >= self._jobs + (self._jobs + 2) // 2
@@ -49,34 +51,34 @@ class Stages:
         say(f"building the programs of {len(tests)} tests")
         if not self._can_overlap or self._options:
             self.build(everything)
-            self._test(set(targets), self._jobs, "tests", summary)
+            self._test(set(targets), self._jobs, summary)
+            return
+        sanitizers = [name.removeprefix("sanitize_") for name in others if name.startswith("sanitize_")]
+        if sanitizers:
+            # Their trees take longest to compile. Their tests run last, wait for this build, and report its errors.
+            self.build(everything)
+            command = [str(ROOT / "ci/sanitize.sh"), str(self._build), "--build-only", *(sanitizers if len(sanitizers) == 1 else [])]
+            with _meanwhile(command, subprocess.DEVNULL):
+                self._test(waiting, self._jobs + 1, summary)
+                self._test(others, self._jobs, summary)
             return
         self.build({target for name in waiting for target in targets[name]})
         with _meanwhile(self._ninja(everything)) as builder:
-            self._test(waiting, self._jobs + 1, "processes", summary)
+            self._test(waiting, self._jobs + 1, summary)
             if builder.wait() != 0:
                 self.build(everything)  # shows the error again, below the tests' output
-        with self._building_sanitizers(others):
-            self._test(others, self._jobs, "tests", summary)
-
-    def _building_sanitizers(self, names: set[str]) -> contextlib.AbstractContextManager[object]:
-        """Their tests run last, wait for this build, and report its errors."""
-        kinds = [name.removeprefix("sanitize_") for name in names if name.startswith("sanitize_")]
-        if not kinds:
-            return contextlib.nullcontext()
-        command = [str(ROOT / "ci/sanitize.sh"), str(self._build), "--build-only", *(kinds if len(kinds) == 1 else [])]
-        return _meanwhile(command, subprocess.DEVNULL)
+        self._test(others, self._jobs, summary)
 
     def _ninja(self, targets: set[str]) -> list[str]:
         # `./dev up` may still be building in another terminal. Without a target, ninja would build all.
         return ["flock", "--no-fork", str(self._build), "ninja", "-C", str(self._build), "-j", str(self._jobs),
                 *sorted(targets or {"build.ninja"})]
 
-    def _test(self, names: set[str], jobs: int, stage: str, summary: Summary) -> None:
+    def _test(self, names: set[str], jobs: int, summary: Summary) -> None:
         if not names:
             return
         say(f"running {len(names)} tests")
-        junit = self._build / "Testing" / f"{stage}.xml"
+        junit = self._build / "Testing" / f"stage-{next(self._stage_numbers)}.xml"
         junit.unlink(missing_ok=True)
         subprocess.run(["ctest", "--test-dir", str(self._build), "-j", str(jobs), "--output-on-failure", *self._options,
                         "--test-output-size-passed", "1000000", "--output-junit", str(junit), "-R", f"^({'|'.join(sorted(names))})$"],

@@ -17,6 +17,7 @@ class Summary:
         self._failed: list[str] = []
         self._skipped: list[str] = []
         self._skipped_parts: list[str] = []
+        self._out_of_time: set[str] = set()
 
     def read(self, junit: Path) -> None:
         for case in ElementTree.parse(junit).iter("testcase"):
@@ -33,6 +34,10 @@ class Summary:
             else:
                 self._failed.append(name)
 
+    def skip_for_time(self, names: set[str]) -> None:
+        self._out_of_time |= names
+        self._not_run -= names
+
     def is_success(self) -> bool:
         return not self._failed and not self._not_run
 
@@ -41,9 +46,13 @@ class Summary:
         if 0 < len(self._passed) <= NAMES_MAX:
             lines += textwrap.wrap("passed: " + " ".join(sorted(self._passed)), 120, subsequent_indent="  ")
         lines += sorted(self._skipped_parts) + sorted(self._skipped)
+        if self._out_of_time:
+            lines.append(f"SKIPPED {len(self._out_of_time)} tests at the time limit; ./dev test --ci has none, and runs them:")
+            lines += textwrap.wrap(" ".join(sorted(self._out_of_time)), 120, initial_indent="  ", subsequent_indent="  ")
         lines += [f"FAILED {name}; to repeat it: ./dev test -R '^{name}$'" for name in sorted(self._failed)]
         if self._not_run:
             lines.append(f"{len(self._not_run)} NOT RUN, and counted as failed")
+        skipped = len(self._skipped) + len(self._out_of_time)
         # Alone on its line for tools that read logs, because each of ctest's summaries covers only one stage.
-        total = f"{len(self._passed)} passed, {len(self._failed) + len(self._not_run)} failed, {len(self._skipped)} skipped"
+        total = f"{len(self._passed)} passed, {len(self._failed) + len(self._not_run)} failed, {skipped} skipped"
         return "\n".join([*lines, total])
