@@ -47,6 +47,7 @@ class ClientReach final : public health::Reach {
 
   bool IsLeaderless(const std::string& endpoint) const { return leaderless_.contains(endpoint); }
   bool HasConflict(const std::string& endpoint) const { return conflicting_.contains(endpoint); }
+  bool AwaitsState(const std::string& endpoint) const { return stateless_.contains(endpoint); }
 
  private:
   absl::StatusOr<std::unique_ptr<Client>> Open(Fiber& fiber, const std::string& endpoint,
@@ -65,6 +66,7 @@ class ClientReach final : public health::Reach {
         client.ok() ? (*client)->GetPage(fiber, 0, "/metrics").value_or("") : "";
     if (absl::StrContains(page, "\nlockstep_has_leader 0\n")) leaderless_.insert(endpoint);
     if (absl::StrContains(page, "\nlockstep_conflict_index{")) conflicting_.insert(endpoint);
+    if (absl::StrContains(page, "\nlockstep_awaits_state 1\n")) stateless_.insert(endpoint);
     return !page.empty();
   }
 
@@ -73,6 +75,7 @@ class ClientReach final : public health::Reach {
   std::map<std::pair<std::string, std::string>, absl::StatusOr<std::unique_ptr<Client>>> clients_;
   std::set<std::string> leaderless_;
   std::set<std::string> conflicting_;
+  std::set<std::string> stateless_;
 };
 
 }  // namespace
@@ -84,6 +87,7 @@ health::Survey SurveyCluster(Fiber& fiber, Client& client) {
   for (health::Probe& probe : survey.failed) {
     probe.is_leaderless = reach.IsLeaderless(probe.endpoint);
     probe.has_conflict = reach.HasConflict(probe.endpoint);
+    probe.awaits_state = reach.AwaitsState(probe.endpoint);
   }
   return survey;
 }

@@ -200,6 +200,16 @@ void CheckEndpoint(const Survey& survey, const Probe& probe, Findings& findings)
   if (absl::StrContains(probe.error, "certificate has expired")) {
     finding.check = "certificate_expiry";
     finding.repair = {{"Renew the file of its --cert-file; the member reloads it within 10 s."}};
+  } else if (probe.awaits_state) {
+    // It cannot check a login without its state. That may be an ordinary snapshot transfer.
+    if (!survey.examined.empty()) finding.severity = kUnknown;
+    finding.check = "state_missing";
+    finding.problem = "it waits for another member's state, and gives no report until then";
+    finding.repair = {
+        {"Start or reconnect the other members. One with an intact state repairs this one."},
+        {"If all members log replica.state_malformed, start them with a corrected program, or all "
+         "with --skip-entry and the entry in that event."},
+        {"If no member has a state for another reason, see docs/operations/storage.md."}};
   } else if (survey.examined.empty() && probe.is_leaderless) {
     finding.check = "quorum_lost";
     finding.problem = "it has no leader, and gave no report: " + probe.error;

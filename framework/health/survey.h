@@ -23,6 +23,7 @@ struct Probe final {
   bool is_reached = false;
   bool is_leaderless = false;  // without a report, it says so on a page that needs no login
   bool has_conflict = false;   // likewise
+  bool awaits_state = false;   // likewise
   int64_t round_trip_ms = 0;
   int64_t clock_offset_ms = 0;  // from the surveyor's clock, within half a round trip
   int64_t lag = 0;              // entries that were committed before the request and not applied

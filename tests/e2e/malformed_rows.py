@@ -63,6 +63,8 @@ def one_good_member_repairs_the_leader_and_a_follower(tools, directory):
         tools.await_leader(bad)
         check(tools.put(bad[0], "a", "2").returncode != 0, "a put has read the malformed row and succeeded")
         await_giving_up(bad)
+        report = run([tools.lockstep, "doctor", "--endpoints", cluster.endpoints()]).stdout
+        check(report.count("[state_missing]") == 2, report)
         good.start()
         for node in bad:
             await_value(tools, node, "2")
