@@ -67,6 +67,11 @@ class DivergenceAlarm final {
   bool TakesSnapshot(const raft::Message& message, raft::Index index);
   void OnSnapshotRejected(const absl::Status& cause);
   void OnSnapshotInstalled() { malformed_rows_.reset(); }
+  void OnStateDiscarded() { malformed_rows_.reset(); }
+  // Whether the store still has the rows of a state that was given up.
+  bool keeps_malformed_rows() const {
+    return malformed_rows_ && malformed_rows_->sender == NodeId();
+  }
   const std::optional<MalformedRows>& malformed_rows() const { return malformed_rows_; }
 
  private:

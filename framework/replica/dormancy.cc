@@ -42,11 +42,15 @@ absl::Status Dormancy::DiscardStateIfDue(Fiber& fiber) {
     return absl::OkStatus();
   }
   stage_ = Stage::kDiscarded;
-  const raft::SnapshotMeta applied = replica_.applier_->applied();
+  // A state that was given up has no applied index, but it has rows.
+  const raft::SnapshotMeta applied = replica_.alarm_->keeps_malformed_rows()
+                                         ? replica_.raft_->snapshot()
+                                         : replica_.applier_->applied();
   if (applied.index > raft::Index(0)) {
     replica_.raft_->ForgetState(applied);
     replica_.log_.Compact(replica_.group(), applied);
     replica_.applier_->Discard();
+    replica_.alarm_->OnStateDiscarded();
     if (replica_.observer_ != nullptr)
       replica_.observer_->OnDiscarded(replica_.group(), *replica_.raft_);
     replica_.environment_.trace.Emit(

@@ -122,6 +122,26 @@ TEST(GroupRecovery, AnEntryThatNoMemberCanApplyCostsNoState) {
   EXPECT_EQ(group.Propose(3, "b"), "ab");
 }
 
+TEST(GroupRecovery, AStateThatWasGivenUpIsDeletedWhenItsReplicaMovesAway) {
+  ReplicaGroup group;
+  const Placement elsewhere{.version = 1, .voters = {NodeId(1), NodeId(2)}};
+  ASSERT_EQ(group.Propose(3, "a"), "a");
+  group[3].options.newest_placement = [](Fiber&, MonoTime) { return Placement(); };
+  group[3].options.newest_members = [](Fiber&, MonoTime) { return absl::UnavailableError(""); };
+  group[3].Restart();
+  for (const uint64_t id : {1u, 2u, 3u}) PutNonsense(group[id], "malformed");
+  ASSERT_EQ(group.Propose(1, "?"), "<DEADLINE_EXCEEDED>");
+  ASSERT_TRUE(group.Await([&] { return group[3]->raft().state_lost(); }));
+  group[3]->SetPlacement(elsewhere);
+  group[3].Compact();  // confirms the placement
+  group[3].Compact();
+  EXPECT_EQ(group[3].heard["replica.discarded"], 1);
+  RunInFiber([&](Fiber& fiber) {
+    const auto rows = group[3].store->Group(ReplicaGroup::kId);
+    EXPECT_FALSE(rows->Snapshot()->Get(fiber, machine::Column::kSystem, "malformed").value());
+  });
+}
+
 TEST(GroupRecovery, ASoleVoterStopsAtAMalformedRow) {
   ReplicaGroup group(1);
   ASSERT_EQ(group.Propose(1, "a"), "a");
