@@ -35,6 +35,8 @@ using Result = absl::StatusOr<std::string>;
 
 // A wait ends this long before the caller's deadline, so that the answer arrives in time.
 constexpr Duration kAnswerMargin = Milliseconds(500);
+// A waiting command pauses 1 ms longer after each postponement, up to this.
+constexpr Duration kPostponementPauseMax = Milliseconds(100);
 constexpr limits::Tunable<size_t> kSmallAnswerBytes{"service.small_answer_bytes", size_t{64} << 10,
                                                     0, 64};
 // An idle stream authenticates its caller again after this long.
@@ -271,6 +273,7 @@ class TypedPort final {
                         std::string waiting) {
     size_t needed = 0;
     size_t reserved = 0;
+    int postponements = 0;
     // Returning the previous result gets the call another turn without a new event.
     const auto retry = [&]() -> Result {
       const std::string dry_run =
@@ -283,15 +286,21 @@ class TypedPort final {
         }
         std::string().swap(*result);
         result = Run(fiber, request, admitted.slot, admitted.call);
-        if (base::IsPostponed(result.status())) return waiting;
+        if (base::IsPostponed(result.status())) {
+          ++postponements;
+          return waiting;
+        }
       }
       if (result.ok() && IsWaitingResult(*result)) {
         waiting = *result;
         needed = 0;
+        postponements = 0;
       }
       return result;
     };
     const auto reserve = [&] {
+      if (postponements > 0)
+        fiber.SleepFor(std::min(Milliseconds(postponements), kPostponementPauseMax));
       if (std::exchange(reserved, needed) == needed) return true;
       return needed == 0 ? request.room.Reserve(fiber, 0)
                          : request.room.ReserveForWrite(fiber, needed) > 0;
