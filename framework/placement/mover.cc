@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
+#include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
 #include "framework/fiber/parallel.h"
 #include "framework/node/timeouts.h"
@@ -15,6 +16,7 @@ constexpr Duration kMoverTimeout = Seconds(3);
 constexpr Duration kArrivalTimeout = Seconds(1);
 constexpr uint32_t kLeadersAdvanceVersion = 9;
 constexpr size_t kMovesPerWrite = 64;
+constexpr marks::Mark kMarkPlannerAdvanced{"placement.advanced_for_older_leader"};
 
 }  // namespace
 
@@ -79,10 +81,11 @@ void Mover::AdvanceForOlderLeaders(Fiber& fiber, const Survey& survey) {
     Survey::Heard heard = survey.Of(group);
     const uint32_t version = set_.main().node_calls().VersionOf(heard.leader);
     if (version == 0 || version >= kLeadersAdvanceVersion) continue;
+    const absl::Status status =
+        Advance(fiber, group, place, heard.arrivals[place.placement.version]);
+    marks::Sometimes(status.ok(), kMarkPlannerAdvanced);
     // The next round tries again.
-    if (absl::IsDeadlineExceeded(
-            Advance(fiber, group, place, heard.arrivals[place.placement.version])))
-      return;
+    if (absl::IsDeadlineExceeded(status)) return;
   }
 }
 

@@ -186,7 +186,7 @@ void SetUpBank(Scenario& run) {
 }
 
 // Tells the drill's check whether the cluster came from a backup.
-class RestorableBank final : public SlottedBank {
+class RestorableBank : public SlottedBank {
  public:
   RestorableBank(uint32_t version, Slots slots, std::shared_ptr<bool> is_restored)
       : SlottedBank(version, slots), is_restored_(std::move(is_restored)) {}
@@ -203,6 +203,26 @@ class RestorableBank final : public SlottedBank {
 
  private:
   const std::shared_ptr<bool> is_restored_;
+};
+
+// Each node starts with the protocol of 0.5.0, and changes between that and the newest at every
+// restart. The planner and a slot's leader then race to advance the same move (decision 138).
+class BankOfTwoReleases final : public RestorableBank {
+ public:
+  using RestorableBank::RestorableBank;
+
+  void Configure(replica::NodeOptions& options) const override {
+    RestorableBank::Configure(options);
+    options.assumed_protocol_version = kFirstSlotsProtocol;
+    // The model asks for options too, without an address.
+    if (!options.client_listen.empty() && starts_[options.client_listen.front()]++ % 2 == 0)
+      options.protocol_version_max = kFirstSlotsProtocol;
+  }
+
+ private:
+  static constexpr uint32_t kFirstSlotsProtocol = 8;
+
+  mutable std::map<runtime::Address, int> starts_;
 };
 
 // A backup is one cut through all slots, so no payment is half in it.
@@ -236,6 +256,12 @@ std::unique_ptr<sim::Workload> MakeSlotsWorkload(sim::World& world) {
   sim::ScenarioPlan plan{std::make_shared<slotted::RestorableBank>(2, slots, is_restored),
                          nullptr,
                          {slotted::SetUpBank}};
+  if (world.rates().upgrades > 0 && slots.count > 0 &&
+      world.draws().Chance("shape.two_releases", 0, sim::kMillion / 2)) {
+    // Shorter than many restarts, so that they make slots move.
+    const Slots restless{.count = slots.count, .dead_after = Milliseconds(200)};
+    plan.service = std::make_shared<slotted::BankOfTwoReleases>(2, restless, is_restored);
+  }
   // The other tokens change their principals.
   plan.may_repeat = [](const std::string& token) { return token == "0"; };
   plan.judges_refusals = true;

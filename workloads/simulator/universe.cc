@@ -90,7 +90,7 @@ struct WorkloadInfo final {
   std::span<const marks::Mark> marks;
   sim::RunResult (*run_alone)(const ChosenRun&,
                               const sim::Tape*) = nullptr;  // instead of a cluster
-  void (*configure)(ChosenRun& run) = nullptr;              // instead of `make`
+  void (*configure)(ChosenRun& run) = nullptr;              // with `make`, only in the default mix
 };
 
 std::unique_ptr<sim::Workload> MakeKeyspacesWorkload(sim::World&) {
@@ -109,6 +109,12 @@ void ConfigureMixed(ChosenRun& run) {
     return mixed::MakeWorkload(world, features, is_calm, is_traced);
   };
   absl::StrAppend(&run.workload, " with ", features.ToString(), is_traced ? "+tracing" : "");
+}
+
+void ConfigureSlots(ChosenRun& run) {
+  // The slots of a node that restarts need another to move to.
+  if (run.profile == "upgrade" && run.options.nodes == campaign::UniverseOptions().nodes)
+    run.options.nodes = 4;
 }
 
 void ConfigureScaling(ChosenRun& run) {
@@ -181,7 +187,7 @@ constexpr WorkloadInfo kWorkloads[] = {
     {"scaling", nullptr, ranges::kStateMarks, nullptr, ConfigureScaling},
     {"serial", nullptr, {}, nullptr, ConfigureSerial},
     {"service", MakeServiceWorkload, {}},
-    {"slots", MakeSlotsWorkload, {}},
+    {"slots", MakeSlotsWorkload, {}, nullptr, ConfigureSlots},
     {"users", mixed::MakePreset<mixed::Preset::kUsers>, {}},
     {"watches", mixed::MakePreset<mixed::Preset::kWatches>, {}},
 };
