@@ -91,6 +91,9 @@ int CallOrReport(Fiber& fiber, Client& client, const std::string& what, std::str
   if (answer.ok()) {
     *response = std::move(answer.last.response);
   } else {
+    if (answer.last.code == edge::GrpcCode::kUnimplemented &&
+        method.starts_with("/lockstep.admin."))
+      answer.failures += " (this needs a key-value store; for slots, run lockstep service slots)";
     PrintError(what, answer.failures);
   }
   return ExitCodeOf(answer);

@@ -13,7 +13,11 @@ Client::Answer LayoutClient::Ask(Fiber& fiber, const std::string& method,
   if (!has_slots_ || !for_slots) {
     Client::Answer answer =
         client_.Ask(fiber, "/lockstep.admin.v1.Admin/" + method, request, retry);
-    if (answer.last.code != edge::GrpcCode::kUnimplemented || !for_slots) return answer;
+    if (answer.last.code != edge::GrpcCode::kUnimplemented) return answer;
+    if (!for_slots) {
+      answer.failures += " (this needs partitions; slots can only be moved and explained)";
+      return answer;
+    }
   }
   const std::string bytes = Codec<placement::OperatorRequest>::Encode(*for_slots);
   const MonoTime deadline = fiber.now() + client_.command_timeout();

@@ -178,6 +178,7 @@ def labels_of_slots_need_the_upgrade_and_the_token(tools, directory):
         layout = cluster.layout()
         check(layout["nodes"]["n1"]["zone"] == "east", layout)
         check(not any(one["reason"] for one in layout["partitions"]), "the map had a field that older members drop")
+        cluster.refused("lockstep service slots", "admin", "partitions", "list")
         token.write_text("the-token-of-somebody-else")
         cluster.refused("token", *zone)
 
