@@ -73,10 +73,14 @@ bool DependsOnZone(const Survey& survey, const Report::Group& group, const std::
 
 void CheckSettings(const Survey& survey, Findings& findings) {
   std::map<std::string, MembersByValue> settings;
+  std::set<std::string> releases;
   for (const Probe& probe : survey.examined) {
+    releases.insert(probe.report->release);
     for (const auto& [name, value] : probe.report->settings)
       settings[name][value].push_back(probe.report->name);
   }
+  // Its default is each release's newest protocol, and CheckUpgrade reports the releases.
+  if (releases.size() > 1) settings.erase("max-protocol-version");
   for (const auto& [name, values] : settings) {
     if (values.size() == 1) continue;
     findings.push_back(

@@ -176,6 +176,8 @@ TEST_F(HealthModel, MembersOfAnotherClusterEndAllOtherAdvice) {
 
 TEST_F(HealthModel, MixedReleasesAreAnUnfinishedUpgrade) {
   At(5).release = "";
+  At(1).settings["max-protocol-version"] = "8";
+  At(5).settings["max-protocol-version"] = "7";
   ASSERT_EQ(Checks(), "upgrade_unfinished ");
   EXPECT_TRUE(absl::StrContains(Assess(survey_, {}).findings.front().problem, "0.4.0 on n5"));
 }
