@@ -112,7 +112,7 @@ cat <<TEXT
 Lockstep runs: $NODES node(s), data in $DATA, logs in $DATA/n*.log
 
   ETCDCTL_API=3 etcdctl --endpoints=127.0.0.1:$(client_port 1) put greeting hello
-  $BUILD/bin/lockstep kv get greeting --endpoints 127.0.0.1:$(client_port 1)
+  $BUILD/bin/lockstep get greeting --endpoints 127.0.0.1:$(client_port 1)
   $BUILD/bin/lockstep status --endpoints $endpoints
   $BUILD/bin/lockstep sim --seeds 200 --short
 

@@ -82,7 +82,8 @@ def adapted(command, up):
                                       "127.0.0.1:%d" % (up.base + 10 * i + peer))
     command = re.sub(r"^(\S*/)?lockstep ", os.path.join(up.tools.build, "bin", "lockstep") + " ", command)
     command = command.replace("--seeds 200", "--seeds 2").replace("--seed 4711", "--seed 4711 --short")
-    if " kv " in command and "--endpoints" not in command:
+    # No client may fall back to the default port, where the developer's own cluster runs.
+    if re.search(r"/lockstep (?!sim |serve )", command) and "--endpoints" not in command:
         command += " --endpoints " + up.clients[0]
     if " serve " in command:
         command = command.replace("/var/lib/lockstep", up.data + "-of-its-own") + " --check-config"
