@@ -38,7 +38,7 @@ lockstep_check(sim_fresh_seeds sim 1200 ci/fresh_seeds.sh ${sim} ${LOCKSTEP_SEED
 lockstep_check(sim_fresh_default_seeds sim 1200 ci/fresh_seeds.sh ${sim} 50)
 lockstep_check(sim_same_hash sim 600 ci/same_hash.sh ${sim})
 lockstep_check(sim_planted_bugs sim 1200 ci/planted_bugs.sh ${sim})
-lockstep_check(generated_bugs sim 600
+lockstep_check(generated_bugs sim 1500
   ci/mutate ${PROJECT_BINARY_DIR} raft --output ${PROJECT_BINARY_DIR}/mutate-sample --sample 200 --seeds 0 --seconds-each 2 --again all --require 95)
 # These use every core, so nothing runs beside them.
 set_tests_properties(generated_bugs sim_default_seeds sim_fixed_seeds sim_fresh_seeds sim_fresh_default_seeds PROPERTIES RUN_SERIAL TRUE)

@@ -55,7 +55,7 @@ if [ -n "$recent" ]; then
     sort -u | grep -xFf <(printf '%s\n' "${cc[@]}"))
 fi
 if [ "${LOCKSTEP_TIDY:-}" = off ]; then
-  echo "skipped: clang-tidy, for which CI's slowest slots have no time after a long build (LOCKSTEP_TIDY=off)"
+  echo "skipped: clang-tidy, for which CI has no time after a long build (LOCKSTEP_TIDY=off)"
   cc=()
 fi
 echo "lint: ${#cc[@]} sources, ${#headers[@]} headers, ${#shell[@]} shell scripts, ${#python[@]} Python files, ${#scripts[@]} JavaScript and TypeScript files"

@@ -18,9 +18,8 @@ from runner.selection import ROOT, Test, chosen_by_ctest, left_out_of, quick_tes
 from runner.stages import Stages, say
 from runner.summary import Summary
 
-# After a long build, these have no time for clang-tidy, which takes a quarter of an hour for a large change.
-SLOWEST_SLOTS = {"address", "seeds", "fuzz", "ledger", "newest", "simulations"}
-SECONDS_FOR_A_SLOW_SLOT_AND_TIDY = 35 * 60
+# clang-tidy takes a quarter of an hour for a large change.
+SECONDS_FOR_A_SLOT_AND_TIDY = 32 * 60
 
 
 def choose(build: Path, mode: str, options: list[str]) -> tuple[set[str], str]:
@@ -55,7 +54,7 @@ def run_until(deadline: float, stages: Stages, tests: dict[str, Test], slot: str
     left = set(tests)
     for names in rounds(set(tests), quick_tests(), set.union(*slots().values()), lambda: deadline - time.time()):
         left -= names
-        if slot in SLOWEST_SLOTS and deadline - time.time() < SECONDS_FOR_A_SLOW_SLOT_AND_TIDY:
+        if slot != "lint" and deadline - time.time() < SECONDS_FOR_A_SLOT_AND_TIDY:
             os.environ.setdefault("LOCKSTEP_TIDY", "off")
         # The last round also compiles the programs that no test runs, such as benchmarks.
         stages.run([tests[name] for name in names], set() if left else {"all"}, summary)

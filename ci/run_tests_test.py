@@ -106,14 +106,14 @@ class Rounds(unittest.TestCase):
         clock = iter(minutes_left)
         taken = list(rounds(set(map(str, range(203))), {"0"}, {"0", "1", "2", "of another slot"}, lambda: 60 * next(clock)))
         self.assertEqual(taken[0], {"0"})
-        self.assertLessEqual({"1", "2"}, taken[1])
+        self.assertEqual(taken[1], {"1", "2"})
         self.assertEqual(sum(map(len, taken)), len(set.union(*taken)), "no test runs twice")
         return [len(names) for names in taken]
 
     def test_the_time_left_decides_how_many_other_tests_run(self) -> None:
-        self.assertEqual(self.sizes(45, 20, 10), [1, 122, 80])
-        self.assertEqual(self.sizes(24, 10, 1), [1, 2, 60])
-        self.assertEqual(self.sizes(-5, -30), [1, 2])
+        self.assertEqual(self.sizes(30, 25, 20, 8, 1), [1, 2, 50, 50, 50, 48, 2])
+        self.assertEqual(self.sizes(5, 1), [1, 2, 30])
+        self.assertEqual(self.sizes(-30), [1, 2])
 
 
 class ThisProject(unittest.TestCase):

@@ -47,7 +47,7 @@ class Summary:
             lines += textwrap.wrap("passed: " + " ".join(sorted(self._passed)), 120, subsequent_indent="  ")
         lines += sorted(self._skipped_parts) + sorted(self._skipped)
         if self._out_of_time:
-            lines.append(f"SKIPPED {len(self._out_of_time)} tests at the time limit; ./dev test --ci has none, and runs them:")
+            lines.append(f"SKIPPED {len(self._out_of_time)} tests and the benchmarks' build at the time limit; ./dev test --ci has none:")
             lines += textwrap.wrap(" ".join(sorted(self._out_of_time)), 120, initial_indent="  ", subsequent_indent="  ")
         lines += [f"FAILED {name}; to repeat it: ./dev test -R '^{name}$'" for name in sorted(self._failed)]
         if self._not_run:
