@@ -109,7 +109,9 @@ def drill(tools: Tools, directory: str) -> None:
                 machines.node("n2")]).returncode == 0, 40)
             machines.follow_doctor()
             machines.cut("n2", "n5")
-            wait_until("a finding", lambda: cluster.call("doctor").returncode != 0, 60)
+            # Members need seconds to give up a silent connection. Other findings come and go before that, while replicas move.
+            wait_until("a finding about the link", lambda: re.search(
+                '"(link_down|member_isolated)"', cluster.call("doctor", "-w", "json").stdout), 60)
             machines.follow_doctor()
             check({"member_down", "disk_full"} <= machines.seen and machines.seen & {"link_down", "member_isolated"}, machines.seen)
             for node in cluster.nodes:
