@@ -54,7 +54,9 @@ function step(name, body) {
 
 await step("the link opens an overview of all members", async () => {
   await page.goto(settings.link);
-  for (const text of ["Healthy", "3 of 3", "Tolerates 1 failure", root("member", "list").match(/[0-9a-f]{12,16}/)[0]]) await see(text);
+  // The command pads an id with zeros, and the console does not.
+  const memberId = root("member", "list").match(/[0-9a-f]{12,16}/)[0].replace(/^0+/, "");
+  for (const text of ["Healthy", "3 of 3", "Tolerates 1 failure", memberId]) await see(text);
   assert.doesNotMatch(page.url(), /token/);
   for (let round = 0; round < (SCREENSHOTS ? 14 : 3); round++) {
     for (let i = 0; i < 2 + ((round * 3) % 7); i++) root("put", "load", "x");
