@@ -25,6 +25,7 @@ set(LOCKSTEP_OPTIMIZE "" CACHE STRING "Extra optimisation flags, after the build
 option(LOCKSTEP_DEVELOPER "Also build tests, benchmarks and examples" ${PROJECT_IS_TOP_LEVEL})
 option(LOCKSTEP_PLANTED_BUGS "Compile the bugs of docs/planted-bugs.md, which the tests need" ${LOCKSTEP_DEVELOPER})
 option(LOCKSTEP_UNITY "Compile many sources of a target as one: a first build takes half the time" OFF)
+option(LOCKSTEP_COVERAGE "Count the outcomes of conditions, for ci/coverage" OFF)
 
 include(cmake/Launcher.cmake)
 include(cmake/Platform.cmake)
@@ -61,6 +62,7 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL Clang AND CMAKE_CXX_COMPILER_VERSION VERSION_G
   add_compile_options($<$<COMPILE_LANGUAGE:CXX>:-fclang-abi-compat=17>)
 endif()
 include(cmake/Sanitizers.cmake)
+include(cmake/Coverage.cmake)
 if(NOT LOCKSTEP_PLANTED_BUGS)
   add_compile_definitions(LOCKSTEP_WITHOUT_PLANTED_BUGS)
 endif()
