@@ -4,7 +4,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
-#include "workloads/cluster/partition/failing_rows.h"
+#include "sim/failing_rows.h"
 
 namespace lockstep::system {
 namespace {
@@ -120,21 +120,22 @@ absl::Status CheckedPartition::CheckFailedRead(const ranges::internal::Command& 
                                                const ranges::internal::Query& query,
                                                int good_reads) {
   RETURN_IF_ERROR(EndBatch());
-  const auto check = [&](const char* name, int reads, absl::FunctionRef<bool(FailingRows&)> works) {
+  const auto check = [&](const char* name, int reads,
+                         absl::FunctionRef<bool(sim::FailingRows&)> works) {
     const auto discarded = rows_->Begin();
-    FailingRows failing(*discarded, reads);
+    sim::FailingRows failing(*discarded, reads);
     const bool has_worked = works(failing);
     if (has_worked != failing.has_failed()) return machine_.Load(fiber_, *rows_->Snapshot());
     return absl::InternalError(absl::StrCat("a partition ignores a failed read: ", name));
   };
-  RETURN_IF_ERROR(check("Apply", good_reads, [&](FailingRows& failing) {
+  RETURN_IF_ERROR(check("Apply", good_reads, [&](sim::FailingRows& failing) {
     EntryAt entry(failing, model_.head());
     return machine_.Apply(fiber_, command.SerializeAsString(), entry).ok();
   }));
-  RETURN_IF_ERROR(check("Query", good_reads, [&](FailingRows& failing) {
+  RETURN_IF_ERROR(check("Query", good_reads, [&](sim::FailingRows& failing) {
     return machine_.Query(fiber_, query.SerializeAsString(), failing).ok();
   }));
-  return check("CheckInvariants", good_reads * good_reads, [&](FailingRows& failing) {
+  return check("CheckInvariants", good_reads * good_reads, [&](sim::FailingRows& failing) {
     return machine_.CheckInvariants(fiber_, failing).ok();
   });
 }

@@ -1,6 +1,6 @@
 // FailingRows: a store transaction in which one chosen read fails.
-#ifndef LOCKSTEP_WORKLOADS_CLUSTER_PARTITION_FAILING_ROWS_H_
-#define LOCKSTEP_WORKLOADS_CLUSTER_PARTITION_FAILING_ROWS_H_
+#ifndef LOCKSTEP_SIM_FAILING_ROWS_H_
+#define LOCKSTEP_SIM_FAILING_ROWS_H_
 
 #include <memory>
 #include <optional>
@@ -9,7 +9,7 @@
 
 #include "framework/machine/ordered_store.h"
 
-namespace lockstep::system {
+namespace lockstep::sim {
 
 class FailingRows final : public machine::StoreTransaction {
  public:
@@ -63,6 +63,6 @@ class FailingRows final : public machine::StoreTransaction {
   mutable int left_;
 };
 
-}  // namespace lockstep::system
+}  // namespace lockstep::sim
 
-#endif  // LOCKSTEP_WORKLOADS_CLUSTER_PARTITION_FAILING_ROWS_H_
+#endif  // LOCKSTEP_SIM_FAILING_ROWS_H_
