@@ -1,0 +1,1 @@
+// Written by `ci/coverage --campaign MINUTES`.
