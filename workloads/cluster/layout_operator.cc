@@ -96,8 +96,8 @@ void LayoutOperator::Act(Fiber& fiber, const LayoutView& view) {
   if (dice < 5 && used < kOperatorPartitionsMax) {
     constexpr std::array kSuffixes = {"", "a", "l", "r", "3", "6"};
     admin::v1::SplitRequest request;
-    request.add_keys(
-        absl::StrCat(random_.Below(kKeyDigits + 1), kSuffixes.at(random_.Below(kSuffixes.size()))));
+    const char* const suffix = kSuffixes.at(random_.Below(kSuffixes.size()));
+    request.add_keys(absl::StrCat(random_.Below(kKeyDigits + 1), suffix));
     Call(fiber, "Split", request.SerializeAsString());
   } else if (dice < 10) {
     admin::v1::MergeRequest request;

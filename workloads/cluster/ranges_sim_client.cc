@@ -478,8 +478,8 @@ void RangesSimClient::ScanInPages(Strand& strand) {
 
 void RangesSimClient::ReadThePast(Strand& strand) {
   if (stamps_.empty()) return;
-  Read(strand, {strand.Key("r"), strand.Key("c"), strand.Member()},
-       stamps_[strand.Below(stamps_.size())]);
+  const auto stamp = stamps_[strand.Below(stamps_.size())];
+  Read(strand, {strand.Key("r"), strand.Key("c"), strand.Member()}, stamp);
 }
 
 void RangesSimClient::CommitStaleRead(Strand& strand) {

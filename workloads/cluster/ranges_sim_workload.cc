@@ -34,7 +34,8 @@ RangesSimWorkload::RangesSimWorkload(uint64_t seed) {
   incremental_backup_.random = base::SequentialRandom(seed);
   std::set<std::string> cuts = {absl::StrCat("8", 3 + random.Below(4))};
   for (const uint64_t count = 2 + random.Below(4); cuts.size() < count;) {
-    cuts.insert(absl::StrCat(1 + random.Below(kKeyDigits - 1), random.Below(2) == 0 ? "" : "l"));
+    const char* const suffix = random.Below(2) == 0 ? "" : "l";
+    cuts.insert(absl::StrCat(1 + random.Below(kKeyDigits - 1), suffix));
   }
   bounds_ = {""};
   bounds_.insert(bounds_.end(), cuts.begin(), cuts.end());

@@ -168,9 +168,9 @@ void HubWriter::CompareAndSwap(Fiber& fiber) {
 
 void HubWriter::ReadPages(Fiber& fiber) {
   const HubLedger::Counts before = ledger_.acknowledged;
-  const std::string find =
-      absl::StrCat(R"("coll": "counters", "filter": {}, "limit": )", 1 + random_.Below(4),
-                   random_.Below(2) == 0 ? R"(, "sort": {"_id": -1})" : "", R"(, "after": )");
+  const char* const sort = random_.Below(2) == 0 ? R"(, "sort": {"_id": -1})" : "";
+  const std::string find = absl::StrCat(R"("coll": "counters", "filter": {}, "limit": )",
+                                        1 + random_.Below(4), sort, R"(, "after": )");
   std::vector<Document> counters;
   std::string after = "null";
   do {

@@ -89,8 +89,8 @@ bool SyncEdge::Spoil(base::SequentialRandom& random) {
   const auto& site = sites[random.Below(sites.size())];
   using Damage = sim::SimDiskCore::Damage;
   const Damage damage = random.Below(2) == 0 ? Damage::kUnreadable : Damage::kFlipBit;
-  node_.disk().Spoil(site.path, random.Below(site.end), damage,
-                     static_cast<uint32_t>(random.Below(8)));
+  const auto bit = static_cast<uint32_t>(random.Below(8));
+  node_.disk().Spoil(site.path, random.Below(site.end), damage, bit);
   media_ = Media::kSpoiled;
   return true;
 }

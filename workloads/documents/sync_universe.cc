@@ -480,10 +480,11 @@ class Universe final {
 
   void SetPolicy(Fiber& fiber, runtime::Environment& environment) {
     const uint64_t tombstones = 300 + traits_.Below(1200);
+    const uint64_t history = 500 + traits_.Below(4000);
     const std::string policy =
         absl::StrCat(R"({"tombstones_ms": )", tombstones, R"(, "node_ttl_ms": )",
-                     150 + traits_.Below(tombstones - 150), R"(, "history_ms": )",
-                     500 + traits_.Below(4000), R"(, "versions_max": 11})");
+                     150 + traits_.Below(tombstones - 150), R"(, "history_ms": )", history,
+                     R"(, "versions_max": 11})");
     admin_.Insist(fiber, environment, "/v1/retention", policy);
   }
 

@@ -171,8 +171,8 @@ class KeyOperator final {
     sim::SimDiskCore& disk = member.host->disk();
     for (const sim::SimDiskCore::DamageSite& site : disk.DamageSites()) {
       if (!site.path.ends_with(".sst") || site.end == 0 || Pick(2) == 0) continue;
-      disk.Spoil(site.path, Pick(site.end), sim::SimDiskCore::Damage::kFlipBit,
-                 static_cast<uint32_t>(Pick(8)));
+      const auto bit = static_cast<uint32_t>(Pick(8));
+      disk.Spoil(site.path, Pick(site.end), sim::SimDiskCore::Damage::kFlipBit, bit);
       stage_.Count({"encryption.rot"});
       rotten_ = &member;
       return;

@@ -68,7 +68,8 @@ void OnCallClients::Run(Fiber& fiber) {
     writes.Spawn("on_call.write", [&](Fiber& own) {
       const size_t pod = random.Below(cluster_.size());
       if (random.Below(4) == 0) return void(Put(own, pod));
-      Commit(own, pod, kKeyLetters.substr(random.Below(kKeyLetters.size()), 1 + random.Below(2)));
+      const size_t keys = 1 + random.Below(2);
+      Commit(own, pod, kKeyLetters.substr(random.Below(kKeyLetters.size()), keys));
     });
   }
 }

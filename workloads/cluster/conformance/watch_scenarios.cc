@@ -128,8 +128,8 @@ class WatchCrowd final {
 
   void Write() {
     pb::TxnRequest txn = PutsOf(api_.Chance(20) ? api_.Between(2, 9) : 0);
-    *txn.add_success()->mutable_request_put() =
-        PutOf(Key() + "a", std::string(api_.Below(100), 'v'));
+    const std::string value(api_.Below(100), 'v');
+    *txn.add_success()->mutable_request_put() = PutOf(Key() + "a", value);
     api_.Expect(api_.Call("KV/Txn", txn), model_.Txn(txn));
     for (const auto& event : model_.EventsAfter(model_.revision() - 1)) events_.push_back(event);
   }
