@@ -1,6 +1,7 @@
 #include "sim/campaign/command_line.h"
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <cstdio>
 #include <optional>
 #include <random>
@@ -28,6 +29,7 @@ struct Command final {
   Flags flags;
   SeedRunOptions seeds;
   bool has_seed = false;
+  bool has_count = false;
   bool mutants = false;
   bool guidance = false;
   bool shrinks = false;  // --shrink-for was given
@@ -102,6 +104,24 @@ int RunTable(const Command& command) {
   return kWrongUsage;
 }
 
+// The corpus gets at most half of --seeds, so that a script which repeats the command keeps
+// exploring.
+void StartWithCorpus(Command& command) {
+  constexpr uint64_t kFreshSeeds = 20;
+  const Simulator& simulator = *command.flags.simulator;
+  UniverseOptions plain = simulator.defaults;
+  plain.workload = simulator.plain_workload;
+  plain.is_short = command.flags.universe.is_short;
+  if (simulator.corpus.empty() || plain != command.flags.universe) return;
+  SeedRunOptions& seeds = command.seeds;
+  seeds.corpus_runs = simulator.corpus.size();
+  if (command.has_count) {
+    seeds.corpus_runs = std::min(seeds.corpus_runs, seeds.count / 2);
+  } else {
+    seeds.count = seeds.corpus_runs + kFreshSeeds;
+  }
+}
+
 int RunCommand(Command& command) {
   if (!command.tape.empty()) {
     InvestigationOptions how = InvestigationOf(command.flags);
@@ -120,7 +140,10 @@ int RunCommand(Command& command) {
     mutant::Plant(flags.simulator->MutantId(flags.mutant));
     return sim::ServeTwin(*run);
   }
-  if (!command.has_seed) command.seeds.first = std::random_device{}() % 1'000'000'000;
+  if (!command.has_seed) {
+    command.seeds.first = std::random_device{}() % 1'000'000'000;
+    StartWithCorpus(command);
+  }
   return RunSeeds(command.seeds, flags, *run);
 }
 
@@ -164,7 +187,10 @@ void AddMutantFlags(CLI::App& app, Command& command) {
 void AddCommand(CLI::App& app, const Simulator& simulator, Command& command, CLI::Option*& seed) {
   AddFlags(app, simulator, command.flags);
   app.add_option("--seeds", command.seeds.count, "How many seeds")->check(CLI::PositiveNumber);
-  seed = app.add_option("--seed", command.seeds.first, "The first seed (default: random)");
+  seed = app.add_option("--seed", command.seeds.first,
+                        simulator.corpus.empty()
+                            ? "The first seed (default: random)"
+                            : "The first seed (default: the corpus, then random seeds)");
   if (!simulator.runs_tests) AddMutantFlags(app, command);
   app.add_flag("--require-faults", command.seeds.require_faults,
                "Fail if some class of faults never took effect");
@@ -243,6 +269,7 @@ int RunCommandLine(const Simulator& simulator, int argc, char** argv) {
       std::fprintf(stderr, "warning: %s has no effect, because the tape decides that\n", flag);
   }
   command.has_seed = seed->count() > 0;
+  command.has_count = app.count("--seeds") > 0;
   command.shrinks = app.count("--shrink-for") > 0;
   return RunCommand(command);
 }

@@ -32,7 +32,7 @@ struct Worker final {
   int results = -1;      // read end of its pipe
   int errors = -1;       // its stderr, a file in memory
   std::string partial;   // of a line
-  uint64_t current = 0;  // the seed that it runs
+  uint64_t current = 0;  // the position of the seed that it runs
   Duration cpu{0};       // of the last one
 };
 
@@ -68,13 +68,14 @@ void Compare(sim::RunResult& result, std::unique_ptr<sim::Twin>& twin,
                           "universe"};
 }
 
-// A worker's whole life. "S seed" says what is tried, "R {...}" how it went.
+// A worker's whole life. "S position" says what is tried, "R {...}" how it went.
 [[noreturn]] void Work(const SeedRange& range, int results, const sim::RunOptions& options,
                        const sim::DoubleOptions& doubling) {
   mutant::Plant(range.mutant);
   std::unique_ptr<sim::Twin> twin;
-  for (uint64_t seed = range.first; seed < range.end; seed += range.step) {
-    WriteAll(results, "S " + std::to_string(seed) + "\n");
+  for (uint64_t position = range.first; position < range.end; position += range.step) {
+    const uint64_t seed = range.SeedAt(position);
+    WriteAll(results, "S " + std::to_string(position) + "\n");
     // The connections grow with the square of the nodes.
     sim::LimitProcessorTime(kProcessorTimeMax * (1 + options.nodes * options.nodes / 200));
     const Duration before = CpuOfThis();
@@ -185,7 +186,7 @@ class Pool final {
     auto result = sim::FromJson(line.substr(2));
     CHECK(result.has_value()) << "a worker wrote '" << line.substr(0, 80) << "'";
     result->cpu = worker.cpu;
-    worker.range.first = result->seed + worker.range.step;
+    worker.range.first = worker.current + worker.range.step;
     return on_result_(worker.range, *result);
   }
 
@@ -196,7 +197,8 @@ class Pool final {
     const bool finished = WIFEXITED(status) && WEXITSTATUS(status) == 0;
     bool go_on = false;
     if (!finished)
-      go_on = on_result_(worker.range, sim::CrashOf(worker.current, worker.errors, status));
+      go_on = on_result_(worker.range,
+                         sim::CrashOf(worker.range.SeedAt(worker.current), worker.errors, status));
     close(worker.results);
     close(worker.errors);
     SeedRange rest = worker.range;

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -17,10 +18,14 @@ namespace lockstep::campaign {
 
 // What one worker is to do: seeds first, first + step, ... below end.
 struct SeedRange final {
+  uint64_t SeedAt(uint64_t position) const { return list.empty() ? position : list[position]; }
+
   uint64_t first = 0;
   uint64_t step = 1;
   uint64_t end = 0;
   mutant::Id mutant = mutant::Id::kNone;
+  // If not empty, the numbers above are positions in this list of seeds, which is borrowed.
+  std::span<const uint64_t> list{};
 };
 
 // Runs each range in a process of its own, so many at a time, in order of the ranges, and calls

@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <chrono>
 #include <cinttypes>
 #include <cstdio>
@@ -78,9 +79,6 @@ std::string ReplayCommand(const Flags& flags, uint64_t seed) {
 
 bool WriteJunit(const std::string& path, const Flags& flags, Corpus& corpus) {
   corpus.universe = absl::StrJoin(UniverseArguments(flags), " ");
-  for (auto& [signature, failure] : corpus.failures) {
-    failure.command = ReplayCommand(flags, failure.seed);
-  }
   if (std::ofstream(path) << JunitXml(corpus) << std::flush) return true;
   std::fprintf(stderr, "--junit %s: the file cannot be written\n", path.c_str());
   return false;
@@ -174,68 +172,127 @@ void PrintTotals(const RunSummary& summary, double wall, size_t jobs) {
   std::printf("\n");
 }
 
+// How some seeds run. Those of the corpus are short even if the others are not.
+struct Batch final {
+  Flags flags;
+  sim::RunOptions run;
+};
+
 // The first failure of each kind is shrunk, shown and kept.
 class Follower final {
  public:
-  explicit Follower(const Flags& flags) : flags_(flags) {}
-
-  void Saw(const sim::RunResult& result) {
+  void Saw(const sim::RunResult& result, const Batch& batch) {
     if (!signatures_.insert(sim::SignatureOf(*result.violation)).second) return;
-    (result.violation->oracle == "determinism" ? astray_ : failed_).push_back(result.seed);
+    (result.violation->oracle == "determinism" ? astray_ : failed_)
+        .emplace_back(result.seed, batch);
     if (result.violation->verdict.starts_with(sim::kEndlessVerdict)) endless_.insert(result.seed);
   }
-  void Follow(const sim::RunOptions& run) const {
-    for (const uint64_t seed : astray_) {
+  void Follow() const {
+    for (const auto& [seed, batch] : astray_) {
       std::printf("\nseed %" PRIu64 " is not the same universe in two processes\n%s", seed,
-                  sim::FindDivergence(seed, UniverseArguments(flags_)).c_str());
+                  sim::FindDivergence(seed, UniverseArguments(batch.flags)).c_str());
     }
-    if (flags_.shrink_seconds == 0) return;
-    for (const uint64_t seed : failed_) {
-      InvestigationOptions how = InvestigationOf(flags_);
+    for (const auto& [seed, batch] : failed_) {
+      if (batch.flags.shrink_seconds == 0) continue;
+      InvestigationOptions how = InvestigationOf(batch.flags);
       how.is_endless = endless_.contains(seed);
-      const auto finding = Investigate(seed, nullptr, how, run);
+      const auto finding = Investigate(seed, nullptr, how, batch.run);
       if (finding) std::printf("\n%s", finding->text.c_str());
     }
   }
 
  private:
-  const Flags& flags_;
   std::set<std::string> signatures_;
-  std::vector<uint64_t> failed_;
-  std::vector<uint64_t> astray_;
+  std::vector<std::pair<uint64_t, Batch>> failed_;
+  std::vector<std::pair<uint64_t, Batch>> astray_;
   std::set<uint64_t> endless_;
+};
+
+// Runs batches of seeds, prints their failures as they come, and adds them up.
+class SeedRunner final {
+ public:
+  SeedRunner(const SeedRunOptions& options, RunSummary& summary, Corpus& results)
+      : options_(options), summary_(summary), results_(results) {}
+
+  // The workers take the seeds of `all` in turn.
+  void Run(SeedRange all, const Flags& flags, const sim::RunOptions& run) {
+    all.step = std::max<size_t>(1, flags.jobs);
+    all.mutant = flags.simulator->MutantId(flags.mutant);
+    std::vector<SeedRange> ranges;
+    for (; ranges.size() < all.step; ++all.first) ranges.push_back(all);
+    const auto on_result = [&](const SeedRange& range, const sim::RunResult& result) {
+      if (!range.list.empty()) corpus_hashes_[result.seed] = result.hash;
+      Note(result, flags, run);
+      return true;
+    };
+    RunRanges(ranges, ranges.size(), run, on_result, DoublingOf(flags));
+  }
+
+  void RunCorpus(Flags flags) {
+    flags.universe.is_short = true;
+    const auto runs = std::span(flags.simulator->corpus).first(options_.corpus_runs);
+    std::vector<uint64_t> seeds;
+    for (const CorpusRun& run : runs) seeds.push_back(run.seed);
+    Run({.end = seeds.size(), .list = seeds}, flags,
+        flags.simulator->make_run(flags.universe).value());
+    if (options_.json) return;
+    const auto stale = std::count_if(runs.begin(), runs.end(), [this](const CorpusRun& run) {
+      return corpus_hashes_.at(run.seed) != run.hash;
+    });
+    std::printf("%zu runs of the corpus are done; fresh seeds follow from %" PRIu64 "\n",
+                runs.size(), options_.first);
+    if (stale > 0 && flags.mutant.empty()) {
+      std::printf(
+          "%td of them are stale: the code or a library has changed, so they may reach less. "
+          "In a checkout, ci/coverage --campaign 60 renews the corpus.\n",
+          stale);
+    }
+    std::fflush(stdout);
+  }
+
+  uint64_t last_hash() const { return last_hash_; }
+  const Follower& follower() const { return follower_; }
+
+ private:
+  void Note(const sim::RunResult& result, const Flags& flags, const sim::RunOptions& run) {
+    summary_.Add(result);
+    results_.Add(result);
+    last_hash_ = result.hash;
+    if (options_.json) std::printf("%s\n", ToJson(result).c_str());
+    if (result.violation) {
+      if (!options_.json) PrintFailure(flags, result);
+      follower_.Saw(result, {flags, run});
+      for (auto& [signature, failure] : results_.failures) {
+        if (failure.seed == result.seed) failure.command = ReplayCommand(flags, result.seed);
+      }
+    }
+    if (isatty(STDERR_FILENO) != 0) {
+      std::fprintf(stderr, "\r%" PRIu64 "/%" PRIu64 " seeds, %" PRIu64 " failed ", summary_.seeds,
+                   options_.count, summary_.failed);
+    }
+  }
+
+  const SeedRunOptions& options_;
+  RunSummary& summary_;
+  Corpus& results_;  // for --junit
+  Follower follower_;
+  std::map<uint64_t, uint64_t> corpus_hashes_;  // by seed
+  uint64_t last_hash_ = 0;
 };
 
 }  // namespace
 
 int RunSeeds(const SeedRunOptions& options, const Flags& flags, const sim::RunOptions& run) {
-  std::vector<SeedRange> ranges;
   const size_t jobs = std::max<size_t>(1, flags.jobs);
-  const mutant::Id bug = flags.simulator->MutantId(flags.mutant);
-  for (size_t i = 0; i < jobs; ++i) {
-    ranges.push_back({options.first + i, jobs, options.first + options.count, bug});
-  }
   RunSummary summary;
   for (const std::string& mark : run.marks) summary.marks[mark] = 0;
   Corpus corpus;
   corpus.first_seed = options.first;
-  Follower follower(flags);
-  uint64_t last_hash = 0;
+  SeedRunner runner(options, summary, corpus);
   const auto start = std::chrono::steady_clock::now();
-  const auto on_result = [&](const SeedRange&, const sim::RunResult& result) {
-    summary.Add(result);
-    corpus.Add(result);
-    last_hash = result.hash;
-    if (options.json) std::printf("%s\n", ToJson(result).c_str());
-    if (result.violation && !options.json) PrintFailure(flags, result);
-    if (result.violation) follower.Saw(result);
-    if (isatty(STDERR_FILENO) != 0) {
-      std::fprintf(stderr, "\r%" PRIu64 "/%" PRIu64 " seeds, %" PRIu64 " failed ", summary.seeds,
-                   options.count, summary.failed);
-    }
-    return true;
-  };
-  RunRanges(ranges, jobs, run, on_result, DoublingOf(flags));
+  if (options.corpus_runs > 0) runner.RunCorpus(flags);
+  runner.Run({.first = options.first, .end = options.first + options.count - options.corpus_runs},
+             flags, run);
   const double wall =
       std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count();
   corpus.totals.wall_ms = static_cast<uint64_t>(wall * 1'000);
@@ -243,10 +300,10 @@ int RunSeeds(const SeedRunOptions& options, const Flags& flags, const sim::RunOp
   if (options.json) return summary.failed > 0 ? 1 : 0;
   if (options.count == 1) {
     std::printf("seed %" PRIu64 " hash %016" PRIx64 " events %" PRIu64 "\n", options.first,
-                last_hash, summary.events);
+                runner.last_hash(), summary.events);
   }
   PrintTotals(summary, wall, jobs);
-  follower.Follow(run);
+  runner.follower().Follow();
   if (options.count == 1) return summary.failed > 0 ? 1 : 0;
   const size_t silent = PrintFaults(summary, run.profile);
   if (options.require_faults && silent > 0) {

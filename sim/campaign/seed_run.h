@@ -15,7 +15,8 @@ struct SeedRunOptions final {
   bool require_faults = false;
   bool require_marks = false;
   bool json = false;
-  std::string junit;  // a file for the results; empty: none
+  std::string junit;       // a file for the results; empty: none
+  size_t corpus_runs = 0;  // so many of `count` come from Simulator::corpus, and run first
 };
 
 // Prints failures as they come, then totals; the first failure of each kind is followed up. Returns

@@ -15,6 +15,8 @@
 namespace lockstep::campaign {
 
 struct UniverseOptions final {
+  bool operator==(const UniverseOptions&) const = default;
+
   std::string profile = "default";  // a name (sim/named_profiles.cc) or a file
   std::string store = "rocks";      // or "memory"
   std::string workload = "kv";      // what clients do: a name that the Simulator knows
@@ -37,6 +39,13 @@ struct MutantInfo final {
   // What clients have to do to meet it, unless the user says what they do.
   const char* workload = "kv";
 };
+
+// A short run of Simulator::plain_workload that reaches rare code.
+struct CorpusRun final {
+  uint64_t seed = 0;
+  uint64_t hash = 0;  // when it was chosen; a run with another hash may no longer reach that code
+};
+
 struct Simulator final {
   // The name of the flag, and of the fact on tapes, that holds UniverseOptions::workload.
   std::string workload_key() const { return runs_tests ? "test" : "workload"; }
@@ -63,6 +72,8 @@ struct Simulator final {
   // If not empty, the workload of a command line that names no workload, profile or cluster shape.
   // All other command lines, tapes and corpora mean `defaults.workload`.
   std::string plain_workload;
+  // A command line without a seed starts with these, the most useful first.
+  std::vector<CorpusRun> corpus;
 };
 
 inline constexpr char kNoPlantedBugs[] =

@@ -19,6 +19,9 @@ int main(int argc, char** argv) {
   simulator.make_run = lockstep::cli::MakeRunOptions;
   simulator.is_rare_mark = lockstep::cli::IsRareMark;
   simulator.kept_tapes = "tests/sim/tapes/";
+  simulator.corpus = {
+#include "workloads/simulator/corpus.inc"
+  };
 #ifndef LOCKSTEP_WITHOUT_PLANTED_BUGS
   simulator.mutants = lockstep::cli::AllMutants();
 #endif
