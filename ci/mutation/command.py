@@ -61,16 +61,18 @@ def _say(text: str) -> None:
     print("mutate: " + text, file=sys.stderr, flush=True)
 
 
-def _chosen(bugs: list[Bug], options: argparse.Namespace) -> list[Bug]:
+def _chosen(bugs: list[Bug], options: argparse.Namespace, spare: int = 0) -> list[Bug]:
     bugs = [bug for bug in bugs if options.only in bug.name]
-    sample = set(sorted(bugs, key=lambda bug: hashlib.sha256(bug.name.encode()).digest())[options.skip:][:options.sample])
+    size = None if options.sample is None else options.sample + spare
+    sample = set(sorted(bugs, key=lambda bug: hashlib.sha256(bug.name.encode()).digest())[options.skip:][:size])
     return [bug for bug in bugs if bug in sample]
 
 
 def _build(plan: Plan, part: Part, options: argparse.Namespace) -> Programs:
     programs = Programs(plan, part, options.build, os.path.join(options.output, part.name), max(1, options.jobs))
     _say(f"{part.name}: building")
-    programs.make()
+    # The spare bugs take the place of those that do not compile.
+    programs.make(lambda bugs: _chosen(bugs, options, 100 + options.sample) if options.sample and not options.compare else bugs)
     return programs
 
 

@@ -1,6 +1,7 @@
 """A plan: which sources get bugs, and which programs are to find them."""
 
 import functools
+import glob
 import os
 import re
 import shlex
@@ -27,6 +28,7 @@ class Part:
     tests: list[str]  # GoogleTest executables, relative to the build directory
     cases: str  # which of their cases, as for --gtest_filter
     seeds: list[list[str]]  # commands that take turns; a word of each contains {seed}
+    corpus: list[int]  # seeds that run before 1, 2, ...
 
 
 @dataclass(frozen=True)
@@ -65,7 +67,9 @@ def _sources(where: str, root: str, names: list[str]) -> list[str]:
     found: list[str] = []
     for name in names:
         path = os.path.realpath(os.path.join(root, name))
-        if os.path.isdir(path):
+        if name.endswith("/**") and (below := sorted(glob.glob(glob.escape(path[:-2]) + "**/*", recursive=True))):
+            found += [file for file in below if file.endswith(SOURCE_SUFFIXES)]
+        elif os.path.isdir(path):
             found += [os.path.join(path, file) for file in sorted(os.listdir(path)) if file.endswith(SOURCE_SUFFIXES)]
         elif os.path.isfile(path):
             found.append(path)
@@ -77,9 +81,10 @@ def _sources(where: str, root: str, names: list[str]) -> list[str]:
 def _part(where: str, root: str, name: str, table: Any) -> Part:
     if not isinstance(table, dict) or not re.fullmatch(r"[\w-]+", name):
         raise Refusal(f"{where}: a part is a table [parts.NAME], and its name has letters, digits, '-' and '_' only")
-    check_keys(where, table, {"sources": list, "tests": list, "cases": str, "seeds": list})
+    check_keys(where, table, {"sources": list, "tests": list, "cases": str, "seeds": list, "corpus": str})
+    corpus = read_text(os.path.join(root, table["corpus"])) if "corpus" in table else ""
     part = Part(name, _sources(where, root, table.get("sources", [])), table.get("tests", []), table.get("cases", "*"),
-                [shlex.split(command) for command in table.get("seeds", [])])
+                [shlex.split(command) for command in table.get("seeds", [])], list(map(int, re.findall(r"^\{?(\d+)", corpus, re.M))))
     if not part.sources or not (part.tests or part.seeds):
         raise Refusal(f"{where}: a part needs 'sources', and 'tests' or 'seeds'")
     if not all("{seed}" in " ".join(command) for command in part.seeds):

@@ -8,6 +8,7 @@ import re
 import shlex
 import shutil
 import subprocess
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
@@ -75,7 +76,8 @@ class Programs:
     def path_of(self, program: str) -> str:
         return os.path.join(self.directory, "programs", os.path.basename(program))
 
-    def make(self) -> None:
+    def make(self, choose: Callable[[list[Bug]], list[Bug]]) -> None:
+        """Only the chosen bugs can be switched on. The others would slow down the compiler and every run."""
         listing = os.path.join(self.build, "compile_commands.json")
         if not os.path.exists(listing) or not os.path.exists(os.path.join(self.build, "build.ninja")):
             raise Refusal(f"{self.build} must be configured with cmake -G Ninja -DCMAKE_EXPORT_COMPILE_COMMANDS=ON")
@@ -91,6 +93,8 @@ class Programs:
             for split in self.plan.splits:
                 if split.source in numbered:
                     numbered[split.source] += self._number(split.source, split_sites(split, [site for site, _ in numbered[split.source]]))
+            chosen = set(choose(self.bugs))
+            numbered = {source: [site for site in sites if chosen.intersection(site[1])] for source, sites in numbered.items()}
             broken = set().union(*pool.map(lambda unit: self._compile(unit, numbered), units))
         self.left_out = len(broken)
         self.bugs = [bug for bug in self.bugs if bug not in broken]

@@ -86,9 +86,9 @@ class Trials:
     def seeds(self, count: int) -> list[Trial]:
         commands = self.programs.part.seeds
         wanted = []
-        for seed in range(1, count + 1 if commands else 0):
-            program, *arguments = [word.replace("{seed}", str(seed)) for word in commands[(seed - 1) % len(commands)]]
-            wanted.append((" ".join([os.path.basename(program), *arguments]), [self.programs.path_of(program), *arguments], "", seed))
+        for position, seed in enumerate([*self.programs.part.corpus, *range(1, count + 1)][:count if commands else 0], 1):
+            program, *arguments = [word.replace("{seed}", str(seed)) for word in commands[(position - 1) % len(commands)]]
+            wanted.append((" ".join([os.path.basename(program), *arguments]), [self.programs.path_of(program), *arguments], "", position))
         return self._clean(wanted)
 
     def _clean(self, wanted: list[tuple[str, list[str], str, int]]) -> list[Trial]:
