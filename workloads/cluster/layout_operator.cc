@@ -5,6 +5,7 @@
 #include <set>
 
 #include "absl/strings/str_cat.h"
+#include "framework/base/marks.h"
 #include "kv/cluster/config.h"
 #include "workloads/cluster/ranges_sim_client.h"
 
@@ -18,13 +19,33 @@ constexpr Duration kOperatorPause = Milliseconds(100);
 
 std::string NameOf(uint64_t node) { return absl::StrCat(absl::Hex(node)); }
 
+constexpr int kDeadSilenceMs = 2000;
+
+// A move to a node that has died can only go back, and a draining node does not take it back. The
+// planner reports that, and the operator has to end the drain.
+bool WaitsForEndOfDrain(const LayoutView& view) {
+  const auto usable = std::ranges::count_if(view.nodes(), [](const LayoutView::Node& node) {
+    return !node.is_draining() && node.silent_ms() < kDeadSilenceMs;
+  });
+  const auto is_dead = [](const LayoutView::Node& node) {
+    return node.silent_ms() >= kDeadSilenceMs;
+  };
+  return std::cmp_less(usable, view.replication_factor()) && !view.problems().empty() &&
+         view.next_steps().empty() && std::ranges::any_of(view.nodes(), is_dead) &&
+         std::ranges::any_of(view.nodes(), &LayoutView::Node::is_draining);
+}
+
 bool IsIdle(const LayoutView& view) {
   const auto is_silent = [](const LayoutView::Node& node) { return node.silent_ms() > 0; };
   const auto is_dying = [](const LayoutView::Node& node) {
-    return node.silent_ms() > 0 && node.silent_ms() < 2000;
+    return node.silent_ms() > 0 && node.silent_ms() < kDeadSilenceMs;
   };
   if (view.is_at_rest())
     return view.replication_factor() == 0 || std::ranges::none_of(view.nodes(), is_dying);
+  if (WaitsForEndOfDrain(view)) {
+    marks::Reach({"exemption.move_waits_for_end_of_drain"});
+    return true;
+  }
   // A move to all members waits for all of them.
   return view.replication_factor() == 0 && std::ranges::any_of(view.nodes(), is_silent) &&
          view.next_steps().empty() && std::ranges::none_of(view.partitions(), [](const auto& one) {
