@@ -20,6 +20,7 @@ lockstep_check(check_index static 120 ${Python3_EXECUTABLE} ci/check_index.py)
 lockstep_check(check_promises static 120 ci/check_promises.py)
 lockstep_check(check_api static 300 ci/check_api.py)
 lockstep_check(check_api_test static 120 ci/check_api_test.py)
+lockstep_check(check_coverage_test static 120 ci/coverage_test.py)
 lockstep_check(check_version e2e 120 ${Python3_EXECUTABLE} ci/check_version.py ${PROJECT_BINARY_DIR})
 lockstep_check(check_site static 300 ci/site.sh ${PROJECT_BINARY_DIR})
 lockstep_check(check_site_links_test static 120 ${Python3_EXECUTABLE} ci/site/check_links_test.py)
@@ -50,7 +51,8 @@ if(NOT LOCKSTEP_SANITIZE)
     set_tests_properties(sanitize_${kind} PROPERTIES RUN_SERIAL TRUE COST -1)  # last: see runner/stages.py
   endforeach()
   lockstep_check(libfuzzer_sample sanitize 2400 ci/fuzz.sh ${PROJECT_BINARY_DIR} --sample 4 --seconds 100)
-  set_tests_properties(libfuzzer_sample PROPERTIES RUN_SERIAL TRUE)
+  lockstep_check(sim_coverage sim 3600 ci/coverage)
+  set_tests_properties(libfuzzer_sample sim_coverage PROPERTIES RUN_SERIAL TRUE)
 
   # Other platforms (docs/platforms.md). Exchanging data with the same build keeps that script working.
   lockstep_check(sim_symbolic_rocksdb sim 600 tests/sim/symbolic_rocksdb.py ${sim})

@@ -18,7 +18,7 @@ from .simulator import BUILD, ROOT, Run
 
 FLOORS = ROOT / "ci/coverage_floors.txt"
 FLOOR_SECONDS = 600
-EXTRA_MINUTES_MAX = 20
+EXTRA_MINUTES_MAX = 15
 
 
 def _parse() -> argparse.Namespace:

@@ -13,25 +13,29 @@ SECONDS_MAX = 180
 # What a point is worth when so many chosen runs have reached it. One visit often does not expose a bug there.
 WORTH = numpy.array([1, 0.2, 0.05, 0])
 WORTH_OF_OFTEN = 0.1
+# A mark stands for a situation that no single condition shows.
+WORTH_OF_MARK = 3
 
 
 def choose(runs: list[Run], points: list[Point], seconds_max: float = SECONDS_MAX) -> list[Run]:
     """A greedy set cover. Each run adds the most per second to those before it, so every prefix is a good corpus too."""
     # A rare condition may guard many lines, which must not outweigh the other conditions.
     weights = numpy.array([0.1 if point.kind == LINE else 1 for point in points])
-    weights = numpy.concatenate([weights, WORTH_OF_OFTEN * weights])
+    marks = sorted(set().union(*(run.marks for run in runs)))
+    weights = numpy.concatenate([weights, WORTH_OF_OFTEN * weights, [WORTH_OF_MARK] * len(marks)])
     visits = numpy.zeros(len(weights), int)
     worth = weights
 
     def reached(run: Run) -> numpy.ndarray:
-        return numpy.concatenate([run.reached(times)[:len(points)] for times in (1, OFTEN)])
+        of_marks = numpy.array([mark in run.marks for mark in marks], bool)
+        return numpy.concatenate([run.reached()[:len(points)], run.reached(OFTEN)[:len(points)], of_marks])
 
     # Gains only fall, so an old gain is an upper bound and only the best run needs a new one.
     queue = [(-numpy.inf, index) for index, run in enumerate(runs) if not run.failure]
     chosen: list[Run] = []
     while queue and seconds_max > 0:
         index = heapq.heappop(queue)[1]
-        gain = worth[reached(runs[index])].sum() / runs[index].seconds
+        gain = worth.sum(where=reached(runs[index])) / runs[index].seconds
         if queue and gain < -queue[0][0]:
             heapq.heappush(queue, (-gain, index))
         elif gain > 0:

@@ -82,11 +82,11 @@ class _FilePoints:
                 start, end = self._span(region)
                 if region.kind == Kind.MACRO:
                     end = self._source.code.index("\n", start)
-                # A label of a switch has one outcome. Any other condition that has only one is a constant.
-                is_variable = bool(condition.runs and condition.falses)
-                if is_variable or self._source.code.startswith(("case ", "default:"), start):
+                # A switch has one outcome for each label, and a constant has none.
+                if self._source.code.startswith(("case ", "default:"), start):
+                    self._add(TRUE, (start, end), [(function.id, condition.runs)])
+                elif condition.runs and condition.falses and not self._source.code.endswith("switch (", 0, start):
                     self._add(TRUE, (start, end), [(function.id, condition.runs)], ordinal)
-                if is_variable:
                     self._add(FALSE, (start, end), [(function.id, condition.falses)], ordinal)
 
     def _add_second_rounds(self, function: Function) -> None:

@@ -16,7 +16,8 @@ from .points import Points
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = ROOT / "build-coverage"
 # All that a node or a store runs above the runtime interfaces. The rest parses a command line, or needs real threads and files.
-SCOPE = re.compile(r"(?!framework/arguments/|docs-memory/(blocking|c)/|lockstep/(sim|scenario|in_memory))(framework|kv|docs-memory|lockstep)/")
+SCOPE = re.compile(r"(?!framework/arguments/|docs-memory/(blocking|c)/|lockstep/(sim|scenario|in_memory))"
+                   r"(framework|kv|docs-memory|lockstep)/")
 OFTEN = 8
 
 
@@ -27,6 +28,7 @@ class Run:
     seconds: float  # of processor time
     failure: str  # empty if it passed
     workload: str
+    marks: frozenset[str]  # and classes of faults
     bits: bytes
 
     def reached(self, times: int = 1) -> numpy.ndarray:
@@ -73,7 +75,8 @@ def run_seed(points: Points, workload: str, seed: int) -> Run:
     if not output.startswith("{"):
         raise Refusal(f"the simulator gave no result for seed {seed}: {output[:1000]}")
     result = json.loads(output.partition("\n")[0])
-    chosen = next((mark.removeprefix("workload.") for mark in result["marks"] if mark.startswith("workload.")), workload)
+    marks = frozenset(name for name, count in (result["marks"] | result["faults"]).items() if count)
+    chosen = next((mark.removeprefix("workload.") for mark in marks if mark.startswith("workload.")), workload)
     counts = points.counts(profile)
-    return Run(seed, result["hash"], seconds, f"{result['oracle']}: {result['verdict']}" if "oracle" in result else "", chosen,
+    return Run(seed, result["hash"], seconds, f"{result['oracle']}: {result['verdict']}" if "oracle" in result else "", chosen, marks,
                numpy.packbits([counts > 0, counts >= OFTEN], axis=1).tobytes())

@@ -1,5 +1,5 @@
 # lockstep-sim as its user sees it: each script takes the executable.
-foreach(script conformance default_workload double every_service hunt online page pairs shrink_and_replay)
+foreach(script conformance corpus default_workload double every_service hunt online page pairs shrink_and_replay)
   add_test(NAME sim_${script}
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${script}.sh $<TARGET_FILE:lockstep-sim>)
   set_tests_properties(sim_${script} PROPERTIES LABELS sim TIMEOUT 600 SKIP_RETURN_CODE 77)
