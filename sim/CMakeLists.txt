@@ -6,7 +6,7 @@ lockstep_library(sim
     sim_stream.cc sim_trace.cc stream_class.cc tape.cc world.cc wrong_event.cc
     small_limits.cc
   HEADERS
-    connection.h draws.h event_log.h failing_rows.h fault_class.h fault_profile.h file_image.h interpose.h node_clock.h process.h
+    connection.h draws.h event_log.h failing_disk.h failing_rows.h fault_class.h fault_profile.h file_image.h interpose.h node_clock.h process.h
     profile_text.h recorder.h sector_damage.h
     sim_disk.h sim_disk_core.h sim_mailbox.h sim_network.h sim_node.h sim_offload.h sim_random.h
     sim_shard.h sim_stream.h sim_trace.h stream_class.h tape.h virtual_time.h world.h
