@@ -4,6 +4,7 @@
 
 #include "framework/base/check.h"
 #include "framework/base/checksum.h"
+#include "sim/late_requests.h"
 #include "sim/recorder.h"
 
 namespace lockstep::sim {
@@ -159,6 +160,13 @@ void SimNetwork::UnclogAll() {
   for (auto& row : links_) {
     for (Link& link : row) link.clogged_until = world_.now();
   }
+  ForEach([this](Connection& connection) {
+    Endpoint& end = connection.ends[0];
+    if (!HasLateBytes(end)) return;
+    for (Segment& segment : end.in_flight) segment.due = world_.now();
+    end.pumping = false;
+    SchedulePump(connection, 0);
+  });
 }
 
 void SimNetwork::ResetAll(HostId a, HostId b) {
@@ -268,7 +276,8 @@ void SimNetwork::Arrive(Connection& connection, int side, Segment segment) {
   Endpoint& to = connection.ends[1 - side];
   if (!to.open || !to.error.ok()) {
     // Nobody is there. A machine that is up says so; one without power stays silent.
-    const bool answers = hosts_[to.host.value()].powered && !IsCut(to.host, from.host);
+    const bool answers =
+        hosts_[to.host.value()].powered && !IsCut(to.host, from.host) && !HasLateBytes(to);
     if (segment.kind == Segment::Kind::kData && answers && from.error.ok()) {
       Reset(connection, side, ResetStatus(), /*tell_peer=*/false);
     }

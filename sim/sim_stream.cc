@@ -4,6 +4,7 @@
 #include <cstring>
 
 #include "framework/base/check.h"
+#include "sim/late_requests.h"
 
 namespace lockstep::sim {
 
@@ -96,6 +97,8 @@ absl::Status SimStream::Write(Fiber& fiber, absl::string_view data) {
   process_.StopIfDead(fiber);
   Endpoint& end = mine();
   BreaksHere();
+  if (side_ == 0 && !loopback() && MaybeDeliverLate(network_, *connection_, data))
+    return absl::OkStatus();
   const size_t window = network_.world().rates().window_bytes;
   while (true) {
     if (!end.error.ok()) return end.error;
