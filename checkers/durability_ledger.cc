@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "checkers/entry_hash.h"
 #include "framework/base/check.h"
+#include "framework/base/marks.h"
 
 namespace lockstep::checkers {
 namespace {
@@ -149,6 +150,7 @@ DurabilityLedger::Found DurabilityLedger::CompareLogs(Key key, const Mirror& mir
     return Make(key, absl::StrCat("reported ", Describe(reported), " durable; the disk holds ",
                                   Describe(found)));
   }
+  marks::Sometimes(found.abstains, {"exemption.repaired_log_not_compared"});
   if (found.abstains) return std::nullopt;
   const Index end = image.snapshot.index + image.entries.size();
   for (Index index = std::max(mirror.base, image.snapshot.index) + 1; index <= mirror.last();

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "framework/base/check.h"
+#include "sim/cluster/exemptions.h"
 #include "sim/cluster/log_damage.h"
 
 namespace lockstep::sim {
@@ -76,7 +77,6 @@ bool Atlas::IsStuck() const {
 
 void Atlas::Misdirect(size_t target) {
   CHECK(MaySpoil(target));
-  spoiled_[target] = true;
   nodes_[target]->disk().set_misdirects(true);
 }
 
@@ -90,6 +90,8 @@ bool Atlas::Damage(size_t target, uint64_t count) {
   if (draws.Chance("atlas.log_end", key, kMillion / 4) &&
       EraseEndOfLog(disk, count, draws.Range("atlas.log_end_bytes", key, 1, 4096, 1))) {
     hurt_[target] = true;
+    marks::Reach(kMarkFileCorrupted);
+    marks::Reach(kMarkLogCorrupted);
     if (++log_damages_[target] > 1) spoiled_[target] = true;
     return true;
   }
@@ -104,7 +106,12 @@ bool Atlas::Damage(size_t target, uint64_t count) {
              : loses_write ? SimDiskCore::Damage::kLostWrite
                            : SimDiskCore::Damage::kFlipBit,
              bit);
+  // No write can be lost where nothing was overwritten.
+  if (!HasCorruptSectors(*disk.Find(site.path))) return true;
   hurt_[target] = true;
+  marks::Reach(kMarkFileCorrupted);
+  marks::Sometimes(IsOfLog(site.path), kMarkLogCorrupted);
+  marks::Sometimes(IsOfState(site.path), kMarkStateCorrupted);
   // The batch behind the log's first damage tells every vote that may be lost with it; a second
   // damage may hit just that one.
   if (IsOfLog(site.path)) ++log_damages_[target];

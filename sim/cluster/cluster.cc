@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
 #include "framework/node/directory/identity.h"
@@ -11,6 +12,8 @@
 #include "framework/node/threads/client_threads.h"
 #include "framework/raft/configuration.h"
 #include "framework/replica/replay_check.h"
+#include "sim/cluster/exemptions.h"
+#include "sim/cluster/loss_claims.h"
 #include "sim/cluster/operator_mistakes.h"
 #include "sim/cluster/premises/flush_watch.h"
 #include "sim/cluster/premises/peer_premises.h"
@@ -59,18 +62,48 @@ struct Cluster::Member final {
     }
   }
 
-  // Runs one shard, with oracles on its peer port.
+  // Runs one shard, with oracles on its peer port and its trace.
   absl::Status RunShard(Fiber& fiber, Cluster& cluster, runtime::Environment& real) {
+    const size_t target = real.node.value() - 1;
+    const Atlas& atlas = cluster.nemesis_->atlas();
+    const std::string node = absl::StrCat("node ", real.node.value());
     const auto network = peers.Watch(real.network, *options, [&](BrokenPremise broken) {
-      // A node with a corrupt disk may have forgotten its peers.
-      if (!broken || is_wiped || (broken->oracle == "handshake" && cluster.has_attrition())) return;
-      const std::string node = absl::StrCat("node ", real.node.value());
+      if (!broken || Exempts(is_wiped, {"exemption.wiped_disk"})) return;
+      if (broken->oracle == "handshake" &&
+          Exempts(MayHaveReadCorruption(cluster.world_, atlas, target),
+                  {"exemption.peers_forgotten"}))
+        return;
       cluster.oracle_.Report({{broken->oracle, node + " " + broken->verdict, node}});
+    });
+    LossClaims claims(real.trace, cluster.world_, atlas, target, [&](const char* verdict) {
+      if (cluster.world_.rates().outage_checks != 0 && !Exempts(is_wiped, {"exemption.wiped_disk"}))
+        cluster.oracle_.Report({{"healthy state", verdict, node}});
     });
     runtime::Environment watched{real.node,    real.shard,        real.scheduler, real.clock,
                                  real.random,  *network,          real.disk,      real.offload,
-                                 real.mailbox, real.fault_points, real.trace};
+                                 real.mailbox, real.fault_points, claims};
     return replica::RunNode(fiber, watched, *options, *shared, stops->at(real.shard.value()));
+  }
+
+  // Whether a fault explains that the process has ended itself with this status.
+  bool MayExit(Cluster& cluster, NodeId id, const absl::Status& status) const {
+    World& world = cluster.world_;
+    const Atlas& atlas = cluster.nemesis_->atlas();
+    const size_t target = id.value() - 1;
+    if (Exempts(CountDiskErrors(world) > disk_errors_at_boot, {"exemption.exit_on_disk_error"}) ||
+        Exempts(MayHaveReadCorruption(world, atlas, target), {"exemption.exit_on_corruption"}) ||
+        Exempts(is_wiped || cluster.nemesis_->has_swapped_disk(id),
+                {"exemption.exit_on_wrong_disk"}))
+      return true;
+    if (!absl::IsFailedPrecondition(status)) return false;
+    const bool is_cloned = atlas.Spoiled(target) && world.faults().of(FaultClass::kDiskCloned) > 0;
+    const bool is_removed =
+        cluster.shape_.spares > 0 && absl::StrContains(status.message(), "removed");
+    const bool is_old = options->protocol_version_max < wire::kProtocolVersion ||
+                        absl::StrContains(status.message(), "state machine version");
+    return Exempts(is_cloned, {"exemption.exit_beside_clone"}) ||
+           Exempts(is_removed, {"exemption.exit_after_removal"}) ||
+           Exempts(is_old, {"exemption.exit_of_old_program"});
   }
 
   void StartClientThreads(World& world, SimNode& node) {
@@ -91,6 +124,7 @@ struct Cluster::Member final {
   uint64_t copied_start = 0;          // the newest that the copy knows
   bool is_older = false;              // the program that runs
   VirtualTime booted;
+  uint64_t disk_errors_at_boot = 0;
   std::optional<VirtualTime> failed;  // when it last ended by itself
   int64_t failures_in_a_row = 0;
   std::unique_ptr<replica::NodeOptions> options;
@@ -147,44 +181,45 @@ Cluster::Cluster(World& world, const ClusterShape& shape, std::vector<Workload*>
   nemesis_ = std::make_unique<Nemesis>(
       world_, network_, std::move(targets), [this](SimNode& node) { Boot(node); },
       [this](SimNode& node) { CheckImage(node); });
-  mistakes_ = std::make_unique<OperatorMistakes>(OperatorMistakes::Parts{
-      world_, *this, *nemesis_, shape_,
-      [this](SimNode& node, uint32_t shard) {
-    return ShardOf(node, GroupId(shard)); },
-      [this](SimNode& node) -> auto& { return *members_[node.id().value() - 1]->options;
-}
-}  // namespace lockstep::sim
-);
-for (Client& client : clients_) client.turns->set_silence(nemesis_->store_ambush());
-nemesis_->set_on_healthy_given_up([this](SimNode& node) {
-  oracle_.Report(checkers::Violation{"healthy state",
-                                     "its store was set aside, and nothing of its disk was broken",
-                                     absl::StrCat("node ", node.id().value())});
-});
-for (auto& node : nodes_) {
-  node->disk().set_on_names_synced([this, one = node.get()](std::string_view path) {
-    // Whole segments came or went, which is when most can go wrong.
-    if (path.ends_with("/log")) CheckImage(*one);
+  const auto shard_of = [this](SimNode& node, uint32_t shard) {
+    return ShardOf(node, GroupId(shard));
+  };
+  const auto options_of = [this](SimNode& node) -> replica::NodeOptions& {
+    return *members_[node.id().value() - 1]->options;
+  };
+  mistakes_ = std::make_unique<OperatorMistakes>(
+      OperatorMistakes::Parts{world_, *this, *nemesis_, shape_, shard_of, options_of});
+  for (Client& client : clients_) client.turns->set_silence(nemesis_->store_ambush());
+  nemesis_->set_on_healthy_given_up([this](SimNode& node) {
+    oracle_.Report(checkers::Violation{
+        "healthy state", "its store was set aside, and nothing of its disk was broken",
+        absl::StrCat("node ", node.id().value())});
   });
-}
-oracle_.set_on_send([this](GroupId group, const raft::Message& message) {
-  if (shape_.spares > 0) NoteConfiguration(*nodes_[message.from.value() - 1], group);
-  nemesis_->OnSent(group, message, group == kGroup);
-});
-oracle_.set_on_command([this](GroupId group, std::string_view command, std::string_view result) {
-  if (group <= served_.back()) {
-    WorkloadOf(group).OnApplied(command, result);
-  } else {
-    workloads_.front()->OnAppliedIn(group, command, result);
+  for (auto& node : nodes_) {
+    node->disk().set_on_names_synced([this, one = node.get()](std::string_view path) {
+      // Whole segments came or went, which is when most can go wrong.
+      if (path.ends_with("/log")) CheckImage(*one);
+    });
   }
-});
-nemesis_->stale_messages().set_deliver([this](GroupId group, raft::Message message) {
-  replica::Replica* const replica = ReplicaOf(*nodes_[message.to.value() - 1], group);
-  if (replica != nullptr) oracle_.Report(ReceiveStale(*replica, std::move(message)));
-});
-oracle_.ExpectCaughtUp(shape.unapplied_max);
-oracle_.set_on_snapshot([this](NodeId from, NodeId to) { nemesis_->OnSnapshot(from, to); });
-if (shape_.read_lease && shape_.clocks.leases_hold) oracle_.ExpectLeases();
+  oracle_.set_on_send([this](GroupId group, const raft::Message& message) {
+    if (shape_.spares > 0) NoteConfiguration(*nodes_[message.from.value() - 1], group);
+    nemesis_->OnSent(group, message, group == kGroup);
+  });
+  oracle_.set_on_command([this](GroupId group, std::string_view command, std::string_view result) {
+    if (group <= served_.back()) {
+      WorkloadOf(group).OnApplied(command, result);
+    } else {
+      workloads_.front()->OnAppliedIn(group, command, result);
+    }
+  });
+  nemesis_->stale_messages().set_deliver([this](GroupId group, raft::Message message) {
+    replica::Replica* const replica = ReplicaOf(*nodes_[message.to.value() - 1], group);
+    if (replica != nullptr) oracle_.Report(ReceiveStale(*replica, std::move(message)));
+  });
+  oracle_.ExpectCaughtUp(shape.unapplied_max);
+  oracle_.set_on_snapshot([this](NodeId from, NodeId to) { nemesis_->OnSnapshot(from, to); });
+  if (shape_.read_lease && !Exempts(!shape_.clocks.leases_hold, {"exemption.drift_beyond_lease"}))
+    oracle_.ExpectLeases();
 }
 
 Cluster::~Cluster() {
@@ -310,26 +345,27 @@ std::optional<checkers::Violation> Cluster::CheckClone() { return mistakes_->Che
 
 bool Cluster::IsWiped(size_t target) const { return members_[target]->is_wiped; }
 
-// A node whose disk was never corrupted counts as intact whatever it says, even if it is down.
+// A node that has read no corrupt sector counts as intact whatever it says, even if it is down.
 ReplicaCopy Cluster::CopyAt(size_t target, GroupId group) {
   using Health = ReplicaCopy::Health;
   const Atlas& atlas = nemesis_->atlas();
   if (atlas.Spoiled(target) || IsWiped(target)) return {};
+  const bool is_hurt = MayHaveReadCorruption(world_, atlas, target);
   // Between two of its failures, a node that corruption keeps ending looks healthy.
   const std::optional<VirtualTime>& failed = members_[target]->failed;
-  if (atlas.Hurt(target) && failed && world_.now() - *failed < kStableRun) return {Health::kNoVote};
+  if (is_hurt && failed && world_.now() - *failed < kStableRun) return {Health::kNoVote};
   const replica::Replica* const replica = ReplicaOf(*nodes_[target], group);
-  if (replica == nullptr) return {atlas.Hurt(target) ? Health::kNoVote : Health::kIntact};
+  if (replica == nullptr) return {is_hurt ? Health::kNoVote : Health::kIntact};
   const replica::ReplicaStatus status = replica->status();
   ReplicaCopy copy{Health::kIntact, {replica->raft().TermAt(status.last_index), status.last_index}};
-  if (atlas.Hurt(target) && status.awaits_state) copy.health = Health::kNoState;
-  if (atlas.Hurt(target) && status.abstains) copy.health = Health::kNoVote;
+  if (is_hurt && status.awaits_state) copy.health = Health::kNoState;
+  if (is_hurt && status.abstains) copy.health = Health::kNoVote;
   return copy;
 }
 
 void Cluster::CheckImage(SimNode& node) {
-  if (IsWiped(node.id().value() - 1)) return;
-  if (nemesis_->has_swapped_disk(node.id())) return;
+  if (Exempts(IsWiped(node.id().value() - 1), {"exemption.wiped_disk"})) return;
+  if (Exempts(nemesis_->has_swapped_disk(node.id()), {"exemption.swapped_disk"})) return;
   log_image_.ReadTogether([&] {
     for (const GroupId group : GroupsInUse()) oracle_.CheckImage(node.id(), group);
   });
@@ -508,10 +544,12 @@ void Cluster::Boot(SimNode& node) {
   member.stops = std::make_unique<std::vector<fiber::Event>>(shape_.shards);
   member.is_stopping = false;
   member.booted = world_.now();
+  member.disk_errors_at_boot = CountDiskErrors(world_);
   Member* borrowed = &member;
   SimNode* self = &node;
   node.Boot([this, borrowed, self](Fiber& fiber, runtime::Environment& environment) {
     absl::Status status = AwaitAdmission(fiber, environment);
+    const bool is_outside = Exempts(!status.ok(), {"exemption.exit_before_joining"});
     // A server always checks. Here its reads would change the events of all recorded tapes.
     if (status.ok() && world_.rates().moved_directory_every_ns + world_.rates().server_checks > 0) {
       status = replica::CheckLogIsPresent(fiber, environment.disk,
@@ -525,7 +563,8 @@ void Cluster::Boot(SimNode& node) {
       oracle_.Report(oracle_.differing_write().value_or(checkers::Violation{
           "redeploy", std::string(status.message()), absl::StrCat("node ", self->id().value())}));
     }
-    if (shape_.upgrades) {
+    if (shape_.upgrades || (world_.rates().outage_checks != 0 && !is_outside &&
+                            !borrowed->MayExit(*this, self->id(), status))) {
       oracle_.Report(
           checkers::Violation{"process failure",
                               absl::StrCat("a node ended by itself, although nothing is broken: ",

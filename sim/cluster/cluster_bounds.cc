@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/limits.h"
 #include "sim/cluster/cluster.h"
+#include "sim/cluster/exemptions.h"
 #include "sim/cluster/time_bound.h"
 
 namespace lockstep::sim {
@@ -48,7 +49,8 @@ void Cluster::CheckBounds() {
   const std::vector<GroupId> groups = GroupsInUse();
   // Otherwise some leader may be a sole voter, or have peers that do not report their clocks.
   const bool compares_clocks =
-      shape_.nodes > 1 && shape_.spares == 0 && !shape_.mixes_versions && !shape_.upgrades;
+      !Exempts(shape_.nodes == 1 || shape_.spares > 0 || shape_.mixes_versions || shape_.upgrades,
+               {"exemption.clocks_not_compared"});
   for (auto& node : nodes_) {
     for (const GroupId group : groups) {
       replica::Replica* replica = ReplicaOf(*node, group);

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "sim/cluster/cluster.h"
+#include "sim/cluster/exemptions.h"
 
 namespace lockstep::sim {
 namespace {
@@ -22,10 +23,9 @@ constexpr Duration kDrillLook = Milliseconds(10);
 }  // namespace
 
 bool Cluster::HasDrills() {
-  const FaultCounters& faults = world_.faults();
-  return world_.rates().drills != 0 && world_.rates().damage_every_ns == 0 &&
-         faults.of(FaultClass::kMisdirectedRead) == 0 &&
-         faults.of(FaultClass::kMisdirectedWrite) == 0;
+  return world_.rates().drills != 0 &&
+         !Exempts(WasReached(world_, kMarkFileCorrupted) || WasMisdirected(world_),
+                  {"exemption.no_drill_on_corrupt_disk"});
 }
 
 std::optional<checkers::Violation> Cluster::CheckLeadership() {
@@ -51,6 +51,7 @@ std::optional<checkers::Violation> Cluster::CheckLeadership() {
               : drill == Drill::kHandOver ? HandOver(*before, attempt)
                                           : FailOver(*before, drill);
     if (failure.empty()) return std::nullopt;
+    marks::Reach({"exemption.drill_repeated"});
   }
   return checkers::Violation{cuts_link                   ? "outage"
                              : drill == Drill::kHandOver ? "hand-over"

@@ -13,6 +13,7 @@
 #include "framework/node/directory/identity.h"
 #include "sim/cluster/cluster.h"
 #include "sim/cluster/command_journal.h"
+#include "sim/cluster/exemptions.h"
 #include "sim/cluster/view_hash.h"
 
 namespace lockstep::sim {
@@ -69,14 +70,16 @@ std::optional<checkers::Violation> Cluster::CompareStatesOf(GroupId group, bool&
   const std::vector<size_t> core = HoldersOf(group, Core());
   // Sessions store results, and two versions of a machine word a refusal differently.
   const machine::Column first =
-      oracle_.journal().has_refusals() ? machine::Column::kPrimary : machine::Column::kSystem;
+      Exempts(oracle_.journal().has_refusals(), {"exemption.sessions_not_compared"})
+          ? machine::Column::kPrimary
+          : machine::Column::kSystem;
   std::vector<Digest> digests(core.size());
   std::vector<std::unique_ptr<fiber::Scope>> scopes;
   for (size_t i = 0; i < core.size(); ++i) {
     SimNode& node = *nodes_[core[i]];
     replica::Replica* replica = ReplicaOf(node, group);
     // Comparing the group before may have met damage, for which the node starts again.
-    if (replica == nullptr && hosted_.contains(group)) {
+    if (Exempts(replica == nullptr && hosted_.contains(group), {"exemption.comparison_repeated"})) {
       met_damage = true;
       return std::nullopt;
     }
@@ -94,21 +97,16 @@ std::optional<checkers::Violation> Cluster::CompareStatesOf(GroupId group, bool&
     return std::all_of(digests.begin(), digests.end(), [](const Digest& one) { return one.done; });
   });
   scopes.clear();
-  const FaultCounters& faults = world_.faults();
-  const bool is_damaged = faults.of(FaultClass::kBitRot) + faults.of(FaultClass::kLatentSector) +
-                              faults.of(FaultClass::kLostWrite) +
-                              faults.of(FaultClass::kMisdirectedRead) +
-                              faults.of(FaultClass::kMisdirectedWrite) >
-                          0;
   // A sector that cannot be read is damage, too.
-  const bool is_unreadable = faults.of(FaultClass::kLatentSector) > 0;
+  const bool is_unreadable = world_.faults().of(FaultClass::kLatentSector) > 0;
   const auto tells_damage = [&](const absl::Status& status) {
     return absl::IsDataLoss(status) || (is_unreadable && absl::IsUnavailable(status));
   };
-  met_damage = is_damaged && std::any_of(digests.begin(), digests.end(), [&](const Digest& digest) {
-                 return tells_damage(digest.invariants) || tells_damage(digest.hash.status());
-               });
-  if (met_damage) return std::nullopt;
+  for (size_t i = 0; i < core.size(); ++i) {
+    met_damage |= MayHaveReadCorruption(world_, nemesis_->atlas(), core[i]) &&
+                  (tells_damage(digests[i].invariants) || tells_damage(digests[i].hash.status()));
+  }
+  if (Exempts(met_damage, {"exemption.comparison_met_corruption"})) return std::nullopt;
   // Upkeep, such as the ticks of leases, goes on without clients. So a node may be an entry ahead.
   std::map<raft::Index, uint64_t> hashes;
   for (size_t i = 0; i < core.size(); ++i) {
@@ -133,6 +131,7 @@ std::optional<checkers::Violation> Cluster::CheckReads() {
       // (A node that finds damage just now starts again.)
       bool is_answered = false;
       for (int attempt = 0; attempt < kReadAttempts && !is_answered; ++attempt) {
+        marks::Sometimes(attempt > 0, {"exemption.final_read_repeated"});
         is_answered = HoldersOf(group, {target}).empty() || AnswersRead(node, group);
       }
       if (is_answered) continue;
@@ -175,7 +174,8 @@ std::optional<checkers::Violation> Cluster::CheckScrubbed() {
 std::optional<checkers::Violation> Cluster::CheckLogs() {
   if (keeps_whole_logs_) return std::nullopt;
   // Who stays broken may be alive, and need a log that is old.
-  const bool is_aged = shape_.log_kept_for_max < kLongUniverse && world_.rates().core_only == 0;
+  const bool is_aged =
+      shape_.log_kept_for_max < kLongUniverse && world_.faults().of(FaultClass::kCoreHealed) == 0;
   for (const size_t target : Core()) {
     SimNode& node = *nodes_[target];
     const VirtualTime limit =
@@ -265,6 +265,7 @@ absl::Status Cluster::ExamineLogOf(SimNode& node, GroupId group) {
     is_done = true;
   });
   RunUntil(world_, Seconds(60), [&] { return is_done; });
+  marks::Sometimes(!is_done, {"exemption.log_not_examined"});
   return found;
 }
 

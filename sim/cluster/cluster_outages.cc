@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/marks.h"
 #include "sim/cluster/cluster.h"
+#include "sim/cluster/exemptions.h"
 #include "sim/cluster/premises/premise.h"
 
 namespace lockstep::sim {
@@ -28,12 +29,16 @@ constexpr Duration kReleaseTime = Seconds(30);
 }  // namespace
 
 void Cluster::CheckOutages() {
-  if (world_.rates().outage_checks == 0 || !nemesis_->is_healed() || has_attrition()) return;
+  if (world_.rates().outage_checks == 0 || !nemesis_->is_healed()) return;
+  const bool has_lost_copies =
+      WasCorruptionRead(world_) || WasReached(world_, {"exemption.node_written_off"});
+  if (Exempts(has_attrition() && has_lost_copies, {"exemption.outage_in_attrition"})) return;
   const Duration limit = kReconnectionTime + kOutageElectionTimeouts * ElectionTimeouts().second;
   const std::vector<size_t> core = Core();
   for (const GroupId group : GroupsInUse()) {
     auto& [since, commit] = last_served_.try_emplace(group, world_.now(), 0).first->second;
-    if (IsServed(group, commit) || !HasHealthyMajority(group, core)) {
+    if (IsServed(group, commit) ||
+        Exempts(!HasHealthyMajority(group, core), {"exemption.no_healthy_majority"})) {
       since = world_.now();
       continue;
     }
@@ -55,7 +60,8 @@ bool Cluster::HasHealthyMajority(GroupId group, const std::vector<size_t>& core)
     if (replica == nullptr || replica->is_dormant() || IsWiped(target)) continue;
     const replica::ReplicaStatus status = replica->status();
     configurations.push_back(status.configuration);
-    if (!status.abstains && !status.awaits_state && !nemesis_->atlas().Hurt(target))
+    if (!status.abstains && !status.awaits_state &&
+        !MayHaveReadCorruption(world_, nemesis_->atlas(), target))
       healthy.insert(nodes_[target]->id());
   }
   return !healthy.empty() && std::ranges::all_of(configurations, [&](const auto& configuration) {

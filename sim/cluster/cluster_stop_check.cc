@@ -6,12 +6,13 @@
 #include "absl/strings/str_cat.h"
 #include "framework/raft/configuration.h"
 #include "sim/cluster/cluster.h"
+#include "sim/cluster/exemptions.h"
 
 namespace lockstep::sim {
 
 std::function<void()> Cluster::PrepareStopCheck(NodeId node) {
   // Older programs do not report their copies.
-  if (shape_.mixes_versions) return [] {};
+  if (Exempts(shape_.mixes_versions, {"exemption.stop_check_with_old_program"})) return [] {};
   const auto newest_status = [this](GroupId group) {
     replica::ReplicaStatus newest;
     for (const auto& one : nodes_) {
@@ -37,13 +38,16 @@ std::function<void()> Cluster::PrepareStopCheck(NodeId node) {
     return replica != nullptr ? replica->raft().last_index() < index : was_off[i];
   };
   return [=, this] {
-    if (has_attrition()) return;  // a repair may shorten a log
+    // A repair may shorten a log.
+    if (Exempts(WasCorruptionRead(world_), {"exemption.stop_check_after_corruption"})) return;
     for (const auto& [group, status] : before) {
       const replica::ReplicaStatus now = newest_status(group);
       // Otherwise it is not certain which configuration was in force.
       const bool is_steady = now.term == status.term && now.configuration == status.configuration &&
                              status.leader != NodeId(0);
-      if (!is_steady || !raft::IsVoter(now.configuration, node)) continue;
+      if (Exempts(!is_steady, {"exemption.stop_check_during_change"}) ||
+          !raft::IsVoter(now.configuration, node))
+        continue;
       std::map<NodeId, ReplicaCopy> copies;
       for (size_t i = 0; i < nodes_.size(); ++i) {
         if (nodes_[i]->id() != node && !lacks(i, group, status.applied))

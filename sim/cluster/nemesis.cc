@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
 #include "framework/node/directory/identity.h"
+#include "sim/cluster/exemptions.h"
 #include "sim/cluster/mutants.h"
 
 namespace lockstep::sim {
@@ -140,7 +141,9 @@ void Nemesis::BootLater(SimNode& node, Duration pause) {
   // A healed cluster has a minute to converge, which the longest draws would exceed.
   if (healed_) down = std::min<Duration>(down, Seconds(45));
   // What cannot start need not try all the time.
-  const bool spoiled = atlas_.Spoiled(node.id().value() - 1);
+  const size_t index = node.id().value() - 1;
+  const bool spoiled =
+      atlas_.Spoiled(index) || (atlas_.MaySpoil(index) && world_.rates().misdirected_ppm > 0);
   SimNode* target = &node;
   world_.After(down + pause + Milliseconds(spoiled ? 500 : 1), {node.id(), EventKind::kNemesis, 0},
                [this, target] {
@@ -200,7 +203,7 @@ void Nemesis::KillAll(uint64_t target, uint64_t count) {
 }
 
 void Nemesis::OnGivenUp(uint64_t target) {
-  const bool is_healthy = !atlas_.Hurt(target) && !atlas_.Spoiled(target);
+  const bool is_healthy = !MayHaveReadCorruption(world_, atlas_, target);
   atlas_.NoteGivenUp(target);
   if (is_healthy && healthy_given_up_) healthy_given_up_(*nodes_[target]);
 }
@@ -477,6 +480,12 @@ void Nemesis::UndoSwap() {
 
 void Nemesis::Heal() {
   UndoSwap();
+  for (size_t target = 0; target < nodes_.size(); ++target) {
+    if (world_.rates().misdirected_ppm > 0 && atlas_.MaySpoil(target) &&
+        (WasMisdirected(world_) || HasCorruptSectors(*nodes_[target]->disk().Find(""))))
+      atlas_.Spoil(target);
+    marks::Sometimes(atlas_.Spoiled(target), {"exemption.node_written_off"});
+  }
   healed_ = true;
   churn_.Stop();
   ambush_.Stop();
@@ -509,6 +518,7 @@ void Nemesis::Heal() {
   if (reliant.empty()) return;
   core_ = rest_.ChooseCore(reliant);
   rest_.Freeze(core_);
+  marks::Reach({"exemption.minority_stays_broken"});
 }
 
 }  // namespace lockstep::sim

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
 #include "framework/node/directory/identity.h"
+#include "sim/cluster/exemptions.h"
 
 namespace lockstep::sim {
 namespace {
@@ -191,7 +192,9 @@ std::optional<checkers::Violation> OperatorMistakes::CheckClone() {
   // An original that stays cut off cannot hear that it is refused.
   const auto is_decided = [this] {
     if (!clone_->running()) return true;
-    return !is_clone_stale_ && (!IsUp(*original_) || world_.rates().core_only != 0);
+    const bool is_cut_off = world_.faults().of(FaultClass::kCoreHealed) > 0;
+    return Exempts(!is_clone_stale_ && (!IsUp(*original_) || is_cut_off),
+                   {"exemption.clone_takes_over"});
   };
   for (const VirtualTime end = world_.now() + kCloneLimit; !is_decided();) {
     if (world_.now() >= end) {

@@ -13,6 +13,7 @@
 #include "framework/raft/configuration.h"
 #include "framework/replica/keyed_results.h"
 #include "sim/cluster/command_journal.h"
+#include "sim/cluster/exemptions.h"
 #include "sim/cluster/premises/replica_premises.h"
 #include "sim/wrong_event.h"
 
@@ -395,7 +396,9 @@ void Oracle::CheckAnswer(NodeId node, GroupId group, const raft::Entry& entry,
       answers_.try_emplace({group, index}, Answer{std::string(result), node});
   if (is_first) TellCommand(group, entry, result);
   if (is_first || it->second.result == result) return;
-  if (journal_->MayDifferInResult(group, index.value())) return;
+  if (Exempts(journal_->MayDifferInResult(group, index.value()),
+              {"exemption.refusal_worded_differently"}))
+    return;
   const std::string command = journal_->CommandAt(group, index.value());
   const auto show = [](std::string_view bytes) {
     return absl::StrCat("'", absl::CHexEscape(absl::string_view(bytes.data(), bytes.size())), "'");

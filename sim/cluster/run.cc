@@ -8,8 +8,10 @@
 #include "framework/base/limits.h"
 #include "framework/base/utf8.h"
 #include "sim/cluster/command_journal.h"
+#include "sim/cluster/exemptions.h"
 #include "sim/cluster/run_hooks.h"
 #include "sim/cluster/shard_count.h"
+#include "sim/mark_scope.h"
 
 namespace lockstep::sim {
 namespace {
@@ -201,16 +203,19 @@ class Run final : public RunControl {
     if (HasFailed()) return FirstViolation();
     cluster_.StopClients();
     // Beyond the fault budget nobody has to be alive; what was answered must be true all the same.
-    if (!cluster_.must_converge()) {
+    if (Exempts(!cluster_.must_converge(), {"exemption.beyond_fault_budget"})) {
       BecomesWhole(horizon_);
-      return FirstViolation();
+      if (auto violation = FirstViolation()) return violation;
+      // With no node left to read, this compares what the replicas wrote while they ran.
+      bool met_damage = false;
+      return cluster_.CompareStates(met_damage);
     }
     std::optional<checkers::Violation> violation = CheckRecovers();
     if (!cluster_.has_attrition()) return violation;
     const Shortage shortage = violation ? cluster_.WorstShortage() : Shortage::kNone;
     ++world_.marks()[kShortageMarks[static_cast<size_t>(shortage)]];
     const bool is_excused = shortage != Shortage::kNone && violation->oracle == "liveness";
-    return is_excused ? FirstViolation() : violation;
+    return Exempts(is_excused, {"exemption.too_few_copies"}) ? FirstViolation() : violation;
   }
 
   VirtualTime now() const override { return world_.now(); }
@@ -443,6 +448,7 @@ RunResult RunSeed(uint64_t seed, const RunOptions& options, const Tape* replay) 
   RunResult result;
   result.seed = seed;
   World world(seed, options.profile, replay);
+  const MarkScope final_checks(world.marks());
   world.set_recorder(options.recorder);
   if (options.on_world) options.on_world(world);
   FitDisasters(world.rates(), options.horizon);

@@ -13,6 +13,7 @@
 #include "framework/log/log_names.h"
 #include "framework/log/log_repair.h"
 #include "framework/log/log_scrub.h"
+#include "sim/cluster/exemptions.h"
 #include "sim/cluster/log_damage.h"
 #include "sim/profile_text.h"
 #include "sim/sim_network.h"
@@ -155,13 +156,19 @@ class LogUniverse final {
 
   void Main(Fiber& fiber, runtime::Environment& environment) {
     const uint64_t errors = DeviceErrors();
+    const uint64_t failed_calls = CountDiskErrors(world_);
     const absl::StatusOr<std::unique_ptr<replica::Log>> opened = Open(fiber, environment);
     if (absl::IsDataLoss(opened.status()) && DeviceErrors() == errors) {
       // An unreadable end may have held a vote, so the log is rightly given up.
-      if (damage_ != SimDiskCore::Damage::kUnreadable) Fail(opened.status().ToString());
+      if (!Exempts(world_.faults().of(FaultClass::kLatentSector) > 0, {"exemption.log_unreadable"}))
+        Fail(opened.status().ToString());
       is_over_ = true;
     }
-    if (!opened.ok()) return;
+    if (!opened.ok()) {
+      if (!Exempts(CountDiskErrors(world_) > failed_calls, {"exemption.exit_on_disk_error"}))
+        Fail("the log does not open: " + opened.status().ToString());
+      return;
+    }
     replica::Log& log = **opened;
     fiber::Scope scope(fiber.scheduler());
     scope.Spawn("groups", [&](Fiber& writer) { Write(writer, log); });
@@ -185,7 +192,8 @@ class LogUniverse final {
     std::map<GroupId, replica::RecoveredGroup> found;
     const uint64_t errors = DeviceErrors();
     auto log = replica::Log::Open(fiber, environment, options_, &found);
-    if (absl::IsDataLoss(log.status()) && damage_ && DeviceErrors() == errors) {
+    if (absl::IsDataLoss(log.status()) && DeviceErrors() == errors &&
+        Exempts(WasCorruptionRead(world_), {"exemption.log_cut"})) {
       std::vector<GroupId> ids;
       ids.reserve(groups_.size());
       for (const auto& [id, group] : groups_) ids.push_back(id);
@@ -198,7 +206,7 @@ class LogUniverse final {
     RETURN_IF_ERROR(log.status());
     ++result_.recoveries;
     for (auto& [id, group] : groups_) {
-      Fail(group.model.Recover(found[id], damage_.has_value()));
+      Fail(group.model.Recover(found[id], WasCorruptionRead(world_)));
       group.kept_after.reset();
       (*log)->Register(id, group.model);
     }
@@ -253,12 +261,13 @@ class LogUniverse final {
 
   void ReadForFollowers(Fiber& fiber, replica::Log& log) {
     // A log that is written anew has only what is not compacted.
-    while (!damage_) {
+    while (!WasCorruptionRead(world_)) {
       fiber.SleepFor(Milliseconds(10));
       for (auto& [id, group] : groups_) {
         const std::optional<uint64_t> after = group.kept_after;
         const auto is_kept = [&, &kept = group] {
-          return !damage_ && after && kept.kept_after == after && kept.model.installed() <= *after;
+          return !WasCorruptionRead(world_) && after && kept.kept_after == after &&
+                 kept.model.installed() <= *after;
         };
         if (!is_kept() || *after >= group.model.compacted()) continue;
         const uint64_t first = *after + 1 + random_.Below(group.model.compacted() - *after);
@@ -282,7 +291,8 @@ class LogUniverse final {
                                                        segment.sequence, segment.used_bytes, pace);
       // Meanwhile the segment may have been dropped, and its file used again.
       if (!absl::IsDataLoss(found) || log.segments().front().sequence > segment.sequence) continue;
-      if (!damage_) Fail("the scrubber sees damage where none is: " + found.ToString());
+      if (!WasCorruptionRead(world_))
+        Fail("the scrubber sees damage where none is: " + found.ToString());
       ++result_.rewrites;
       log.WriteAnew();
     }
