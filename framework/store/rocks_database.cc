@@ -20,6 +20,7 @@
 #include "framework/store/background_yield.h"
 #include "framework/store/current_file.h"
 #include "framework/store/fork_safety.h"
+#include "framework/store/identity_file.h"
 #include "framework/store/pinned_files.h"
 #include "framework/store/plain_files.h"
 #include "framework/store/rocks_env.h"
@@ -72,6 +73,7 @@ rocksdb::Env* Checked(const RocksStoreOptions& options, rocksdb::Env* base, Data
       options.seal.cipher == nullptr ? WithCheckedTables(*base) : SealedEnv(*base, options.seal);
   if (options.seal.cipher != nullptr && !options.embedded)
     database.checked = WithFiles(*base, WithCheckedTables(*database.checked)->GetFileSystem());
+  database.checked = WithOptionalIdentity(*base, database.checked->GetFileSystem());
   return database.checked.get();
 }
 
@@ -82,22 +84,15 @@ absl::Status WhyNotOpen(const rocksdb::Status& status, rocksdb::Env& env,
   return absl::IsDataLoss(current) ? current : FromRocks(status);
 }
 
-// RocksDB reads the file with the database's name at every start, and makes a new one if there is
-// none: a bad sector of it is no reason to give the state up. Whether there was one.
-bool DropUnreadableIdentity(rocksdb::Env& env, const std::string& path) {
-  const std::string file = path + "/IDENTITY";
-  std::string name;
-  const rocksdb::Status read = rocksdb::ReadFileToString(&env, file, &name);
-  return read.IsIOError() && env.DeleteFile(file).ok();
-}
-
 rocksdb::ColumnFamilyDescriptor ColumnToWrite(size_t slot, const rocksdb::Options& rocks,
                                               const RocksStoreOptions& options,
                                               Database& database) {
   const auto column = static_cast<Column>(slot);
   rocksdb::ColumnFamilyOptions to =
       ToColumnOptions(rocks, column, options.embedded, options.shared_cache.get());
-  if (options.profile == RocksProfile::kProduction && !options.embedded) {
+  // As in ToColumnOptions, a shared cache gives a light store the columns of a server.
+  if ((options.profile == RocksProfile::kProduction || options.shared_cache != nullptr) &&
+      !options.embedded) {
     if (column == Column::kIndex) database.tombstones = UseTombstoneBudget(to);
     AddBackgroundYield(to, SystemYieldCalls(*options.env));
     database.flush_markers[slot] = AddFlushMarker(to);
@@ -155,10 +150,6 @@ absl::Status OpenDatabase(const RocksStoreOptions& options, Database& database) 
   std::unique_ptr<rocksdb::DB> db;
   rocksdb::Status status =
       rocksdb::DB::Open(rocks, options.path, columns, &handles, OutDb(db).get());
-  if (status.IsIOError() && DropUnreadableIdentity(*rocks.env, options.path)) {
-    handles.clear();
-    status = rocksdb::DB::Open(rocks, options.path, columns, &handles, OutDb(db).get());
-  }
   if (!status.ok()) return WhyNotOpen(status, *rocks.env, options);
   database.db = std::move(db);
   if (exists && database.spills != nullptr) database.spills->RemoveLeftovers();

@@ -278,6 +278,20 @@ TEST_F(PlainFilesTest, SealedTablesAreReadPastTheCacheToo) {
   });
 }
 
+TEST_F(PlainFilesTest, ASealedStoreOpensWithACorruptIdentityFile) {
+  RunInFiber([&](Fiber& fiber) {
+    const TestCipher cipher;
+    options_.seal = {.cipher = &cipher, .high = 1, .low = 2};
+    ASSERT_TRUE(RocksStore::Open(fiber, options_).ok());
+    const std::string garbage(100, 'x');
+    ASSERT_TRUE(
+        rocksdb::WriteStringToFile(rocksdb::Env::Default(), garbage, options_.path + "/IDENTITY")
+            .ok());
+    EXPECT_EQ(RocksStore::Examine(options_), absl::OkStatus());
+    EXPECT_EQ(RocksStore::Open(fiber, options_).status(), absl::OkStatus());
+  });
+}
+
 TEST_F(PlainFilesTest, DirectReadsNeedNoAlignment) {
   const std::unique_ptr<rocksdb::Env> env = WithPlainErrors(*rocksdb::Env::Default());
   const std::string path = options_.path + ".bytes";
