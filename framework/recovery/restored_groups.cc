@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 #include "framework/members/agreement.h"
 #include "framework/members/history_keeper.h"
@@ -79,6 +80,17 @@ absl::Status RecordFork(Fiber& fiber, const GroupSeed& seed, uint64_t ancestor,
   return CommitWaiting(fiber, rows, std::move(transaction));
 }
 
+void CheckSeed(const GroupSeed& seed, const MemberList& members) {
+  CHECK_GT(seed.applied.index, raft::Index(0)) << "a member that joins would get no snapshot";
+  CHECK_EQ(seed.applied.configuration.voters.size(), members.members.size());
+  raft::Index index = seed.applied.index;
+  for (const raft::Entry& entry : seed.entries) {
+    ++index;
+    CHECK_EQ(entry.index, index) << "the log does not follow the state";
+    CHECK(entry.kind != raft::EntryKind::kConfiguration) << "the old members would come back";
+  }
+}
+
 }  // namespace
 
 absl::StatusOr<std::vector<GroupSeed>> RestoredGroups::Restore(Fiber& fiber, const Parts& parts) {
@@ -133,6 +145,7 @@ absl::StatusOr<std::vector<GroupSeed>> RestoredGroups::Restore(Fiber& fiber, con
     if (!group.seed.hosted || group.seed.hosted->spec.starts_with(kPlacedSpecPrefix))
       RETURN_IF_ERROR(MarkRestored(fiber, group.seed, parts.options.backup, *transaction));
     RETURN_IF_ERROR(CommitWaiting(fiber, *group.rows, std::move(transaction)));
+    if (base::AreCostlyChecksOn()) CheckSeed(group.seed, parts.members);
     seeds.push_back(std::move(group.seed));
   }
   return seeds;

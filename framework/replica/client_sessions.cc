@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/bytes.h"
 #include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 #include "framework/members/keys.h"
@@ -200,6 +201,12 @@ void ClientSessions::FinishBatch(machine::StoreTransaction& store) {
     if (!session.changed) continue;
     session.changed = false;
     SweepRows(id, session, store);
+    if (base::AreCostlyChecksOn()) {
+      const auto needed = std::ranges::find_if(
+          session.rows, [floor = session.floor](RequestNumber last) { return last >= floor; });
+      CHECK_LT(static_cast<uint64_t>(needed - session.rows.begin()), kRowsPerSweep())
+          << "acknowledged results stay in the store";
+    }
     store.Put(Column::kSystem, SessionKey(id),
               absl::StrCat(BigEndian64(session.owner.value()), BigEndian64(session.floor.value()),
                            BigEndian64(session.first_row)));

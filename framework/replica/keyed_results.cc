@@ -3,7 +3,9 @@
 #include <utility>
 
 #include "framework/base/bytes.h"
+#include "framework/base/check.h"
 #include "framework/base/checksum.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/marks.h"
 #include "framework/base/postponed.h"
 #include "framework/base/status_macros.h"
@@ -94,6 +96,10 @@ class KeyedRows final {
 
   absl::Status AddSlot(const std::string& key, uint64_t bytes) {
     while (tail_ < head_ && head_ + bytes - tail_ > bytes_max_) RETURN_IF_ERROR(DropOldest());
+    if (base::AreCostlyChecksOn()) {
+      CHECK_LE(tail_, head_);
+      CHECK(tail_ == head_ || head_ - tail_ + bytes <= bytes_max_) << "too many idempotency keys";
+    }
     MemberWriter slot;
     slot.U64(bytes);
     slot.String(key);

@@ -3,6 +3,7 @@
 #include <optional>
 
 #include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 #include "framework/members/keys.h"
 #include "framework/members/member_codec.h"
@@ -135,6 +136,11 @@ absl::StatusOr<std::vector<wire::SnapshotRow>> RowSegments::WriteRows(Fiber& fib
 
 absl::Status RowSegments::Save(Fiber& fiber,
                                std::unique_ptr<machine::StoreTransaction> transaction) {
+  if (base::AreCostlyChecksOn()) {
+    CHECK_EQ(table_.segments.size(), 1U);
+    for (const GroupId dead : table_.dead)
+      CHECK_NE(dead, table_.segments.front().prefix) << "live rows are about to be cleared";
+  }
   transaction->Put(machine::Column::kSystem, kSegmentsKey, EncodeSegments(table_));
   return commit_(fiber, store_, std::move(transaction));
 }

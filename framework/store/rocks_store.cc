@@ -17,6 +17,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 #include "framework/machine/purgeable_store.h"
@@ -251,6 +252,10 @@ absl::Status RocksGroup::Commit(Fiber& fiber,
     return appended;
   }));
   if (defers) ours->Defer();
+  if (base::AreCostlyChecksOn()) {
+    CHECK(account_.deferred.HasRoomFor(0, 0)) << "too many deferred rows";
+    CHECK(defers || account_.deferred.empty()) << "deferred rows hide a later commit";
+  }
   account_.unflushed_bytes += bytes;
   transaction.reset();
   store_.FlushIfBufferIsFull();
@@ -499,6 +504,7 @@ absl::Status OpenStore::StartFlush() {
   }
   flush_asked_ = latest;
   for (auto& [id, account] : accounts_) {
+    if (base::AreCostlyChecksOn()) CHECK(account.deferred.empty()) << "a flush splits a commit";
     account.flushing_bytes =
         std::exchange(account.unflushed_bytes, 0) + (is_repeated ? account.flushing_bytes : 0);
   }
