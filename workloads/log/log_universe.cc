@@ -15,6 +15,7 @@
 #include "framework/log/log_scrub.h"
 #include "sim/cluster/exemptions.h"
 #include "sim/cluster/log_damage.h"
+#include "sim/failing_disk.h"
 #include "sim/profile_text.h"
 #include "sim/sim_network.h"
 #include "sim/sim_node.h"
@@ -154,7 +155,15 @@ class LogUniverse final {
 
   // --- One process ---
 
-  void Main(Fiber& fiber, runtime::Environment& environment) {
+  void Main(Fiber& fiber, runtime::Environment& real) {
+    Draws& draws = world_.draws();
+    const bool fails =
+        fails_calls_ && !is_healed_ && draws.Chance("test.call_fails", 0, kMillion / 5 * 4);
+    disk_.FailAfter(fails ? static_cast<int64_t>(draws.Range("test.good_calls", 0, 0, 120, 0))
+                          : FailingDisk::kNever);
+    runtime::Environment environment{real.node,    real.shard,        real.scheduler, real.clock,
+                                     real.random,  real.network,      disk_,          real.offload,
+                                     real.mailbox, real.fault_points, real.trace};
     const uint64_t errors = DeviceErrors();
     const uint64_t failed_calls = CountDiskErrors(world_);
     const absl::StatusOr<std::unique_ptr<replica::Log>> opened = Open(fiber, environment);
@@ -165,7 +174,8 @@ class LogUniverse final {
       is_over_ = true;
     }
     if (!opened.ok()) {
-      if (!Exempts(CountDiskErrors(world_) > failed_calls, {"exemption.exit_on_disk_error"}))
+      if (!Exempts(CountDiskErrors(world_) > failed_calls || disk_.has_failed(),
+                   {"exemption.exit_on_disk_error"}))
         Fail("the log does not open: " + opened.status().ToString());
       return;
     }
@@ -182,7 +192,8 @@ class LogUniverse final {
   uint64_t DeviceErrors() {
     const FaultCounters& faults = world_.faults();
     return faults.of(FaultClass::kWriteError) + faults.of(FaultClass::kSyncErrorKeepDirty) +
-           faults.of(FaultClass::kSyncErrorMarkClean) + faults.of(FaultClass::kSyncErrorDropPage);
+           faults.of(FaultClass::kSyncErrorMarkClean) + faults.of(FaultClass::kSyncErrorDropPage) +
+           (disk_.has_failed() ? 1 : 0);
   }
 
   absl::StatusOr<std::unique_ptr<replica::Log>> Open(Fiber& fiber,
@@ -272,7 +283,9 @@ class LogUniverse final {
         if (!is_kept() || *after >= group.model.compacted()) continue;
         const uint64_t first = *after + 1 + random_.Below(group.model.compacted() - *after);
         const auto read = log.Read(fiber, id, raft::Index(first));
-        if (!is_kept()) continue;
+        if (!is_kept() ||
+            (!read.ok() && Exempts(disk_.has_failed(), {"exemption.injected_failure"})))
+          continue;
         ++result_.reads;
         Fail(read.ok() ? group.model.CheckRead(first, *read) : read.status().ToString());
       }
@@ -309,7 +322,9 @@ class LogUniverse final {
   bool is_over_ = false;
   World world_;
   SimNetwork network_;
-  SimNode node_;  // last: its fibers use what is above
+  SimNode node_;  // Run ends its fibers
+  FailingDisk disk_{node_.environment(ShardId(0)).disk};
+  const bool fails_calls_ = world_.draws().Chance("test.fails_calls", 0, kMillion / 4);
 };
 
 }  // namespace
