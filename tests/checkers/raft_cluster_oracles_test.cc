@@ -10,7 +10,7 @@
 #include "framework/base/mutant_on.h"
 #include "framework/base/random.h"
 #include "framework/raft/mutants.h"
-#include "tests/framework/raft/support.h"
+#include "workloads/raft/support.h"
 
 namespace lockstep::checkers {
 namespace {

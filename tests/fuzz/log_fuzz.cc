@@ -28,7 +28,7 @@
 #include "framework/log/log_repair.h"
 #include "framework/wire/codec.h"
 #include "tests/framework/log/log_test_support.h"
-#include "tests/framework/wire/arbitrary.h"
+#include "workloads/replication/arbitrary.h"
 
 namespace {
 

@@ -17,8 +17,8 @@
 #include "framework/replica/hash_comparison.h"
 #include "framework/wire/codec.h"
 #include "framework/wire/frame_format.h"
-#include "tests/framework/wire/arbitrary.h"
-#include "tests/framework/wire/frame_text.h"
+#include "workloads/replication/arbitrary.h"
+#include "workloads/replication/frame_text.h"
 
 namespace {
 

@@ -88,6 +88,8 @@ SeedChoice ChooseFaults(uint64_t seed, const std::string& workload) {
   sim::FaultProfile faults = sim::WithSmallLimits(sim::ProfileNamed(profile).value());
   faults.client_threads_max = {sim::kMillion, 2, 2, 0};
   faults.burst_period_ns.on_ppm = faults.repeat_percent.on_ppm = sim::kMillion / 2;
+  // Requests arrive late only in runs with resets (sim/late_requests.h).
+  if (faults.reset_ppm.on_ppm > 0) faults.reset_ppm.on_ppm = 90 * sim::kPercent;
   faults.server_checks.on_ppm = sim::kMillion / 2;
   faults.outage_checks.on_ppm = sim::kMillion;
   // Its outbox is judged across a restore.

@@ -21,6 +21,7 @@
 #include "sim/backups/scheduled_backups.h"
 #include "sim/cluster/companion.h"
 #include "sim/cluster/simulated_store.h"
+#include "sim/mark_scope.h"
 #include "sim/report/promises.h"
 #include "sim/small_limits_scope.h"
 #include "workloads/cluster/conformance/conformance.h"
@@ -28,6 +29,7 @@
 #include "workloads/cluster/mixed/mixed_workload.h"
 #include "workloads/cluster/ranges_sim_workload.h"
 #include "workloads/cluster/serial/serial_workload.h"
+#include "workloads/replication/replication_run.h"
 #include "workloads/kv/kv_sim_workload.h"
 #include "workloads/operations/runs.h"
 #include "workloads/simulator/document_runs.h"
@@ -161,7 +163,10 @@ sim::RunOptions ChooseOperationsRun(uint64_t seed) {
 template <sim::RunResult (*kRun)(uint64_t seed, sim::Draws& steps)>
 sim::RunResult WithSmallLimits(const ChosenRun& run, const sim::Tape* replay) {
   sim::SmallLimitsScope limits(run.seed, replay);
+  marks::Counts outside_worlds;
+  const sim::MarkScope listening(outside_worlds);
   sim::RunResult result = kRun(run.seed, limits.draws());
+  for (const auto& [mark, count] : outside_worlds) result.marks[std::string(mark)] += count;
   result.tape = limits.tape();
   return result;
 }
@@ -173,6 +178,7 @@ constexpr WorkloadInfo kWorkloads[] = {
     {"sharing", nullptr, {}, RunDirected<ChooseSharingRun>},
     {"sync", nullptr, {}, RunDirected<ChooseSyncRun>},
     {"clocks", nullptr, {}, RunDirected<ChooseClocksRun>},
+    {"replication", nullptr, {}, WithSmallLimits<replication::RunReplication>},
     {"keyspaces", MakeKeyspacesWorkload, {}},
     {"kv", MakeKvWorkload, kv::kMarks},
     {"kv-api", nullptr, {}, WithSmallLimits<mixed::RunKvApi>},

@@ -1,9 +1,9 @@
 find_package(rapidcheck REQUIRED)
 
 lockstep_library(raft_test_support
-  SOURCES safety.cc schedule.cc solo.cc support.cc
-  HEADERS safety.h schedule.h solo.h support.h
-  DEPS lockstep_raft)
+  SOURCES solo.cc
+  HEADERS solo.h
+  DEPS lockstep_raft lockstep_raft_sim)
 
 lockstep_test(raft_test
   SOURCES cluster_test.cc configuration_test.cc conflict_test.cc flow_test.cc leadership_test.cc lease_test.cc log_test.cc paper_test.cc

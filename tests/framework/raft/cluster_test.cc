@@ -1,7 +1,7 @@
 // The whole core end to end, in a cluster in memory.
 #include <gtest/gtest.h>
 
-#include "tests/framework/raft/support.h"
+#include "workloads/raft/support.h"
 
 namespace lockstep::raft::testing {
 namespace {

@@ -9,7 +9,7 @@
 #include <sstream>
 #include <string>
 
-#include "tests/framework/raft/support.h"
+#include "workloads/raft/support.h"
 
 namespace lockstep::raft::testing {
 

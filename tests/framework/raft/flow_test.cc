@@ -6,7 +6,7 @@
 #include <set>
 #include <variant>
 
-#include "tests/framework/raft/support.h"
+#include "workloads/raft/support.h"
 
 namespace lockstep::raft::testing {
 namespace {

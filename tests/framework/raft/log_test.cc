@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "framework/raft/log_slice.h"
-#include "tests/framework/raft/support.h"
+#include "workloads/raft/support.h"
 
 namespace lockstep::raft::testing {
 namespace {

@@ -5,8 +5,8 @@
 
 #include "framework/base/mutant_on.h"
 #include "framework/raft/mutants.h"
-#include "tests/framework/raft/schedule.h"
-#include "tests/framework/raft/support.h"
+#include "workloads/raft/schedule.h"
+#include "workloads/raft/support.h"
 
 namespace lockstep::raft::testing {
 namespace {

@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "tests/framework/raft/schedule.h"
+#include "workloads/raft/schedule.h"
 
 namespace lockstep::raft::testing {
 namespace {

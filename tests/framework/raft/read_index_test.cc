@@ -4,7 +4,7 @@
 
 #include <variant>
 
-#include "tests/framework/raft/support.h"
+#include "workloads/raft/support.h"
 
 namespace lockstep::raft::testing {
 namespace {

@@ -9,7 +9,7 @@
 #include <variant>
 #include <vector>
 
-#include "tests/framework/raft/support.h"
+#include "workloads/raft/support.h"
 
 namespace lockstep::raft::testing {
 

@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <string>
 
-#include "tests/framework/raft/support.h"
+#include "workloads/raft/support.h"
 
 namespace lockstep::raft::testing {
 

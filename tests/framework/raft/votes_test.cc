@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/framework/raft/support.h"
+#include "workloads/raft/support.h"
 
 namespace lockstep::raft::testing {
 namespace {

@@ -11,8 +11,8 @@
 #include "framework/wire/codec.h"
 #include "tests/framework/fiber/run_in_fiber.h"
 #include "tests/framework/log/log_test_support.h"
-#include "tests/framework/raft/support.h"
 #include "tests/framework/replica/full_store.h"
+#include "workloads/raft/support.h"
 
 namespace lockstep::replica {
 namespace {

@@ -12,9 +12,9 @@
 #include "framework/replica/mutants.h"
 #include "framework/store/memory_store.h"
 #include "tests/framework/log/log_test_support.h"
-#include "tests/framework/raft/support.h"
 #include "tests/framework/replica/support.h"
 #include "tests/framework/replica/text_machine.h"
+#include "workloads/raft/support.h"
 
 namespace lockstep::replica {
 namespace {

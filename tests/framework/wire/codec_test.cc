@@ -6,8 +6,8 @@
 #include "absl/strings/escaping.h"
 #include "framework/base/limits.h"
 #include "framework/wire/frame_format.h"
-#include "tests/framework/wire/arbitrary.h"
-#include "tests/framework/wire/frame_text.h"
+#include "workloads/replication/arbitrary.h"
+#include "workloads/replication/frame_text.h"
 
 namespace lockstep::wire {
 namespace {

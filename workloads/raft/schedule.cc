@@ -1,4 +1,4 @@
-#include "tests/framework/raft/schedule.h"
+#include "workloads/raft/schedule.h"
 
 #include <algorithm>
 #include <string>

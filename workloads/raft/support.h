@@ -1,7 +1,7 @@
 // A cluster in memory for tests of the core: each node with a disk, a state machine and a driver
 // that carries out effects; one network between them. Time passes and things happen only when told.
-#ifndef LOCKSTEP_TESTS_FRAMEWORK_RAFT_SUPPORT_H_
-#define LOCKSTEP_TESTS_FRAMEWORK_RAFT_SUPPORT_H_
+#ifndef LOCKSTEP_WORKLOADS_RAFT_SUPPORT_H_
+#define LOCKSTEP_WORKLOADS_RAFT_SUPPORT_H_
 
 #include <cstdint>
 #include <deque>
@@ -152,4 +152,4 @@ void LoseTwoStates(Cluster& cluster);
 
 }  // namespace lockstep::raft::testing
 
-#endif  // LOCKSTEP_TESTS_FRAMEWORK_RAFT_SUPPORT_H_
+#endif  // LOCKSTEP_WORKLOADS_RAFT_SUPPORT_H_

@@ -1,6 +1,6 @@
 // Frames and log records drawn from a seed: any kind, any shape, sizes from nothing to a little.
-#ifndef LOCKSTEP_TESTS_FRAMEWORK_WIRE_ARBITRARY_H_
-#define LOCKSTEP_TESTS_FRAMEWORK_WIRE_ARBITRARY_H_
+#ifndef LOCKSTEP_WORKLOADS_REPLICATION_ARBITRARY_H_
+#define LOCKSTEP_WORKLOADS_REPLICATION_ARBITRARY_H_
 
 #include <algorithm>
 #include <memory>
@@ -20,7 +20,10 @@ class Arbitrary final {
   uint64_t Below(uint64_t bound) { return random_.Below(bound); }
   bool Flag() { return Below(2) == 1; }
   // Small, huge and in between.
-  uint64_t Number() { return random_.Next() >> Below(64); }
+  uint64_t Number() {
+    const uint64_t bits = random_.Next();
+    return bits >> Below(64);
+  }
   std::string Bytes() {
     std::string s(Below(4) == 0 ? Below(3) : Below(40), '\0');
     for (char& c : s) c = static_cast<char>(random_.Next());
@@ -85,15 +88,16 @@ class Arbitrary final {
                                     static_cast<int64_t>(Number()),
                                     static_cast<uint32_t>(Number()),
                                     Number() % 2 == 0,
-                                    Number() % 2 == 0};
+                                    Number() % 2 == 0,
+                                    raft::Index(Number())};
       case 6:
         return raft::InstallSnapshot{Meta()};
       case 7:
         return raft::TimeoutNow{};
       case 8:
-        return raft::ReadIndexRequest{raft::ReadId(Number())};
+        return raft::ReadIndexRequest{raft::ReadId(Number()), Flag()};
       default:
-        return raft::ReadIndexReply{raft::ReadId(Number()), raft::Index(Number()), Flag()};
+        return raft::ReadIndexReply{raft::ReadId(Number()), raft::Index(Number()), Flag(), Flag()};
     }
   }
   GroupMessage Message() {
@@ -166,7 +170,8 @@ class Arbitrary final {
                            raft::Index(Number()),
                            Flag(),
                            raft::Index(Number()),
-                           Bytes()};
+                           Bytes(),
+                           Flag()};
       case 15:
         return VersionPoll{GroupId(Number()), Number(), static_cast<uint32_t>(Number())};
       case 16:
@@ -181,7 +186,8 @@ class Arbitrary final {
     r.group = GroupId(Number());
     if (Flag()) r.snapshot = Meta();
     if (Flag()) r.compacted = Meta();
-    r.entries = Entries(raft::Index(Number() / 2), raft::Term(Number() / 2));
+    const raft::Index previous(Number() / 2);
+    r.entries = Entries(previous, raft::Term(Number() / 2));
     if (Flag()) {
       r.hard_state = {raft::Term(Number()), NodeId(Number()), raft::Index(Number()), Flag()};
     }
@@ -197,6 +203,7 @@ class Arbitrary final {
         raft::Index(Number() / 2), raft::Term(Number() / 2), raft::Index(Number()), {}};
     m.entries = Entries(m.prev_index, m.prev_term);
     m.is_commit_notice = m.entries.empty() && Below(2) == 0;
+    m.commit_offer = raft::Index(Number());
     return m;
   }
   template <typename T, typename Make>
@@ -211,4 +218,4 @@ class Arbitrary final {
 
 }  // namespace lockstep::wire
 
-#endif  // LOCKSTEP_TESTS_FRAMEWORK_WIRE_ARBITRARY_H_
+#endif  // LOCKSTEP_WORKLOADS_REPLICATION_ARBITRARY_H_

@@ -1,6 +1,6 @@
 // Every field of a frame as text, so that tests can compare frames.
-#ifndef LOCKSTEP_TESTS_FRAMEWORK_WIRE_FRAME_TEXT_H_
-#define LOCKSTEP_TESTS_FRAMEWORK_WIRE_FRAME_TEXT_H_
+#ifndef LOCKSTEP_WORKLOADS_REPLICATION_FRAME_TEXT_H_
+#define LOCKSTEP_WORKLOADS_REPLICATION_FRAME_TEXT_H_
 
 #include <sstream>
 #include <string>
@@ -22,7 +22,7 @@ class FrameText final {
 
   void operator()(const Hello& f) {
     Line("hello", f.protocol_version, f.cluster, f.node, f.shard, static_cast<int>(f.purpose), f.to,
-         f.directory, f.expected_directory, f.address, f.history, f.wants_report);
+         f.directory, f.expected_directory, f.address, f.version_max, f.history, f.wants_report);
     for (const Start& one : f.starts) Line("start", one.number, one.id, one.batch);
   }
   void operator()(const Progress& f) { Line("progress", f.batch, f.wall_ns, f.history); }
@@ -67,13 +67,13 @@ class FrameText final {
   }
 
   void operator()(const raft::VoteRequest& m) {
-    Line("vote", m.pre_vote, m.leader_transfer, m.last_index, m.last_term);
+    Line("vote", m.pre_vote, m.leader_transfer, m.last_index, m.last_term, m.commit, m.commit_term);
   }
   void operator()(const raft::VoteReply& m) {
     Line("vote reply", m.pre_vote, m.granted, m.commit, m.commit_term);
   }
   void operator()(const raft::AppendRequest& m) {
-    Line("append", m.prev_index, m.prev_term, m.commit, m.is_commit_notice);
+    Line("append", m.prev_index, m.prev_term, m.commit, m.is_commit_notice, m.commit_offer);
     for (const raft::Entry& e : m.entries) Put(e);
   }
   void operator()(const raft::AppendReply& m) {
@@ -84,15 +84,17 @@ class FrameText final {
   }
   void operator()(const raft::HeartbeatReply& m) {
     Line("heartbeat reply", m.read, m.wants_snapshot, m.stamp_ns, m.promise_ns, m.priority, m.awake,
-         m.lags);
+         m.lags, m.commit_ceiling);
   }
   void operator()(const raft::InstallSnapshot& m) {
     Line("install");
     Put(m.meta);
   }
   void operator()(const raft::TimeoutNow&) { Line("timeout now"); }
-  void operator()(const raft::ReadIndexRequest& m) { Line("read", m.id); }
-  void operator()(const raft::ReadIndexReply& m) { Line("read reply", m.id, m.index, m.rejected); }
+  void operator()(const raft::ReadIndexRequest& m) { Line("read", m.id, m.is_direct); }
+  void operator()(const raft::ReadIndexReply& m) {
+    Line("read reply", m.id, m.index, m.rejected, m.is_direct);
+  }
 
  private:
   template <typename... Fields>
@@ -140,4 +142,4 @@ class FrameText final {
 
 }  // namespace lockstep::wire
 
-#endif  // LOCKSTEP_TESTS_FRAMEWORK_WIRE_FRAME_TEXT_H_
+#endif  // LOCKSTEP_WORKLOADS_REPLICATION_FRAME_TEXT_H_

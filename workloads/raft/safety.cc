@@ -1,4 +1,4 @@
-#include "tests/framework/raft/safety.h"
+#include "workloads/raft/safety.h"
 
 #include <algorithm>
 #include <sstream>

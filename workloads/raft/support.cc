@@ -1,4 +1,4 @@
-#include "tests/framework/raft/support.h"
+#include "workloads/raft/support.h"
 
 #include <algorithm>
 #include <utility>

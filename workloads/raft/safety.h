@@ -1,12 +1,12 @@
 // The five properties of Raft's figure 3, and linearizable reads, checked from outside after every
 // step of any node. Written from the paper; shares no code with the core.
-#ifndef LOCKSTEP_TESTS_FRAMEWORK_RAFT_SAFETY_H_
-#define LOCKSTEP_TESTS_FRAMEWORK_RAFT_SAFETY_H_
+#ifndef LOCKSTEP_WORKLOADS_RAFT_SAFETY_H_
+#define LOCKSTEP_WORKLOADS_RAFT_SAFETY_H_
 
 #include <map>
 #include <string>
 
-#include "tests/framework/raft/support.h"
+#include "workloads/raft/support.h"
 
 namespace lockstep::raft::testing {
 
@@ -44,4 +44,4 @@ class Safety final {
 
 }  // namespace lockstep::raft::testing
 
-#endif  // LOCKSTEP_TESTS_FRAMEWORK_RAFT_SAFETY_H_
+#endif  // LOCKSTEP_WORKLOADS_RAFT_SAFETY_H_

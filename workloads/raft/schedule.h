@@ -1,13 +1,13 @@
 // Random schedules: what may happen to a cluster, one word per event.
-#ifndef LOCKSTEP_TESTS_FRAMEWORK_RAFT_SCHEDULE_H_
-#define LOCKSTEP_TESTS_FRAMEWORK_RAFT_SCHEDULE_H_
+#ifndef LOCKSTEP_WORKLOADS_RAFT_SCHEDULE_H_
+#define LOCKSTEP_WORKLOADS_RAFT_SCHEDULE_H_
 
 #include <cstdint>
 #include <vector>
 
 #include "framework/base/random.h"
-#include "tests/framework/raft/safety.h"
-#include "tests/framework/raft/support.h"
+#include "workloads/raft/safety.h"
+#include "workloads/raft/support.h"
 
 namespace lockstep::raft::testing {
 
@@ -45,4 +45,4 @@ class Schedule final {
 
 }  // namespace lockstep::raft::testing
 
-#endif  // LOCKSTEP_TESTS_FRAMEWORK_RAFT_SCHEDULE_H_
+#endif  // LOCKSTEP_WORKLOADS_RAFT_SCHEDULE_H_

@@ -1,0 +1,16 @@
+find_package(Boost 1.81 REQUIRED COMPONENTS json)
+find_package(RocksDB CONFIG REQUIRED)
+
+lockstep_library(replication_models
+  SOURCES failing_store.cc request_log.cc tally_machine.cc trial.cc view_checks.cc
+  DEPS lockstep_base lockstep_machine lockstep_members lockstep_raft lockstep_replica lockstep_runtime lockstep_sim lockstep_wire)
+
+lockstep_library(consensus_trials
+  SOURCES encodings_trial.cc members_trial.cc raft_trial.cc
+  DEPS lockstep_replication_models lockstep_raft_sim
+  LIBS Boost::json)
+
+lockstep_library(replication_sim
+  SOURCES applier_trial.cc replication_run.cc divergence_trial.cc recovery_trial.cc store_trial.cc
+  DEPS lockstep_consensus_trials lockstep_node lockstep_recovery lockstep_store lockstep_sim_cluster
+  LIBS RocksDB::rocksdb-shared)

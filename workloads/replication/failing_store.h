@@ -1,0 +1,28 @@
+// A store in which one chosen read, commit or flush fails without effect.
+#ifndef LOCKSTEP_WORKLOADS_REPLICATION_FAILING_STORE_H_
+#define LOCKSTEP_WORKLOADS_REPLICATION_FAILING_STORE_H_
+
+#include <cstdint>
+#include <limits>
+#include <memory>
+
+#include "framework/machine/ordered_store.h"
+
+namespace lockstep::replication {
+
+struct Countdown final {
+  absl::Status Count() {
+    return good_calls-- == 0 ? absl::UnavailableError("injected") : absl::OkStatus();
+  }
+  bool has_failed() const { return good_calls < 0; }
+
+  int64_t good_calls = std::numeric_limits<int64_t>::max();
+};
+
+// `countdown` is borrowed. An iterator counts as one read.
+std::unique_ptr<machine::OrderedStore> WithFailure(std::unique_ptr<machine::OrderedStore> store,
+                                                   Countdown& countdown);
+
+}  // namespace lockstep::replication
+
+#endif  // LOCKSTEP_WORKLOADS_REPLICATION_FAILING_STORE_H_

@@ -1,0 +1,161 @@
+// Raft cores under a random schedule (workloads/raft), with calm phases, lost states and input that
+// they must refuse. They must be safe after each step, and make progress after healing.
+#include <algorithm>
+#include <set>
+
+#include "framework/raft/conflict.h"
+#include "sim/cluster/exemptions.h"
+#include "workloads/replication/trial.h"
+#include "workloads/replication/trials.h"
+#include "workloads/raft/schedule.h"
+
+namespace lockstep::replication {
+namespace {
+
+using raft::Index;
+using raft::testing::Schedule;
+
+constexpr uint64_t kCoreSteps = 100;
+constexpr uint64_t kCoreRounds = 3;
+
+class CoresTrial final {
+ public:
+  explicit CoresTrial(Trial& trial) : trial_(trial) {}
+
+  void Run(uint64_t last_step) {
+    while (trial_.NextStep(last_step)) {
+      for (uint64_t count = trial_.Below(40); count > 0; --count)
+        schedule_.Play(static_cast<uint32_t>(trial_.Number()));
+      const uint64_t id = 1 + trial_.Below(size_);
+      cluster_.is_up(id) ? Disturb(id) : cluster_.Restart(id);
+      trial_.AddToHash(cluster_.raft(id).commit().value());
+      CheckSafety();
+    }
+    // The longest log may then have no state, and begin after the end of the others.
+    if (trial_.has_failed() ||
+        sim::Exempts(2 * lost_states_.size() >= size_, {"exemption.most_states_lost"}))
+      return;
+    trial_.Expect(schedule_.Recovers(), "a command does not reach all members after healing");
+    CheckSafety();
+  }
+
+ private:
+  void CheckSafety() {
+    trial_.Expect(schedule_.safety().violation().empty(), schedule_.safety().violation());
+    for (const raft::Message& message : cluster_.network()) {
+      if (!cluster_.is_up(message.to.value())) continue;
+      const auto conflict =
+          raft::FindConflict(cluster_.raft(message.to.value()), message, Index(0));
+      trial_.Expect(!conflict || !conflict->is_proven, "a correct message counts as a conflict");
+    }
+  }
+
+  void Disturb(uint64_t id) {
+    raft::Raft& core = cluster_.raft(id);
+    switch (trial_.Below(16)) {
+      case 0:
+        return cluster_.Campaign(id);
+      case 1:
+        return cluster_.Handle(id, core.Wake());
+      case 2:
+        return cluster_.Handle(id, core.TransferLeadership(NodeId(1 + trial_.Below(size_))));
+      case 3:
+        return ProposeInvalidConfiguration(id);
+      case 4:
+        return SendInvalidMessage(id);
+      case 5:
+        return CheckConflicts(id);
+      case 6:
+        return LoseState(id);
+      case 7:
+        return cluster_.Compact(id);
+      case 8:
+      case 9:
+        if (trial_.OneIn(2)) cluster_.Isolate(id);
+        cluster_.RunTicks(trial_.Below(30));
+        return cluster_.Heal();
+      default:
+        return;
+    }
+  }
+
+  void LoseState(uint64_t id) {
+    if (changes_members_ || id > victims_) return;
+    lost_states_.insert(id);
+    cluster_.node(id).flushed = {};
+    cluster_.node(id).flushed.configuration = raft::testing::Voters(cluster_.ids());
+    cluster_.Crash(id);
+    cluster_.Restart(id);
+  }
+
+  void ProposeInvalidConfiguration(uint64_t id) {
+    const std::vector<std::vector<uint64_t>> invalid = {{1, 1}, {0, 1}};
+    raft::Configuration target = raft::testing::Voters({3});
+    const uint64_t mistake = trial_.Below(4);
+    if (mistake == 0) target.voters.clear();
+    if (mistake == 1) target.voters = raft::testing::Nodes(trial_.OneOf(invalid));
+    if (mistake == 2) target.learners = raft::testing::Nodes(trial_.OneOf(invalid));
+    if (mistake == 3) target.learners = target.voters;
+    trial_.Expect(cluster_.ProposeConfiguration(id, target).refusal != raft::ProposeRefusal::kNone,
+                  "an invalid configuration is accepted");
+  }
+
+  void SendInvalidMessage(uint64_t id) {
+    raft::Raft& core = cluster_.raft(id);
+    if (core.role() != raft::Role::kFollower || core.leader() == NodeId(0)) return;
+    const Index last = core.last_index();
+    raft::Entry entry = raft::testing::MakeEntry(core.term().value(), last.value() + 1);
+    raft::Message message{core.leader(), NodeId(id), core.term(), {}};
+    const uint64_t mistake = trial_.Below(5);
+    if (mistake == 0) ++entry.term;
+    if (mistake == 1) entry.term = raft::Term(0);
+    if (mistake == 2) ++message.to;
+    if (mistake == 3) message.from = message.to;
+    if (mistake == 4) entry.index = Index(0);
+    message.body = raft::AppendRequest{last, core.TermAt(last), entry.index, {entry}};
+    if (trial_.OneIn(2))
+      message.body = raft::InstallSnapshot{{entry.index, entry.term, core.configuration()}};
+    raft::Effects effects = core.Step(message);
+    if (trial_.Expect(core.last_index() == last, "invalid message ", mistake, " changes the log"))
+      cluster_.Handle(id, std::move(effects));
+  }
+
+  // As from the leader of another history.
+  void CheckConflicts(uint64_t id) {
+    const raft::Raft& core = cluster_.raft(id);
+    const Index commit = core.commit();
+    if (commit < core.first_index()) return;
+    const raft::Term term = core.term() + 1;
+    const auto conflicts = [&](raft::Term sent_in, const raft::MessageBody& body) {
+      return raft::FindConflict(core, {NodeId(99), NodeId(id), sent_in, body}, Index(0))
+          .has_value();
+    };
+    const raft::Entry entry = raft::testing::MakeEntry(term.value(), commit.value());
+    trial_.Expect(
+        conflicts(term, raft::AppendRequest{commit, term, commit, {}}) &&
+            conflicts(term,
+                      raft::AppendRequest{commit - 1, core.TermAt(commit - 1), commit, {entry}}) &&
+            conflicts(term, raft::InstallSnapshot{{commit, term, {}}}),
+        "a contradiction of a committed entry is missed");
+    trial_.Expect(core.leader() == NodeId(0) || conflicts(core.term(), raft::Heartbeat()),
+                  "a second leader is missed");
+  }
+
+  Trial& trial_;
+  const uint64_t size_ = trial_.OneIn(2) ? 3 : 1 + trial_.Below(5);
+  const uint64_t victims_ = trial_.Below(size_);
+  const bool changes_members_ = trial_.OneIn(2);
+  Schedule schedule_{size_, trial_.Below(1000),
+                     changes_members_ ? Schedule::Members::kChanging : Schedule::Members::kFixed};
+  raft::testing::Cluster& cluster_ = schedule_.cluster();
+  std::set<uint64_t> lost_states_;
+};
+
+}  // namespace
+
+// Several short histories, because the safety checks take time in proportion to the log.
+void TryRaftCores(Trial& trial) {
+  for (uint64_t round = 1; round <= kCoreRounds; ++round) CoresTrial(trial).Run(round * kCoreSteps);
+}
+
+}  // namespace lockstep::replication

@@ -1,0 +1,19 @@
+// The kinds of runs of the workload `replication`. Each source file says what its model checks.
+#ifndef LOCKSTEP_WORKLOADS_REPLICATION_TRIALS_H_
+#define LOCKSTEP_WORKLOADS_REPLICATION_TRIALS_H_
+
+namespace lockstep::replication {
+
+class Trial;
+
+void TryApplier(Trial& trial);
+void TryDivergence(Trial& trial);
+void TryEncodings(Trial& trial);
+void TryMembers(Trial& trial);
+void TryRaftCores(Trial& trial);
+void TryRecovery(Trial& trial);
+void TryStore(Trial& trial);
+
+}  // namespace lockstep::replication
+
+#endif  // LOCKSTEP_WORKLOADS_REPLICATION_TRIALS_H_
