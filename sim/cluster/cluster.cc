@@ -90,6 +90,8 @@ struct Cluster::Member final {
     World& world = cluster.world_;
     const Atlas& atlas = cluster.nemesis_->atlas();
     const size_t target = id.value() - 1;
+    // A killed process runs on until it suspends, and all its devices fail.
+    if (!cluster.nodes_[target]->process().alive()) return true;
     if (Exempts(CountDiskErrors(world) > disk_errors_at_boot, {"exemption.exit_on_disk_error"}) ||
         Exempts(MayHaveReadCorruption(world, atlas, target), {"exemption.exit_on_corruption"}) ||
         Exempts(is_wiped || cluster.nemesis_->has_swapped_disk(id),
@@ -97,8 +99,11 @@ struct Cluster::Member final {
       return true;
     if (!absl::IsFailedPrecondition(status)) return false;
     const bool is_cloned = atlas.Spoiled(target) && world.faults().of(FaultClass::kDiskCloned) > 0;
+    // The members that know of a removal may all be down by now.
+    const auto list = cluster.Members();
     const bool is_removed =
-        cluster.shape_.spares > 0 && absl::StrContains(status.message(), "removed");
+        (list != nullptr && list->FindRemoved(id) != nullptr) ||
+        (cluster.shape_.spares > 0 && absl::StrContains(status.message(), "removed"));
     const bool is_old = options->protocol_version_max < wire::kProtocolVersion ||
                         absl::StrContains(status.message(), "state machine version");
     return Exempts(is_cloned, {"exemption.exit_beside_clone"}) ||

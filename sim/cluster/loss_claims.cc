@@ -30,9 +30,11 @@ bool LossClaims::MayLoseLog() const {
 
 bool LossClaims::MayLoseState() const {
   const FaultCounters& faults = world_.faults();
-  // One failed read of a staged snapshot is enough to reject it.
+  // One failed read or fsync of a staged snapshot is enough to reject it.
   return HasRead(kMarkStateCorrupted) || MayLoseLog() ||
-         faults.of(FaultClass::kReadError) + faults.of(FaultClass::kStatesGivenUp) > 0 ||
+         faults.of(FaultClass::kReadError) + faults.of(FaultClass::kSyncErrorMarkClean) +
+                 faults.of(FaultClass::kStatesGivenUp) >
+             0 ||
          (atlas_.MaySpoil(target_) && WasReached(world_, {"operator.store_moved"})) ||
          WasReached(world_, {"replica.discarded"});
 }

@@ -64,6 +64,22 @@ TEST(SimStream, BytesArriveInOrderWhateverTheNetworkDoesToTheirTiming) {
   EXPECT_GT(partial, 0u);
 }
 
+TEST(SimStream, ALateWriteArrivesAfterItsSenderHasGivenUp) {
+  Pair pair;
+  pair.world.rates().reset_ppm = 1;
+  pair.world.rates().repeat_percent = 100;
+  std::string sent;
+  std::string received;
+  pair.Start([&](Fiber& fiber, Environment&, Stream& s) { received = ReadAll(fiber, s); },
+             [&](Fiber& fiber, Environment&, Stream& s) {
+               while (s.Write(fiber, "x").ok()) sent += 'x';
+               s.Abort();
+             });
+  pair.world.RunFor(Seconds(10));
+  EXPECT_EQ(pair.world.marks()["net.request_outlives_sender"], 1U);
+  EXPECT_EQ(received, sent);
+}
+
 TEST(SimStream, AWriterWaitsForItsReader) {
   Pair pair;
   const size_t window = pair.world.rates().window_bytes;

@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <set>
 
+#include "sim/cluster/exemptions.h"
+#include "sim/cluster/loss_claims.h"
 #include "tests/sim/support.h"
 
 namespace lockstep::sim {
@@ -66,6 +68,29 @@ class NemesisArena final {
   CalmUniverse u;
   Nemesis nemesis;
 };
+
+TEST(Nemesis, ADiskThatCouldMisdirectAndNeverDidExcusesNoNode) {
+  NemesisArena arena(Only(&FaultProfile::misdirected_ppm, 1));
+  arena.nemesis.Heal();
+  EXPECT_EQ(arena.nemesis.core().size(), 3U);
+}
+
+TEST(LossClaims, ALogMayBeCutOnlyAfterItsCorruptionWasRead) {
+  NemesisArena arena(Only(&FaultProfile::beyond_budget, 1));
+  World& world = arena.u.world;
+  int reports = 0;
+  LossClaims claims(arena.u.node(1).environment(ShardId(0)).trace, world, arena.nemesis.atlas(), 0,
+                    [&](const char*) { ++reports; });
+  arena.nemesis.atlas().Spoil(0);
+  ++world.marks()[kMarkLogCorrupted.name];
+  claims.Emit(runtime::TraceLevel::kError, "log.repaired", {});
+  EXPECT_EQ(reports, 1);
+  world.CountFault(FaultClass::kBitRot);
+  claims.Emit(runtime::TraceLevel::kError, "log.repaired", {});
+  EXPECT_EQ(reports, 1);
+  claims.Emit(runtime::TraceLevel::kError, "store.set_aside", {});
+  EXPECT_EQ(reports, 2);
+}
 
 TEST(Nemesis, ACalmProfileBringsNoDisaster) {
   NemesisArena arena(CalmProfile());
