@@ -12,6 +12,7 @@
 #include "framework/machine/purgeable_store.h"
 #include "framework/store/block_cache.h"
 #include "framework/store/memory_store.h"
+#include "framework/store/rewritable_rocks.h"
 #include "framework/store/rocks_store.h"
 #include "sim/cluster/exemptions.h"
 #include "sim/rocks_env.h"
@@ -59,6 +60,34 @@ absl::StatusOr<StoreTables> ReadTables(Fiber& fiber, machine::OrderedStore& stor
   return tables;
 }
 
+absl::Status Scrub(Fiber& fiber, machine::OrderedStore& store) {
+  std::string after;
+  do {
+    RETURN_IF_ERROR(store.VerifyNextFile(fiber, &after).status());
+  } while (!after.empty());
+  return absl::OkStatus();
+}
+
+void ExpectNoOldValues(Trial& trial, const sim::SimDiskCore& disk, const StoreTables& tables) {
+  std::set<std::string> live;
+  for (const GroupTables& group : tables) {
+    for (const Table& table : group) {
+      for (const auto& [key, value] : table) live.insert(value.substr(0, kValueTagBytes));
+    }
+  }
+  for (const auto& [name, file] : disk.Find(kStoreDirectory)->entries) {
+    const std::string bytes = disk.SyncedImage(kStoreDirectory + name).value_or("");
+    for (size_t at = 0; (at = bytes.find(kValueTag, at)) != std::string::npos; ++at) {
+      const std::string tag = bytes.substr(at, kValueTagBytes);
+      // Compression or the end of a sealed page may cut a tag.
+      const bool is_whole =
+          bytes.compare(at + tag.size(), 4, "....") == 0 &&
+          tag.find_first_not_of("0123456789", kValueTag.size()) == std::string::npos;
+      trial.Expect(!is_whole || live.contains(tag), "a purge leaves an old value in ", name);
+    }
+  }
+}
+
 // What outlives a process.
 struct StoreModel final {
   StoreTables tables;
@@ -77,6 +106,7 @@ class StoreUser final {
   absl::Status Step() {
     group_ = trial_.OneIn(4) ? 1 : 0;
     const uint64_t dice = trial_.Below(100);
+    if (dice < 2) return TransactOnFaultyDisk();
     if (dice < 45) return Transact();
     if (dice < 75) return ReadPinned();
     if (dice < 81) return Flush();
@@ -84,7 +114,7 @@ class StoreUser final {
     if (dice < 87) return store_.StartCompaction();
     if (dice < 88) return Clear();
     if (dice < 89) return Purge();
-    if (dice < 90) return Scrub();
+    if (dice < 90) return Scrub(fiber_, store_);
     if (dice < 92) return FlushOnFullDisk();
     if (dice < 95) return ReadFromFailingDisk();
     fiber_.SleepFor(Milliseconds(20));
@@ -131,7 +161,8 @@ class StoreUser final {
     model_.tables[group_] = std::move(tables);
     // If a spilled commit fails in its last fsync, it may be durable all the same.
     model_.may_survive.insert(HashTables(model_.tables));
-    for (;; fiber_.SleepFor(Milliseconds(5))) {
+    for (int refusals = 0;; fiber_.SleepFor(Milliseconds(5))) {
+      if (++refusals == 20) FreeSpace();
       // NOLINTNEXTLINE(bugprone-use-after-move) a refused commit leaves the transaction
       absl::Status status = groups_[group_]->Commit(fiber_, std::move(transaction));
       if (!absl::IsResourceExhausted(status)) return status;
@@ -175,48 +206,43 @@ class StoreUser final {
     if (absl::IsUnimplemented(purged) || (absl::IsDeadlineExceeded(purged) && !pinned_.empty()))
       return absl::OkStatus();
     RETURN_IF_ERROR(purged);
-    std::set<std::string> live;
-    for (const GroupTables& group : model_.tables) {
-      for (const Table& table : group) {
-        for (const auto& [key, value] : table) live.insert(value.substr(0, kValueTagBytes));
-      }
-    }
-    for (const auto& [name, file] : host_.node().disk().Find(kStoreDirectory)->entries) {
-      const std::string bytes =
-          host_.node().disk().SyncedImage(kStoreDirectory + name).value_or("");
-      for (size_t at = 0; (at = bytes.find(kValueTag, at)) != std::string::npos; ++at) {
-        const std::string tag = bytes.substr(at, kValueTagBytes);
-        // Compression or the end of a sealed page may cut a tag.
-        const bool is_whole =
-            bytes.compare(at + tag.size(), 4, "....") == 0 &&
-            tag.find_first_not_of("0123456789", kValueTag.size()) == std::string::npos;
-        trial_.Expect(!is_whole || live.contains(tag), "a purge leaves an old value in ", name);
-      }
-    }
+    ExpectNoOldValues(trial_, host_.node().disk(), model_.tables);
     return absl::OkStatus();
   }
 
-  absl::Status Scrub() {
-    std::string after;
-    do {
-      RETURN_IF_ERROR(store_.VerifyNextFile(fiber_, &after).status());
-    } while (!after.empty());
-    return absl::OkStatus();
+  void FreeSpace() { host_.node().disk().set_capacity(host_.world().rates().capacity_bytes); }
+
+  absl::Status TransactOnFaultyDisk() {
+    if (trial_.OneIn(2)) {
+      host_.node().disk().set_capacity(host_.node().disk().used_bytes());
+    } else {
+      host_.world().rates().read_error_ppm = 20'000;
+    }
+    absl::Status status = store_.StartFlush();
+    for (uint64_t count = trial_.Below(16); count > 0 && status.ok(); --count) status = Transact();
+    host_.world().rates().read_error_ppm = 0;
+    FreeSpace();
+    RETURN_IF_ERROR(status);
+    RETURN_IF_ERROR(Flush());
+    return store_.health();
   }
 
   absl::Status FlushOnFullDisk() {
     sim::SimDiskCore& disk = host_.node().disk();
     disk.set_capacity(disk.used_bytes() + trial_.Below(16'384));
     absl::Status flushed = Flush();
-    disk.set_capacity(host_.world().rates().capacity_bytes);
+    FreeSpace();
     return absl::IsResourceExhausted(flushed) ? Flush() : flushed;
   }
 
   absl::Status ReadFromFailingDisk() {
     host_.world().rates().read_error_ppm = sim::kMillion / (1 + trial_.Below(3));
     const absl::Status read = ReadPinned();
-    host_.world().rates().read_error_ppm = 0;
     trial_.Expect(read.ok() || !store_.health().ok(), "health() hides a failed read");
+    if (trial_.OneIn(2))
+      trial_.Expect(!absl::IsDataLoss(store_.ReadAgain(fiber_)),
+                    "a failing device counts as corruption");
+    host_.world().rates().read_error_ppm = 0;
     trial_.ExpectOk(store_.ReadAgain(fiber_), "reading intact files again");
     return store_.health();
   }
@@ -239,13 +265,14 @@ class RocksTrial final {
   explicit RocksTrial(Trial& trial) : trial_(trial), host_(trial) {}
 
   void Run() {
+    host_.world().rates().full_by_quota = trial_.Below(2);
     while (trial_.NextStep(kStoreSteps)) {
-      InProcess(&RocksTrial::Use);
+      InProcess(is_embedded_ && trial_.OneIn(2) ? &RocksTrial::UseAndRewrite : &RocksTrial::Use);
       if (trial_.OneIn(2)) host_.node().PowerLoss();
     }
     if (trial_.has_failed() || host_.node().disk().Find(kStoreDirectory) == nullptr) return;
     host_.node().PowerLoss();
-    InProcess(&RocksTrial::ReadCorruptFiles);
+    InProcess(trial_.OneIn(2) ? &RocksTrial::ReadCorruptFiles : &RocksTrial::ScrubCorruptFile);
   }
 
  private:
@@ -291,10 +318,59 @@ class RocksTrial final {
 
   absl::Status Use(Fiber& fiber, const Options& options) {
     ASSIGN_OR_RETURN(const auto store, RocksStore::Open(fiber, options));
+    return TakeSteps(fiber, *store);
+  }
+
+  absl::Status UseAndRewrite(Fiber& fiber, const Options& options) {
+    runtime::Environment& environment = host_.node().environment(ShardId(0));
+    const auto draw = [&] { return DrawOptions(*options.env, environment); };
+    ASSIGN_OR_RETURN(const auto store,
+                     store::OpenRewritableRocks(fiber, environment.offload, draw));
+    RETURN_IF_ERROR(TakeSteps(fiber, *store));
+    const auto hold = store->Hold();
+    const auto group = store->Group(kStoreGroups[0]);
+    const auto view = group->Snapshot();
+    RETURN_IF_ERROR(store->Rewrite(fiber));
+    model_.may_survive = {HashTables(model_.tables)};
+    ExpectNoOldValues(trial_, host_.node().disk(), model_.tables);
     RETURN_IF_ERROR(CheckSurvivors(fiber, *store));
+    return ViewCheck{trial_, fiber, *view, Column::kSystem, model_.tables[0][0]}.AnyRead();
+  }
+
+  absl::Status TakeSteps(Fiber& fiber, machine::OrderedStore& store) {
+    RETURN_IF_ERROR(CheckSurvivors(fiber, store));
     if (trial_.OneIn(4)) host_.world().rates().write_error_ppm = 20'000;
-    StoreUser user(trial_, host_, fiber, *store, model_);
+    StoreUser user(trial_, host_, fiber, store, model_);
     while (trial_.NextStep(kStoreSteps) && !trial_.OneIn(80)) RETURN_IF_ERROR(user.Step());
+    return absl::OkStatus();
+  }
+
+  absl::Status ScrubCorruptFile(Fiber& fiber, const Options& options) {
+    using Damage = sim::SimDiskCore::Damage;
+    host_.world().rates().read_error_ppm = sim::kMillion;
+    trial_.ExpectCode(RocksStore::Examine(options), absl::StatusCode::kUnavailable,
+                      "examining a dead device");
+    host_.world().rates().read_error_ppm = 0;
+    const auto store = RocksStore::Open(fiber, options);
+    if (!trial_.ExpectOk(store.status(), "opening an intact store")) return absl::OkStatus();
+    fiber.SleepFor(Seconds(5));  // for compactions
+    const bool hits_manifest = !is_embedded_ && trial_.OneIn(3);
+    std::vector<sim::SimDiskCore::DamageSite> sites = host_.node().disk().DamageSites();
+    std::erase_if(sites, [&](const auto& site) {
+      return site.path.find(hits_manifest ? "MANIFEST" : ".sst") == std::string::npos;
+    });
+    if (sites.empty()) return absl::OkStatus();
+    const Damage damage =
+        !hits_manifest && trial_.OneIn(2) ? Damage::kUnreadable : Damage::kFlipBit;
+    const std::string& path = trial_.OneOf(sites).path;
+    host_.node().disk().Spoil(path, trial_.Below(4), damage, 0);
+    const bool is_noticed = trial_.OneIn(2) && !CheckSurvivors(fiber, **store).ok();
+    absl::Status found;
+    for (int pass = 0; pass < 20 && !absl::IsDataLoss(found); ++pass)
+      found = is_noticed ? (*store)->ReadAgain(fiber) : Scrub(fiber, **store);
+    trial_.ExpectCode(found, absl::StatusCode::kDataLoss, "scrubbing a corrupt file");
+    trial_.ExpectCode((*store)->health(), absl::StatusCode::kDataLoss,
+                      "health() of a corrupt store");
     return absl::OkStatus();
   }
 
