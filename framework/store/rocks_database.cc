@@ -20,7 +20,7 @@
 #include "framework/store/background_yield.h"
 #include "framework/store/current_file.h"
 #include "framework/store/fork_safety.h"
-#include "framework/store/identity_file.h"
+#include "framework/store/metadata_files.h"
 #include "framework/store/pinned_files.h"
 #include "framework/store/plain_files.h"
 #include "framework/store/rocks_env.h"
@@ -73,7 +73,7 @@ rocksdb::Env* Checked(const RocksStoreOptions& options, rocksdb::Env* base, Data
       options.seal.cipher == nullptr ? WithCheckedTables(*base) : SealedEnv(*base, options.seal);
   if (options.seal.cipher != nullptr && !options.embedded)
     database.checked = WithFiles(*base, WithCheckedTables(*database.checked)->GetFileSystem());
-  database.checked = WithOptionalIdentity(*base, database.checked->GetFileSystem());
+  database.checked = WithGuardedMetadata(*base, database.checked->GetFileSystem());
   return database.checked.get();
 }
 

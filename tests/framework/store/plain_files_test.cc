@@ -17,6 +17,7 @@
 #include "framework/base/checksum.h"
 #include "framework/base/mutant_on.h"
 #include "framework/base/status_macros.h"
+#include "framework/store/metadata_files.h"
 #include "framework/store/mutants.h"
 #include "framework/store/rocks_store.h"
 #include "tests/faults/failing_files.h"
@@ -278,7 +279,7 @@ TEST_F(PlainFilesTest, SealedTablesAreReadPastTheCacheToo) {
   });
 }
 
-TEST_F(PlainFilesTest, ASealedStoreOpensWithACorruptIdentityFile) {
+TEST_F(PlainFilesTest, ASealedStoreOpensWithACorruptIdentityAndLogFile) {
   RunInFiber([&](Fiber& fiber) {
     const TestCipher cipher;
     options_.seal = {.cipher = &cipher, .high = 1, .low = 2};
@@ -287,9 +288,26 @@ TEST_F(PlainFilesTest, ASealedStoreOpensWithACorruptIdentityFile) {
     ASSERT_TRUE(
         rocksdb::WriteStringToFile(rocksdb::Env::Default(), garbage, options_.path + "/IDENTITY")
             .ok());
+    ASSERT_TRUE(
+        rocksdb::WriteStringToFile(rocksdb::Env::Default(), garbage, options_.path + "/000099.log")
+            .ok());
     EXPECT_EQ(RocksStore::Examine(options_), absl::OkStatus());
     EXPECT_EQ(RocksStore::Open(fiber, options_).status(), absl::OkStatus());
   });
+}
+
+TEST_F(PlainFilesTest, AManifestStaysUntilCurrentNamesANewerOne) {
+  const auto env = WithGuardedMetadata(*rocksdb::Env::Default(), rocksdb::FileSystem::Default());
+  ASSERT_TRUE(env->CreateDirIfMissing(options_.path).ok());
+  const auto path = [&](const char* name) { return options_.path + "/" + name; };
+  for (const char* name : {"MANIFEST-1", "MANIFEST-2", "MANIFEST-3", "next"})
+    ASSERT_TRUE(rocksdb::WriteStringToFile(env.get(), "x", path(name)).ok());
+  ASSERT_TRUE(env->DeleteFile(path("MANIFEST-1")).ok());
+  EXPECT_TRUE(env->FileExists(path("MANIFEST-1")).ok());
+  ASSERT_TRUE(env->GetFileSystem()->RenameFile(path("next"), path("CURRENT"), {}, nullptr).ok());
+  ASSERT_TRUE(env->DeleteFile(path("MANIFEST-2")).ok());
+  EXPECT_TRUE(env->FileExists(path("MANIFEST-1")).IsNotFound());
+  EXPECT_TRUE(env->FileExists(path("MANIFEST-2")).IsNotFound());
 }
 
 TEST_F(PlainFilesTest, DirectReadsNeedNoAlignment) {
