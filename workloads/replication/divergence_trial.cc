@@ -189,9 +189,18 @@ class DivergenceTrial final {
     if (!is_replayed) victim.deviation = deviation;
     RETURN_IF_ERROR(Write(is_replayed ? victim : other, deviation.command));
     if (is_replayed) {
+      const raft::Index applied = victim.status().applied;
       victim.node.Kill();
       victim.deviation = deviation;
       victim.Start();
+      RETURN_IF_ERROR(Await("a replay", [&] {
+        return !victim.node.running() || victim.status().applied >= applied;
+      }));
+      if (victim.deviation.index == raft::Index(0)) {
+        marks::Reach({"exemption.flushed_before_replay"});
+        victim.deviation = {};
+        return absl::OkStatus();
+      }
       RETURN_IF_ERROR(Await("the refusal of a replay",
                             [&] { return victim.node.state() == sim::SimNode::State::kOff; }));
       if (!replica::IsRefusedReplay(victim.ended)) return victim.ended;

@@ -368,7 +368,10 @@ class RocksTrial final {
     absl::Status found;
     for (int pass = 0; pass < 20 && !absl::IsDataLoss(found); ++pass)
       found = is_noticed ? (*store)->ReadAgain(fiber) : Scrub(fiber, **store);
-    trial_.ExpectCode(found, absl::StatusCode::kDataLoss, "scrubbing a corrupt file");
+    if (sim::Exempts(host_.node().disk().Find(path) == nullptr,
+                     {"exemption.corrupt_file_replaced"}))
+      return absl::OkStatus();
+    trial_.Expect(absl::IsDataLoss(found), "the scrubber misses corruption in ", path);
     trial_.ExpectCode((*store)->health(), absl::StatusCode::kDataLoss,
                       "health() of a corrupt store");
     return absl::OkStatus();

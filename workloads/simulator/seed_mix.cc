@@ -21,7 +21,7 @@ constexpr Share kWorkloadShares[] = {
     {"on-call", 3}, {"kv-api", 2},    {"kv-machine", 4}, {"kv", 7},        {"partitions", 1},
     {"scaling", 7}, {"lifecycle", 3}, {"service", 6},    {"leases", 2},    {"users", 2},
     {"watches", 2}, {"keyspaces", 1}, {"kubernetes", 1}, {"documents", 9}, {"sharing", 3},
-    {"sync", 10},   {"slots", 7}};
+    {"sync", 10},   {"slots", 7},     {"replication", 12}};
 
 // Bugs of services need many answered calls, restarts and snapshots.
 constexpr Share kServiceProfileShares[] = {{"default", 18},    {"jitter", 14},     {"upgrade", 14},
