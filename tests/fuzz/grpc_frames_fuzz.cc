@@ -14,7 +14,7 @@
 #include "framework/base/check.h"
 #include "framework/edge/grpc/grpc_server_session.h"
 #include "framework/edge/http/http_types.h"
-#include "tests/framework/edge/wire.h"
+#include "workloads/components/edge/http2_frames.h"
 
 namespace {
 

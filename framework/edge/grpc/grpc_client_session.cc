@@ -16,6 +16,12 @@ constexpr limits::Tunable<size_t> kFreeClientCalls{"grpc.client_free_calls", kFr
 
 using absl::string_view;
 
+// For a response to which no more bytes will come.
+GrpcStatus CheckNotCutOff(const MessageReader& reader) {
+  if (reader.HasMessage() || reader.buffered_bytes() == 0) return {};
+  return {GrpcCode::kInternal, "the response ends within a message"};
+}
+
 GrpcCode CodeOfHttp2Error(uint32_t error_code) {
   switch (error_code) {
     case NGHTTP2_CANCEL:
@@ -226,7 +232,12 @@ void GrpcClientSession::PopMessage(ClientCall& call) {
   call.reader_.Pop();
   if (!call.reader_.HasMessage()) Consume(call);
   GrpcStatus fault = call.reader_.Check();
-  if (fault.ok() || call.flags_.done) return;
+  if (fault.ok() && call.flags_.done) fault = CheckNotCutOff(call.reader_);
+  if (fault.ok()) return;
+  call.reader_.Clear();
+  if (call.flags_.done && !call.status_.ok()) return;
+  // The server's OK may have arrived before the reader got to this message.
+  call.flags_.done = false;
   Reset(call);
   End(call, std::move(fault), GrpcOutcome::kUnknown);
 }
@@ -283,6 +294,7 @@ void GrpcClientSession::OnData(ClientCall& call, string_view bytes) {
   call.reader_.Append(bytes);
   GrpcStatus fault = had_message ? GrpcStatus() : call.reader_.Check();
   if (!fault.ok()) {
+    call.reader_.Clear();
     Reset(call);
     return End(call, std::move(fault), GrpcOutcome::kUnknown);
   }
@@ -302,6 +314,8 @@ void GrpcClientSession::OnRemoteEnd(ClientCall& call) {
     return End(call, GrpcStatus(GrpcCode::kInternal, "the response has no message"),
                GrpcOutcome::kUnknown);
   }
+  if (GrpcStatus fault = CheckNotCutOff(call.reader_); call.status_.ok() && !fault.ok())
+    return End(call, std::move(fault), GrpcOutcome::kUnknown);
   End(call, std::move(call.status_), GrpcOutcome::kAnswered);
 }
 

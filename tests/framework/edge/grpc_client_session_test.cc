@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "framework/base/random.h"
-#include "tests/framework/edge/wire.h"
+#include "workloads/components/edge/http2_frames.h"
 
 namespace lockstep::edge {
 namespace {
@@ -96,6 +96,27 @@ TEST_F(GrpcClientSessionTest, OkWithoutAMessageIsInternal) {
           .ok());
   EXPECT_EQ(call.status().code, GrpcCode::kInternal);
   session_.Release(call);
+}
+
+TEST_F(GrpcClientSessionTest, StreamWithABadMessageFailsAndDoesNotYieldIt) {
+  Greet();
+  uint32_t id = 1;
+  for (const std::string& good : {std::string(), wire::Message("good")}) {
+    for (const std::string& bad : {wire::Message("packed", 1), wire::Message("cut").substr(0, 6)}) {
+      ClientCall& call = session_.OpenStream({kMethod});
+      Pull();
+      std::string bytes = wire::Headers(id, {{":status", "200"}});
+      bytes += wire::Frame(wire::kData, 0, id, good + bad);
+      bytes += wire::Headers(id, {{"grpc-status", "0"}}, wire::kEndStream);
+      EXPECT_TRUE(session_.Feed(bytes).ok());
+      if (!good.empty()) session_.PopMessage(call);
+      EXPECT_FALSE(call.HasMessage());
+      EXPECT_FALSE(call.status().ok());
+      EXPECT_EQ(call.outcome(), GrpcOutcome::kUnknown);
+      session_.Release(call);
+      id += 2;
+    }
+  }
 }
 
 TEST_F(GrpcClientSessionTest, ReleasingAnOpenCallResetsItAndItsNumberIsNotUsedAgain) {

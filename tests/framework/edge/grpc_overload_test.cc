@@ -11,7 +11,7 @@
 #include "framework/edge/grpc/grpc_server.h"
 #include "framework/edge/grpc/result_forecast.h"
 #include "tests/framework/edge/memory_network.h"
-#include "tests/framework/edge/wire.h"
+#include "workloads/components/edge/http2_frames.h"
 
 namespace lockstep::edge {
 namespace {

@@ -12,7 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/random.h"
 #include "framework/edge/http/http_types.h"
-#include "tests/framework/edge/wire.h"
+#include "workloads/components/edge/http2_frames.h"
 
 namespace lockstep::edge {
 namespace {

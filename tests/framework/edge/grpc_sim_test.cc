@@ -12,7 +12,7 @@
 #include "sim/sim_network.h"
 #include "sim/sim_node.h"
 #include "sim/world.h"
-#include "tests/framework/edge/wire.h"
+#include "workloads/components/edge/http2_frames.h"
 
 namespace lockstep::edge {
 namespace {

@@ -1,6 +1,6 @@
 // HTTP/2 frames by hand, so that tests see the bytes and not a second library's opinion of them.
-#ifndef LOCKSTEP_TESTS_FRAMEWORK_EDGE_WIRE_H_
-#define LOCKSTEP_TESTS_FRAMEWORK_EDGE_WIRE_H_
+#ifndef LOCKSTEP_WORKLOADS_COMPONENTS_EDGE_HTTP2_FRAMES_H_
+#define LOCKSTEP_WORKLOADS_COMPONENTS_EDGE_HTTP2_FRAMES_H_
 
 #include <cstdint>
 #include <map>
@@ -120,4 +120,4 @@ inline std::vector<ParsedFrame> ParseFrames(absl::string_view bytes) {
 
 }  // namespace lockstep::edge::wire
 
-#endif  // LOCKSTEP_TESTS_FRAMEWORK_EDGE_WIRE_H_
+#endif  // LOCKSTEP_WORKLOADS_COMPONENTS_EDGE_HTTP2_FRAMES_H_
