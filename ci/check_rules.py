@@ -61,10 +61,10 @@ OTHER_BANS = [
 
 # Third parties: include pattern, homes, may it stand in a header.
 THIRD_PARTIES = [
-    (r"nghttp2/", ("framework/edge",), False),
+    (r"nghttp2/", ("framework/edge", "workloads/components/edge/http2_peer.cc"), False),
     (r"zlib\.h", ("framework/edge",), False),
     (r"boost/beast", ("framework/edge",), False),
-    (r"openssl/", ("framework/edge", "framework/crypto", "docs-memory/crypto"), False),
+    (r"openssl/", ("framework/edge", "framework/crypto", "docs-memory/crypto", "workloads/components/edge/certificates.cc"), False),
     (r"crypt\.h", ("kv/api",), False),
     (r"rocksdb/", ("framework/store", "sim/rocks_env.cc", "sim/rocks_files.cc"), False),
     (r"(capnp|kj)/|.*\.capnp\.h", ("framework/wire", "framework/calls", "lockstep/capnp.h"), False),

@@ -30,6 +30,7 @@
 #include "workloads/cluster/ranges_sim_workload.h"
 #include "workloads/cluster/serial/serial_workload.h"
 #include "workloads/replication/replication_run.h"
+#include "workloads/components/run.h"
 #include "workloads/kv/kv_sim_workload.h"
 #include "workloads/operations/runs.h"
 #include "workloads/simulator/document_runs.h"
@@ -179,6 +180,7 @@ constexpr WorkloadInfo kWorkloads[] = {
     {"sync", nullptr, {}, RunDirected<ChooseSyncRun>},
     {"clocks", nullptr, {}, RunDirected<ChooseClocksRun>},
     {"replication", nullptr, {}, WithSmallLimits<replication::RunReplication>},
+    {"components", nullptr, {}, RunDirected<components::ComponentsRun>},
     {"keyspaces", MakeKeyspacesWorkload, {}},
     {"kv", MakeKvWorkload, kv::kMarks},
     {"kv-api", nullptr, {}, WithSmallLimits<mixed::RunKvApi>},

@@ -1,0 +1,19 @@
+lockstep_library(trial SOURCES trial.cc DEPS lockstep_edge lockstep_sim_scenario)
+
+lockstep_library(edge_trials
+  SOURCES edge/budgets.cc edge/certificates.cc edge/grpc_calls.cc edge/grpc_client.cc edge/grpc_overload.cc edge/grpc_port.cc edge/http2_peer.cc
+    edge/http2_server.cc edge/http_client.cc edge/http_server.cc edge/outside_routes.cc edge/tls.cc edge/web_sockets.cc
+  DEPS lockstep_trial)
+
+lockstep_library(storage_trials
+  SOURCES storage/archive.cc storage/backup_files.cc storage/directory.cc storage/memory_target.cc storage/s3.cc storage/s3_keys.cc
+  DEPS lockstep_backups lockstep_encryption lockstep_sim_backups lockstep_trial)
+
+lockstep_library(node_trials
+  SOURCES node/admin.cc node/doctor.cc node/fleet.cc node/load.cc node/made_up_cluster.cc node/pages.cc node/scheduler.cc
+    node/served_node.cc node/settings.cc node/stopped_node.cc node/tracing.cc
+  DEPS lockstep_diagnostics lockstep_edge_trials lockstep_health lockstep_server_proto lockstep_storage_trials lockstep_top_proto)
+
+lockstep_library(peer_trials SOURCES peers/membership.cc peers/snapshots.cc DEPS lockstep_node lockstep_store lockstep_trial)
+
+lockstep_library(components_sim SOURCES run.cc DEPS lockstep_node_trials lockstep_peer_trials)

@@ -1,0 +1,253 @@
+// What happens to a stopped node's directory: key changes that fail at the n-th disk call,
+// inspections, and stores that were quarantined by mistake.
+#include <map>
+#include <optional>
+#include <string>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_join.h"
+#include "framework/encryption/directory_keys.h"
+#include "framework/members/keys.h"
+#include "framework/node/encryption/sealed_directory.h"
+#include "framework/node/encryption/sealed_disk.h"
+#include "framework/replica/snapshot_store.h"
+#include "framework/store/memory_store.h"
+#include "framework/wire/codec.h"
+#include "sim/cluster/sealed_store.h"
+#include "sim/failing_disk.h"
+#include "workloads/components/node/fleet.h"
+#include "workloads/components/trials.h"
+
+namespace lockstep::components {
+namespace {
+
+class StoppedNodeTrial final : public Trial {
+ public:
+  using Trial::Trial;
+
+  void Run() {
+    Serve();
+    if (fleet_.size() > 1) return QuarantineAllStores();
+    Steps(3, [this] {
+      // The tools work on a copy, because a stopped host's disk takes no calls.
+      core_.CopyContents(fleet_.host(0).disk());
+      ChangeKey();
+      fleet_.host(0).disk().CopyContents(core_);
+      Inspect();
+      Serve();
+    });
+  }
+
+ private:
+  using enum absl::StatusCode;
+  static constexpr char kSecret[] = "Zq7hush";
+
+  void Serve() {
+    replica::NodeOptions options = QuietOptions();
+    options.log.cipher = cipher_.get();
+    options.compaction_interval = Milliseconds(200);
+    for (size_t member = 0; member < fleet_.size(); ++member) fleet_.Start(member, options);
+    const size_t leader = fleet_.AwaitLeader(fiber_);
+    Equal("the state after a restart", Ok("a query", fleet_.Ask(fiber_, leader)), text_);
+    for (uint64_t left = 1 + Below(3); left > 0; --left) {
+      const std::string command = kSecret + Word(Below(3000));
+      text_ += command;
+      Equal("a command's result", Ok("a command", fleet_.Ask(fiber_, leader, command)), text_);
+    }
+    Sleep(Milliseconds(500));
+    last_ = fleet_.Status(0).value();
+    for (size_t member = 0; member < fleet_.size(); ++member)
+      Ok("a stop", fleet_.Stop(fiber_, member));
+  }
+
+  void QuarantineAllStores() {
+    // This start compacts the logs.
+    Serve();
+    for (size_t member = 0; member < fleet_.size(); ++member)
+      Ok("a rename", fleet_.host(member).disk().Rename("shard-0/db", "shard-0/db.damaged"));
+    Serve();
+  }
+
+  std::map<std::string, std::string> Files(const std::string& directory = "") {
+    std::map<std::string, std::string> files;
+    for (const auto& [name, inode] : core_.Find(directory)->entries) {
+      const std::string path = directory.empty() ? name : Text(directory, "/", name);
+      if (inode->is_directory) {
+        files.merge(Files(path));
+      } else {
+        files[path].resize(inode->image.size());
+        inode->image.Read(0, absl::MakeSpan(files[path]));
+      }
+    }
+    return files;
+  }
+
+  void Plant(const std::string& path, const std::string& content) {
+    replica::SealedDisk sealed(environment_.disk, cipher_.get(), environment_.random);
+    const std::string directory = path.substr(0, path.find('/') == path.npos ? 0 : path.rfind('/'));
+    if (!directory.empty()) Ok("a directory", sealed.CreateDirectory(fiber_, directory));
+    sealed.Remove(fiber_, path).IgnoreError();
+    Ok("a write", Ok("a file", sealed.Open(fiber_, path, runtime::OpenMode::kCreate))
+                      ->WriteAndSync(fiber_, 0, content));
+    Ok("a sync", sealed.SyncDirectory(fiber_, directory));
+  }
+
+  absl::StatusOr<encryption::DirectoryCipher> Convert(const encryption::MasterKeys& masters) {
+    replica::SealedDisk plain(disk_, nullptr, environment_.random);
+    runtime::Environment environment = plain.In(environment_);
+    return encryption::UnlockAndConvert(fiber_, environment, masters, "db", trace_);
+  }
+
+  void ChangeKey() {
+    const std::string rescue_path(replica::kSealedRescueName);
+    const std::string rescue = kSecret + Bytes(OneIn(8) ? 300'000 : 100);
+    Plant(rescue_path, rescue);
+    Plant(PickText({"shard-0/db.replaced/old", "shard-0/trial/old", "shard-0/GROUPS.tmp",
+                    "shard-0/log/copy.log", "converting.tmp"}),
+          kSecret);
+    encryption::MasterKeys masters;
+    if (key_) masters.previous = {*key_};
+    if (!key_ || !OneIn(3)) masters.current.emplace(Bytes(crypto::kKeyBytes));
+    CheckRefusal(masters);
+    // Each attempt gets further, because converted files stay so.
+    for (int64_t calls = Between(0, 30);; calls += Between(1, 25)) {
+      disk_.FailAfter(calls, Pick({kUnavailable, kResourceExhausted}));
+      const auto converted = Convert(masters);
+      Given(disk_.failed_call());
+      if (converted.ok() || OneIn(2)) core_.LosePower();
+      if (!converted.ok() && disk_.has_failed()) {
+        if (absl::StrContains(converted.status().message(), "cannot convert"))
+          CheckUnfinished(masters);
+        continue;
+      }
+      cipher_ = Ok("a key change", converted);
+      break;
+    }
+    disk_.FailAfter(sim::FailingDisk::kNever);
+    key_ = masters.current;
+    const auto reading =
+        Ok("the new key", encryption::UnlockForReading(fiber_, disk_, {key_}, "db"));
+    if (key_)
+      HasCode("the old key",
+              encryption::CheckMasterKeys(fiber_, disk_, {{}, masters.previous}, "db"),
+              kFailedPrecondition);
+    for (const auto& [path, bytes] : Files())
+      Expect("an encrypted directory has no plaintext", !key_ || !absl::StrContains(bytes, kSecret),
+             path);
+    replica::SealedDisk sealed(disk_, reading.get(), environment_.random);
+    std::string read(rescue.size() + 1, '\0');
+    read.resize(
+        Ok("a read", Ok("a file", sealed.Open(fiber_, rescue_path, runtime::OpenMode::kRead))
+                         ->Read(fiber_, 0, absl::MakeSpan(read))));
+    Expect("a converted file keeps its content", read == rescue);
+  }
+
+  void CheckUnfinished(const encryption::MasterKeys& masters) {
+    Contains("reading during a key change",
+             Text(encryption::UnlockForReading(fiber_, environment_.disk, masters, "db").status()),
+             "unfinished");
+    if (!key_ || !masters.current) return;
+    Contains("one key during a rotation",
+             Text(encryption::CheckMasterKeys(fiber_, environment_.disk,
+                                              {OneIn(2) ? key_ : masters.current}, "db")),
+             "rotation of the data directory is unfinished");
+  }
+
+  void CheckRefusal(const encryption::MasterKeys& masters) {
+    const std::string missing =
+        PickText({"", "shard-0/IDENTITY", "shard-0/log", key_ ? "encryption/KEYS" : ""});
+    Given("without " + missing);
+    if (missing.empty()) core_.set_capacity(core_.used_bytes() + 100);
+    if (!missing.empty()) Ok("a rename", core_.Rename(missing, missing + ".away"));
+    const auto before = Files();
+    HasCode("a key change that cannot succeed", Convert(masters).status(),
+            missing.empty() ? kResourceExhausted : kFailedPrecondition);
+    Expect("a refused key change changes nothing", Files() == before);
+    core_.set_capacity(uint64_t{1} << 32);
+    if (missing.empty()) return;
+    Ok("a rename", core_.Rename(missing + ".away", missing));
+    Ok("a sync", disk_.SyncDirectory(fiber_, missing.substr(0, missing.find('/'))));
+  }
+
+  // A state must end within the log, unless a staged snapshot fills the gap.
+  void InspectOtherState(runtime::Disk& disk, const replica::GroupReport& log) {
+    raft::SnapshotMeta meta;
+    meta.index = Pick({raft::Index(0), log.log_start, log.log_end, log.log_end + 1});
+    meta.term = log.last_term;
+    meta.configuration.voters = {NodeId(1)};
+    const raft::Index applied = meta.index;
+    store::MemoryStore state;
+    const auto rows = state.Group(log.group);
+    auto change = rows->Begin();
+    if (applied > raft::Index(0))
+      change->Put(machine::Column::kSystem, replica::kAppliedKey, wire::EncodeSnapshotMeta(meta));
+    Ok("a commit", rows->Commit(fiber_, std::move(change)));
+    replica::SnapshotStore staged(disk, "shard-0/snapshots");
+    Ok("a snapshot directory", staged.Open(fiber_));
+    const bool is_staged = log.log_start > raft::Index(0) && OneIn(2);
+    const bool is_short = is_staged && OneIn(3);
+    meta.index = log.log_start;
+    const wire::SnapshotChunk chunk{0, {{1, "k", "v"}}};
+    replica::SnapshotSums sums;
+    for (int count = is_short ? 2 : 1; count > 0; --count) sums.Add(chunk.rows[0]);
+    const auto writer = Ok("a snapshot", staged.Begin(fiber_, log.group, meta.index));
+    for (const wire::Frame& frame : std::vector<wire::Frame>{
+             wire::SnapshotBegin{log.group, meta, meta.term, NodeId(1), 0}, chunk, sums.end()})
+      Ok("a frame", writer->Append(fiber_, frame));
+    if (is_staged) Ok("a snapshot", writer->Commit(fiber_));
+    Equal("whether a state and a log mismatch",
+          replica::InspectShard(fiber_, disk, {"shard-0", ShardId(0), &state}, cipher_.get())
+              .is_damaged(),
+          is_short || applied > log.log_end || (applied < log.log_start && !is_staged));
+    Ok("a removal", staged.RemoveUpTo(fiber_, log.group, meta.index));
+  }
+
+  void Inspect() {
+    replica::NodeOptions node;
+    node.log.cipher = cipher_.get();
+    sim::UseSealedRocks(setup_.client, node);
+    const auto store =
+        Ok("a stopped node's store", node.store_reader.open(fiber_, environment_, "shard-0/db"));
+    const auto machine = MakeTextMachine();
+    replica::SealedDisk sealed(disk_, cipher_.get(), environment_.random);
+    const auto inspect = [&] {
+      return replica::InspectShard(
+          fiber_, sealed, {"shard-0", ShardId(0), store.get(), machine.get()}, cipher_.get());
+    };
+    Plant("shard-0/db.damaged/old", "x");
+    const replica::ShardReport report = inspect();
+    Expect("an intact directory passes", !report.is_damaged() && report.groups.size() == 1,
+           report.findings.empty() ? "" : report.findings[0].text);
+    const replica::GroupReport& group = report.groups[0];
+    Expect("an inspection finds the log's end and the state",
+           group.log_end == last_.last_index && group.applied == last_.applied &&
+               group.last_term == last_.term && group.rows > 1);
+    Equal("the quarantined files", absl::StrJoin(report.set_aside, " "), "shard-0/db.damaged");
+    InspectOtherState(sealed, group);
+    const std::string segment = "shard-0/log/" + report.segments.at(0).name;
+    const std::string path = PickText({"shard-0/IDENTITY", "shard-0/IDENTITY.copy", segment,
+                                       segment, "shard-0/snapshots/1.snap"});
+    Given(path);
+    if (path.ends_with(".snap")) Plant(path, Bytes(100));
+    const auto damage =
+        Pick({sim::SimDiskCore::Damage::kFlipBit, sim::SimDiskCore::Damage::kUnreadable});
+    core_.Spoil(path, Below(16), damage, 0);
+    if (path.ends_with("IDENTITY") && OneIn(2)) Ok("a removal", core_.Remove(path + ".copy"));
+    Expect("an inspection finds damage", inspect().is_damaged());
+  }
+
+  encryption::DirectoryCipher& cipher_ =
+      setup_.stage.scenario().Make<encryption::DirectoryCipher>();
+  Fleet& fleet_ = setup_.stage.scenario().Make<Fleet>(setup_.stage, OneIn(5) ? 3 : 1);
+  sim::SimDiskCore& core_ = setup_.client.disk();
+  sim::FailingDisk disk_{environment_.disk};
+  std::optional<crypto::SecretKey> key_;
+  std::string text_;
+  replica::ReplicaStatus last_;
+};
+
+}  // namespace
+
+void TryStoppedNode(const Setup& setup) { StoppedNodeTrial(setup).Run(); }
+
+}  // namespace lockstep::components

@@ -1,0 +1,76 @@
+#include "workloads/components/run.h"
+
+#include "sim/profile_text.h"
+#include "sim/scenario/stage.h"
+#include "workloads/components/trials.h"
+
+namespace lockstep::components {
+namespace {
+
+struct TrialKind final {
+  const char* mark;
+  void (*run)(const Setup&);
+};
+
+constexpr TrialKind kTrials[] = {
+    {"components.budgets", TryBudgets},
+    {"components.grpc_calls", TryGrpcCalls},
+    {"components.grpc_client", TryGrpcClient},
+    {"components.grpc_overload", TryGrpcOverload},
+    {"components.http_client", TryHttpClient},
+    {"components.http_server", TryHttpServer},
+    {"components.http2_server", TryHttp2Server},
+    {"components.outside_routes", TryOutsideRoutes},
+    {"components.tls", TryTls},
+    {"components.web_sockets", TryWebSockets},
+    {"components.archive", TryArchive},
+    {"components.backup_files", TryBackupFiles},
+    {"components.directory", TryDirectory},
+    {"components.s3", TryS3},
+    {"components.s3_keys", TryS3Keys},
+    {"components.membership", TryMembership},
+    {"components.snapshots", TrySnapshots},
+    {"components.admin", TryAdmin},
+    {"components.doctor", TryDoctor},
+    {"components.load", TryLoad},
+    {"components.pages", TryPages},
+    {"components.scheduler", TryScheduler},
+    {"components.settings", TrySettings},
+    {"components.stopped_node", TryStoppedNode},
+    {"components.tracing", TryTracing},
+};
+
+// The trials judge errors and delays exactly, so they inject all other faults themselves.
+sim::FaultProfile TrialProfile() {
+  sim::FaultProfile profile = sim::CalmProfile();
+  sim::FaultProfile all = sim::DefaultProfile();
+  for (const char* name :
+       {"partial_write_ppm", "partial_read_ppm", "unsynced_lost_percent", "torn_percent",
+        "size_lost_percent", "name_lost_percent", "fiber_shuffle", "tie_shuffle"})
+    *sim::KnobNamed(profile, name) = *sim::KnobNamed(all, name);
+  return profile;
+}
+
+void Direct(const TrialKind& kind, sim::Stage& stage) {
+  sim::SimNode& client = stage.AddHost({NodeId(101), "client"});
+  sim::SimNode& server = stage.AddHost({NodeId(102), "server"});
+  server.Boot([](Fiber& fiber, runtime::Environment&) { fiber::Event().Wait(fiber); });
+  client.Boot([&](Fiber& fiber, runtime::Environment&) {
+    kind.run({stage, fiber, client, server});
+  });
+  stage.Await(
+      Seconds(100'000), Text("a trial hangs: ", kind.mark), [&] { return !client.running(); },
+      Seconds(5));
+  stage.Count({kind.mark});
+  if (!stage.has_failed()) stage.Count({"components.trial_passed"});
+}
+
+}  // namespace
+
+sim::RunOptions ComponentsRun(uint64_t seed) {
+  return sim::Directed("components", TrialProfile(), [seed](sim::Stage& stage) {
+    Direct(kTrials[seed % std::size(kTrials)], stage);
+  });
+}
+
+}  // namespace lockstep::components

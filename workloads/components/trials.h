@@ -1,0 +1,44 @@
+// The trials of the workload `components`. Each is defined in the file of its name.
+#ifndef LOCKSTEP_WORKLOADS_COMPONENTS_TRIALS_H_
+#define LOCKSTEP_WORKLOADS_COMPONENTS_TRIALS_H_
+
+#include "workloads/components/trial.h"
+
+namespace lockstep::components {
+
+// edge/
+void TryBudgets(const Setup& setup);
+void TryGrpcCalls(const Setup& setup);
+void TryGrpcClient(const Setup& setup);
+void TryGrpcOverload(const Setup& setup);
+void TryHttpClient(const Setup& setup);
+void TryHttpServer(const Setup& setup);
+void TryHttp2Server(const Setup& setup);
+void TryOutsideRoutes(const Setup& setup);
+void TryTls(const Setup& setup);
+void TryWebSockets(const Setup& setup);
+
+// storage/
+void TryArchive(const Setup& setup);
+void TryBackupFiles(const Setup& setup);
+void TryDirectory(const Setup& setup);
+void TryS3(const Setup& setup);
+void TryS3Keys(const Setup& setup);
+
+// peers/
+void TryMembership(const Setup& setup);
+void TrySnapshots(const Setup& setup);
+
+// node/
+void TryAdmin(const Setup& setup);
+void TryDoctor(const Setup& setup);
+void TryLoad(const Setup& setup);
+void TryPages(const Setup& setup);
+void TryScheduler(const Setup& setup);
+void TrySettings(const Setup& setup);
+void TryStoppedNode(const Setup& setup);
+void TryTracing(const Setup& setup);
+
+}  // namespace lockstep::components
+
+#endif  // LOCKSTEP_WORKLOADS_COMPONENTS_TRIALS_H_
