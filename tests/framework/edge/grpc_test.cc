@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "framework/base/random.h"
+#include "framework/base/tunable.h"
 #include "framework/edge/grpc/grpc_client.h"
 #include "framework/edge/grpc/grpc_health.h"
 #include "framework/edge/grpc/grpc_metrics.h"
@@ -354,6 +355,30 @@ TEST_F(GrpcEndToEnd, ShutdownWaitsForOpenCallsAndCutsOffTheRest) {
   EXPECT_GE(scheduler_.now() - before, Seconds(3));
   EXPECT_EQ(hanging_, 0);
   EXPECT_EQ(server_->connections(), 0u);
+}
+
+TEST_F(GrpcEndToEnd, ShutdownIsPromptIfTheLastFrameFillsAWrite) {
+  struct TinyWrites final : limits::Tuner {
+    TinyWrites() { limits::current_tuner = this; }
+    ~TinyWrites() override { limits::current_tuner = nullptr; }
+    uint64_t ValueOf(const limits::TunableRange& limit) override {
+      return limit.name == "grpc.write_bytes" ? 1 : limit.usual;
+    }
+  } tuner;
+  registry_.AddUnary("/test.Echo/Late", [](Fiber& fiber, const GrpcRequest&, std::string*) {
+    fiber.SleepFor(Seconds(2));
+    return GrpcStatus();
+  });
+  Start();
+  ASSERT_TRUE(Run([&](Fiber& fiber) {
+    // This client does not close by itself.
+    const auto stream = *network_.Dial(fiber, listener_->address(), kNoDeadline);
+    EXPECT_TRUE(stream->Write(fiber, wire::Hello() + wire::Request(1, "/test.Echo/Late", "")).ok());
+    fiber.SleepFor(Seconds(1));
+    const MonoTime before = fiber.now();
+    server_->Shutdown(fiber, before + Seconds(20));
+    EXPECT_LE(fiber.now() - before, Seconds(3));
+  }));
 }
 
 TEST_F(GrpcEndToEnd, ShutdownOfAnIdleServerIsPrompt) {
