@@ -77,8 +77,9 @@ absl::StatusOr<edge::HttpResponse> AskInstance(Fiber& fiber, const KeyIssuer& me
   request.headers.Add("X-aws-ec2-metadata-token-ttl-seconds", "60");
   const auto session = AskIssuer(fiber, metadata, request, kEnable);
   if (absl::IsUnavailable(session.status())) {
-    return absl::UnavailableError(absl::StrCat(
-        session.status().message(), " (a container needs a metadata response hop limit of 2)"));
+    const std::string text = absl::StrCat(
+        session.status().message(), " (a container needs a metadata response hop limit of 2)");
+    return edge::WithRetryAfter(absl::UnavailableError(text), edge::RetryAfter(session.status()));
   }
   RETURN_IF_ERROR(session.status());
   const std::string token(absl::StripAsciiWhitespace(session->body));

@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "absl/strings/match.h"
+#include "framework/backups/s3/key_sources.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/http/http_server.h"
 #include "framework/edge/http/retry_policy.h"
@@ -58,9 +59,17 @@ class S3Trouble : public testing::Test, public edge::HttpHandler {
   Duration took_{0};
   int requests_ = 0;
   bool renews_keys_ = false;
+  bool only_fetches_instance_keys_ = false;
 
  private:
   absl::Status Write(Fiber& fiber, runtime::Environment& environment, size_t bytes) {
+    if (only_fetches_instance_keys_) {
+      const edge::TlsDevices devices{environment.scheduler, environment.network, environment.clock,
+                                     environment.trace};
+      ASSIGN_OR_RETURN(auto route,
+                       edge::OutsideRoute::Open(fiber, devices, {false, "s3", "80", "/"}));
+      return InstanceKeys({std::move(route), environment.clock})(fiber).status();
+    }
     const auto target =
         sim::CheckPatience(sim::ConnectToS3(fiber, environment, "s3:80", renews_keys_), bucket_);
     ASSIGN_OR_RETURN(const auto upload, target->Create(fiber, "file"));
@@ -77,6 +86,13 @@ class S3Trouble : public testing::Test, public edge::HttpHandler {
 
   Answer answer_;
 };
+
+TEST_F(S3Trouble, AThrottledSessionTokenKeepsItsRetryAfter) {
+  only_fetches_instance_keys_ = true;
+  const absl::Status status = Put(
+      0, [](Fiber&, const edge::HttpRequest&) { return S3Failure(429, "", "Retry-After", "9"); });
+  EXPECT_EQ(edge::RetryAfter(status), Seconds(9));
+}
 
 TEST_F(S3Trouble, OutlastsThrottlingAndTimeoutsAndSendsAChecksum) {
   EXPECT_EQ(Put(0,
