@@ -12,6 +12,7 @@
 #include "absl/strings/strip.h"
 #include "absl/time/time.h"
 #include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::backups {
@@ -195,6 +196,11 @@ absl::Status Archive::Prune(Fiber& fiber, size_t keep) {
   absl::Status refused;
   for (const size_t position : Expired(keep)) {
     const auto entry = entries_.begin() + static_cast<ptrdiff_t>(position - removed);
+    CHECK(entry->kind != Kind::kOther) << "retention deletes a backup of another cluster";
+    if (base::AreCostlyChecksOn()) {
+      const auto newer = std::ranges::count(entry + 1, entries_.end(), Kind::kOwn, &Entry::kind);
+      CHECK_GE(static_cast<size_t>(newer), keep);
+    }
     const std::string file = entry->name.ToString();
     absl::Status deleted = target_.Remove(fiber, file + kVerifiedSuffix);
     if (deleted.ok()) deleted = target_.Remove(fiber, file);

@@ -3,6 +3,8 @@
 #include <string>
 #include <utility>
 
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/host_names.h"
 #include "framework/runtime/movable_stream.h"
@@ -113,6 +115,10 @@ void ConnectionLimit::FillVacancy() {
   for (Streams* const waiting : {&local_.slots, &remote_.slots}) {
     while (within_limit() < max_ && !waiting->empty()) waiting->front()->MoveTo(regular_);
   }
+  if (!base::AreCostlyChecksOn()) return;
+  CHECK_LE(within_limit(), max_);
+  CHECK_LE(local_.slots.size(), kOverflowSlots);
+  CHECK_LE(remote_.slots.size(), kOverflowSlots);
 }
 
 void ConnectionLimit::NoteDropped(const runtime::Stream& stream) {

@@ -4,6 +4,7 @@
 #include <cstring>
 #include <functional>
 
+#include "framework/base/check.h"
 #include "framework/base/random.h"
 
 namespace lockstep::telemetry {
@@ -77,6 +78,7 @@ void HeavyHitters::DropLightest() {
     for (size_t i = 0; i < upper.size(); ++i) dropped_[i] = std::max(dropped_[i], upper[i]);
     return true;
   });
+  CHECK_LE(entries_.size(), limits.size() * kRanked);
 }
 
 void HeavyHitters::BuildIndex(size_t slots) {

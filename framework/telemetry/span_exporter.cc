@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/tunable.h"
 
 namespace lockstep::telemetry {
@@ -79,6 +81,11 @@ void SpanExporter::Run(Fiber& fiber) {
 }
 
 bool SpanExporter::ExportFirst(Fiber& fiber) {
+  if (base::AreCostlyChecksOn()) {
+    size_t queued = 0;
+    for (const SpanBatch& one : queue_) queued += one.bytes.size();
+    CHECK_EQ(counts_.queued_bytes, queued);
+  }
   SpanBatch batch = std::move(queue_.front());
   queue_.pop_front();
   if (!channel_) {

@@ -9,6 +9,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/tunable.h"
 #include "framework/edge/grpc/http2_session.h"
 #include "framework/edge/grpc/response_lanes.h"
@@ -129,6 +130,26 @@ struct ServerCallbacks final {
     nghttp2_option_set_stream_reset_rate_limit(option, std::numeric_limits<uint64_t>::max(), 0);
   }
 
+  // The budgets rely on the session's totals being the sums over its calls.
+  static void CheckTotals(const GrpcServerSession& self) {
+    size_t requests = 0;
+    size_t deferred = 0;
+    size_t queued = 0;
+    size_t prepaid = 0;
+    for (const auto& call : self.calls_) {
+      requests += call->held_bytes_ + call->counted_header_bytes_ + call->handed_bytes_;
+      deferred += call->deferred_bytes_;
+      queued += call->out_.bytes();
+      if (call->flags_.is_prepaid) prepaid += call->out_.bytes();
+    }
+    CHECK_EQ(self.request_bytes_, requests);
+    CHECK_EQ(self.deferred_bytes_, deferred);
+    CHECK_EQ(self.deferred_.empty(), deferred == 0);
+    CHECK_EQ(self.queued_bytes_, queued);
+    CHECK_EQ(self.prepaid_bytes_, prepaid);
+    CHECK_LE(self.counted_bytes_, queued - prepaid);
+  }
+
   static Http2SessionPtr NewSession(GrpcServerSession* self, const GrpcServerLimits& limits) {
     const nghttp2_settings_entry settings[] = {
         {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, limits.concurrent_calls_max},
@@ -226,6 +247,7 @@ void GrpcServerSession::Recycle(ServerCall& call) {
   const bool is_small = call.reader_.capacity() + call.out_.capacity() <= kFreeCallBytesMax;
   if (is_small) free_.push_back(std::move(owned));
   free_.resize(std::min({free_.size(), kFreeServerCalls(), kIdleFreeCallsMax + calls_.size()}));
+  if (base::AreCostlyChecksOn()) ServerCallbacks::CheckTotals(*this);
 }
 
 // --- what arrives --------------------------------------------------------------------------------

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "framework/base/check.h"
 #include "framework/base/tunable.h"
 #include "framework/edge/accept_loop.h"
 
@@ -116,6 +117,7 @@ bool HttpServer::ReadRequest(Fiber& fiber, Connection& connection) {
       Refuse(fiber, connection, {503, "too many requests are under way"});
       return false;
     }
+    CHECK_EQ(connection.held_bytes, 0u) << "the previous body is still counted";
     connection.held_bytes = bytes;
   }
   deadline = fiber.now() + options_.body_timeout;
