@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::sim {
@@ -36,6 +37,8 @@ class WatchedUpload final : public backups::Upload {
                               ? file != bucket_.files.end() && file->second.has_ended_upload &&
                                     !file->second.is_corrupt
                               : fiber.now() - began < kUploadPatienceMin;
+    marks::Sometimes(!is_wrong, {absl::IsNotFound(status) ? "exemption.upload_aborted"
+                                                          : "exemption.upload_given_up"});
     if (is_wrong)
       bucket_.violation = absl::StrCat("a good upload was given up: ", status.message());
     return status;

@@ -89,6 +89,7 @@ class Deployer final {
       stage_.Count({"deploys.schema_refused"});
     } else if (!was_stop_clean && absl::StrContains(exit_.message(), "replay refused")) {
       stage_.Count({"deploys.replay_refused"});
+      stage_.Count({"exemption.replay_after_crash"});
     } else {
       if (misreads) return absl::DataLossError("a program with other types was not refused");
       RETURN_IF_ERROR(CheckBalance(balance));

@@ -206,10 +206,12 @@ class KeyOperator final {
     // It shows that the search can find what it looks for.
     if (member.key == kPlaintext && !FileWithSecret(*member.host).empty())
       stage_.Count({"encryption.plaintext_seen"});
-    if (&member == rotten_) return absl::OkStatus();
+
     for (const auto& [path, bytes] : FilesOf(*member.host)) {
-      if (absl::StrContains(path, ".damaged"))
+      if (!absl::StrContains(path, ".damaged")) continue;
+      if (&member != rotten_ || !absl::StrContains(path, "/db.damaged/"))
         return absl::DataLossError("an intact file was quarantined: " + path);
+      stage_.Count({"exemption.rotten_store_quarantined"});
     }
     return absl::OkStatus();
   }
@@ -307,7 +309,8 @@ class KeyOperator final {
     for (const MonoTime begun = fiber.now(); fiber.now() - begun < kKeyChangePatience;
          fiber.SleepFor(kSupervisorPause)) {
       // At the highest rates no start ever completes.
-      if (fiber.now() - begun > kTimeWithPowerLosses) power_loss_ppm = 0;
+      if (fiber.now() - begun > kTimeWithPowerLosses && std::exchange(power_loss_ppm, 0) > 0)
+        stage_.Count({"exemption.power_losses_paused"});
       for (KeyedMember& one : members_) {
         if (one.is_supervised && one.host->state() == sim::SimNode::State::kOff) Boot(one);
       }

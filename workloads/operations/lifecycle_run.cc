@@ -127,7 +127,8 @@ class LifecycleOperator final {
     stage_.Boot(*hosts_[pod], [this, pod, &process](Fiber& fiber, runtime::Environment& own) {
       fiber::Event never;
       absl::Status ended = replica::RunNode(fiber, own, process.options, process.shared, never);
-      if (!replica::WasRemoved(ended)) return ended;
+      if (!replica::WasRemoved(ended) || std::ranges::count(members_, pod) > 0) return ended;
+      stage_.Count({"exemption.removed_member_ends"});
       // The other shards end with the process.
       hosts_[pod]->Kill();
       return absl::OkStatus();

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
+#include "framework/base/marks.h"
 #include "framework/base/random.h"
 #include "framework/base/status_macros.h"
 #include "framework/fiber/parallel.h"
@@ -144,7 +145,11 @@ absl::Status OnCallClients::Audit(Fiber& fiber) {
     return absl::DataLossError("a key of main is lost: " + *lost);
   for (const Written& one : transactions) {
     const bool is_absent = one.stamp == 0 && std::ranges::none_of(one.keys, is_found);
-    if (is_absent || std::ranges::all_of(one.keys, is_found) || IsExcused(one)) continue;
+    if (is_absent || std::ranges::all_of(one.keys, is_found)) continue;
+    if (IsExcused(one)) {
+      marks::Reach({"exemption.loss_named_by_repair"});
+      continue;
+    }
     return absl::DataLossError(absl::StrCat(
         "a transaction is lost or partial, and no repair named it: ", absl::StrJoin(one.keys, " "),
         " at stamp ", one.stamp));

@@ -331,9 +331,11 @@ class OnCallOperator final {
   void Boot(size_t pod) {
     sim::SimNode& host = *pods_[pod];
     const PodFlags flags{false, std::string(kPodZones.substr(pod, 1)), kPodDiskReserve};
-    stage_.Boot(host, [&host, flags](Fiber& own, runtime::Environment& environment) {
-      const absl::Status ended = RunPod(own, environment, host, flags);
-      return replica::WasRemoved(ended) ? absl::OkStatus() : ended;
+    stage_.Boot(host, [this, pod, &host, flags](Fiber& own, runtime::Environment& environment) {
+      absl::Status ended = RunPod(own, environment, host, flags);
+      if (!replica::WasRemoved(ended) || troubles_[pod] != Trouble::kRemoved) return ended;
+      stage_.Count({"exemption.removed_member_ends"});
+      return absl::OkStatus();
     });
   }
 

@@ -77,8 +77,8 @@ class VolumeOperator final {
     RETURN_IF_ERROR(CheckUnsafeToStop(fiber, order[0]));
     const auto removal =
         Request(fiber, kSurvivor, "/v3/cluster/member/remove", R"({"ID":)" + id + "}");
-    if (absl::StrContains(removal.status().message(), "unhealthy cluster"))
-      stage_.Count({"volumes.removal_refused"});
+    const bool is_refused = absl::StrContains(removal.status().message(), "unhealthy cluster");
+    stage_.Count({is_refused ? "volumes.removal_refused" : "exemption.removal_unanswered"});
     if (!removal.ok()) return absl::OkStatus();
     return absl::DataLossError("a removal leaves a partition with one running copy of two");
   }
@@ -88,6 +88,7 @@ class VolumeOperator final {
                               ClientAddress(kSurvivor));
     const edge::GrpcResult risks = channel.Call(fiber, replica::kCheckMemberMethod,
                                                 "stop " + PodName(pod), {fiber.now() + Seconds(3)});
+    if (!risks.ok()) stage_.Count({"exemption.member_check_unanswered"});
     if (!risks.ok() || !risks.response.empty()) return absl::OkStatus();
     return absl::DataLossError("a member that the quorum needs is called safe to stop");
   }
@@ -139,6 +140,7 @@ class VolumeOperator final {
     for (;; Stop(fiber, pod)) {
       stage_.Boot(host, [&host, is_forced](Fiber& own, runtime::Environment& environment) {
         const absl::Status ended = RunPod(own, environment, host, {.is_forced = is_forced});
+        marks::Sometimes(replica::WasRemoved(ended), {"exemption.removed_member_ends"});
         return replica::WasRemoved(ended) ? absl::OkStatus() : ended;
       });
       Pause(fiber, Below(2) == 0 ? Milliseconds(100) : Seconds(1));
