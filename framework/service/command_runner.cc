@@ -186,6 +186,7 @@ std::string CommandRunner::ApplyOwn(Fiber& fiber, const CallParts& call,
     ResumeBackfills(rows);
     backfills_due_.Set();
   } else if (call.method == kScanLimitCommand) {
+    if (call.message.size() != sizeof(uint64_t)) return MalformedRequestResult();
     rows.Set(kScanLimitKey, std::string(call.message));
   }
   return {};

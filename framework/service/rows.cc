@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <iterator>
 
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/tunable.h"
 
 namespace lockstep::service {
@@ -41,6 +43,9 @@ std::vector<machine::Row> Rows::Merge(machine::Iterator& stored, Change change, 
   std::vector<machine::Row> rows;
   size_t bytes = 0;
   const auto add = [&](std::string_view key, std::string_view value) {
+    if (base::AreCostlyChecksOn() && !rows.empty())
+      CHECK(range.reverse ? key < rows.back().key : key > rows.back().key)
+          << "a scan is out of order";
     rows.push_back({std::string(key), std::string(value)});
     bytes += key.size() + value.size();
   };
@@ -74,7 +79,8 @@ std::optional<std::string> Rows::Get(std::string_view key) const {
 }
 
 uint64_t Rows::GetNumber(std::string_view key) const {
-  return base::ReadBigEndian(Get(key).value_or(""));
+  const std::optional<std::string> row = Get(key);
+  return row ? Decoded<uint64_t>(*row) : 0;
 }
 
 std::vector<machine::Row> Rows::Scan(const internal::RowRange& range) const {

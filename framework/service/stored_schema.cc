@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "framework/base/tunable.h"
 #include "framework/calls/type_changes.h"
 #include "framework/machine/program_notes.h"
 #include "framework/service/outbox.h"
@@ -15,7 +16,7 @@ namespace {
 using internal::Storage;
 
 // A service may compute the names of its tables.
-constexpr size_t kCachedNamesMax = 16'384;
+constexpr limits::Tunable<size_t> kCachedNamesMax{"service.cached_types", 16'384, 1, 4};
 
 std::string RecordKey(Storage storage, std::string_view name) {
   return std::string{machine::kProgramNotes, static_cast<char>(storage)}.append(name);
@@ -28,7 +29,7 @@ StoredSchema::Mismatch ChangeFrom(std::string_view record, internal::RowType typ
     std::string bytes;
     Unpack(internal::TakeEscaped(record).value_or(""), is_ahead, bytes);
     const std::optional<TypeGraph> writer = TypeGraph::Decode(bytes);
-    CHECK(writer.has_value()) << "a malformed record of the stored schema";
+    if (!writer) ThrowMalformed();
     // Until its upgrade is finished, a program writes only what its predecessor would write.
     if (is_ahead && !BreakingChange(reader, *writer)) continue;
     if (auto change = BreakingChange(*writer, reader)) return change;
@@ -196,7 +197,7 @@ SchemaCache::Uses& StoredSchema::uses() {
 }
 
 void StoredSchema::Remember(const internal::Stored& stored, bool writes) {
-  if (uses().size() >= kCachedNamesMax) uses().clear();
+  if (uses().size() >= kCachedNamesMax()) uses().clear();
   uses()[std::string(stored.name)].push_back({stored.storage, stored.type, parts_.version, writes});
 }
 

@@ -236,6 +236,8 @@ class TypedMachine final : public machine::StateMachine {
   void CheckOwnRows(const Rows& rows) const {
     if (has_malformed_row_) ThrowMalformed();
     CheckTimerClocks(rows);
+    for (const char* counter : {kLastTimerKey, kLastMessageKey, kScanLimitKey})
+      rows.GetNumber(counter);
     [[maybe_unused]] const OutboxHistory history(rows);
     if (context_.slot == 0) rows.GetAs<SlotMap>(kSlotMapKey);
   }

@@ -1,6 +1,7 @@
 // Several programs take turns on one store.
 #include "framework/calls/type_graph.h"
 #include "framework/machine/migration.h"
+#include "framework/machine/program_notes.h"
 #include "framework/service/own_requests.h"
 #include "framework/service/rows.h"
 #include "framework/service/service_format.h"
@@ -105,7 +106,7 @@ TEST_F(Deploys, AMalformedRequestOfTheFrameworkIsRefused) {
   WithMoney([&] {
     for (const std::string_view method :
          {kTickCommand, kResolveCommand, kReceiveCommand, kSlotMapCommand, kOutcomesCommand,
-          kDeliveredCommand, kAcknowledgeCommand}) {
+          kDeliveredCommand, kAcknowledgeCommand, kScanLimitCommand}) {
       EXPECT_TRUE(Fails(Apply(nullptr, Command<std::string, Empty>{method}("\xff").bytes),
                         "a malformed request"));
     }
@@ -257,6 +258,31 @@ TEST_F(Deploys, MalformedTimersAreDataLossAndReachTheDoctor) {
     ASSERT_TRUE(Apply(corrupt).ok());
     EXPECT_EQ(QueryRaw(internal::EncodeRequest(kMismatchQuery, "")).status(),
               absl::DataLossError(kMalformedOwnData));
+  });
+}
+
+TEST_F(Deploys, ACounterOfTheWrongLengthIsDataLoss) {
+  WithMoney([&] {
+    for (const size_t length : {0u, 7u, 9u}) {
+      const Body corrupt = [&](Transaction&) {
+        store().Put(machine::Column::kIndex, kLastMessageKey, std::string(length, 'x'));
+      };
+      ASSERT_TRUE(Start().ok());
+      ASSERT_TRUE(Apply(corrupt).ok());
+      EXPECT_EQ(QueryRaw(internal::EncodeRequest(kMismatchQuery, "")).status(),
+                absl::DataLossError(kMalformedOwnData));
+    }
+  });
+}
+
+TEST_F(Deploys, AMalformedStoredTypeIsDataLossAndNoCrash) {
+  const Body corrupt = [&](Transaction&) {
+    store().Put(machine::Column::kSystem, machine::kProgramNotes + std::string("rmoney"),
+                Pack(Pack(false, std::string("x"))));
+  };
+  WithMoney([&] {
+    ASSERT_TRUE(Apply(corrupt).ok());
+    EXPECT_EQ(Start().status(), absl::DataLossError(kMalformedOwnData));
   });
 }
 
