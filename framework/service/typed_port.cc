@@ -122,6 +122,8 @@ class TypedPort final {
     std::string message;
     if (!stream.Read(fiber, &message)) return absl::InvalidArgumentError("the call has no request");
     RETURN_IF_ERROR(CheckRequest(handler, message));
+    // It is compared with the next request, whatever the order of its fields.
+    message = Normalized(handler.input_type, message);
     for (;;) {
       ASSIGN_OR_RETURN(const Admitted admitted,
                        Admit(fiber, request, {method, message}, /*is_query=*/true));

@@ -27,6 +27,8 @@ class Rpcs : public TestCluster {
                if (note.text() == "due in ms") note.mutable_due()->set_seconds(1'900'000'000'000);
                return note;
              });
+      Handle(ServerStream<notes::Position, notes::Position>{"notes.Notes/Repeat"},
+             [](View&, const notes::Position& position) { return std::vector{position}; });
     }
     absl::Status Authorize(const Caller& caller) const override {
       return caller.token == "banned" ? absl::PermissionDeniedError("banned") : absl::OkStatus();
@@ -59,6 +61,17 @@ class Rpcs : public TestCluster {
  private:
   Notebook notebook_;
 };
+
+TEST_F(Rpcs, AStreamWhoseCursorStandsStillSendsNothingTwice) {
+  Play([&] {
+    edge::HttpClient http(environment->network, Address(Leader()));
+    const edge::HttpRequest request{
+        "POST", "/notes.Notes/Repeat", {}, R"({"cursor":1,"list":"a"})"};
+    const std::string body = http.Send(*self, request, kNoDeadline).value().body;
+    EXPECT_EQ(body.rfind(R"({"result":)"), 0u) << body;
+    EXPECT_NE(body.find("did not advance"), std::string::npos) << body;
+  });
+}
 
 TEST_F(Rpcs, AKeyNamesOneRequestInJsonAndGrpcWhateverTheOrderOfFields) {
   Play([&] {
