@@ -13,6 +13,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/escaping.h"
 #include "framework/base/bytes.h"
+#include "framework/base/check.h"
 #include "framework/base/checksum.h"
 #include "framework/base/tunable.h"
 #include "lockstep/codec.h"
@@ -23,9 +24,10 @@ namespace {
 // A walk often ends early, so batches start small and double.
 constexpr limits::Tunable<size_t> kFirstBatchRows{"service.first_batch_rows", 128, 1, 3};
 constexpr size_t kBatchRowsMax = 2048;
-constexpr size_t kBatchBytes = size_t{1} << 20;
+constexpr limits::Tunable<size_t> kBatchBytes{"service.batch_bytes", size_t{1} << 20, 1, 200};
 constexpr size_t kDefaultPageRows = 100;
 constexpr size_t kPageRowsMax = 10'000;
+constexpr size_t kPageBytes = size_t{1} << 20;
 
 size_t BytesOf(const machine::Row& row) { return row.key.size() + row.value.size(); }
 
@@ -52,11 +54,12 @@ const machine::Row* RowCursor::Next() {
   if (!batch_.empty()) ContinueAfter(batch_.back().key, rest_);
   const size_t left = rest_.limit;
   rest_.limit = std::min({left, std::max(kFirstBatchRows(), 2 * batch_.size()), kBatchRowsMax});
-  rest_.bytes_max = kBatchBytes;
+  rest_.bytes_max = kBatchBytes();
   batch_ = fetch_(rest_);
+  CHECK_LE(batch_.size(), rest_.limit);
   size_t bytes = 0;
   for (const machine::Row& row : batch_) bytes += BytesOf(row);
-  const bool is_last = batch_.size() < rest_.limit && bytes < kBatchBytes;
+  const bool is_last = batch_.size() < rest_.limit && bytes < kBatchBytes();
   rest_.limit = is_last ? 0 : left - batch_.size();
   taken_ = 0;
   return batch_.empty() ? nullptr : &batch_[taken_++];
@@ -92,7 +95,7 @@ absl::StatusOr<std::string> ReadRowPage(std::string_view name, RowRange range, s
   range.limit = size + 1;
   RowCursor rows(range, fetch);
   for (size_t bytes = 0; const machine::Row* const row = rows.Next(); --size) {
-    if (size == 0 || bytes >= kBatchBytes)
+    if (size == 0 || bytes >= kPageBytes)
       return absl::WebSafeBase64Escape(TokenCheck(name, range, last) + last);
     take(*row);
     bytes += BytesOf(*row);

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "framework/base/check.h"
 #include "framework/base/tunable.h"
 #include "framework/gateway/answers.h"
 
@@ -171,6 +172,7 @@ std::string StreamCall::TakeLine(Fiber& fiber) {
   const std::string message = std::move(messages_.front());
   messages_.pop_front();
   queued_bytes_ -= message.size();
+  CHECK(!messages_.empty() || queued_bytes_ == 0) << "an empty queue holds memory";
   leaving_bytes_ += message.size();
   room_.Hold(queued_bytes_ + leaving_bytes_);
   taken_.WakeAll();

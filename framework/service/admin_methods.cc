@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/calls/inspection.h"
 #include "framework/node/admin_service.h"
 #include "framework/service/service_format.h"
@@ -20,9 +21,10 @@ namespace lockstep::service {
 namespace {
 
 constexpr size_t kInspectedItemsDefault = 100;
-constexpr size_t kInspectedBytesMax = size_t{1} << 20;
+constexpr limits::Tunable<size_t> kInspectedBytesMax{"service.inspected_bytes", size_t{1} << 20, 1,
+                                                     256};
 // Bounds the time of one call if most slots have nothing to show.
-constexpr int kGroupPagesPerCall = 64;
+constexpr limits::Tunable<int> kGroupPagesPerCall{"service.inspected_groups", 64, 1, 4};
 
 std::string MemberNames(const replica::MemberList& list, const std::vector<NodeId>& nodes) {
   return absl::StrJoin(nodes, ",", [&](std::string* out, NodeId node) {
@@ -92,8 +94,8 @@ absl::StatusOr<InspectionPage> ListInAllGroups(Fiber& fiber, ServiceGroups& grou
   // On busy or distant members, a short page is better than a timeout.
   const MonoTime last_start = fiber.now() + (deadline - fiber.now()) / 4;
   for (int pages = 0;
-       page.items.size() < limit && bytes < kInspectedBytesMax &&
-       ((pages < kGroupPagesPerCall && fiber.now() <= last_start) || pages == 0 || !is_found);
+       page.items.size() < limit && bytes < kInspectedBytesMax() &&
+       ((pages < kGroupPagesPerCall() && fiber.now() <= last_start) || pages == 0 || !is_found);
        ++pages) {
     asked.limit = static_cast<uint32_t>(limit - page.items.size());
     absl::StatusOr<InspectionPage> own = InspectGroup(fiber, groups.link(slot), asked, deadline);

@@ -11,7 +11,7 @@ namespace lockstep::service {
 namespace {
 
 constexpr limits::Tunable<size_t> kLettersPerBatch{"inbox.batch_letters", 512, 1, 4};
-constexpr size_t kLetterBatchBytes = size_t{256} << 10;
+constexpr limits::Tunable<size_t> kLetterBatchBytes{"inbox.batch_bytes", size_t{256} << 10, 1, 256};
 
 }  // namespace
 
@@ -37,7 +37,7 @@ LetterBatch ReadLetters(const Rows& rows, uint32_t source, uint32_t destination,
   size_t bytes = 0;
   for (uint64_t number = batch.first;
        number <= count.sent && batch.letters.size() < kLettersPerBatch() &&
-       bytes < kLetterBatchBytes;
+       bytes < kLetterBatchBytes();
        ++number) {
     batch.letters.push_back(rows.GetAs<Letter>(kLetters + Pack(destination, number)));
     bytes += batch.letters.back().bytes.size();

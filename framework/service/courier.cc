@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 #include "framework/fiber/sync.h"
@@ -30,7 +31,7 @@ constexpr Duration kSlowPost = Milliseconds(500);
 constexpr size_t kBytesInFlightMax = size_t{16} << 20;
 constexpr size_t kDeliveryBytesMin = size_t{64} << 10;
 constexpr size_t kWaitingMessagesMax = 250'000;
-constexpr size_t kQueuedRowsPerPause = 1024;
+constexpr limits::Tunable<size_t> kQueuedRowsPerPause{"outbox.rows_per_pause", 1024, 1, 8};
 
 constexpr limits::Tunable<size_t> kUnreportedMax{"outbox.unreported", 256, 1, 4};
 constexpr Duration kDeliveryTimeout = Seconds(60);
@@ -40,7 +41,7 @@ constexpr Duration kCourierPause = Milliseconds(5);
 constexpr Duration kWarningInterval = Seconds(1);
 // An answer and the rest of its report must fit into a log entry.
 constexpr size_t kAnswerBytesMax = size_t{1} << 20;
-constexpr size_t kReportBytes = size_t{256} << 10;
+constexpr limits::Tunable<size_t> kReportBytes{"outbox.report_bytes", size_t{256} << 10, 1, 64};
 constexpr size_t kErrorBytesMax = 500;
 
 struct Report final {
@@ -143,7 +144,7 @@ class Courier final {
     if (queued.empty()) leader_.AwaitApplied(fiber, seen_index + 1, kNoDeadline);
     for (const machine::Row& row : queued) {
       // Lets the loop serve its sockets while this courier passes a long backlog.
-      if (++rows_read_ % kQueuedRowsPerPause == 0) fiber.SleepFor(Duration(1));
+      if (++rows_read_ % kQueuedRowsPerPause() == 0) fiber.SleepFor(Duration(1));
       Unpack(row.key.substr(1), last_read_);
       StoredMessage message = StoredMessage::Decode(row.value);
       if (!IsOwn(message)) continue;
@@ -209,6 +210,7 @@ class Courier final {
     if (place) {
       resumed_bytes_ += bytes;
     } else {
+      CHECK_LT(slots_taken_, kDeliveriesMax());
       ++slots_taken_;
     }
     fibers_.Spawn("outbox.deliver",
@@ -216,6 +218,7 @@ class Courier final {
                     Deliver(own, position, message, place);
                     bytes_in_flight_ -= bytes;
                     if (place) resumed_bytes_ -= bytes;
+                    CHECK_LE(resumed_bytes_ + slots_taken_ * kDeliveryBytesMin, bytes_in_flight_);
                     changed_.WakeAll();
                   });
   }
@@ -249,6 +252,7 @@ class Courier final {
   }
 
   void FreeSlot() {
+    CHECK_GT(slots_taken_, 0u);
     --slots_taken_;
     changed_.WakeAll();
   }
@@ -338,7 +342,7 @@ void RunCourier(Fiber& fiber, machine::LeaderContext& leader, Handlers handlers,
     bool is_new = false;
     size_t bytes = 0;
     for (std::optional<Report> next = reports.Pop(fiber); next;
-         next = bytes < kReportBytes ? reports.TryPop() : std::nullopt) {
+         next = bytes < kReportBytes() ? reports.TryPop() : std::nullopt) {
       is_new |= next->needs_new_format;
       bytes += next->outcome.text.size();
       outcomes.push_back(std::move(next->outcome));

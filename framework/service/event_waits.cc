@@ -2,6 +2,7 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
+#include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "framework/runtime/timeline.h"
 #include "framework/service/rows.h"
@@ -33,6 +34,7 @@ absl::StatusOr<bool> EventWaits::Await(Fiber& fiber, const Wait& wait, MonoTime 
   const absl::Cleanup leave = [&] {
     --bucket.waiters;
     if (--waiters_ > 0) return;
+    CHECK(bucket.waiters == 0) << "a bucket counts a call that has left";
     watcher_.reset();
     is_watching_ = false;
   };

@@ -1,5 +1,7 @@
 #include "framework/service/receivers.h"
 
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/random.h"
 
 namespace lockstep::service {
@@ -20,6 +22,7 @@ bool Receivers::HasWaiting(Key key) const {
 }
 
 void Receivers::Release(Key key) {
+  CHECK_GT(states_.at(key).taken, 0u) << "a place is released twice";
   --states_.at(key).taken;
   Update(key);
 }
@@ -51,6 +54,15 @@ std::optional<Receivers::Resumed> Receivers::Resume() {
     std::set<uint64_t>& waiting = states_.at(key).waiting;
     return Resumed{key, waiting.extract(waiting.begin()).value()};
   }
+  if (base::AreCostlyChecksOn()) {
+    size_t waiting = 0;
+    for (const auto& [key, state] : states_) {
+      CHECK(state.waiting.empty() || !HasRoom(key)) << "a message waits for a free receiver";
+      CHECK(state.taken > 0 || state.paused_until) << "an idle receiver is kept";
+      waiting += state.waiting.size();
+    }
+    CHECK_EQ(waiting, waiting_);
+  }
   return std::nullopt;
 }
 
@@ -59,6 +71,7 @@ MonoTime Receivers::EndPauses(MonoTime now) {
     const auto [until, key] = *pauses_.begin();
     if (until > now) return until;
     pauses_.erase(pauses_.begin());
+    CHECK(states_.at(key).paused_until == until) << "a pause ends at an outdated time";
     states_.at(key).paused_until.reset();
     Update(key);
   }

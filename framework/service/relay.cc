@@ -7,6 +7,8 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "framework/base/check.h"
+#include "framework/base/tunable.h"
 #include "framework/fiber/parallel.h"
 #include "framework/node/peers/node_methods.h"
 #include "framework/service/channels.h"
@@ -21,8 +23,10 @@ constexpr Duration kRelayRetryPause = Milliseconds(100);
 constexpr Duration kRelayLookPause = Milliseconds(5);
 // One entry deletes the letters of all channels.
 constexpr Duration kAcknowledgeInterval = Milliseconds(250);
-constexpr uint64_t kAcknowledgedAtOnce = 20'000;
-constexpr size_t kShipmentBytes = size_t{256} << 10;
+constexpr limits::Tunable<uint64_t> kAcknowledgedAtOnce{"inbox.acknowledged_at_once", 20'000, 4,
+                                                        32};
+constexpr limits::Tunable<size_t> kShipmentBytes{"inbox.shipment_bytes", size_t{256} << 10, 64,
+                                                 1024};
 constexpr Duration kBackupPause = Seconds(3);
 constexpr Duration kBackupPauseTimeout = Seconds(1);
 constexpr Duration kStuckLetterAge = Seconds(15);
@@ -95,7 +99,7 @@ void Relay::Deliver(Fiber& fiber, uint32_t slot, uint32_t destination, Channel& 
 
 uint64_t Relay::Ship(Fiber& fiber, uint32_t destination, std::string batch) {
   auto& [shipments, filled] = destinations_[destination];
-  if (shipments.empty() || shipments.back()->bytes + batch.size() > kShipmentBytes)
+  if (shipments.empty() || shipments.back()->bytes + batch.size() > kShipmentBytes())
     shipments.push_back(std::make_shared<Shipment>());
   const std::shared_ptr<Shipment> shipment = shipments.back();
   const size_t place = shipment->batches.size();
@@ -127,8 +131,9 @@ void Relay::ProposeShipments(Fiber& fiber, uint32_t destination) {
 void Relay::Acknowledge(Fiber& fiber, uint32_t slot, Channels& channels) {
   std::vector<std::tuple<uint32_t, uint64_t>> delivered;
   for (const auto& [destination, channel] : channels) {
+    CHECK_LE(channel.deleted, channel.delivered) << "a letter was deleted before its delivery";
     const uint64_t last =
-        std::min({channel.delivered, channel.sent, channel.deleted + kAcknowledgedAtOnce});
+        std::min({channel.delivered, channel.sent, channel.deleted + kAcknowledgedAtOnce()});
     if (last > channel.deleted) delivered.emplace_back(destination, last);
   }
   if (delivered.empty() || !groups_.local(slot)
