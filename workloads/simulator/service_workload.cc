@@ -165,6 +165,7 @@ class QueueModel final {
 
   absl::Status OnKeyedCall(uint64_t key) {
     const uint64_t before = std::exchange(keyed_calls_[key], keyed_bytes_);
+    marks::Sometimes(before != 0, {"exemption.idempotency_key_evicted"});
     return Demand(before == 0 || (forgets_keys_ && keyed_bytes_ - before > kFewKeyedBytes / 2),
                   "an idempotency key is forgotten too early");
   }

@@ -63,7 +63,12 @@ class BankModel final {
     if (const auto payment = kIndexedAmount.Parse(request)) {
       const auto amount = Request<int64_t>::Decode(answer);
       marks::Sometimes(absl::StrContains(amount.status().message(), "built"), kMarkIndexBuilding);
-      return Unless(!amount.ok() || *amount == -payment->amount, "an index lacks a row");
+      bool& is_indexed = books_[payment->from].is_indexed;
+      is_indexed |= amount.ok();
+      if (amount.ok()) return Unless(*amount == -payment->amount, "an index lacks a row");
+      marks::Reach({"exemption.index_not_built"});
+      return Unless(absl::IsFailedPrecondition(amount.status()) && !is_indexed,
+                    "an index that was built is refused");
     }
     const auto name = kAliasNumbers.Parse(request);
     if (!name) return absl::OkStatus();
@@ -121,6 +126,7 @@ class BankModel final {
     std::vector<uint64_t> payouts;
     ptrdiff_t arrived = 0;  // of `payouts`
     uint64_t beats = 0;
+    bool is_indexed = false;  // its slot has answered from the index
   };
 
   std::map<std::string, Book> books_;
@@ -140,7 +146,11 @@ void ReadStream(Scenario& run, BankModel& model, Turn& turn, const std::string& 
     marks::Reach(kMarkStreamRead);
     return cursor < account->entries;
   };
-  client.Subscribe(turn.fiber(), kEntriesAfter, {name, cursor}, take).IgnoreError();
+  const absl::Status ended = client.Subscribe(turn.fiber(), kEntriesAfter, {name, cursor}, take);
+  marks::Sometimes(!ended.ok(), {"exemption.stream_interrupted"});
+  if (ended.ok() ? cursor < account->entries
+                 : absl::IsInvalidArgument(ended) || absl::IsInternal(ended))
+    run.Fail("a stream has ended early: " + ended.ToString());
 }
 
 Operation DrawOperation(const BankModel& model, Turn& turn, const std::string& name) {

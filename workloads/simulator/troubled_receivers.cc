@@ -6,6 +6,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "framework/base/marks.h"
 #include "framework/edge/http/http_types.h"
 
 namespace lockstep::cli {
@@ -79,6 +80,7 @@ void TroubledReceivers::SetUp(Scenario& run, std::function<bool()> are_others_de
     return absl::OkStatus();
   });
   run.Always([this, &run] {
+    marks::Sometimes(was_early_, {"exemption.retry_after_in_drill"});
     // A recovery drill comes after the healing, and may repeat a fencing token on another clock.
     return was_early_ && !run.is_healed()
                ? absl::InternalError("a message is repeated within its Retry-After")
