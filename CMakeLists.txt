@@ -85,8 +85,8 @@ foreach(folder
     cli/console compat
     sim/backups sim/campaign sim/scenario
     workloads/raft workloads/replication
-    workloads/kv workloads/cluster workloads/cluster/conformance workloads/documents workloads/log workloads/operations docs-memory/c
     workloads/components
+    workloads/kv workloads/cluster workloads/cluster/conformance workloads/documents workloads/log workloads/operations workloads/services docs-memory/c
     cli cli/doctor cli/etcdctl cli/partitions workloads/simulator bindings)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)
     add_subdirectory(${folder})

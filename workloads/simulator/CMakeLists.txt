@@ -10,3 +10,4 @@ lockstep_schema(simulated_jobs_schema jobs.proto ROOT ${PROJECT_SOURCE_DIR}/exam
 lockstep_library(service_sim SOURCES service_workload.cc slots_workload.cc slotted_bank.cc troubled_receivers.cc DEPS lockstep_checkers lockstep_service lockstep_sim_scenario simulated_jobs_schema)
 target_link_libraries(lockstep-sim PRIVATE lockstep_log_sim lockstep_operations_sim lockstep_serial_sim lockstep_service_sim)
 target_link_libraries(lockstep-sim PRIVATE lockstep_components_sim)
+target_link_libraries(lockstep-sim PRIVATE lockstep_service_api_sim lockstep_service_machine_sim)

@@ -33,6 +33,7 @@
 #include "workloads/components/run.h"
 #include "workloads/kv/kv_sim_workload.h"
 #include "workloads/operations/runs.h"
+#include "workloads/services/runs.h"
 #include "workloads/simulator/document_runs.h"
 #include "workloads/simulator/log_run.h"
 #include "workloads/simulator/seed_mix.h"
@@ -195,6 +196,8 @@ constexpr WorkloadInfo kWorkloads[] = {
     {"scaling", nullptr, ranges::kStateMarks, nullptr, ConfigureScaling},
     {"serial", nullptr, {}, nullptr, ConfigureSerial},
     {"service", MakeServiceWorkload, {}},
+    {"service-api", nullptr, {}, RunDirected<services::ServiceApiRun>},
+    {"service-machine", nullptr, {}, WithSmallLimits<services::RunServiceMachine>},
     {"slots", MakeSlotsWorkload, {}, nullptr, ConfigureSlots},
     {"users", mixed::MakePreset<mixed::Preset::kUsers>, {}},
     {"watches", mixed::MakePreset<mixed::Preset::kWatches>, {}},

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # conformance.sh LOCKSTEP_SIM: kv-machine and kv-api pass, are deterministic, and find planted bugs.
 # replication passes and is deterministic.
+# conformance.sh LOCKSTEP_SIM: the scripted workloads pass and are deterministic, and those of the KV find planted bugs.
 set -euo pipefail
 sim=$1
 run() { "$sim" --seed 1 --jobs 1 --shrink-for 0 --workload "$@"; }
@@ -15,6 +16,8 @@ finds() {
 run kv-machine --double 100
 run kv-api --double 100
 run replication --double 100 --seeds 20
+run service-machine --seeds 3 --double 100
+run service-api --seeds 6 --double 100
 for mutant in M74 M78 M303 M320 M324 M325 M360 M424; do finds kv-machine "$mutant"; done
 finds kv-machine M313 8  # about two of three seeds find it
 for mutant in M75 M323 M350 M361 M363 M364; do finds kv-api "$mutant"; done

@@ -1,0 +1,291 @@
+// DirectDuties of runs.h.
+#include <map>
+
+#include "framework/calls/call_format.h"
+#include "framework/fiber/sync.h"
+#include "framework/machine/history.h"
+#include "framework/service/backlog.h"
+#include "framework/service/service_format.h"
+#include "framework/service/typed_machine.h"
+#include "framework/store/memory_store.h"
+#include "sim/scenario/stage.h"
+#include "workloads/services/runs.h"
+#include "workloads/services/steps.h"
+
+namespace lockstep::services {
+namespace {
+
+// A log without Raft, whose leader may lose proposals, answers and its view.
+class LoneLeader final : public machine::LeaderContext, private machine::ApplyContext {
+ public:
+  LoneLeader(runtime::Environment& environment, Dice& dice,
+             std::unique_ptr<machine::StateMachine> machine)
+      : environment_(environment), dice_(dice), machine_(std::move(machine)) {}
+
+  void Elect() {
+    duties_.reset();
+    ++term_;
+    duties_.emplace(environment_.scheduler).Spawn("duties", [this](Fiber& own) {
+      machine_->RunLeaderDuty(own, *this);
+    });
+  }
+
+  void Edit(Fiber& fiber, absl::FunctionRef<void(machine::StoreTransaction&)> change) {
+    applying_.Acquire(fiber);
+    open_ = rows_->Begin();
+    change(*open_);
+    CHECK_OK(rows_->Commit(fiber, std::exchange(open_, nullptr)));
+    ++applied_;
+    applying_.Release();
+    changed_.WakeAll();
+  }
+  std::string Apply(Fiber& fiber, const std::string& command) {
+    std::string result;
+    Edit(fiber, [&](machine::StoreTransaction&) {
+      result = machine_->Apply(fiber, command, *this).value();
+    });
+    return result;
+  }
+  void Upgrade(Fiber& fiber) {
+    Edit(fiber, [&](machine::StoreTransaction& rows) {
+      rows.Put(machine::Column::kSystem, machine::kMachineVersionKey, absl::StrCat(++version_));
+      CHECK_OK(machine_->MigrateToMachineVersion(fiber, version_, *this));
+    });
+  }
+  absl::Status Examine(Fiber& fiber) {
+    return machine_
+        ->Query(fiber, internal::EncodeRequest(service::kMismatchQuery, ""), *rows_->Snapshot())
+        .status();
+  }
+
+  absl::StatusOr<std::string> Propose(Fiber& fiber, std::string command, MonoTime) override {
+    ++proposals[std::string(service::SplitRequest(command).method)];
+    const bool fails = Fails();
+    const auto result = std::make_shared<std::optional<std::string>>();
+    const Duration delay = Milliseconds(fails ? dice_.Pick({1, 300}) : 1);
+    // An entry outlives its leader.
+    if (!fails || dice_.OneIn(2)) {
+      entries_.Spawn("entry", [=, this](Fiber& own) {
+        own.SleepFor(delay);
+        *result = Apply(own, command);
+      });
+    }
+    if (fails) return absl::UnavailableError("injected");
+    while (!*result) changed_.Wait(fiber);
+    return **result;
+  }
+  runtime::Environment& environment() override { return environment_; }
+  uint64_t term() const override { return term_; }
+  absl::Status CatchUp(Fiber&, MonoTime) override { return View().status(); }
+  absl::StatusOr<std::unique_ptr<machine::StoreView>> View() override {
+    if (Fails()) return absl::UnavailableError("injected");
+    return rows_->Snapshot();
+  }
+  uint64_t applied_index() const override { return applied_; }
+  bool AwaitApplied(Fiber& fiber, uint64_t index, MonoTime deadline) override {
+    while (applied_ < index && changed_.Wait(fiber, deadline)) {
+    }
+    return applied_ >= index;
+  }
+  uint32_t machine_version() const override { return version_; }
+
+  bool is_flaky = false;
+  uint64_t faults = 0;
+  std::map<std::string, uint64_t, std::less<>> proposals;  // by command
+
+ private:
+  bool Fails() { return is_flaky && dice_.OneIn(4) && ++faults > 0; }
+  machine::StoreTransaction& store() override { return *open_; }
+  uint64_t index() const override { return applied_ + 1; }
+  WallTime time() const override { return environment_.clock.Wall(); }
+  void Publish(std::string /*event*/) override {}
+
+  runtime::Environment& environment_;
+  Dice& dice_;
+  const std::unique_ptr<machine::StateMachine> machine_;
+  store::MemoryStore store_;
+  const std::unique_ptr<machine::GroupStore> rows_ = store_.Group(GroupId(1));
+  std::unique_ptr<machine::StoreTransaction> open_;
+  uint64_t applied_ = 0;
+  uint64_t term_ = 0;
+  uint32_t version_ = 1;
+  fiber::Semaphore applying_{1};
+  fiber::WaitQueue changed_;
+  fiber::Scope entries_{environment_.scheduler};
+  std::optional<fiber::Scope> duties_;
+};
+
+// A job is a row and a timer, which then sends a message.
+class Duties final : private Judge {
+ public:
+  Duties(sim::Stage& stage, runtime::Environment& environment)
+      : stage_(stage),
+        clock_(environment.clock),
+        leader_(environment, dice_,
+                service::MakeTypedMachine(service::Handlers(service_), 0, scan_limit_)) {
+    stage.world().draws().FixLimit("outbox.deliveries", deliveries_max_);
+    const Timer<uint64_t> timer{"timer"};
+    const Table<uint64_t, Empty> table{"jobs"};
+    service_.Handle(kAddJob, [=, this](Transaction& tx, uint64_t id) {
+      table.Put(tx, id);
+      timer.Set(tx, id, {.after = jobs_.at(id).delay, .counts_downtime = id % 3 == 0});
+      return Empty();
+    });
+    service_.Handle(timer, [this](Transaction& tx, uint64_t id) { Fire(tx, id); });
+    for (const Outbox<uint64_t>& outbox : kBoxes)
+      service_.Handle(outbox,
+                      [this](Delivery& delivery, uint64_t id) { return Deliver(delivery, id); });
+    service_.Handle(
+        Backfill{table}, [](Transaction&, uint64_t, Empty) {}, Service::Since{2});
+  }
+
+  absl::Status Run(Fiber& fiber) {
+    leader_.is_flaky = dice_.OneIn(2);
+    leader_.Elect();
+    for (int left = 40; left > 0; --left) {
+      if (stage_.TakesTurn(0)) Step(fiber);
+    }
+    leader_.is_flaky = false;
+    fiber.SleepFor(Seconds(3600));
+    RETURN_IF_ERROR(CheckRest(fiber));
+    return SurviveCorruptRow(fiber);
+  }
+
+ private:
+  static constexpr Command<uint64_t, Empty> kAddJob{"add"};
+  static constexpr Outbox<uint64_t> kBoxes[] = {{"even"}, {"odd"}};
+
+  struct Job final {
+    MonoTime set_at;
+    Duration delay;
+    uint64_t term;
+    uint64_t faults;    // before it was set
+    uint64_t failures;  // that its receiver causes
+    Duration takes;     // the first attempt
+    std::string key{};
+    std::optional<std::pair<uint64_t, uint64_t>> attempt{};  // the last one: term and failures
+    bool is_delivered = false;
+  };
+
+  void Step(Fiber& fiber) {
+    fiber.SleepFor(Milliseconds(dice_.Pick({0, 0, 0, 3, 200, 2000})));
+    if (dice_.OneIn(10)) return leader_.Elect();
+    if (leader_.machine_version() == 1 && dice_.OneIn(15)) return leader_.Upgrade(fiber);
+    if (has_history_ || !dice_.OneIn(25)) return AddJob(fiber);
+    // Programs before protocol 8 do not know these.
+    if (leader_.proposals.contains(service::kOutcomesCommand) ||
+        leader_.proposals.contains(service::kScanLimitCommand))
+      stage_.Fail("a new command was proposed before the members agreed on it");
+    leader_.Edit(fiber, [&](machine::StoreTransaction& rows) {
+      machine::WriteHistory({.id = 0xab, .first_index = 1}, rows);
+      has_history_ = true;
+    });
+  }
+
+  void AddJob(Fiber& fiber) {
+    Job& job = jobs_[jobs_.size()];
+    job = {fiber.now(),
+           Milliseconds(dice_.Pick({0, 0, 50, 700, 5000, 200'000})),
+           leader_.term(),
+           leader_.faults,
+           0,
+           {}};
+    job.failures = dice_.Pick<uint64_t>({0, 0, 0, 0, 1, 2, 12});
+    job.takes = Milliseconds(dice_.OneIn(20) ? 61'000 : dice_.Pick({0, 10, 700}));
+    leader_.Apply(fiber, kAddJob(jobs_.size() - 1).bytes);
+  }
+
+  void Fire(Transaction& tx, uint64_t id) {
+    Job& job = jobs_.at(id);
+    const Duration late = clock_.Monotonic() - (job.set_at + job.delay);
+    const auto elections = static_cast<int64_t>(leader_.term() - job.term);
+    const auto faults = static_cast<int64_t>(leader_.faults - job.faults);
+    // A new leader loses the time since the last tick, and so may one whose tick had no answer.
+    const Duration excused =
+        (elections + faults) * std::clamp(job.delay / 16, Milliseconds(250), Seconds(10));
+    if (late > Milliseconds(100)) stage_.Count({"exemption.timer_late_after_fault"});
+    if (late < Duration(0) || late > Milliseconds(100) + excused || !job.key.empty())
+      stage_.Fail(
+          absl::StrCat("a timer fires at the wrong time: ", late / Milliseconds(1), " ms late"));
+    job.key = absl::StrCat(has_history_ ? "00000000000000ab-" : "", kBoxes[id % 2].Send(tx, id));
+  }
+
+  absl::Status Deliver(Delivery& delivery, uint64_t id) {
+    Job& job = jobs_.at(id);
+    const std::pair attempt(delivery.fencing_token, delivery.failures);
+    if (delivery.key != job.key || attempt.first != leader_.term())
+      stage_.Fail("wrong key or token of a delivery");
+    if (job.attempt == attempt) stage_.Fail("one leader has repeated an attempt");
+    job.attempt = attempt;
+    const std::shared_ptr<int> running = running_[id % 2];
+    if (running.use_count() - 1 > static_cast<int64_t>(deliveries_max_))
+      stage_.Fail("too many deliveries at a time");
+    const Duration takes = delivery.failures == 0 ? job.takes : Duration(1);
+    delivery.fiber.SleepFor(takes);
+    if (takes > Seconds(60)) stage_.Fail("a handler that hangs is not unwound");
+    job.is_delivered |= delivery.failures >= job.failures;
+    return Require(job.is_delivered, "the receiver is down");
+  }
+
+  absl::Status CheckRest(Fiber& fiber) {
+    for (const auto& [id, job] : jobs_)
+      RETURN_IF_ERROR(Require(job.is_delivered, "a timer or a message is lost"));
+    ASSIGN_OR_RETURN(const auto view, leader_.View());
+    const service::Rows rows(fiber, *view);
+    RETURN_IF_ERROR(Same("backlog at rest", service::Encoded(service::Backlog::Read(rows)), ""));
+    RETURN_IF_ERROR(Same("stored scan limit", rows.GetNumber(service::kScanLimitKey),
+                         has_history_ ? scan_limit_ % (1 << 30) : 0));
+    const auto before = leader_.proposals;
+    fiber.SleepFor(Seconds(30));
+    leader_.Elect();
+    fiber.SleepFor(Seconds(30));
+    return Require(leader_.proposals == before, "a leader without work fills the log");
+  }
+
+  // The duties go on once a snapshot has repaired the row.
+  absl::Status SurviveCorruptRow(Fiber& fiber) {
+    const char* const key =
+        dice_.Pick({+service::kClockKey, +service::kLastMessageKey, +service::kLastTimerKey});
+    std::optional<std::string> intact;
+    leader_.Edit(fiber, [&](machine::StoreTransaction& rows) {
+      intact = rows.Get(fiber, machine::Column::kIndex, key).value();
+      rows.Put(machine::Column::kIndex, key, "short");
+    });
+    fiber.SleepFor(Seconds(1));
+    RETURN_IF_ERROR(HasCode("doctor's verdict on a corrupt row", leader_.Examine(fiber),
+                            absl::StatusCode::kDataLoss));
+    leader_.Edit(fiber, [&](machine::StoreTransaction& rows) {
+      intact ? rows.Put(machine::Column::kIndex, key, *intact)
+             : rows.Delete(machine::Column::kIndex, key);
+    });
+    fiber.SleepFor(Seconds(5));
+    AddJob(fiber);
+    fiber.SleepFor(Seconds(600));
+    return CheckRest(fiber);
+  }
+
+  sim::Stage& stage_;
+  runtime::Clock& clock_;
+  Dice dice_{stage_.seed()};
+  const size_t scan_limit_ = dice_.Pick<size_t>({(1 << 30) - 1, 1 << 30});
+  const uint64_t deliveries_max_ = dice_.Between<uint64_t>(1, 3);
+  bool has_history_ = false;
+  std::map<uint64_t, Job> jobs_;
+  // By outbox. Each running handler holds a copy.
+  const std::shared_ptr<int> running_[2] = {std::make_shared<int>(), std::make_shared<int>()};
+  Service service_{"duties", 2};
+  LoneLeader leader_;
+};
+
+}  // namespace
+
+void DirectDuties(sim::Stage& stage) {
+  sim::SimNode& host = stage.AddHost({NodeId(1), "n1"});
+  stage.Boot(host, [&stage](Fiber& fiber, runtime::Environment& environment) {
+    return Duties(stage, environment).Run(fiber);
+  });
+  stage.Await(
+      Seconds(10'000), "the duties hang", [&] { return !host.running(); }, Seconds(10));
+}
+
+}  // namespace lockstep::services

@@ -1,0 +1,28 @@
+// The workloads `service-machine` and `service-api`.
+#ifndef LOCKSTEP_WORKLOADS_SERVICES_RUNS_H_
+#define LOCKSTEP_WORKLOADS_SERVICES_RUNS_H_
+
+#include <cstdint>
+
+#include "sim/cluster/run.h"
+#include "sim/draws.h"
+
+namespace lockstep::sim {
+class Stage;
+}
+
+namespace lockstep::services {
+
+// Without a cluster. `draws` must be those of the thread's small limits.
+sim::RunResult RunServiceMachine(uint64_t seed, sim::Draws& draws);
+
+// Mostly an ApiCluster, and otherwise one of the next two.
+sim::RunOptions ServiceApiRun(uint64_t seed);
+// A leader's ticker, couriers and backfills over an hour, without Raft.
+void DirectDuties(sim::Stage& stage);
+// Authorization and quota of a service without handlers.
+void DirectPlainService(sim::Stage& stage);
+
+}  // namespace lockstep::services
+
+#endif  // LOCKSTEP_WORKLOADS_SERVICES_RUNS_H_

@@ -1,0 +1,9 @@
+@0xc4a1f0d97b3e5a21;
+
+struct SampleTree {
+  number @0 :UInt32;
+  label :group {
+    text @2 :Text;
+  }
+  children @1 :List(SampleTree);
+}
