@@ -8,6 +8,7 @@
 #include "framework/calls/routes.h"
 #include "framework/fiber/parallel.h"
 #include "framework/node/admin_service.h"
+#include "framework/node/peers/node_methods.h"
 #include "framework/service/channels.h"
 #include "framework/service/service_format.h"
 
@@ -246,7 +247,7 @@ absl::Status ApiOperator::ResolveFailed(Fiber& fiber, size_t count) {
   std::vector<std::string> items;
   // With no limit, they are stuck after six attempts, and then pause for 3.2 s.
   if (attempts_max == 0) fiber.SleepFor(Milliseconds(3200));
-  RETURN_IF_ERROR(ApiCluster::Await(fiber, [&]() -> absl::Status {
+  const auto look = [&]() -> absl::Status {
     ASSIGN_OR_RETURN(items,
                      List(fiber, {attempts_max > 0 ? Subject::kDeadMessages : Subject::kMessages}));
     std::map<int64_t, std::string> failed;
@@ -258,7 +259,8 @@ absl::Status ApiOperator::ResolveFailed(Fiber& fiber, size_t count) {
     }
     RETURN_IF_ERROR(cluster_.Same("number of listed messages", items.size(), count));
     return cluster_.Same("number of failed messages", failed.size(), count);
-  }));
+  };
+  RETURN_IF_ERROR(ApiCluster::Await(fiber, look));
   RETURN_IF_ERROR(
       dice_.OneIn(2)
           ? cluster_.AwaitDoctor(fiber, attempts_max > 0 ? "dead_letters" : "outbox_stuck", true)
@@ -300,12 +302,18 @@ absl::Status ApiOperator::SendMail(Fiber& fiber) {
     if (!mail.succeeds()) ++failing;
     batch.push_back(calls_.Routed({kMail.name, note}));
   }
-  // At once, so that the letters of several slots travel together.
+  // After a pause, the letters of several slots travel together.
+  const bool pauses = cluster_.settings.slots.count > 0 && !dice_.OneIn(3);
+  if (pauses) RETURN_IF_ERROR(PauseRelays(fiber, true));
   absl::Status verdict;
   fiber::RunInParallel(fiber, "client.mail", batch.size(),
                        [&](Fiber& own, size_t i) { verdict.Update(calls_.Check(own, batch[i])); });
   RETURN_IF_ERROR(verdict);
   fiber.SleepFor(Milliseconds(400));
+  if (pauses) {
+    RETURN_IF_ERROR(Require(mail_.at(mail_.size()).attempts.empty(), "a paused relay delivers"));
+    RETURN_IF_ERROR(PauseRelays(fiber, false));
+  }
   if (failing > 0) RETURN_IF_ERROR(ResolveFailed(fiber, failing));
   std::multimap<uint32_t, std::string> answers;
   for (const auto& [serial, mail] : mail_)
@@ -316,6 +324,21 @@ absl::Status ApiOperator::SendMail(Fiber& fiber) {
   }));
   RETURN_IF_ERROR(CheckRows(fiber, {Subject::kMessages}, {}));
   return ApiCluster::Await(fiber, [&] { return CheckLettersDeleted(fiber); });
+}
+
+absl::Status ApiOperator::PauseRelays(Fiber& fiber, bool pauses) {
+  const auto tell = [&](ApiCluster::Member& member) {
+    return cluster_.RunAt(fiber, member.host, [&](Fiber& own, runtime::Environment& there) {
+      return member.groups->main()
+          .client()
+          .node_calls()
+          .Call(own, there.node, replica::kRelayPauseMethod, pauses ? "1" : "",
+                own.now() + kApiTimeout)
+          .status();
+    });
+  };
+  for (ApiCluster::Member& member : cluster_.members) RETURN_IF_ERROR(tell(member));
+  return absl::OkStatus();
 }
 
 absl::Status ApiOperator::MailBetween(Fiber& fiber, const ApiCluster::Member& member, uint32_t from,

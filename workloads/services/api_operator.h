@@ -55,6 +55,8 @@ class ApiOperator final {
   void Receive(Fiber& fiber, runtime::Stream& stream);
   absl::Status ResolveFailed(Fiber& fiber, size_t count);
   absl::Status CheckLettersDeleted(Fiber& fiber);
+  // As an online backup does.
+  absl::Status PauseRelays(Fiber& fiber, bool pauses);
   // Also while the cluster elects a leader.
   absl::Status MailBetween(Fiber& fiber, const ApiCluster::Member& member, uint32_t from,
                            uint32_t to);

@@ -63,7 +63,7 @@ absl::Status CheckClaims(Fiber& fiber, ApiCluster& cluster, ApiMember& member, u
 absl::StatusOr<std::vector<std::vector<uint64_t>>> AwaitPlaces(Fiber& fiber, ApiCluster& cluster,
                                                                ApiOperator& admin) {
   std::vector<std::vector<uint64_t>> places;
-  RETURN_IF_ERROR(ApiCluster::Await(fiber, [&]() -> absl::Status {
+  const auto look = [&]() -> absl::Status {
     ASSIGN_OR_RETURN(const std::string bytes,
                      cluster.Call(fiber, cluster.AnyAddress(), replica::kPlaceMethod, ""));
     const auto view = service::Decoded<placement::Explanation>(bytes);
@@ -85,7 +85,8 @@ absl::StatusOr<std::vector<std::vector<uint64_t>>> AwaitPlaces(Fiber& fiber, Api
       places.push_back(group.replicas);
     }
     return absl::OkStatus();
-  }));
+  };
+  RETURN_IF_ERROR(ApiCluster::Await(fiber, look));
   return places;
 }
 

@@ -86,8 +86,9 @@ class MachineSteps final : public Steps {
     add(uses(Op::kSendLetter) ? 5 : 0, &MachineSteps::Relay);
     add(dice_.Pick<size_t>({1, 3}), &MachineSteps::Resolve);
     add(dice_.Pick<size_t>({4, 10}), &MachineSteps::RunJobs);
-    add(2, &MachineSteps::Upgrade);
+    add(4, &MachineSteps::Upgrade);
     add(2, &MachineSteps::DeliverLate);
+    add(dice_.OneIn(3) ? 1 : 0, &MachineSteps::ProlongOutage);
     add(2, &MachineSteps::Inspect);
     add(1, &MachineSteps::Restart);
     add(1, &MachineSteps::StartWrongProgram);
@@ -224,7 +225,6 @@ class MachineSteps final : public Steps {
   absl::Status Tick(Replica& group) {
     const uint64_t last = group.lone.position().index;
     const uint64_t seen = dice_.OneIn(4) ? dice_.Between(group.seen_index, last) : last;
-    group.seen_index = seen;
     const GroupState& state = group.model.state();
     Duration elapsed = Milliseconds(dice_.Pick({0, 5, 10, 100, 10'000, 60'000}));
     if (!state.alarms.empty() && dice_.OneIn(2)) {
@@ -232,9 +232,29 @@ class MachineSteps final : public Steps {
       elapsed = std::min(state.TimerOf(dice_.From(state.alarms).first)->after, Seconds(100));
       if (elapsed > Duration(0) && dice_.OneIn(3)) elapsed -= Duration(1);
     }
+    return TickBy(group, elapsed, seen);
+  }
+
+  absl::Status TickBy(Replica& group, Duration elapsed, uint64_t seen) {
+    const GroupState& state = group.model.state();
+    group.seen_index = seen;
     return Propose(
         {&group, EncodeRequest(service::kTickCommand, Pack(state.ticks, elapsed.count(), seen)),
          [=, ticks = state.ticks](GroupModel& model) { return model.Tick(ticks, elapsed, seen); }});
+  }
+
+  // Until the pauses of the first message have reached their limit.
+  absl::Status ProlongOutage(Replica& group) {
+    if (!group.model.state().messages.contains(1) || std::exchange(had_outage_, true))
+      return Tick(group);
+    for (int left = 20; left > 0; --left) {
+      fiber_.SleepFor(Seconds(1));
+      RETURN_IF_ERROR(ReportOutcomes(group));
+      for (const Duration elapsed : {Seconds(0), Seconds(60)})
+        RETURN_IF_ERROR(TickBy(group, elapsed, group.lone.position().index));
+      RETURN_IF_ERROR(Checker(group).CheckBacklog());
+    }
+    return absl::OkStatus();
   }
 
   absl::Status ReportOutcomes(Replica& group) {
@@ -343,6 +363,10 @@ class MachineSteps final : public Steps {
 
   absl::Status Upgrade(Replica& group) {
     if (group.version() == Plan::kLastVersion) return Read(group);
+    // Most migrations should have rows to work on.
+    if (group.model.state().tables.stored[plan_.TableOf({}, group.version())].size() < 8 &&
+        !dice_.OneIn(5))
+      return Write(group);
     if (group.program == group.version()) RETURN_IF_ERROR(Deploy(group, group.version() + 1));
     const LoneMachine::Position& position = group.lone.position();
     RETURN_IF_ERROR(HasCode("trial of an upgrade", group.lone.TryMigration(),
@@ -419,6 +443,7 @@ class MachineSteps final : public Steps {
   std::deque<Replica> groups_;                    // by slot
   std::vector<Action> actions_;
   std::vector<Proposal> late_;
+  bool had_outage_ = false;
 };
 
 }  // namespace

@@ -68,6 +68,20 @@ void DrawIndexes(Dice& dice, Plan& plan) {
   }
 }
 
+// One long conversion between indexed tables. If the new constraint is stricter, duplicates stop
+// the conversion while the other index goes ahead.
+Plan DrawIndexedConversion(Dice& dice) {
+  Plan plan;
+  plan.migrations = {{2, 0, 2}};
+  plan.indexes = {
+      {"i", 0, 10, true}, {"ii", 2, dice.Pick({6, 10}), true, 2}, {"iii", 2, 3, false, 2}};
+  plan.indexes[0].is_unique = !dice.OneIn(3);
+  plan.kinds = {Op::kPut, Op::kPut,    Op::kPut,  Op::kPut,
+                Op::kPut, Op::kDelete, Op::kScan, Op::kScanIndex};
+  plan.scripts.resize(Plan::kReactions);
+  return plan;
+}
+
 Script DrawReaction(Dice& dice, const Plan& plan) {
   Script script;
   for (uint64_t left = dice.Below(4); left > 0; --left) {
@@ -93,6 +107,7 @@ std::optional<Key> Plan::Index::operator()(const Key& key, const Item& item) con
 
 Plan Plan::Draw(Dice& dice) {
   using enum Op::Kind;
+  if (dice.OneIn(5)) return DrawIndexedConversion(dice);
   Plan plan;
   plan.slots = dice.Pick({0u, 0u, 0u, 1u, 2u});
   plan.declares_tables = dice.OneIn(2);

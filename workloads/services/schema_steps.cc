@@ -66,7 +66,7 @@ constexpr size_t kScannedBytesMax = 300'000;
 
 struct TypedProgram final {
   enum class Declaration : uint8_t { kNone, kAll, kOthers };
-  enum class Effects : uint8_t { kNumbers, kTexts, kNone };
+  enum class Effects : uint8_t { kNumbers, kStrings, kNone };
 
   const TableType* type = kTableTypes;
   const TableType* next_type = nullptr;  // of a next version, if it has one
@@ -92,7 +92,7 @@ class TypedService final : public Service {
     }
     if (program.ignores_type) IgnoreStoredType("table");
     if (program.effects == TypedProgram::Effects::kNumbers) HandleEffects<uint64_t>();
-    if (program.effects == TypedProgram::Effects::kTexts) HandleEffects<std::string>();
+    if (program.effects == TypedProgram::Effects::kStrings) HandleEffects<std::string>();
   }
 
   void Migrate(Transaction& tx, uint32_t /*version*/) const override { act_(tx); }
@@ -283,7 +283,8 @@ class SchemaSteps final : public Steps {
     RETURN_IF_ERROR(lone.Apply(internal::EncodeRequest(service::kOutcomesCommand,
                                                        service::Encoded(std::vector{outcome})))
                         .status());
-    const auto effects = dice_.Pick({TypedProgram::Effects::kTexts, TypedProgram::Effects::kNone});
+    const auto effects =
+        dice_.Pick({TypedProgram::Effects::kStrings, TypedProgram::Effects::kNone});
     RETURN_IF_ERROR(Same("start with other effects", Start(lone, {.effects = effects}).ok(),
                          !has_timer && outcome.verdict == kDelivered));
     lone.Edit([](machine::StoreTransaction& rows) {
