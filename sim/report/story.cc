@@ -1,7 +1,6 @@
 #include "sim/report/story.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -13,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
+#include "framework/base/utf8.h"
 
 namespace lockstep::sim {
 namespace {
@@ -21,31 +21,56 @@ constexpr size_t kVerdictLineBytes = 110;
 constexpr size_t kStoryOperationsMax = 12;
 constexpr size_t kStoryWordsMax = 160;
 
-// Where the verdict has the key as a whole word.
-size_t FindKey(std::string_view verdict, const std::string& key) {
-  const std::string shown = absl::CHexEscape(key);
-  const auto is_part = [&](size_t at) {
-    return at < verdict.size() && (absl::ascii_isalnum(static_cast<unsigned char>(verdict[at])) ||
-                                   verdict[at] == '/' || verdict[at] == '\\');
-  };
-  for (size_t at = verdict.find(shown); at != std::string_view::npos && !key.empty();
-       at = verdict.find(shown, at + 1)) {
-    // A bare number is a key only in quotes.
-    const bool is_quoted = at > 0 && (verdict[at - 1] == '"' || verdict[at - 1] == '\'');
-    const bool is_number = shown.find_first_not_of("0123456789") == std::string::npos;
-    if (!is_part(at - 1) && !is_part(at + shown.size()) && (is_quoted || !is_number)) return at;
-  }
-  return std::string_view::npos;
+bool IsNumber(std::string_view key) {
+  return !key.empty() && key.find_first_not_of("-0123456789") == key.npos;
 }
 
-// The first "index N", or 0.
-uint64_t NamedIndex(std::string_view verdict) {
-  constexpr std::string_view kIndexWord = "index ";
-  const size_t at = verdict.find(kIndexWord);
-  uint64_t index = 0;
-  if (at != std::string_view::npos)
-    std::from_chars(verdict.data() + at + kIndexWord.size(), verdict.end(), index);
-  return index;
+// Whether a key could go on with the first of these bytes.
+bool ContinuesKey(char next, char beyond) {
+  const auto is_word = [](char c) {
+    const auto byte = static_cast<unsigned char>(c);
+    return absl::ascii_isalnum(byte) || byte >= 0x80 ||
+           std::string_view("/\\-_@").find(c) != std::string_view::npos;
+  };
+  return is_word(next) || ((next == '.' || next == ':') && is_word(beyond));
+}
+
+// Where the verdict has the whole key.
+size_t FindShown(std::string_view verdict, const std::string& key) {
+  const auto byte = [&](size_t at) { return at < verdict.size() ? verdict[at] : ' '; };
+  // Others could be a count, or an article.
+  const bool may_be_bare =
+      !IsNumber(key) && (key.size() > 2 || !std::ranges::all_of(key, absl::ascii_isalpha));
+  for (size_t at = verdict.find(key); at != verdict.npos && !key.empty();
+       at = verdict.find(key, at + 1)) {
+    const size_t end = at + key.size();
+    if (byte(at - 1) == '"' || byte(at - 1) == '\'') {
+      if (byte(end) == byte(at - 1)) return at;
+    } else if ((may_be_bare || verdict.substr(0, at).ends_with("key ")) && byte(end) != '"' &&
+               !ContinuesKey(byte(at - 1), byte(at - 2)) &&
+               !ContinuesKey(byte(end), byte(end + 1))) {
+      return at;
+    }
+  }
+  return verdict.npos;
+}
+
+size_t FindKey(std::string_view verdict, const std::string& key) {
+  return std::min(FindShown(verdict, key), FindShown(verdict, absl::CHexEscape(key)));
+}
+
+// What follows the first "index": "7", "7 of slot 2" or nothing.
+std::string NamedEntry(std::string_view verdict) {
+  std::string entry;
+  verdict.remove_prefix(std::min(verdict.find("index "), verdict.size()));
+  for (const std::string_view words : {"index ", " of slot "}) {
+    if (!verdict.starts_with(words)) break;
+    verdict.remove_prefix(words.size());
+    const std::string_view number = verdict.substr(0, verdict.find_first_not_of("0123456789"));
+    entry.append(entry.empty() ? "" : words).append(number);
+    verdict.remove_prefix(number.size());
+  }
+  return entry;
 }
 
 std::optional<std::string> AffectedKey(const Timeline& timeline, std::string_view verdict) {
@@ -60,15 +85,17 @@ std::optional<std::string> AffectedKey(const Timeline& timeline, std::string_vie
   }
   if (affected) return affected;
   for (const Timeline::Operation& operation : timeline.operations()) {
-    const bool is_named = (operation.index != 0 && operation.index == NamedIndex(verdict)) ||
-                          verdict.find("(" + operation.words + ")") != std::string_view::npos;
+    const bool is_named =
+        (operation.index != 0 && absl::StrCat(operation.index) == NamedEntry(verdict)) ||
+        verdict.find("(" + operation.words + ")") != std::string_view::npos;
     if (is_named && !operation.keys.empty()) return operation.keys.front();
   }
   return std::nullopt;
 }
 
-// The writes of the key, and of the verdict's entry. Nodes that wrote the same share a line.
-std::string WritesOf(const Timeline& timeline, const std::string& key, uint64_t index) {
+// The writes of the key and of the entry, or all if both are empty. Nodes that wrote the same share
+// a line.
+std::string WritesOf(const Timeline& timeline, const std::string& key, const std::string& entry) {
   const std::string prefix = std::string(kWriteEvent) + " entry=";
   std::vector<std::pair<const Timeline::Line*, std::set<std::string>>> writes;
   for (const Timeline::Line& line : timeline.lines()) {
@@ -77,10 +104,10 @@ std::string WritesOf(const Timeline& timeline, const std::string& key, uint64_t 
     const size_t begin = line.text.find("): ");
     const std::string row = line.text.substr(begin, line.text.find(" = ", begin) - begin);
     const std::vector<std::string> words = absl::StrSplit(row, absl::ByAnyChar(" [],"));
-    if (row.find('"' + key + '"') == std::string::npos &&
-        (key.empty() || std::ranges::count(words, key) == 0) &&
-        !line.text.starts_with(absl::StrCat(prefix, index, " ")))
-      continue;
+    const bool has_key = key.empty() ? entry.empty()
+                                     : row.find('"' + key + '"') != std::string::npos ||
+                                           (IsNumber(key) && std::ranges::count(words, key) > 0);
+    if (!has_key && !line.text.starts_with(absl::StrCat(prefix, entry, " ("))) continue;
     auto same = std::ranges::find(writes, line.text, [](auto& one) { return one.first->text; });
     if (same == writes.end()) same = writes.insert(same, {&line, {}});
     same->second.insert(ShowNode(line.node));
@@ -93,6 +120,13 @@ std::string WritesOf(const Timeline& timeline, const std::string& key, uint64_t 
                     line->text.substr(prefix.size()), "\n");
   }
   return text;
+}
+
+std::string ShownKey(const std::string& key) {
+  for (std::string_view rest = key; !rest.empty(); rest.remove_prefix(base::Utf8Length(rest))) {
+    if (base::Utf8Length(rest) == 0) return absl::CHexEscape(key);
+  }
+  return absl::Utf8SafeCHexEscape(key);
 }
 
 std::string Shortened(const std::string& words) {
@@ -131,7 +165,7 @@ std::string VerdictLines(std::string_view verdict, std::string_view indent) {
 
 std::string KeyStory(const Timeline& timeline, std::string_view verdict) {
   const std::optional<std::string> key = AffectedKey(timeline, verdict);
-  std::string writes = WritesOf(timeline, key.value_or(""), NamedIndex(verdict));
+  std::string writes = WritesOf(timeline, key.value_or(""), NamedEntry(verdict));
   if (!key) return writes;
   std::vector<const Timeline::Operation*> story;
   for (const Timeline::Operation& operation : timeline.operations()) {
@@ -145,7 +179,7 @@ std::string KeyStory(const Timeline& timeline, std::string_view verdict) {
   if (last != story.rend() && (*last)->returned != kNotYet)
     std::erase_if(story, [end = (*last)->returned](const auto* one) { return one->called > end; });
 
-  std::string text = absl::StrCat("story of the key \"", absl::CHexEscape(*key), "\":\n");
+  std::string text = absl::StrCat("story of the key \"", ShownKey(*key), "\":\n");
   const size_t skipped = story.size() - std::min(story.size(), kStoryOperationsMax);
   if (skipped > 0) absl::StrAppend(&text, "   (", skipped, " operations before)\n");
   for (size_t i = skipped; i < story.size(); ++i) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <utility>
 #include <variant>
 
 #include "absl/strings/ascii.h"
@@ -21,6 +22,16 @@ constexpr size_t kInstantDigits = 6;
 absl::string_view View(std::string_view text) { return {text.data(), text.size()}; }
 
 bool IsDigit(char c) { return absl::ascii_isdigit(static_cast<unsigned char>(c)); }
+
+// An entry is binary, so only a number shows where a token ends: "c1-1" is not in "c1-17".
+bool HasToken(std::string_view entry, std::string_view token) {
+  if (token.empty()) return false;
+  for (size_t at = entry.find(token); at != entry.npos; at = entry.find(token, at + 1)) {
+    const size_t end = at + token.size();
+    if (end == entry.size() || !IsDigit(token.back()) || !IsDigit(entry[end])) return true;
+  }
+  return false;
+}
 
 bool EndsWithWordOfTime(std::string_view text) {
   constexpr std::array<std::string_view, 5> kWords = {" at ", " before ", " after ", " until ",
@@ -118,11 +129,22 @@ void Timeline::OnMessage(VirtualTime at, const MessageFacts& facts) {
 
 void Timeline::OnApplied(VirtualTime at, NodeId, uint64_t index, std::string_view entry) {
   Saw(at);
+  if (std::ranges::count(operations_, index, &Operation::index) > 0) return;
+  // Of operations with equal tokens, the entry belongs to the earliest that still waits.
+  const auto rank = [](const Operation& one) {
+    return std::pair(one.index != 0, one.returned != kNotYet);
+  };
+  std::map<std::string_view, Operation*> found;
   for (Operation& operation : operations_) {
-    if (operation.index == 0 && !operation.token.empty() &&
-        entry.find(operation.token) != std::string_view::npos) {
-      operation.index = index;
-    }
+    if (!HasToken(entry, operation.token)) continue;
+    Operation*& best = found[operation.token];
+    if (best == nullptr || rank(operation) < rank(*best)) best = &operation;
+  }
+  for (const auto& one : found) {
+    const bool is_part = std::ranges::any_of(found, [&](const auto& other) {
+      return other.first != one.first && HasToken(other.first, one.first);
+    });
+    if (!is_part && one.second->index == 0) one.second->index = index;
   }
 }
 

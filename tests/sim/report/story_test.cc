@@ -46,6 +46,31 @@ TEST(KeyStory, TakesNoNumberOfTheVerdictForAKey) {
   EXPECT_NE(KeyStory(timeline, "the key '83' differs"), "");
 }
 
+TEST(KeyStory, MatchesWholeKeys) {
+  Timeline timeline;
+  timeline.OnInvoked(AtMs(10), {1, 0, "", "put", {"a", "ann", "7", "zoë"}, ""});
+  for (const char* other :
+       {"a row is lost", "ann-2 is lost", "ann.b is lost", "\"ann lee\" is lost", "the key 77"})
+    EXPECT_EQ(KeyStory(timeline, other), "") << other;
+  EXPECT_TRUE(KeyStory(timeline, "a row of ann.").starts_with("story of the key \"ann\""));
+  EXPECT_TRUE(KeyStory(timeline, "a row [\"zoë\",1]").starts_with("story of the key \"zoë\""));
+  EXPECT_TRUE(KeyStory(timeline, "for the key 7;").starts_with("story of the key \"7\""));
+}
+
+TEST(KeyStory, GivesAnEntryOnlyToItsOwnOperation) {
+  Timeline timeline;
+  uint64_t id = 0;
+  for (const char* token : {"c1-1", "add a", "add ab", "add ab"})
+    timeline.OnInvoked(AtMs(10), {++id, 0, "", token, {}, token});
+  timeline.OnApplied(AtMs(11), NodeId(1), 5, "[c1-17]");
+  timeline.OnApplied(AtMs(12), NodeId(1), 6, "[add ab]");
+  timeline.OnApplied(AtMs(13), NodeId(2), 6, "[add ab]");
+  timeline.OnApplied(AtMs(14), NodeId(1), 7, "[add ab]");
+  const std::vector<uint64_t> expected = {0, 0, 6, 7};
+  for (size_t i = 0; i < expected.size(); ++i)
+    EXPECT_EQ(timeline.operations()[i].index, expected[i]) << i;
+}
+
 TEST(VerdictLines, BreaksOnlyALongVerdictAndAtItsClauses) {
   EXPECT_EQ(VerdictLines("a; b", " "), " a; b");
   const std::string clause(80, 'x');
