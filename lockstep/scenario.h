@@ -109,7 +109,8 @@ class Scenario {
   virtual void OnCommand(CommandCheck check) = 0;
   // Gets the machine's answer to a client's query, in the state after the last OnCommand.
   virtual void OnQuery(QueryCheck check) = 0;
-  // Checked every 100 simulated milliseconds. An error fails the run with the oracle "always".
+  // Checked every 100 simulated milliseconds, and after each command of a typed service. An error
+  // fails the run with the oracle "always".
   virtual void Always(Check check) = 0;
   // Must return OK within RunOptions::recovery_limit after the faults and the clients have stopped.
   // Otherwise the run fails with the oracle "eventually".
@@ -121,6 +122,10 @@ class Scenario {
   // By default a run fails unless every outbox message is delivered after the faults have stopped.
   // Call this if a receiver is missing or refuses some for ever.
   virtual void AllowUndeliveredMessages() {}
+  // Some outbox messages then get HTTP errors, also 400, in place of ever reaching a mock, and an
+  // operator drops them. By default only handlers and CheckInvariants see drops, on a copy of the
+  // state.
+  virtual void AllowDroppedMessages() {}
 
   // For checks: the answer to a query in the model's current state, for a caller with this
   // principal. It may be called at any time after Setup, and does not suspend.

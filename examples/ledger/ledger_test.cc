@@ -36,6 +36,7 @@ void AddsUp(lockstep::Scenario& run) {
   auto& paid = run.Make<std::map<string, int64_t>>();  // by idempotency key
   run.client_options().token = "secret";
   run.AddAction(Act);
+  run.AllowDroppedMessages();
   run.AddHttpHost("provider:80", [&](lockstep::Fiber&, const auto& request) {
     const int64_t amount = std::stoll(request.body);
     if (amount <= 15) paid[string(*request.headers.Find("Idempotency-Key"))] = amount;

@@ -6,6 +6,7 @@
 #include "lockstep/simulation.h"
 #include "sim/campaign/command_line.h"
 #include "sim/cluster/test_registry.h"
+#include "sim/report/outcomes.h"
 
 namespace lockstep::campaign {
 namespace {
@@ -67,6 +68,10 @@ Simulator SimulatorOfTests(const char* program) {
       .profile = "", .workload = "", .nodes = 0, .clients = 0, .operations_per_second = 0};
   simulator.only_workload = OnlyTest();
   simulator.make_run = MakeTestRun;
+  // A handler may be unable to refuse, for example.
+  simulator.is_rare_mark = [](std::string_view mark) {
+    return mark.starts_with(sim::kOutcomeMarks);
+  };
   return simulator;
 }
 

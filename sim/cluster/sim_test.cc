@@ -1,6 +1,8 @@
 #include "sim/cluster/sim_test.h"
 
+#include <cstdio>
 #include <cstdlib>
+#include <map>
 #include <utility>
 #include <vector>
 
@@ -13,6 +15,7 @@
 #include "sim/cluster/twin.h"
 #include "sim/cluster/universe_process.h"
 #include "sim/cluster/worker_death.h"
+#include "sim/report/outcomes.h"
 
 namespace lockstep::sim {
 namespace {
@@ -61,6 +64,9 @@ class SeedSeries final {
       std::string failure = RunHere(seed, arguments_.empty() ? nullptr : &alone);
       if (!failure.empty()) return failure;
     }
+    // lint: allow(stdio) a test's summary, after all its runs
+    std::fputs(OutcomeLines(marks_).c_str(), stdout);
+    std::fflush(stdout);
     if (unreached_.empty()) return "";
     return absl::StrCat("marks that none of ", seeds,
                         " seeds reached: ", absl::StrJoin(unreached_, ", "),
@@ -78,6 +84,7 @@ class SeedSeries final {
       result = RunSeed(seed, options_);
     }
     if (result.violation) return ReportFailure(options_, result, {.test = test_});
+    for (const auto& [mark, count] : result.marks) marks_[mark] += count;
     std::erase_if(unreached_, [&](const std::string& mark) { return result.marks[mark] > 0; });
     if (result.completed > busiest_.completed) busiest_ = std::move(result);
     return "";
@@ -100,6 +107,7 @@ class SeedSeries final {
   const std::string& test_;
   const std::vector<std::string> arguments_;
   std::vector<std::string> unreached_ = options_.marks;
+  std::map<std::string, uint64_t> marks_;
   RunResult busiest_;  // the run that completed most operations
 };
 

@@ -14,7 +14,7 @@ file(GENERATE OUTPUT ${viewer} CONTENT "${text}")
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS viewer.html viewer.css viewer.js ${promises})
 
 lockstep_library(sim_report
-  SOURCES ascii.cc difference.cc page.cc promises.cc story.cc timeline.cc ${viewer}
+  SOURCES ascii.cc difference.cc outcomes.cc page.cc promises.cc story.cc timeline.cc ${viewer}
   HEADERS ascii.h page.h timeline.h viewer.h
   DEPS lockstep_base lockstep_sim
   LIBS absl::strings absl::str_format)

@@ -4,13 +4,24 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "framework/base/marks.h"
+#include "framework/service/service_format.h"
 #include "sim/report/difference.h"
 
 namespace lockstep::sim {
+namespace {
+
+EntryFacts FactsOfEntry(const machine::ApplyContext& entry, uint64_t later_by) {
+  return {entry.index() + later_by, entry.time(), entry.machine_version(),
+          entry.protocol_version()};
+}
+
+}  // namespace
 
 void AnswerModel::AddMachine(std::unique_ptr<machine::StateMachine> machine, size_t stack_bytes) {
   Expect(machines_.emplace_back(std::move(machine), stack_bytes).Load(), "replay",
          [] { return "Load"; });
+  if (options_.is_typed) machines_.front().RecordChanges();
 }
 
 void AnswerModel::AddSettingsCheck(std::unique_ptr<SettingsCheck> check) {
@@ -20,7 +31,8 @@ void AnswerModel::AddSettingsCheck(std::unique_ptr<SettingsCheck> check) {
 
 std::string AnswerModel::Describe(std::string_view command) const {
   if (text().Decodes(command)) return text().Request(command);
-  const std::string words = machines_.front().machine().DescribeCommand(command);
+  std::string words = machines_.front().machine().DescribeCommand(command);
+  if (options_.is_typed) return words;
   return absl::StrCat(words, words.empty() ? "" : " ", ShowBytes(command));
 }
 
@@ -39,8 +51,10 @@ void AnswerModel::OnCall(uint64_t id, const Operation& operation, std::string ca
 
 void AnswerModel::AllowRequest(uint64_t id, const std::string& request) {
   OpenCall& call = calls_.at(id);
-  if (call.requests.insert(request).second && call.operation.is_query)
-    EvaluateRequest(call, request);
+  if (!call.requests.insert(request).second || !call.operation.is_query) return;
+  EvaluateRequest(call, request);
+  if (listener_ != nullptr && is_running())
+    listener_->BeforeRequest(options_.slot, request, /*is_query=*/true, next_entry_);
 }
 
 void AnswerModel::OnReturn(uint64_t id, const absl::StatusOr<std::string>& answer) {
@@ -56,29 +70,19 @@ void AnswerModel::OnReturn(uint64_t id, const absl::StatusOr<std::string>& answe
 
 void AnswerModel::OnApplied(std::string_view command, std::string_view result,
                             const machine::ApplyContext& entry) {
+  if (!is_running() || entry.index() <= index_) return;
   // Only an old program that does not declare its commands gets one that is too new.
-  if (!is_running() || entry.index() <= index_ || IsTooNew(command)) return;
+  if (IsTooNew(command)) return marks::Reach({"exemption.undeclared_command"});
+  if (listener_ != nullptr)
+    listener_->BeforeRequest(options_.slot, std::string(command), /*is_query=*/false,
+                             FactsOfEntry(entry, 0));
   index_ = entry.index();
   time_ = entry.time();
-  const auto cause = [&] { return absl::StrCat("index ", index_, " (", Describe(command), ")"); };
-  for (ReplayedMachine& replayed : machines_) {
-    const bool is_newest = &replayed == &machines_.front();
-    auto outcome = replayed.Apply(command, entry);
-    if (!outcome.ok()) return Expect(outcome.status(), "replay", cause);
-    if (outcome->result != result) {
-      const char* const by = machines_.size() == 1 ? ""
-                             : is_newest           ? " by the new version"
-                                                   : " by the old version";
-      return Report("replay",
-                    absl::StrCat("a replica and a sequential replay of the log disagree: ", cause(),
-                                 " returned ", text().Result(command, result), ", and ",
-                                 text().Result(command, outcome->result), " in the replay", by));
-    }
-    if (!is_newest) continue;
-    if (settings_ != nullptr) Expect(settings_->Apply(command, entry, *outcome), "settings", cause);
-    outcome->changes.clear();
-    Count(command, *std::move(outcome));
-  }
+  next_entry_ = FactsOfEntry(entry, 1);
+  const auto step = [&] { return absl::StrCat("index ", index_, " (", Describe(command), ")"); };
+  const std::optional<ReplayedMachine::Outcome> outcome = Replay(command, result, entry, step);
+  if (!outcome) return;
+  const auto cause = [&] { return step() + text().Effects(command, *outcome, time_, machine()); };
   if (options_.is_typed) notifications_.OnCommand(command, result, entry.time());
   if (!IsWaitingResult(result)) {
     for (const auto& check : script_.parts().on_command) {
@@ -86,11 +90,76 @@ void AnswerModel::OnApplied(std::string_view command, std::string_view result,
     }
   }
   OnNewState(cause);
+  CheckHandlers(cause);
+  if (listener_ != nullptr) listener_->AfterCommand(options_.slot, command, *outcome);
+}
+
+std::optional<ReplayedMachine::Outcome> AnswerModel::Replay(std::string_view command,
+                                                            std::string_view result,
+                                                            const machine::ApplyContext& entry,
+                                                            Cause cause) {
+  std::optional<ReplayedMachine::Outcome> newest;
+  for (ReplayedMachine& replayed : machines_) {
+    auto outcome = replayed.Apply(command, entry);
+    Expect(outcome.status(), "replay", cause);
+    if (!outcome.ok()) return std::nullopt;
+    if (outcome->result != result) {
+      const char* const by = machines_.size() == 1 ? ""
+                             : newest              ? " by the old version"
+                                                   : " by the new version";
+      Report("replay", absl::StrCat("a replica and a sequential replay of the log disagree: ",
+                                    cause(), " returned ", text().Result(command, result), ", and ",
+                                    text().Result(command, outcome->result), " in the replay", by));
+      return std::nullopt;
+    }
+    if (newest) continue;
+    if (settings_ != nullptr) Expect(settings_->Apply(command, entry, *outcome), "settings", cause);
+    Count(command, {outcome->result, outcome->answer});
+    newest = *std::move(outcome);
+  }
+  return newest;
+}
+
+// Only a leader logs a handler's mistake, and it may crash first.
+void AnswerModel::CheckHandlers(Cause cause) {
+  if (!options_.is_typed || script_.parts().allows_failed_handlers) return;
+  const std::string mistake =
+      machine().Query(internal::EncodeRequest(service::kFailureQuery, "")).value_or("");
+  if (!mistake.empty()) Expect(absl::InternalError(mistake), "exception", cause);
+}
+
+void AnswerModel::OnTimerFailed(std::string_view error) {
+  Report("exception", text().WithTypedKeys(std::string(error), machine()));
+}
+
+void AnswerModel::OnHandlerFailed(std::string_view error) {
+  if (is_closed_) return marks::Reach({"exemption.failed_handler_after_recovery"});
+  if (script_.parts().allows_failed_handlers) return marks::Reach({"exemption.failed_handler"});
+  Report("exception", text().WithTypedKeys(std::string(error), machine()));
+}
+
+void AnswerModel::AllowStaleReads() {
+  allows_stale_reads_ = true;
+  if (options_.is_typed) past_states_.push_back(machine().Snapshot());
+}
+
+std::set<std::string> AnswerModel::PastAnswers(const std::string& query) {
+  std::set<std::string> answers;
+  for (const auto& state : past_states_) {
+    for (ReplayedMachine& replayed : machines_) {
+      if (auto answer = replayed.Query(query, *state); answer.ok())
+        answers.insert(*std::move(answer));
+    }
+  }
+  return answers;
 }
 
 void AnswerModel::OnMigrated(uint32_t version, const machine::ApplyContext& entry) {
   if (!is_running() || version <= version_) return;
   version_ = version;
+  next_entry_ = FactsOfEntry(entry, 1);
+  next_entry_.version = version;
+  was_upgraded_ = has_commands();
   if (machines_.back().machine().HighestMachineVersion() < version) machines_.pop_back();
   const auto cause = [&] { return absl::StrCat("the migration to version ", version); };
   for (ReplayedMachine& replayed : machines_) {
@@ -100,12 +169,16 @@ void AnswerModel::OnMigrated(uint32_t version, const machine::ApplyContext& entr
   notifications_.Forget();
   states_ = 0;
   OnNewState(cause);
+  if (listener_ != nullptr) listener_->AfterMigration(version);
 }
 
 void AnswerModel::Count(std::string_view command, ReplayedMachine::Outcome outcome) {
   const auto known =
       commands_.find(options_.is_typed ? internal::WithoutPrincipal(command) : command);
-  if (known == commands_.end()) return;  // it came through an API of the service's own
+  // It came through an API of the service's own.
+  if (known == commands_.end())
+    return marks::Sometimes(!options_.is_typed || text().Decodes(command),
+                            {"exemption.foreign_command"});
   Tally& tally = known->second;
   // A call that waits for an event runs several times without effect.
   if (!IsWaitingResult(outcome.result) && ++tally.executed > tally.sent) {
@@ -117,6 +190,7 @@ void AnswerModel::Count(std::string_view command, ReplayedMachine::Outcome outco
 }
 
 void AnswerModel::OnNewState(Cause cause) {
+  if (!past_states_.empty()) past_states_.push_back(machine().Snapshot());
   if (states_++ % options_.commands_per_invariant_check == 0)
     Expect(machines_.front().CheckInvariants(), "state invariants", cause);
   Expect(notifications_.Check(machines_.front()), "notify", cause);
@@ -150,17 +224,39 @@ void AnswerModel::EvaluateRequest(OpenCall& query, const std::string& request) {
 
 // Calls are matched in the order in which they return, so giving each the earliest execution that
 // fits finds a matching whenever there is one.
+std::optional<uint64_t> AnswerModel::FindExecution(const OpenCall& call,
+                                                   const std::string& answer) {
+  const auto& executions = commands_[call.operation.bytes].unanswered;
+  for (auto one = executions.upper_bound(call.after_index); one != executions.end(); ++one) {
+    const auto& [request, outcome] = one->second;
+    if (call.requests.contains(request) && (outcome.result == answer || outcome.answer == answer))
+      return one->first;
+  }
+  return std::nullopt;
+}
+
+bool AnswerModel::Fits(uint64_t id, const std::string& answer) {
+  const OpenCall& call = calls_.at(id);
+  return call.operation.is_query ? call.answers.contains(answer)
+                                 : FindExecution(call, answer).has_value();
+}
+
+bool AnswerModel::IsStale(const OpenCall& query, const std::string& answer) {
+  // A plain machine may keep its state in memory, and a migration changes the types of tables.
+  if (!options_.is_typed || was_upgraded_) return true;
+  return std::ranges::any_of(query.requests, [&](const std::string& request) {
+    return PastAnswers(request).contains(answer);
+  });
+}
+
 void AnswerModel::CheckCommandAnswer(const OpenCall& call, const std::string& answer) {
   auto& executions = commands_[call.operation.bytes].unanswered;
   const auto first = executions.upper_bound(call.after_index);
-  const auto match = std::find_if(first, executions.end(), [&](const auto& execution) {
-    const auto& [request, outcome] = execution.second;
-    return call.requests.contains(request) &&
-           (outcome.result == answer || outcome.answer == answer);
-  });
-  if (match != executions.end()) {
-    executions.erase(match);
-  } else if (!call.may_be_refused) {
+  if (const auto index = FindExecution(call, answer)) {
+    executions.erase(*index);
+  } else if (call.may_be_refused && !(options_.is_typed && internal::DecodeResult(answer).ok())) {
+    marks::Reach({"exemption.version_not_agreed"});
+  } else {
     Report("linearizability",
            absl::StrCat(
                Describe(call.operation.bytes), " of ", call.caller, " was answered with ",
@@ -176,7 +272,13 @@ void AnswerModel::CheckCommandAnswer(const OpenCall& call, const std::string& an
 }
 
 void AnswerModel::CheckQueryAnswer(const OpenCall& call, const std::string& answer) {
-  if (allows_stale_reads_ || call.answers.contains(answer)) return;
+  if (listener_ != nullptr && !IsWaitingResult(answer)) {
+    listener_->AfterQuery(options_.slot, call.operation.bytes,
+                          internal::DecodeResult(answer).ok() ? Met::kSuccess : Met::kRefusal);
+  }
+  if (call.answers.contains(answer)) return;
+  if (allows_stale_reads_ && IsStale(call, answer))
+    return marks::Reach({"exemption.stale_service_read"});
   const std::string& request = call.operation.bytes;
   const std::string found = text().Result(request, answer);
   std::string verdict = absl::StrCat("the query ", text().Request(request), " of ", call.caller,
@@ -199,7 +301,9 @@ void AnswerModel::Report(const char* oracle, std::string verdict) {
 }
 
 void AnswerModel::Expect(const absl::Status& status, const char* oracle, Cause cause) {
-  if (!status.ok()) Report(oracle, absl::StrCat(status.message(), "; at ", cause()));
+  if (status.ok()) return;
+  const std::string error = text().WithTypedKeys(std::string(status.message()), machine());
+  Report(oracle, absl::StrCat(error, "; at ", cause()));
 }
 
 }  // namespace lockstep::sim

@@ -9,18 +9,40 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "sim/scenario/call_text.h"
+#include "sim/scenario/handler_events.h"
 #include "sim/scenario/notify_check.h"
 #include "sim/scenario/replayed_machine.h"
 #include "sim/scenario/script.h"
 #include "sim/scenario/settings_check.h"
 
 namespace lockstep::sim {
+
+// What a handler can know of its log entry.
+struct EntryFacts final {
+  uint64_t index = 1;
+  WallTime time{};
+  uint32_t version = machine::kFirstMachineVersion;
+  uint32_t protocol = 0;
+};
+
+// Follows the model of a typed service.
+class ModelListener {
+ public:
+  virtual ~ModelListener() = default;
+  virtual void BeforeRequest(uint32_t slot, const std::string& request, bool is_query,
+                             const EntryFacts& next) = 0;
+  virtual void AfterCommand(uint32_t slot, std::string_view command,
+                            const ReplayedMachine::Outcome& outcome) = 0;
+  virtual void AfterQuery(uint32_t slot, std::string_view request, Met met) = 0;
+  virtual void AfterMigration(uint32_t version) = 0;
+};
 
 // Reports to the script. Nothing here suspends.
 class AnswerModel final {
@@ -52,27 +74,34 @@ class AnswerModel final {
   // A leader's duty proposes the command, which clients may send, too.
   void OnOwnProposal(const std::string& command) { ++commands_[command].sent; }
   // A typed service retries such a timer for ever, and only logs the error.
-  void OnTimerFailed(std::string_view error) { Report("exception", std::string(error)); }
-  void OnHandlerFailed(std::string_view error) {
-    if (!script_.parts().allows_failed_handlers && !is_closed_)
-      Report("exception", std::string(error));
-  }
+  void OnTimerFailed(std::string_view error);
+  void OnHandlerFailed(std::string_view error);
   // Each replica calls these two, also when it replays its log.
   void OnApplied(std::string_view command, std::string_view result,
                  const machine::ApplyContext& entry);
   void OnMigrated(uint32_t version, const machine::ApplyContext& entry);
 
-  // For runs whose clocks drift more than read leases allow.
-  void AllowStaleReads() { allows_stale_reads_ = true; }
+  // For runs whose clocks drift more than read leases allow. A typed service must still answer from
+  // some earlier state.
+  void AllowStaleReads();
+  // The answers in all states since AllowStaleReads.
+  std::set<std::string> PastAnswers(const std::string& query);
+  // Whether OnReturn would accept the answer without an exemption.
+  bool Fits(uint64_t id, const std::string& answer);
+  void set_listener(ModelListener& listener) { listener_ = &listener; }
   // Ignores all later entries: a recovery drill starts another log.
   void Close() { is_closed_ = true; }
   std::string Describe(std::string_view command) const;
   const CallText& text() const { return options_.text; }
   bool is_running() const { return !is_closed_ && !script_.violation(); }
+  bool was_upgraded() const { return was_upgraded_; }
   // Of the newest version.
   ReplayedMachine& machine() { return machines_.front(); }
   // Of the last command.
   WallTime time() const { return time_; }
+  bool has_commands() const { return index_ > 0; }
+  // Of a command that would follow at once.
+  const EntryFacts& next_entry() const { return next_entry_; }
 
  private:
   // Describing a command is slow, and only a failure needs it.
@@ -99,6 +128,12 @@ class AnswerModel final {
 
   bool IsTooNew(std::string_view command) const;
   void Count(std::string_view command, ReplayedMachine::Outcome outcome);
+  // Of the newest version. Nothing after a failure.
+  std::optional<ReplayedMachine::Outcome> Replay(std::string_view command, std::string_view result,
+                                                 const machine::ApplyContext& entry, Cause cause);
+  void CheckHandlers(Cause cause);
+  std::optional<uint64_t> FindExecution(const OpenCall& call, const std::string& answer);
+  bool IsStale(const OpenCall& query, const std::string& answer);
   void OnNewState(Cause cause);
   void Evaluate(OpenCall& query);
   void EvaluateRequest(OpenCall& query, const std::string& request);
@@ -115,11 +150,15 @@ class AnswerModel final {
   std::deque<ReplayedMachine> machines_;  // the newest first
   std::map<std::string, Tally, std::less<>> commands_;
   std::map<uint64_t, OpenCall> calls_;
+  std::vector<std::unique_ptr<machine::StoreView>> past_states_;  // if reads may be stale
+  ModelListener* listener_ = nullptr;
+  EntryFacts next_entry_;
   uint64_t index_ = 0;
   uint64_t states_ = 0;
   WallTime time_;
   uint32_t version_ = machine::kFirstMachineVersion;
   bool allows_stale_reads_ = false;
+  bool was_upgraded_ = false;
   bool is_closed_ = false;
 };
 

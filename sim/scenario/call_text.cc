@@ -9,6 +9,7 @@
 #include "framework/calls/call_format.h"
 #include "framework/service/stored_schema.h"
 #include "framework/service/value_json.h"
+#include "sim/scenario/handler_events.h"
 
 namespace lockstep::sim {
 namespace {
@@ -60,6 +61,41 @@ void CollectScalars(const boost::json::value& value, std::vector<std::string>& t
   }
 }
 
+std::optional<TypeGraph> TypeOfTable(service::Handlers handlers, const std::string& table,
+                                     ReplayedMachine& model) {
+  std::optional<TypeGraph> type;
+  const auto find_stored_type = [&](Fiber& fiber, const machine::StoreView& view) {
+    type = service::StoredTypeOf(service::Rows(fiber, view, machine::Column::kSystem),
+                                 internal::Storage::kTable, table);
+  };
+  limits::Tuner* const tuner = std::exchange(limits::current_tuner, nullptr);
+  model.Read(find_stored_type).IgnoreError();
+  limits::current_tuner = tuner;
+  const auto* const declared = handlers.TypeOf(internal::Storage::kTable, table, UINT32_MAX);
+  if (!type && declared != nullptr) type = TypeGraph::Of(*declared);
+  return type;
+}
+
+// What service::Quoted has written.
+struct Quotation final {
+  size_t at = 0;
+  size_t size = 0;
+  std::string bytes{};
+};
+
+std::optional<Quotation> QuotedAfter(const std::string& text, const std::string& words,
+                                     size_t from = 0) {
+  const size_t found = text.find(words + " '", from);
+  if (found == std::string::npos) return std::nullopt;
+  Quotation quote{found + words.size() + 1};
+  size_t end = quote.at + 1;
+  while (end < text.size() && text[end] != '\'') end += text[end] == '\\' ? 2 : 1;
+  quote.size = end + 1 - quote.at;
+  if (!absl::CUnescape(text.substr(quote.at + 1, quote.size - 2), &quote.bytes))
+    return std::nullopt;
+  return quote;
+}
+
 }  // namespace
 
 std::string ShowBytes(std::string_view bytes) {
@@ -107,19 +143,60 @@ std::vector<std::string> CallText::Keys(std::string_view request) const {
 std::string CallText::Write(std::string_view row_key, const std::optional<std::string>& value,
                             ReplayedMachine& model) const {
   const std::string table = internal::TakeEscaped(row_key).value_or("");
-  std::optional<TypeGraph> type;
-  const auto find_stored_type = [&](Fiber& fiber, const machine::StoreView& view) {
-    type = service::StoredTypeOf(service::Rows(fiber, view, machine::Column::kSystem),
-                                 internal::Storage::kTable, table);
-  };
-  limits::Tuner* const tuner = std::exchange(limits::current_tuner, nullptr);
-  model.Read(find_stored_type).IgnoreError();
-  limits::current_tuner = tuner;
-  const auto* const declared =
-      handlers_.value().TypeOf(internal::Storage::kTable, table, UINT32_MAX);
-  if (!type && declared != nullptr) type = TypeGraph::Of(*declared);
+  const std::optional<TypeGraph> type = TypeOfTable(handlers_.value(), table, model);
   return absl::StrCat(table, " ", ShownJson(type, ShownPart::kKey, row_key),
                       value ? " = " + ShownJson(type, ShownPart::kValue, *value) : " is deleted");
+}
+
+std::string CallText::Argument(service::Handlers::Kind kind, std::string_view name,
+                               std::string_view bytes) const {
+  const auto* const handler = handlers_.value().Find(kind, name);
+  if (handler == nullptr) return ShowBytes(bytes);
+  return ShownJson(TypeGraph::Of(handler->type),
+                   kind == service::Handlers::Kind::kTimer ? ShownPart::kKey : ShownPart::kValue,
+                   bytes);
+}
+
+std::string CallText::Effects(std::string_view command, const ReplayedMachine::Outcome& outcome,
+                              WallTime time, ReplayedMachine& model) const {
+  using Kind = service::Handlers::Kind;
+  constexpr size_t kShownMax = 3;
+  if (!handlers_) return "";
+  std::string text;
+  size_t runs = 0;
+  for (const HandlerEvent& event : EventsOf(command, outcome, time)) {
+    if (event.kind == Kind::kMethod || event.kind == Kind::kBackfill ||
+        (event.met != Met::kSuccess && event.met != Met::kDrop && event.met != Met::kGivingUp) ||
+        ++runs > kShownMax)
+      continue;
+    const char* verb = event.met == Met::kDrop ? " dropped " : " delivered ";
+    if (event.met == Met::kGivingUp) verb = " has the dead letter ";
+    if (event.kind == Kind::kTimer) verb = " fired for the key ";
+    absl::StrAppend(&text, "; ", service::Quoted(event.name), verb,
+                    Argument(event.kind, event.name, event.argument));
+  }
+  size_t writes = 0;
+  for (const auto& row : outcome.changes) {
+    if (row.column == machine::Column::kPrimary && ++writes <= kShownMax)
+      absl::StrAppend(&text, "; ", Write(row.key, row.after, model));
+  }
+  return runs > kShownMax || writes > kShownMax ? text + "; ..." : text;
+}
+
+std::string CallText::WithTypedKeys(std::string error, ReplayedMachine& model) const {
+  using Kind = service::Handlers::Kind;
+  if (!handlers_) return error;
+  const auto timer = QuotedAfter(error, "the timer");
+  if (const auto key = QuotedAfter(error, "for the key"); key && timer)
+    error.replace(key->at, key->size, Argument(Kind::kTimer, timer->bytes, key->bytes));
+  const auto* const index =
+      handlers_->Find(Kind::kIndex, QuotedAfter(error, "the index").value_or(Quotation()).bytes);
+  const std::string table =
+      index != nullptr ? index->table : QuotedAfter(error, "the table").value_or(Quotation()).bytes;
+  for (auto row = QuotedAfter(error, "the row"); row; row = QuotedAfter(error, "the row", row->at))
+    error.replace(row->at, row->size,
+                  ShownJson(TypeOfTable(*handlers_, table, model), ShownPart::kKey, row->bytes));
+  return error;
 }
 
 }  // namespace lockstep::sim

@@ -33,6 +33,15 @@ class CallText final {
   // `model` knows the types of the tables. REQUIRES: the service is typed.
   std::string Write(std::string_view row_key, const std::optional<std::string>& value,
                     ReplayedMachine& model) const;
+  // `{"id":"7"}`, of an outbox's or inbox's message, or of a timer's key.
+  std::string Argument(service::Handlers::Kind kind, std::string_view name,
+                       std::string_view bytes) const;
+  // Clauses for a verdict, each after "; ": the first handlers that a command ran and rows that it
+  // wrote.
+  std::string Effects(std::string_view command, const ReplayedMachine::Outcome& outcome,
+                      WallTime time, ReplayedMachine& model) const;
+  // The framework's errors are replicated, so they quote a key as bytes. This shows it by its type.
+  std::string WithTypedKeys(std::string error, ReplayedMachine& model) const;
 
  private:
   const service::Handlers::Handler* MethodOf(std::string_view request) const;

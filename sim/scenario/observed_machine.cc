@@ -1,6 +1,7 @@
 #include "sim/scenario/observed_machine.h"
 
 #include <algorithm>
+#include <iterator>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -16,6 +17,7 @@
 #include "framework/service/service_format.h"
 #include "framework/service/timers.h"
 #include "sim/report/story.h"
+#include "sim/scenario/effect_faults.h"
 #include "sim/sim_trace.h"
 #include "sim/world.h"
 
@@ -48,11 +50,13 @@ class ObservedTrace final : public runtime::Trace {
 
 class ObservedLeader final : public machine::LeaderContext {
  public:
-  ObservedLeader(machine::LeaderContext& leader, AnswerModel& model, uint64_t index_shift)
-      : leader_(leader), model_(model), index_shift_(index_shift) {}
+  ObservedLeader(machine::LeaderContext& leader, AnswerModel& model, uint64_t index_shift,
+                 uint32_t slot, EffectFaults* faults)
+      : leader_(leader), model_(model), index_shift_(index_shift), slot_(slot), faults_(faults) {}
 
   absl::StatusOr<std::string> Propose(Fiber& fiber, std::string command,
                                       MonoTime deadline) override {
+    if (faults_ != nullptr) faults_->OnProposal(fiber, slot_, command);
     model_.OnOwnProposal(command);
     return leader_.Propose(fiber, std::move(command), deadline);
   }
@@ -71,6 +75,8 @@ class ObservedLeader final : public machine::LeaderContext {
   machine::LeaderContext& leader_;
   AnswerModel& model_;
   const uint64_t index_shift_;
+  const uint32_t slot_;
+  EffectFaults* const faults_;
   runtime::Environment& own_ = leader_.environment();
   ObservedTrace trace_{own_.trace, model_};
   runtime::Environment environment_{own_.node,    own_.shard,        own_.scheduler, own_.clock,
@@ -141,12 +147,14 @@ class WitnessedEntry final : public machine::ForwardingContext, private machine:
 class ObservedMachine final : public machine::ForwardingMachine {
  public:
   ObservedMachine(std::unique_ptr<machine::StateMachine> machine, ServiceModel& service,
-                  uint32_t slot, WriteWitness witness)
+                  uint32_t slot, WriteWitness witness, EffectFaults* faults)
       : ForwardingMachine(std::move(machine)),
         service_(service),
         model_(service.group(slot)),
         shift_(service.shift(slot)),
-        witness_(std::move(witness)) {}
+        witness_(std::move(witness)),
+        slot_(slot),
+        faults_(faults) {}
 
   absl::StatusOr<std::string> Apply(Fiber& fiber, std::string_view command,
                                     machine::ApplyContext& context) override {
@@ -165,6 +173,14 @@ class ObservedMachine final : public machine::ForwardingMachine {
     }
     return result;
   }
+  absl::StatusOr<std::string> Query(Fiber& fiber, std::string_view request,
+                                    const machine::StoreView& view) override {
+    absl::StatusOr<std::string> answer = ForwardingMachine::Query(fiber, request, view);
+    if (faults_ != nullptr && answer.ok() &&
+        service::SplitRequest(request).method == service::kLettersQuery)
+      faults_->OnLetters(*answer);
+    return answer;
+  }
   absl::Status MigrateToMachineVersion(Fiber& fiber, uint32_t version,
                                        machine::ApplyContext& context) override {
     ShiftedEntry entry(context, shift_);
@@ -177,7 +193,7 @@ class ObservedMachine final : public machine::ForwardingMachine {
   }
 
   void RunLeaderDuty(Fiber& fiber, machine::LeaderContext& leader) override {
-    ObservedLeader observed(leader, model_, shift_.index);
+    ObservedLeader observed(leader, model_, shift_.index, slot_, faults_);
     fiber::Scope helper(fiber.scheduler());
     if (service_.handlers())
       helper.Spawn("simulation.helper", [&](Fiber& own) { Help(own, leader, observed); });
@@ -194,7 +210,8 @@ class ObservedMachine final : public machine::ForwardingMachine {
                                  ? std::string(service::SplitRequest(command).method)
                                  : DescribeCommand(command);
       const std::string text =
-          absl::StrCat(index, " (", by, "): ", model_.text().Write(key, value, model_.machine()));
+          absl::StrCat(index, slot_ > 0 ? absl::StrCat(" of slot ", slot_) : "", " (", by,
+                       "): ", model_.text().Write(key, value, model_.machine()));
       const runtime::TraceField fields[] = {{"entry", std::string_view(text)}};
       const NodeId node(std::strtoull(witness_.address.c_str() + 1, nullptr, 10));
       witness_.world->recorder()->OnTrace(
@@ -223,13 +240,15 @@ class ObservedMachine final : public machine::ForwardingMachine {
     const Script& script = service_.script();
     const bool retries = script.is_healed() && !script.parts().allows_undelivered;
     std::vector<std::string> commands;
-    if (shift_.owed == Duration(0) && !retries) return commands;
+    const bool resolves = faults_ != nullptr && faults_->has_refused();
+    if (shift_.owed == Duration(0) && !retries && !resolves) return commands;
     ASSIGN_OR_RETURN(const auto view, leader.View());
     const service::Rows rows(fiber, *view);
     if (const Duration owed = shift_.owed; owed > Duration(0)) {
       commands.push_back(service::MakeTick(rows, owed, seen_index));
       shift_.skipping_ticks[commands.back()] = owed;
     }
+    if (resolves) std::ranges::move(faults_->Resolve(rows, slot_), std::back_inserter(commands));
     if (!retries) return commands;
     // As an operator would, once the faults have ended.
     for (const machine::Row& row : rows.Scan({.prefix = service::kDeadLetters, .limit = 16})) {
@@ -245,6 +264,8 @@ class ObservedMachine final : public machine::ForwardingMachine {
   AnswerModel& model_;
   ServiceModel::Shift& shift_;
   const WriteWitness witness_;
+  const uint32_t slot_;
+  EffectFaults* const faults_;
   std::optional<ObservedTrace> trace_;
 };
 
@@ -252,9 +273,9 @@ class ObservedMachine final : public machine::ForwardingMachine {
 
 std::unique_ptr<machine::StateMachine> ObserveMachine(
     std::unique_ptr<machine::StateMachine> machine, ServiceModel& model, uint32_t slot,
-    const WriteWitness& witness) {
+    const WriteWitness& witness, EffectFaults* faults) {
   return std::make_unique<ObservedMachine>(model.WithStart(slot, std::move(machine)), model, slot,
-                                           witness);
+                                           witness, faults);
 }
 
 }  // namespace lockstep::sim

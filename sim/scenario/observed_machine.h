@@ -11,16 +11,18 @@
 
 namespace lockstep::sim {
 
+class EffectFaults;
+
 // If the run is recorded, the recorder learns what this node writes to a typed service's tables.
 struct WriteWitness final {
   World* world = nullptr;
   std::string address;  // of the node, such as "n1:2379"
 };
 
-// `model` must outlive the result.
+// `model` and `faults`, which may be null, must outlive the result.
 std::unique_ptr<machine::StateMachine> ObserveMachine(
     std::unique_ptr<machine::StateMachine> machine, ServiceModel& model, uint32_t slot,
-    const WriteWitness& witness);
+    const WriteWitness& witness, EffectFaults* faults);
 
 }  // namespace lockstep::sim
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "framework/service/backfills.h"
 #include "framework/service/channels.h"
 #include "framework/service/outbox.h"
 #include "framework/service/service_format.h"
@@ -70,6 +71,15 @@ bool PendingWork::IsSkipping() {
   return false;
 }
 
+bool PendingWork::IsMigrating() {
+  bool is_migrating = false;
+  for (uint32_t slot = 0; slot <= model_.slots(); ++slot)
+    ReadGroup(slot, [&](const service::Rows& rows) {
+      is_migrating |= service::HasRunningBackfill(rows);
+    });
+  return is_migrating;
+}
+
 void PendingWork::Skip(Duration time) {
   ++world_.marks()[kMarkTimeSkipped.name];
   for (uint32_t slot = 0; slot <= model_.slots(); ++slot) {
@@ -108,7 +118,6 @@ std::optional<std::string> PendingWork::Undelivered(uint32_t slot) {
         found = absl::StrCat("an inbox message does not arrive: from ", service::GroupName(source),
                              " to ", service::GroupName(slot));
     }
-    if (model_.script().parts().allows_undelivered) return;
     for (const char* range :
          {service::kDeadLetters, service::kPausedMessages, service::kQueuedMessages}) {
       for (const machine::Row& row : rows.Scan({.prefix = range, .limit = kExaminedRowsMax})) {
@@ -116,9 +125,15 @@ std::optional<std::string> PendingWork::Undelivered(uint32_t slot) {
         if (found || message.notes.is_of_inbox || message.id < first ||
             message.id > queued_[slot].last_message)
           continue;
-        found = absl::StrCat("an outbox does not deliver: a message of ",
-                             service::Quoted(message.outbox), " has failed ", message.failures,
-                             " times (", message.notes.error,
+        if (model_.script().parts().allows_undelivered) {
+          ++world_.marks()["exemption.undelivered_message"];
+          return;
+        }
+        found = absl::StrCat("an outbox does not deliver: the message ",
+                             model_.group(slot).text().Argument(service::Handlers::Kind::kOutbox,
+                                                                message.outbox, message.bytes),
+                             " of ", service::Quoted(message.outbox), " has failed ",
+                             message.failures, " times (", message.notes.error,
                              "). Add its receiver with Scenario::AddHttpHost, or call "
                              "Scenario::AllowUndeliveredMessages");
       }
@@ -140,7 +155,7 @@ std::optional<checkers::Violation> PendingWork::Pending() {
     if (auto problem = Undelivered(slot))
       return {{"delivery", *std::move(problem), service::GroupName(slot)}};
   }
-  if (world_.now() < waits_until_) return waits;
+  if (world_.now() < waits_until_ || (world_.now() < last_wait_ && IsMigrating())) return waits;
   if (final_skips_ == kFinalSkips || world_.now() >= last_wait_) return std::nullopt;
   const std::optional<Duration> far = ReadTimers().latest_far;
   if (!far) return std::nullopt;

@@ -47,6 +47,7 @@ class PendingWork final {
   void NoteQueued();
   std::optional<std::string> Undelivered(uint32_t slot);
   bool IsSkipping();
+  bool IsMigrating();
   void Skip(Duration time);
 
   ServiceModel& model_;

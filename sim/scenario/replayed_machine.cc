@@ -73,9 +73,14 @@ absl::Status ReplayedMachine::Migrate(uint32_t version, const machine::ApplyCont
 }
 
 absl::StatusOr<std::string> ReplayedMachine::Query(std::string_view request) {
+  return Query(request, *Snapshot());
+}
+
+absl::StatusOr<std::string> ReplayedMachine::Query(std::string_view request,
+                                                   const machine::StoreView& view) {
   absl::StatusOr<std::string> answer;
   RETURN_IF_ERROR(RunToEnd([&](Fiber& fiber) {
-    answer = machine_->Query(fiber, request, *rows_->Snapshot());
+    answer = machine_->Query(fiber, request, view);
     return answer.status();
   }));
   return answer;

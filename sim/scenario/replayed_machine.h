@@ -32,6 +32,11 @@ class ReplayedMachine final {
   absl::StatusOr<Outcome> Apply(std::string_view command, const machine::ApplyContext& entry);
   absl::Status Migrate(uint32_t version, const machine::ApplyContext& entry);
   absl::StatusOr<std::string> Query(std::string_view request);
+  // For a machine that keeps no rows in memory, `view` may be an earlier Snapshot.
+  absl::StatusOr<std::string> Query(std::string_view request, const machine::StoreView& view);
+  std::unique_ptr<machine::StoreView> Snapshot() { return rows_->Snapshot(); }
+  // A copy of the state to write to. Destroy it before the next Apply, Migrate or Scratch.
+  std::unique_ptr<machine::StoreTransaction> Scratch() { return rows_->Begin(); }
   absl::Status CheckInvariants();
   absl::Status Read(absl::FunctionRef<void(Fiber&, const machine::StoreView&)> read);
   // Keeps the state. Call Load next.

@@ -14,6 +14,7 @@
 #include "sim/cluster/run_hooks.h"
 #include "sim/node_clock.h"
 #include "sim/scenario/extra_hosts.h"
+#include "sim/scenario/handler_drill.h"
 #include "sim/scenario/observed_machine.h"
 #include "sim/scenario/pending_work.h"
 #include "sim/scenario/protocol_run.h"
@@ -44,6 +45,7 @@ constexpr uint64_t kCallsToJudgeTokens = 50;
 constexpr uint64_t kRefusalsOfOneToken = 20;
 constexpr uint64_t kLostAnswersPpm = 250'000;
 constexpr uint64_t kSharedDrawsMax = 6;
+constexpr uint64_t kCommandsPerRepeat = 10;
 
 bool BlamesCall(const absl::Status& status) {
   return absl::IsInternal(status) || absl::IsInvalidArgument(status) ||
@@ -63,6 +65,7 @@ class ScenarioWorkload final : public Workload, private RunHooks {
       return world_.draws().Chance("mock.answer_lost", 0, has_faults ? kLostAnswersPpm : 0);
     });
     script_.set_peeker(std::bind_front(&ServiceModel::Peek, &*model_));
+    if (plan_.drills_handlers && model_->handlers()) drill_.emplace(world, *model_);
     if (script_.parts().actions.empty() && model_->handlers())
       generator_.emplace(*model_->handlers());
   }
@@ -79,7 +82,7 @@ class ScenarioWorkload final : public Workload, private RunHooks {
     (is_old ? plan_.old_service : plan_.service)->Configure(options);
     const WriteWitness witness{&world_, options.client_listen.front()};
     options.make_machine = [this, witness, make = options.make_machine] {
-      return ObserveMachine(make(), *model_, 0, witness);
+      return ObserveMachine(make(), *model_, 0, witness, faults());
     };
     if (!HostsGroups()) return;
     // So that clients find the leaders of the slots.
@@ -90,8 +93,9 @@ class ScenarioWorkload final : public Workload, private RunHooks {
                                   runtime::Environment& environment) {
       absl::StatusOr<replica::HostedService> hosted = describe(group, environment);
       if (hosted.ok())
-        hosted->machine = ObserveMachine(std::move(hosted->machine), *model_,
-                                         service::SlotSpec::Of(group).value().slot, witness);
+        hosted->machine =
+            ObserveMachine(std::move(hosted->machine), *model_,
+                           service::SlotSpec::Of(group).value().slot, witness, faults());
       return hosted;
     };
   }
@@ -105,6 +109,7 @@ class ScenarioWorkload final : public Workload, private RunHooks {
   std::optional<checkers::Violation> Check() override {
     script_.CheckAlways();
     if (model_) model_->Close();
+    if (drill_ && drill_->violation()) script_.Report(*drill_->violation());
     // A shrunk run may have only the calls that are meant to be refused.
     if (completed_ == 0 && invoked_ >= kCallsToJudgeTokens && !is_refused_.empty() &&
         std::ranges::all_of(is_refused_, [](const auto& one) { return one.second; })) {
@@ -132,9 +137,11 @@ class ScenarioWorkload final : public Workload, private RunHooks {
  private:
   class ClientTurn;
 
+  EffectFaults* faults() { return drill_ ? &drill_->faults() : nullptr; }
   void Start(Cluster& cluster, const RunOptions& options) override {
     cluster.oracle().ExpectEqualWrites();
     hosts_.emplace(world_, cluster, script_);
+    if (drill_) drill_->faults().Plan(options.profile);
     if (model_->handlers()) work_.emplace(*model_, world_, options);
     if (plan_.old_service != nullptr) upgrade_.emplace(world_, cluster, options.horizon);
   }
@@ -176,6 +183,7 @@ class ScenarioWorkload final : public Workload, private RunHooks {
   std::optional<ServiceModel> model_;                   // of the service, if there is one
   std::optional<PendingWork> work_;                     // of a typed service
   std::optional<service::RequestGenerator> generator_;  // for a typed service without actions
+  std::optional<HandlerDrill> drill_;
   std::optional<ExtraHosts> hosts_;
   std::optional<ServiceUpgrade> upgrade_;
   std::optional<Stage> stage_;
@@ -309,6 +317,13 @@ class ScenarioWorkload::ClientTurn final : public Turn {
         run_.generator_->Generate([this](uint64_t bound) { return Below(bound); });
     if (const auto result = Send(operation); result.ok())
       run_.generator_->Learn(operation.bytes, *result);
+    // As a user who clicks twice.
+    if (!run_.drill_ || operation.is_query || Below(kCommandsPerRepeat) > 0 ||
+        !Send(operation).ok())
+      return;
+    run_.drill_->tally().Count({OutcomeTally::Kind::kMethod,
+                                std::string(service::SplitRequest(operation.bytes).method),
+                                Met::kRepeat});
   }
 
   // Clients begin at different nodes, so that followers get calls, too.

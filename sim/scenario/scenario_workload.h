@@ -32,6 +32,8 @@ struct ScenarioPlan final {
   std::function<bool(const std::string& token)> may_repeat{};
   // The framework may refuse a call only for its caller, its version, overload or a fault.
   bool judges_refusals = false;
+  // Whether a typed service gets a HandlerDrill.
+  bool drills_handlers = false;
 };
 
 std::unique_ptr<Workload> MakeScenarioWorkload(World& world, const ScenarioPlan& plan);

@@ -69,6 +69,8 @@ void Script::AddHttpHost(const std::string& address, HttpProgram handler) {
   const auto lossy = [this, handler = std::move(handler),
                       seen = std::make_shared<std::set<std::string>>()](
                          Fiber& fiber, const edge::HttpRequest& request) {
+    if (auto refusal = interceptor_ ? interceptor_(request) : std::nullopt)
+      return *std::move(refusal);
     edge::HttpResponse answer = handler(fiber, request);
     const auto key = request.headers.Find("Idempotency-Key");
     if (key && answer.status / 100 == 2 && seen->emplace(*key).second && loses_answer_ &&

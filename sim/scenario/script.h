@@ -32,7 +32,9 @@ class Script final : public Scenario {
     std::vector<Check> eventually;
     bool allows_failed_handlers = false;
     bool allows_undelivered = false;
+    bool allows_drops = false;
   };
+  using Interceptor = std::function<std::optional<edge::HttpResponse>(const edge::HttpRequest&)>;
   using Peeker = std::function<absl::StatusOr<std::string>(std::string_view query,
                                                            std::string_view principal)>;
 
@@ -54,6 +56,7 @@ class Script final : public Scenario {
   void Eventually(Check check) override { Edit().eventually.push_back(std::move(check)); }
   void AllowFailedHandlers() override { Edit().allows_failed_handlers = true; }
   void AllowUndeliveredMessages() override { Edit().allows_undelivered = true; }
+  void AllowDroppedMessages() override { Edit().allows_drops = true; }
   void Fail(std::string message) override { Report({"scenario", std::move(message), "test"}); }
   bool is_healed() const override { return is_healed_; }
 
@@ -71,6 +74,8 @@ class Script final : public Scenario {
   const std::optional<checkers::Violation>& violation() const { return violation_; }
   // Decides whether the caller of a mock gets a 504 in place of the answer.
   void set_answer_loss(std::function<bool()> loses) { loses_answer_ = std::move(loses); }
+  // May answer a request before its mock sees it.
+  void set_interceptor(Interceptor interceptor) { interceptor_ = std::move(interceptor); }
 
  private:
   void Keep(std::shared_ptr<void> state) override { states_.push_back(std::move(state)); }
@@ -88,6 +93,7 @@ class Script final : public Scenario {
   std::vector<std::shared_ptr<void>> states_;
   Parts parts_;
   Peeker peeker_;
+  Interceptor interceptor_;
   Client::Options client_options_{.timeout = Seconds(3)};
   std::optional<checkers::Violation> violation_;
   bool is_set_up_ = false;

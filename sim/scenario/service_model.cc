@@ -3,12 +3,31 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
+#include "framework/base/marks.h"
 #include "framework/service/rows.h"
 #include "framework/service/service_format.h"
 #include "framework/service/typed_machine.h"
 #include "sim/scenario/starting_state.h"
 
 namespace lockstep::sim {
+namespace {
+
+// `identification` answers a kAuthenticateQuery.
+std::optional<std::string> AsIdentified(const std::string& identification,
+                                        const std::string& request) {
+  const auto found = service::Decoded<service::Identification>(identification);
+  if (!found.result) return request;
+  const auto principal = internal::DecodeResult(*found.result);
+  if (!principal.ok()) return std::nullopt;
+  return service::WithPrincipal(*principal, request);
+}
+
+std::vector<std::string> MessagesIn(const std::string& result) {
+  return Request<std::vector<std::string>>::Decode(result).value_or(std::vector<std::string>());
+}
+
+}  // namespace
 
 std::optional<service::Handlers> TypedHandlersOf(const NodeService& service) {
   const auto* const typed = dynamic_cast<const Service*>(&service);
@@ -98,12 +117,7 @@ void ServiceModel::OnCall(uint64_t id, const Operation& operation, std::string c
 std::optional<std::string> ServiceModel::AsCallerOf(const OpenCall& call,
                                                     const std::string& request) {
   if (call.authentication.empty()) return request;
-  const auto found = service::Decoded<service::Identification>(
-      groups_.front().machine().Query(call.authentication).value_or(""));
-  if (!found.result) return request;
-  const auto principal = internal::DecodeResult(*found.result);
-  if (!principal.ok()) return std::nullopt;
-  return service::WithPrincipal(*principal, request);
+  return AsIdentified(groups_.front().machine().Query(call.authentication).value_or(""), request);
 }
 
 void ServiceModel::Authenticate(uint64_t id, const OpenCall& call) {
@@ -117,28 +131,62 @@ void ServiceModel::CheckCursor(const OpenCall& call, const std::string& answer) 
   const service::CallParts parts = service::SplitRequest(call.request);
   const auto* const handler = handlers_->Find(service::Handlers::Kind::kMethod, parts.method);
   if (handler == nullptr || !handler->resume) return;
-  const auto messages_of = [](const std::string& result) {
-    return Request<std::vector<std::string>>::Decode(result).value_or(std::vector<std::string>());
-  };
-  const std::vector<std::string> sent = messages_of(answer);
+  const std::vector<std::string> sent = MessagesIn(answer);
   if (sent.empty()) return;
-  const auto resumed = AsCallerOf(
-      call, internal::EncodeRequest(parts.method, handler->resume(parts.message, sent.back())));
-  if (!resumed) return;
-  const auto next = groups_[call.slot].machine().Query(*resumed);
-  if (!next.ok() || std::ranges::count(messages_of(*next), sent.back()) == 0) return;
-  script_.Report({"exactly once",
-                  "a stream repeats a message when it resumes: '" + std::string(parts.method) +
-                      "' must set each message's cursor, and return only those after the request's",
-                  "client"});
+  if (listener_ != nullptr) listener_->AfterQuery(call.slot, call.request, Met::kResumption);
+  const auto after = [&](const std::string& message) {
+    return handler->resume(parts.message, message);
+  };
+  const auto report = [&](const char* mistake) {
+    script_.Report(
+        {"exactly once",
+         absl::StrCat("a stream ", mistake, " a message when it resumes: ",
+                      groups_[call.slot].text().Request(call.request),
+                      " must set each message's cursor, and return just those after the request's"),
+         "client"});
+  };
+  if (std::ranges::count(ReadStream(call, after(sent.back())).value_or(std::vector<std::string>()),
+                         sent.back()) > 0)
+    return report("repeats");
+  const auto page = ReadStream(call, parts.message);
+  if (!page || page->size() < 2 || after((*page)[0]) == after((*page)[1])) return;
+  const auto rest = ReadStream(call, after((*page)[0]));
+  if (rest && std::ranges::count(*rest, after((*page)[1]), after) == 0) report("skips");
+}
+
+std::optional<std::vector<std::string>> ServiceModel::ReadStream(const OpenCall& call,
+                                                                 std::string_view message) {
+  const auto request = AsCallerOf(
+      call, internal::EncodeRequest(service::SplitRequest(call.request).method, message));
+  if (!request) return std::nullopt;
+  const auto result = groups_[call.slot].machine().Query(*request);
+  if (!result.ok() || !internal::DecodeResult(*result).ok()) return std::nullopt;
+  return MessagesIn(*result);
+}
+
+bool ServiceModel::AllowPastPrincipals(uint64_t id, const OpenCall& call) {
+  marks::Reach({"exemption.stale_principal"});
+  if (groups_.front().was_upgraded()) return false;
+  for (const std::string& identification : groups_.front().PastAnswers(call.authentication)) {
+    if (const auto request = AsIdentified(identification, call.request))
+      groups_[call.slot].AllowRequest(id, *request);
+  }
+  return true;
 }
 
 void ServiceModel::OnReturn(uint64_t id, const absl::StatusOr<std::string>& answer) {
   const OpenCall call = std::move(calls_.extract(id).mapped());
+  AnswerModel& model = groups_[call.slot];
   if (answer.ok()) CheckCursor(call, *answer);
-  // The node may have read an old principal.
-  const bool is_unjudged = allows_stale_reads_ && !call.authentication.empty();
-  groups_[call.slot].OnReturn(id, is_unjudged ? absl::UnavailableError("") : answer);
+  const bool may_be_stale = allows_stale_reads_ && !call.authentication.empty() && answer.ok() &&
+                            !model.Fits(id, *answer);
+  const bool is_judged = !may_be_stale || AllowPastPrincipals(id, call);
+  model.OnReturn(id, is_judged ? answer : absl::UnavailableError(""));
+}
+
+void ServiceModel::set_listener(ModelListener& listener) {
+  listener_ = &listener;
+  for (AnswerModel& group : groups_) group.set_listener(listener);
 }
 
 void ServiceModel::AllowStaleReads() {

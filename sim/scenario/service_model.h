@@ -58,6 +58,7 @@ class ServiceModel final {
   void OnReturn(uint64_t id, const absl::StatusOr<std::string>& answer);
   void AllowStaleReads();
   void Close();
+  void set_listener(ModelListener& listener);
 
   // As Scenario::Peek.
   absl::StatusOr<std::string> Peek(std::string_view query, std::string_view principal);
@@ -74,7 +75,12 @@ class ServiceModel final {
   void Authenticate(uint64_t id, const OpenCall& call);
   // The request with its caller's principal. Nothing if the service refuses the caller now.
   std::optional<std::string> AsCallerOf(const OpenCall& call, const std::string& request);
-  // Resumes a stream after its last message, as a node would.
+  // The node may have read an old principal. Returns whether the call can be judged.
+  bool AllowPastPrincipals(uint64_t id, const OpenCall& call);
+  // The stream's messages in the current state. Nothing after an error.
+  std::optional<std::vector<std::string>> ReadStream(const OpenCall& call,
+                                                     std::string_view message);
+  // Resumes a stream after its last message, as a node would, and after its first, as a client may.
   void CheckCursor(const OpenCall& call, const std::string& answer);
 
   Script& script_;
@@ -83,6 +89,7 @@ class ServiceModel final {
   std::deque<AnswerModel> groups_;
   std::vector<Shift> shifts_;
   std::map<uint64_t, OpenCall> calls_;
+  ModelListener* listener_ = nullptr;
   uint32_t first_version_ = UINT32_MAX;
   bool allows_stale_reads_ = false;
 };

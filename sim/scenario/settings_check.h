@@ -5,7 +5,9 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -15,7 +17,7 @@
 
 namespace lockstep::sim {
 
-// Applies each command to a second machine while every setting has another value.
+// Applies each command to a second machine while the settings have other values.
 class SettingsCheck final {
  public:
   // The variables of the settings must outlive it.
@@ -29,10 +31,13 @@ class SettingsCheck final {
   void Migrate(uint32_t version, const machine::ApplyContext& entry);
 
  private:
-  void WithOtherValues(absl::FunctionRef<void()> work);
+  void WithOtherValues(uint64_t choice, absl::FunctionRef<void()> work);
 
   const std::vector<Setting> settings_;
-  std::vector<std::function<void()>> swaps_;  // each exchanges a variable with its other value
+  // By setting. Each exchanges the variable with another value.
+  std::vector<std::vector<std::function<void()>>> swaps_;
+  // By command, so that its values stay the same when shrinking removes others.
+  std::map<std::string, uint64_t> uses_;
   ReplayedMachine machine_;
 };
 

@@ -60,6 +60,7 @@ Simulation::operator sim::RunOptions() const {
         std::max(options.fiber_stack_bytes, sim::OptionsOf(*service).fiber_stack_bytes);
   }
   sim::ScenarioPlan plan{service_, old_service_, setups_};
+  plan.drills_handlers = true;
   if (!backup_file_.empty()) {
     plan.start =
         sim::StartingState::Read(backup_file_, key_file_, old_service_ ? *old_service_ : *service_);

@@ -90,7 +90,7 @@ TEST(Reminders, ATimerThatThrowsFailsTheRun) {
   service.Handle(kRemind, Remind);
   service.Handle(kDue, [](Transaction&, uint64_t) { throw std::runtime_error("no bell"); });
   EXPECT_THAT(VerdictOfOneTurn(Simulation(service, [](Turn&) { return kRemind(1); }), ""),
-              testing::ContainsRegex("the timer 'due' failed .*no bell"));
+              testing::ContainsRegex("the timer 'due' failed for the key 1 .*no bell"));
 }
 
 TEST(Reminders, AReportDecodesCallsAndShowsWhatEachNodeWrote) {
