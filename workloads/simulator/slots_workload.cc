@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <optional>
@@ -15,6 +16,8 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
+#include "framework/calls/call_format.h"
+#include "framework/service/service_format.h"
 #include "sim/scenario/scenario_workload.h"
 #include "workloads/simulator/slotted_bank.h"
 
@@ -34,6 +37,11 @@ absl::Status Unless(bool holds, const char* problem) {
   return holds ? absl::OkStatus() : absl::InternalError(problem);
 }
 
+absl::Status OfAccount(const std::string& name, const absl::Status& status) {
+  return status.ok() ? status
+                     : absl::InternalError(absl::StrCat(status.message(), ": \"", name, "\""));
+}
+
 // Shares no code with the service's tables, inboxes or outbox.
 class BankModel final {
  public:
@@ -41,6 +49,9 @@ class BankModel final {
     if (const auto payment = kPay.Parse(command)) {
       books_[payment->from].amounts.emplace(payment->id, -payment->amount);
       books_[payment->to].amounts.emplace(payment->id, payment->amount);
+      books_[payment->from].awaited[""].push_back(payment->id);
+      books_[payment->to].awaited[payment->from].push_back(payment->id);
+      payers_[payment->id] = payment->from;
       last_payment_ = *payment;
     }
     if (const auto payout = kPayOut.Parse(command))
@@ -94,25 +105,23 @@ class BankModel final {
            book.seen.emplace(entry.cursor, entry).first->second == entry;
   }
 
-  absl::Status CheckEnd(Scenario& run) {
-    for (const auto& [name, book] : books_) {
-      ASSIGN_OR_RETURN(const Account account, run.Peek(kAccount(name)));
-      RETURN_IF_ERROR(
-          Unless(account.entries == book.amounts.size(), "an inbox message is lost or doubled"));
-      RETURN_IF_ERROR(
-          Unless(account.answers == book.payouts.size(), "an answer is lost or applied twice"));
-      RETURN_IF_ERROR(Unless(account.overdue == book.payouts.size(),
-                             "a timer with a date in the past has not fired once"));
-      RETURN_IF_ERROR(Unless(account.beats <= book.beats, "a cancelled timer has fired"));
-      std::set<std::pair<uint64_t, int64_t>> stored;
-      for (uint64_t cursor = 0; cursor < account.entries;) {
-        ASSIGN_OR_RETURN(const auto entries, run.Peek(kEntriesAfter({name, cursor})));
-        RETURN_IF_ERROR(Unless(!entries.empty(), "a table has lost a row"));
-        for (const Entry& entry : entries) stored.emplace(entry.id, entry.amount);
-        cursor = entries.back().cursor;
-      }
-      RETURN_IF_ERROR(Unless(stored == book.amounts, "the entries are not those of the payments"));
+  // Call it after OnCommand. Finds what is wrong even while messages are under way.
+  absl::Status CheckStep(Scenario& run, std::string_view command) {
+    const std::string_view method = service::SplitRequest(command).method;
+    const auto payment = kPay.Parse(command);
+    for (auto& [name, book] : books_) {
+      if (!method.starts_with('\0') && !(payment && payment->from == name)) continue;
+      RETURN_IF_ERROR(OfAccount(name, CheckNewEntries(run, name)));
+      if (method != service::kBackfillCommand || book.stored == 0) continue;
+      book.audited %= book.stored;
+      RETURN_IF_ERROR(OfAccount(name, ReadPage(run, name, book.audited).status()));
     }
+    return absl::OkStatus();
+  }
+
+  absl::Status CheckEnd(Scenario& run) {
+    for (const auto& [name, book] : books_)
+      RETURN_IF_ERROR(OfAccount(name, CheckComplete(run, name)));
     return absl::OkStatus();
   }
 
@@ -127,9 +136,62 @@ class BankModel final {
     ptrdiff_t arrived = 0;  // of `payouts`
     uint64_t beats = 0;
     bool is_indexed = false;  // its slot has answered from the index
+    // The payments that have no entry yet, by payer. Those of "" are the account's own.
+    std::map<std::string, std::deque<uint64_t>> awaited;
+    uint64_t stored = 0;   // the cursor of the last entry
+    uint64_t audited = 0;  // a cursor that goes round during the conversion
   };
 
+  // Advances the cursor.
+  absl::StatusOr<std::vector<Entry>> ReadPage(Scenario& run, const std::string& name,
+                                              uint64_t& cursor) {
+    ASSIGN_OR_RETURN(auto entries, run.Peek(kEntriesAfter({name, cursor})));
+    RETURN_IF_ERROR(Unless(!entries.empty(), "a table has lost a row"));
+    for (const Entry& entry : entries) {
+      RETURN_IF_ERROR(Unless(entry.cursor == ++cursor, "a table has lost a row"));
+      RETURN_IF_ERROR(Unless(OnEntry(name, entry), "an entry is not that of its payment"));
+    }
+    return entries;
+  }
+
+  absl::Status CheckNewEntries(Scenario& run, const std::string& name) {
+    Book& book = books_[name];
+    ASSIGN_OR_RETURN(const Account account, run.Peek(kAccount(name)));
+    while (book.stored < account.entries) {
+      ASSIGN_OR_RETURN(const auto entries, ReadPage(run, name, book.stored));
+      for (const Entry& entry : entries) {
+        std::deque<uint64_t>& ids = book.awaited[entry.amount < 0 ? "" : payers_[entry.id]];
+        RETURN_IF_ERROR(
+            Unless(!ids.empty() && ids.front() == entry.id, "an inbox message is lost or doubled"));
+        ids.pop_front();
+      }
+    }
+    RETURN_IF_ERROR(
+        Unless(book.stored == account.entries && book.awaited[""].empty(), "a write is lost"));
+    RETURN_IF_ERROR(Unless(std::cmp_less_equal(account.answers, book.arrived),
+                           "an answer is made up or applied twice"));
+    // A payout leaves only after the answer to the one before it.
+    RETURN_IF_ERROR(
+        Unless(std::cmp_greater_equal(account.answers + 1, book.arrived), "an answer is lost"));
+    RETURN_IF_ERROR(Unless(account.overdue <= book.payouts.size(), "a timer has fired twice"));
+    return Unless(account.beats <= book.beats, "a cancelled timer has fired");
+  }
+
+  absl::Status CheckComplete(Scenario& run, const std::string& name) {
+    RETURN_IF_ERROR(CheckNewEntries(run, name));
+    const Book& book = books_[name];
+    ASSIGN_OR_RETURN(const Account account, run.Peek(kAccount(name)));
+    RETURN_IF_ERROR(Unless(account.entries == book.amounts.size(), "an inbox message is lost"));
+    RETURN_IF_ERROR(Unless(account.answers == book.payouts.size(), "an answer is lost"));
+    RETURN_IF_ERROR(Unless(account.overdue == book.payouts.size(),
+                           "a timer with a date in the past has not fired"));
+    for (uint64_t cursor = 0; cursor < account.entries;)
+      RETURN_IF_ERROR(ReadPage(run, name, cursor).status());
+    return absl::OkStatus();
+  }
+
   std::map<std::string, Book> books_;
+  std::map<uint64_t, std::string> payers_;  // by payment
   std::optional<Payment> last_payment_;
 };
 
@@ -142,7 +204,7 @@ void ReadStream(Scenario& run, BankModel& model, Turn& turn, const std::string& 
                                      .token = "0"});
   const auto take = [&](const Entry& entry) {
     if (entry.cursor != ++cursor || !model.OnEntry(name, entry))
-      run.Fail("a stream has skipped, repeated or changed a message");
+      run.Fail("a stream has skipped, repeated or changed a message: " + name);
     marks::Reach(kMarkStreamRead);
     return cursor < account->entries;
   };
@@ -181,7 +243,8 @@ void SetUpBank(Scenario& run) {
     turn.Send(DrawOperation(model, turn, name)).IgnoreError();
   });
   run.OnCommand([&](std::string_view command, std::string_view result, const auto&) {
-    return model.OnCommand(command, result);
+    RETURN_IF_ERROR(model.OnCommand(command, result));
+    return model.CheckStep(run, command);
   });
   run.OnQuery(std::bind_front(&BankModel::OnQuery, &model));
   run.AddHttpHost("provider:80", [&, calls = 0](Fiber&, const edge::HttpRequest& request) mutable {
