@@ -226,6 +226,7 @@ absl::StatusOr<Bucket> ParseBucket(std::string_view name, std::string_view value
 
 absl::StatusOr<Database> Database::Open(Fiber& fiber, Source& source) {
   ASSIGN_OR_RETURN(Pages pages, Pages::Open(fiber, source));
+  if (pages.meta().root.root == 0) return Damaged("its list of buckets has no page");
   Database database(std::move(pages));
   Cursor cursor(database.pages_, database.meta().root.root, {});
   for (;;) {

@@ -194,6 +194,15 @@ TEST(BboltTest, EachOfTheFirstPagesIsEnough) {
   EXPECT_TRUE(absl::IsInvalidArgument(ReadAll("").status()));
 }
 
+TEST(BboltTest, AMetaPageWithoutARootIsRefused) {
+  std::string bytes = Write(Buckets());
+  auto meta = ReadAt<Meta>(bytes, sizeof(PageHeader));
+  meta.root.root = 0;
+  meta.checksum = ChecksumOf(meta);
+  bytes.replace(sizeof(PageHeader), sizeof(meta), BytesOf(meta));
+  EXPECT_TRUE(absl::IsDataLoss(ReadAll(bytes).status()));
+}
+
 TEST(BboltTest, PagesThatAreLinkedIntoACircleComeToAnEnd) {
   Buckets buckets;
   for (int i = 0; i < 1000; ++i) buckets["b"][std::to_string(100'000 + i)] = std::string(100, 'v');
