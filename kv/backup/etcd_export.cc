@@ -169,14 +169,17 @@ absl::StatusOr<uint64_t> EtcdExport::Measure(Fiber& fiber) {
 absl::Status EtcdExport::Write(Fiber& fiber, TakeBytes take) {
   CHECK_GT(layout_.pages, 0u);
   std::string bytes;
+  uint64_t written = 0;
   const auto drain = [&]() -> absl::Status {
     if (bytes.empty()) return absl::OkStatus();
     RETURN_IF_ERROR(take(bytes));
+    written += bytes.size();
     bytes.clear();
     return absl::OkStatus();
   };
   bbolt::Writer writer(&bytes, layout_);
   RETURN_IF_ERROR(WriteBuckets(fiber, writer, drain).status());
+  CHECK_EQ(written + bytes.size(), layout_.bytes());
   return drain();
 }
 

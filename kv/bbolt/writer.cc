@@ -46,6 +46,7 @@ uint64_t PageSink::Begin(uint16_t flags, size_t count, uint64_t bytes) {
 void PageSink::End() {
   if (out_ == nullptr) return;
   CHECK_LE(out_->size(), end_);
+  CHECK_LT(end_ - out_->size(), kPageBytes) << "a page is shorter than announced";
   out_->resize(end_);
 }
 
@@ -100,6 +101,7 @@ void TreeWriter::WriteLeaf() {
     value_at += entry.value_bytes;
   }
   sink_.End();
+  CHECK_EQ(value_at, values_.size());
   std::string first = entries_.empty() ? std::string() : std::move(entries_.front().key);
   entries_.clear();
   values_.clear();
@@ -124,6 +126,7 @@ void TreeWriter::AddChild(size_t level, Child child) {
 // (Levels move when there is a new one: no reference is kept over this.)
 void TreeWriter::WriteBranch(size_t level, Branch branch) {
   const std::vector<Child>& children = branch.children;
+  CHECK_GE(children.size(), 2u);
   const uint64_t id = sink_.Begin(kBranchPage, children.size(), branch.bytes);
   uint64_t position = kElementBytes * children.size();
   for (const Child& child : children) {

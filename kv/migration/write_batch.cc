@@ -3,6 +3,7 @@
 #include <iterator>
 #include <utility>
 
+#include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 #include "kv/proto/rpc.pb.h"
@@ -53,6 +54,8 @@ absl::Status WriteBatch::SendSome(Fiber& fiber) {
     op.mutable_request_put()->set_value(value->bytes);
     op.mutable_request_put()->set_lease(value->lease);
   }
+  CHECK_GT(txn.success_size(), 0);
+  CHECK_EQ(txn.compare_size(), txn.success_size()) << "every write has a guard";
   etcdserverpb::TxnResponse answer;
   const uint64_t retries = target_.retries();
   RETURN_IF_ERROR(target_.Call(fiber, "/etcdserverpb.KV/Txn", txn, answer));

@@ -11,3 +11,4 @@ lockstep_library(service_sim SOURCES service_workload.cc slots_workload.cc slott
 target_link_libraries(lockstep-sim PRIVATE lockstep_log_sim lockstep_operations_sim lockstep_serial_sim lockstep_service_sim)
 target_link_libraries(lockstep-sim PRIVATE lockstep_components_sim)
 target_link_libraries(lockstep-sim PRIVATE lockstep_service_api_sim lockstep_service_machine_sim)
+target_link_libraries(lockstep-sim PRIVATE lockstep_kv_tools_sim)

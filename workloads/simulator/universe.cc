@@ -25,6 +25,7 @@
 #include "sim/report/promises.h"
 #include "sim/small_limits_scope.h"
 #include "workloads/cluster/conformance/conformance.h"
+#include "workloads/cluster/conformance/tools/episodes.h"
 #include "workloads/cluster/keyspaces_sim_workload.h"
 #include "workloads/cluster/mixed/mixed_workload.h"
 #include "workloads/cluster/ranges_sim_workload.h"
@@ -187,6 +188,7 @@ constexpr WorkloadInfo kWorkloads[] = {
     {"kv-api", nullptr, {}, WithSmallLimits<mixed::RunKvApi>},
     {"kv-machine", nullptr, {}, WithSmallLimits<mixed::RunKvMachine>},
     {"kubernetes", mixed::MakePreset<mixed::Preset::kKubernetes>, {}},
+    {"kv-tools", nullptr, {}, WithSmallLimits<mixed::RunKvTools>},
     {"leases", mixed::MakePreset<mixed::Preset::kLeases>, kv::kLeaseMarks},
     {"lifecycle", nullptr, {}, RunDirected<operations::LifecycleRun>},
     {"log", nullptr, {}, WithSmallLimits<RunLogs>},

@@ -14,6 +14,7 @@ finds() {
 }
 
 run kv-machine --double 100
+run kv-tools --double 100
 run kv-api --double 100
 run replication --double 100 --seeds 20
 run service-machine --seeds 3 --double 100

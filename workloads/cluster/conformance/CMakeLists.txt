@@ -5,6 +5,13 @@ lockstep_library(conformance_machine
     lockstep_backups lockstep_bbolt lockstep_kv_api lockstep_kv_backup lockstep_kv_state lockstep_kv_testing
   LIBS absl::strings)
 
+find_package(Boost 1.81 REQUIRED COMPONENTS json)
+lockstep_library(kv_tools_sim
+  SOURCES tools/bolt_builder.cc tools/bolt_episodes.cc tools/cache_episodes.cc tools/episodes.cc tools/etcd_database.cc
+    tools/migration_episodes.cc tools/snapshot_episodes.cc tools/summary_episodes.cc
+  DEPS lockstep_conformance
+  LIBS Boost::json)
+
 lockstep_library(conformance
   SOURCES api_script.cc auth_scenarios.cc http_scenarios.cc lease_scenarios.cc migration_scenarios.cc operator_scenarios.cc
     fairness_scenarios.cc large_read_scenarios.cc quota_scenarios.cc request_scenarios.cc watch_scenarios.cc
