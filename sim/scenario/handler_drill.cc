@@ -49,6 +49,7 @@ void HandlerDrill::AfterMigration(uint32_t version) {
   };
   for (uint32_t slot = 0; slot <= model_.slots(); ++slot)
     CHECK_OK(model_.group(slot).machine().Read(count));
+  what_if_.OnUpgrade();
   faults_.OnUpgrade(rows);
   if (rows > 0 && version == model_.handlers()->version())
     tally_.Count({OutcomeTally::Kind::kHook, OutcomeTally::kMigration});

@@ -54,8 +54,8 @@ constexpr std::array<OtherHistory, 3> kOtherHistories{{
 
 bool WhatIf::IsChosen(std::string_view method, std::string_view request) {
   // The framework's other commands depend on the state in which they were made.
-  if (method.starts_with('\0') && method != service::kOutcomesCommand &&
-      method != service::kReceiveCommand)
+  if (method.starts_with('\0') && method != service::kBackfillCommand &&
+      method != service::kOutcomesCommand && method != service::kReceiveCommand)
     return false;
   uint64_t& trials = trials_[std::string(method)];
   // Invariants usually read all rows, and a backup has many.

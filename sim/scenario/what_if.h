@@ -24,6 +24,8 @@ class WhatIf final {
 
   // The request is about to run in the model, whose next entry is `next`.
   void Before(uint32_t slot, const std::string& request, bool is_query, const EntryFacts& next);
+  // Other handlers apply from now on.
+  void OnUpgrade() { trials_.clear(); }
   // The first one.
   const std::optional<checkers::Violation>& violation() const { return violation_; }
 
