@@ -46,6 +46,12 @@ absl::StatusOr<bool> TargetKeys::Observe(Fiber& fiber, const std::string& key,
   return false;
 }
 
+absl::Status TargetKeys::NoteUnansweredPut(Fiber& fiber, const std::string& key, int64_t lease) {
+  ASSIGN_OR_RETURN(const bool has_expired, leases_.HasExpiredSince(fiber, lease, INT64_MAX));
+  if (has_expired) NoteDeletion(key);
+  return absl::OkStatus();
+}
+
 absl::StatusOr<bool> TargetKeys::MayWrite(Fiber& fiber, const std::string& key, bool is_put) {
   using enum LeaseExpiry::State;
   const auto own = own_.find(DigestOf(key));

@@ -39,6 +39,9 @@ class TargetKeys final {
 
   // A read of the target found this version; null: none. Returns whether the import may change it.
   absl::StatusOr<bool> Observe(Fiber& fiber, const std::string& key, const mvccpb::KeyValue* found);
+  // The key is missing after a put with this lease got no answer. If the lease has expired, that
+  // explains it. Call it before Observe.
+  absl::Status NoteUnansweredPut(Fiber& fiber, const std::string& key, int64_t lease);
   // False for a foreign key, and while the key's lease is orphaned (lease_expiry.h).
   absl::StatusOr<bool> MayWrite(Fiber& fiber, const std::string& key, bool is_put);
   // Whether a put that MayWrite has refused must still wait.

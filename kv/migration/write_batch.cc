@@ -85,6 +85,8 @@ absl::Status WriteBatch::Reconcile(Fiber& fiber, const std::string& key, bool wa
              found->lease() == wanted->lease) {
     NoteWritten(key, found->mod_revision());
   } else {
+    if (was_retried && found == nullptr)
+      RETURN_IF_ERROR(keys_.NoteUnansweredPut(fiber, key, wanted->lease));
     ASSIGN_OR_RETURN(const bool is_own, keys_.Observe(fiber, key, found));
     if (!is_own) writes_.erase(key);
   }

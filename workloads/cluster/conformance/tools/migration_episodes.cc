@@ -97,6 +97,26 @@ class TroubledImports final {
     ExpectCopied(api_);
   }
 
+  // A lease of an earlier import ends between a put and its retry, and takes the key with it.
+  void LoseLeaseAndAnswer(int64_t id) {
+    for (const size_t node : {kCopyTarget, kCopySource}) {
+      api_.node = node;
+      api_.Succeed("Lease/LeaseGrant", LeaseOf(id, 600));
+      api_.Put("attached", "v", node == kCopySource ? id : 0);
+    }
+    to_.answers_to_lose = 1;
+    to_.intercept = [this, id, attempts = 0](std::string_view method) mutable {
+      api_.node = kCopyTarget;
+      if (method.ends_with("/Txn") && ++attempts == 2)
+        api_.Succeed("Lease/LeaseRevoke", Numbers(id));
+      api_.node = kCopySource;
+      return std::nullopt;
+    };
+    api_.ExpectOk(Import([] {}));
+    to_.intercept = nullptr;
+    ExpectCopied(api_);
+  }
+
   void RefuseLongerLease(int64_t id) {
     for (const size_t node : {kCopyTarget, kCopySource}) {
       api_.node = node;
@@ -187,6 +207,7 @@ void MigrationEpisodes(ApiScript& api) {
   TroubledImports imports(api);
   imports.RefuseEmptySource();
   api.Put("lasting");
+  if (api.TakesStep(100, 3) && api.Chance(30)) imports.LoseLeaseAndAnswer(4);
   for (const int64_t id : {1, 2}) api.Succeed("Lease/LeaseGrant", LeaseOf(id, kShortLeaseSeconds));
   fiber::Scope holder(api.environment().scheduler);
   holder.Spawn("tools.holder", [&](Fiber& fiber) {
