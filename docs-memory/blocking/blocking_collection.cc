@@ -72,7 +72,7 @@ absl::StatusOr<std::vector<Document>> BlockingCursor::All() {
 
 absl::StatusOr<std::optional<ChangeEvent>> BlockingWatch::Next(std::chrono::milliseconds wait) {
   RETURN_IF_ERROR(query_.status());
-  const auto deadline = std::chrono::steady_clock::now() + wait;
+  const auto deadline = store_->steady_now() + wait;
   for (;;) {
     const auto next = [&](Fiber& fiber, const ReadStateRef& state) {
       Sequence after = after_;  // a read that fails must not skip a change
@@ -81,8 +81,7 @@ absl::StatusOr<std::optional<ChangeEvent>> BlockingWatch::Next(std::chrono::mill
       return change;
     };
     ASSIGN_OR_RETURN(auto event, OnNewest(*store_, next));
-    const auto left =
-        std::chrono::ceil<std::chrono::milliseconds>(deadline - std::chrono::steady_clock::now());
+    const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - store_->steady_now());
     if (event || left <= left.zero() || !store_->WaitForChange(after_, left)) return event;
   }
 }
@@ -272,9 +271,10 @@ absl::Status BlockingCollection::AwaitIndex(const std::string& index, Sequence s
     if (built == nullptr)
       return Error(ErrorCode::kIndex, "", index, "was dropped while it was built");
     // For a guest, the host builds the graph at the first search. Searches are exact until then.
-    if (built->vector_metric && !store_->is_host()) return absl::OkStatus();
+    if (built->vector_metric && (!store_->is_host() || store_->vectors() == nullptr))
+      return absl::OkStatus();
     if (built->vector_metric)
-      return AwaitGraph(*store_, store_->vectors(), info->id, *built, progress);
+      return AwaitGraph(*store_, *store_->vectors(), info->id, *built, progress);
     if (built->state == IndexState::kReady) return absl::OkStatus();
     if (built->state == IndexState::kFailed)
       return Error(ErrorCode::kUnique, "", index, "documents that are there violate the index");

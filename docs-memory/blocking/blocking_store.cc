@@ -14,6 +14,7 @@
 #include "docs-memory/blocking/library_statics.h"
 #include "docs-memory/blocking/opening.h"
 #include "docs-memory/blocking/row_cache.h"
+#include "docs-memory/blocking/store_core.h"
 #include "docs-memory/blocking/store_directory.h"
 #include "docs-memory/blocking/sync_conflicts.h"
 #include "docs-memory/bson/error.h"
@@ -52,7 +53,7 @@ void NoteWritten() {
 
 }  // namespace
 
-class BlockingStore::Core final : public StateObserver {
+class BlockingStore::Core final : public StoreCore, public StateObserver {
  public:
   explicit Core(BlockingOptions options)
       : options_(std::move(options)), row_cache_(options_.row_cache_bytes) {}
@@ -65,23 +66,9 @@ class BlockingStore::Core final : public StateObserver {
   }
 
   absl::Status Open(const std::string& directory);
-  absl::Status Close();
-  // Runs `call` in a fiber of the store's loop, and waits for it.
-  void OnLoop(absl::FunctionRef<void(Fiber&)> call);
-  template <typename Call>
-  auto OnShared(const Call& call) {
-    std::invoke_result_t<Call, Fiber&, share::SharedStore&> result{};
-    OnLoop([&](Fiber& fiber) { result = call(fiber, *shared_); });
-    return result;
-  }
-  template <typename Request>
-  auto Ask(const Request& request) {
-    return OnShared(
-        [&](Fiber& fiber, share::SharedStore& shared) { return shared.Ask(fiber, request); });
-  }
-  absl::StatusOr<WriteResult> Write(std::vector<Operation> operations,
-                                    std::optional<BatchMode> batch, Durability durability);
-  void Read(absl::FunctionRef<void(Fiber&)> read);
+  absl::Status Close() override;
+  void OnLoop(absl::FunctionRef<void(Fiber&)> call) override;
+  void Read(absl::FunctionRef<void(Fiber&)> read) override;
 
   // The store's own fibers go on with the rows as they are; readers on threads see them through
   // what is kept for all.
@@ -103,32 +90,36 @@ class BlockingStore::Core final : public StateObserver {
     }
     vectors_->OnState(*state);
   }
-  VectorIndexes& vectors() const { return *vectors_; }
-  // Null in a guest.
-  ReadStateRef state() const {
+  VectorIndexes* vectors() const override { return vectors_.get(); }
+  ReadStateRef state() const override {
     const std::lock_guard<std::mutex> lock(mutex_);
     return state_;
   }
-  bool WaitForChange(Sequence sequence, std::chrono::milliseconds wait) {
+  bool WaitForChange(Sequence sequence, std::chrono::milliseconds wait) override {
     std::unique_lock<std::mutex> lock(mutex_);
     changed_.wait_for(lock, wait,
                       [&] { return state_->state.sequence > sequence || waits_ended_; });
     return state_->state.sequence > sequence;
   }
-  void EndWaits() {
+  void EndWaits() override {
     runtime_->shard(ShardId(0)).loop().Post([this] { shared_->GiveUpAfter(kClosingBusyTimeout); });
     const std::lock_guard<std::mutex> lock(mutex_);
     waits_ended_ = true;
     changed_.notify_all();
   }
-  bool waits_ended() const {
+  bool waits_ended() const override {
     const std::lock_guard<std::mutex> lock(mutex_);
     return waits_ended_;
   }
-  runtime::Environment& environment() const { return runtime_->shard(ShardId(0)).environment(); }
-  int64_t now_ms() const { return environment().clock.Wall().ns / 1'000'000; }
+  runtime::Environment& environment() const override {
+    return runtime_->shard(ShardId(0)).environment();
+  }
+  std::chrono::steady_clock::time_point steady_now() const override {
+    return std::chrono::steady_clock::now();
+  }
 
  private:
+  share::SharedStore& shared_store() override { return *shared_; }
   absl::Status OpenStore(Fiber& fiber, runtime::Environment& environment);
   void RunShard(net::ShardRuntime& shard, std::promise<absl::Status>& opened);
 
@@ -223,9 +214,9 @@ void BlockingStore::Core::OnLoop(absl::FunctionRef<void(Fiber&)> call) {
   pending.ended.wait(lock, [&] { return pending.done; });
 }
 
-absl::StatusOr<WriteResult> BlockingStore::Core::Write(std::vector<Operation> operations,
-                                                       std::optional<BatchMode> batch,
-                                                       Durability durability) {
+absl::StatusOr<WriteResult> StoreCore::Write(std::vector<Operation> operations,
+                                             std::optional<BatchMode> batch,
+                                             Durability durability) {
   // The write may have been computed from the empty state that stood in for the real one.
   if (current_attempt != nullptr) RETURN_IF_ERROR(current_attempt->state_failure);
   NoteWritten();
@@ -273,10 +264,14 @@ absl::StatusOr<std::unique_ptr<BlockingStore>> BlockingStore::Open(const std::st
                                                                    const BlockingOptions& options) {
   auto core = std::make_unique<Core>(options);
   RETURN_IF_ERROR(core->Open(directory));
+  return StoreCore::Wrap(std::move(core));
+}
+
+std::unique_ptr<BlockingStore> StoreCore::Wrap(std::unique_ptr<StoreCore> core) {
   return std::unique_ptr<BlockingStore>(new BlockingStore(std::move(core)));
 }
 
-BlockingStore::BlockingStore(std::unique_ptr<Core> core) : core_(std::move(core)) {}
+BlockingStore::BlockingStore(std::unique_ptr<StoreCore> core) : core_(std::move(core)) {}
 BlockingStore::~BlockingStore() = default;
 
 absl::StatusOr<WriteResult> BlockingStore::Write(Operation operation) {
@@ -371,8 +366,12 @@ absl::StatusOr<SyncReport> BlockingStore::SyncProgress() const {
   return WithConflicts(*this, core_->Ask(share::GetSyncReport()));
 }
 
-VectorIndexes& BlockingStore::vectors() const { return core_->vectors(); }
+VectorIndexes* BlockingStore::vectors() const { return core_->vectors(); }
 int64_t BlockingStore::now_ms() const { return core_->now_ms(); }
+std::chrono::steady_clock::time_point BlockingStore::steady_now() const {
+  return core_->steady_now();
+}
+
 void BlockingStore::Read(absl::FunctionRef<void(Fiber&)> read) const { core_->Read(read); }
 bool BlockingStore::WaitForChange(Sequence sequence, std::chrono::milliseconds wait) const {
   using std::chrono::milliseconds;

@@ -26,6 +26,7 @@
 namespace lockstep::docs {
 
 class BlockingStore;
+class StoreCore;
 class VectorIndexes;
 
 // Walks over what a find returned, as of one instant. For one thread at a time; goes before its
@@ -196,6 +197,8 @@ class BlockingStore final {
   // Whether this handle has the files open. Once true, it stays true.
   bool is_host() const;
   int64_t now_ms() const;
+  // The clock of timeouts.
+  std::chrono::steady_clock::time_point steady_now() const;
   // Runs `read` in a fiber on the calling thread.
   void Read(absl::FunctionRef<void(Fiber&)> read) const;
   // Until readers may see more than `sequence`, or so long; false then.
@@ -224,11 +227,12 @@ class BlockingStore final {
 
  private:
   friend class BlockingCollection;
-  VectorIndexes& vectors() const;  // REQUIRES: is_host()
+  friend class StoreCore;
+  VectorIndexes* vectors() const;  // REQUIRES: is_host()
 
   class Core;
-  explicit BlockingStore(std::unique_ptr<Core> core);
-  std::unique_ptr<Core> core_;
+  explicit BlockingStore(std::unique_ptr<StoreCore> core);
+  std::unique_ptr<StoreCore> core_;
 };
 
 }  // namespace lockstep::docs

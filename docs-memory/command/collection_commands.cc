@@ -7,6 +7,7 @@
 #include "docs-memory/bson/error.h"
 #include "docs-memory/command/handlers.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::docs {
 namespace {
@@ -21,11 +22,11 @@ absl::StatusOr<bool> CollectionExists(BlockingStore& store, const CollectionInfo
 
 // One delete of all documents would hold them in memory, and keep other writers waiting.
 absl::Status DeleteInChunks(BlockingCollection& collection) {
-  constexpr size_t kChunkDocuments = 1000;
+  constexpr limits::Tunable<size_t> kChunkDocuments{"command.drop_chunk", 1000, 1, 4};
   ASSIGN_OR_RETURN(BlockingCursor cursor, collection.Find({}));
   for (bool has_more = true; has_more;) {
     std::vector<Value> ids;
-    for (size_t bytes = 0; ids.size() < kChunkDocuments && bytes < kDocumentBytesHardMax;) {
+    for (size_t bytes = 0; ids.size() < kChunkDocuments() && bytes < kDocumentBytesHardMax;) {
       ASSIGN_OR_RETURN(const auto found, cursor.Next());
       has_more = found.has_value();
       if (!has_more) break;

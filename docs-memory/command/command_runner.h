@@ -39,7 +39,7 @@ absl::StatusOr<OpenRequest> ParseOpenRequest(const Document& options);
 class CommandRunner final {
  public:
   CommandRunner(BlockingStore& store, const CommandOptions& options)
-      : cursors_(options.cursors), context_{store, cursors_, options.durability} {}
+      : cursors_(options.cursors, store), context_{store, cursors_, options.durability} {}
   CommandRunner(const CommandRunner&) = delete;
   CommandRunner& operator=(const CommandRunner&) = delete;
 

@@ -46,7 +46,7 @@ bool CursorTable::Fill(Entry& entry, const BatchSize& size, std::string& array) 
 }
 
 // What was read is a batch, also if a failure comes behind it. `goes_on`: the cursor has more.
-absl::StatusOr<Batch> CursorTable::Read(Entry& entry, const BatchSize& size, bool& goes_on) {
+absl::StatusOr<Batch> CursorTable::Read(Entry& entry, const BatchSize& size, bool& goes_on) const {
   goes_on = false;
   RETURN_IF_ERROR(entry.failure);
   Batch batch;
@@ -55,7 +55,7 @@ absl::StatusOr<Batch> CursorTable::Read(Entry& entry, const BatchSize& size, boo
   if (batch.documents.size() == kEmptyArrayBytes) RETURN_IF_ERROR(entry.failure);
   batch.position = entry.position;
   goes_on = !at_end || batch.position;
-  entry.used = Clock::now();
+  entry.used = now_();
   return batch;
 }
 
@@ -98,7 +98,7 @@ absl::StatusOr<Batch> CursorTable::Next(int64_t cursor, const BatchSize& size) {
                    "another call is reading the cursor; each thread needs one of its own");
     }
     entry = std::move(it->second);
-    it->second = {entry.collection, nullptr, Clock::now()};
+    it->second = {entry.collection, nullptr, now_()};
   }
   bool goes_on = false;
   absl::StatusOr<Batch> batch = Read(entry, size, goes_on);
@@ -126,7 +126,7 @@ bool CursorTable::Kill(int64_t cursor, const std::string& collection) {
 
 void CursorTable::EndIdle() {
   std::vector<Entry> ended;  // go without the lock
-  const Clock::time_point now = Clock::now();
+  const Clock::time_point now = now_();
   const std::lock_guard<std::mutex> lock(mutex_);
   if (now < next_look_) return;
   next_look_ = now + limits_.idle_max / 10;

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -43,6 +44,9 @@ struct Batch final {
 class CursorTable final {
  public:
   explicit CursorTable(const CursorLimits& limits) : limits_(limits) {}
+  // Measures idle time on the clock of the store.
+  CursorTable(const CursorLimits& limits, const BlockingStore& store)
+      : limits_(limits), now_([&store] { return store.steady_now(); }) {}
   CursorTable(const CursorTable&) = delete;
   CursorTable& operator=(const CursorTable&) = delete;
 
@@ -73,9 +77,10 @@ class CursorTable final {
   };
 
   static bool Fill(Entry& entry, const BatchSize& size, std::string& array);
-  static absl::StatusOr<Batch> Read(Entry& entry, const BatchSize& size, bool& goes_on);
+  absl::StatusOr<Batch> Read(Entry& entry, const BatchSize& size, bool& goes_on) const;
 
   const CursorLimits limits_;
+  const std::function<Clock::time_point()> now_ = Clock::now;
   mutable std::mutex mutex_;  // guards what follows
   std::map<int64_t, Entry> entries_;
   int64_t next_ = 1;

@@ -7,6 +7,7 @@
 #include "docs-memory/query/computed_value.h"
 #include "docs-memory/query/named_operands.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::docs {
 
@@ -83,12 +84,12 @@ absl::StatusOr<Operation> PipelineOutput::MergeOp(const Document& result) const 
 absl::Status PipelineOutput::Write(CommandContext& context, BlockingCursor& results,
                                    size_t bytes_max) const {
   if (!merges_) return Replace(context, results, bytes_max);
-  constexpr size_t kMergesPerBatch = 1000;
+  constexpr limits::Tunable<size_t> kMergesPerBatch{"command.merge_batch", 1000, 1, 4};
   std::vector<Operation> batch;
   for (size_t bytes = 0;;) {
     ASSIGN_OR_RETURN(const auto result, results.Next());
     if (!batch.empty() &&
-        (!result || batch.size() == kMergesPerBatch || bytes > kDocumentBytesHardMax)) {
+        (!result || batch.size() == kMergesPerBatch() || bytes > kDocumentBytesHardMax)) {
       RETURN_IF_ERROR(
           context.store.WriteBatch(std::exchange(batch, {}), context.durability).status());
       bytes = 0;

@@ -11,18 +11,21 @@
 #include "docs-memory/command/handlers.h"
 #include "docs-memory/command/pipeline_output.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::docs {
 namespace {
 
 // Of the documents in a reply, which has a little more. One document always fits.
 constexpr size_t kReplyBytesMax = kDocumentBytesHardMax;
-constexpr int64_t kBatchDocuments = 1000;  // if nobody says how many
-constexpr int64_t kWaitMs = 1000;          // for a change, if nobody says how long
+constexpr limits::Tunable<size_t> kBatchBytes{"command.batch_bytes", kReplyBytesMax, 1, 500};
+// If the command has no batchSize.
+constexpr limits::Tunable<int64_t> kBatchDocuments{"command.batch_documents", 1000, 1, 4};
+constexpr int64_t kWaitMs = 1000;  // for a change, if nobody says how long
 constexpr int64_t kWaitMsMax = 600'000;
 
 BatchSize SizeOf(const Fields& fields) {
-  return {fields.Count("batchSize", kBatchDocuments), kReplyBytesMax};
+  return {fields.Count("batchSize", kBatchDocuments()), kBatchBytes()};
 }
 
 absl::StatusOr<FindOptions> FindOptionsOf(const Fields& fields) {
@@ -70,7 +73,7 @@ void AppendCursor(const Batch& batch, const std::string& collection, std::string
 absl::Status OpenCursor(CommandContext& context, const std::string& collection,
                         std::unique_ptr<DocumentSource> source, Writer& reply) {
   ASSIGN_OR_RETURN(const Batch batch, context.cursors.Open(collection, std::move(source),
-                                                           {kBatchDocuments, kReplyBytesMax}));
+                                                           {kBatchDocuments(), kBatchBytes()}));
   AppendCursor(batch, collection, "firstBatch", reply);
   return absl::OkStatus();
 }
@@ -109,7 +112,7 @@ absl::Status RunAggregate(CommandContext& context, const CommandCall& call, Writ
     limits.memory_bytes = static_cast<size_t>(*bytes);
   if (const auto steps = fields.OptionalCount("workStepsMax"))
     limits.work_steps = static_cast<uint64_t>(*steps);
-  limits.seed = static_cast<uint64_t>(std::chrono::steady_clock::now().time_since_epoch().count());
+  limits.seed = static_cast<uint64_t>(context.store.steady_now().time_since_epoch().count());
   std::vector<Document> stages = fields.Documents("pipeline");
   std::optional<PipelineOutput> output;
   if (!stages.empty() && PipelineOutput::IsStage(stages.back())) {

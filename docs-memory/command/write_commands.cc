@@ -9,6 +9,7 @@
 #include "docs-memory/command/failure.h"
 #include "docs-memory/command/handlers.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::docs {
 namespace {
@@ -197,12 +198,13 @@ struct BulkOutcome final {
 // The result of a batch does not say which of its operations upserted, so each upsert ends one.
 absl::Status WriteBulk(BlockingStore& store, std::vector<Operation> operations, BatchMode mode,
                        BulkOutcome& outcome) {
+  constexpr limits::Tunable<size_t> kBulkBatch{"command.bulk_batch", kBatchOperationsMax, 1, 3};
   for (size_t end = 0; end < operations.size();) {
     const size_t first = end;
     std::vector<Operation> batch;
     do {
       batch.push_back(std::move(operations[end++]));
-    } while (end < operations.size() && batch.size() < kBatchOperationsMax &&
+    } while (end < operations.size() && batch.size() < kBulkBatch() &&
              !batch.back().options.upsert);
     ASSIGN_OR_RETURN(WriteResult part,
                      store.WriteBatch(std::move(batch), Durability::kAsync, mode));
