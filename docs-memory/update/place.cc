@@ -32,7 +32,11 @@ absl::Status FindName(const Document& filter, std::string_view part, std::string
     if (!element.name.empty() && element.name[0] == '$' && element.value.is(Type::kArray)) {
       ElementReader branches(element.value);
       Element branch;
-      while (branches.Next(&branch)) RETURN_IF_ERROR(FindName(filter, branch.value.bytes, name));
+      while (branches.Next(&branch)) {
+        // Filter::Parse judges the other values.
+        if (branch.value.is_container())
+          RETURN_IF_ERROR(FindName(filter, branch.value.bytes, name));
+      }
       continue;
     }
     const std::string_view first = element.name.substr(0, element.name.find('.'));

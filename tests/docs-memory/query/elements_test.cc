@@ -139,5 +139,10 @@ TEST(ElementRules, NoStepSeesWhatAnotherDid) {
   EXPECT_EQ(Updated(c), R"({ "a" : [ { "n" : 2 }, { "n" : 2, "m" : 0 } ] })");
 }
 
+TEST(ArrayFilterBranches, MustBeDocuments) {
+  EXPECT_EQ(Updated({R"({"a": [1]})", "{}", R"({"$set": {"a.$[x]": 0}})", {R"({"$or": [1]})"}, ""}),
+            "E_QUERY");
+}
+
 }  // namespace
 }  // namespace lockstep::docs
