@@ -146,7 +146,8 @@ absl::Status JsonParser::Unexpected(std::string_view wanted, std::string_view ad
 
 // The text is JSON, but what it says is no BSON: the first such thing is told when it was all read.
 void JsonParser::Refuse(std::string_view why) {
-  if (!refusal_.ok()) return;
+  // The names of a document that is too large are gone.
+  if (!refusal_.ok() || is_too_large_) return;
   std::string_view field;
   const size_t type_at = frames_.empty() ? 0 : frames_.back().type_at;
   if (type_at != 0) field = out_.c_str() + type_at + 1;

@@ -204,5 +204,11 @@ TEST(ValueFromJson, TakesExactlyOneValue) {
     EXPECT_FALSE(ValueFromJson(json).ok()) << json;
 }
 
+TEST(FromJson, NamesNoFieldOfADocumentThatItHasDropped) {
+  const std::string text = '"' + std::string(kDocumentBytesHardMax, 'x') + '"';
+  const std::string json = R"({"a": )" + text + R"(, "b": [)" + text + ", 1e400]}";
+  EXPECT_EQ(CodeOf(FromJson(json).status()), "E_DOC_TOO_LARGE");
+}
+
 }  // namespace
 }  // namespace lockstep::docs
