@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "docs-memory/bson/error.h"
+#include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
@@ -68,6 +69,9 @@ absl::StatusOr<Batch> CursorTable::Open(const std::string& collection,
   ASSIGN_OR_RETURN(Batch batch, Read(entry, size, goes_on));
   // Nothing has been returned yet, so the command can run again.
   if (Is(entry.failure, ErrorCode::kHostChanged)) return entry.failure;
+  // No later call could report the failure that has cut this batch short.
+  if (size.is_last && std::cmp_less(CountElements({Type::kArray, batch.documents}), size.documents))
+    RETURN_IF_ERROR(entry.failure);
   if (!goes_on || size.is_last) return batch;
   const std::lock_guard<std::mutex> lock(mutex_);
   if (entries_.size() >= limits_.count_max) {
@@ -105,6 +109,7 @@ absl::StatusOr<Batch> CursorTable::Next(int64_t cursor, const BatchSize& size) {
   const std::lock_guard<std::mutex> lock(mutex_);
   const auto it = entries_.find(cursor);
   if (it == entries_.end()) return batch;  // it was killed meanwhile
+  CHECK(it->second.source == nullptr) << "two calls have read one cursor";
   if (goes_on) {
     batch->cursor = cursor;
     it->second = std::move(entry);

@@ -171,5 +171,12 @@ TEST_F(CursorTest, ManyThreadsRunCommandsAtOnce) {
   EXPECT_EQ(*c().Count(), 100u);
 }
 
+TEST_F(CursorTest, ASingleBatchReportsTheFailureThatCutsItShort) {
+  Done(R"({"insert": "d", "documents": [{"_id": 1, "n": 1}, {"_id": 2, "n": 0}]})");
+  const std::string find =
+      R"({"find": "d", "filter": {"$expr": {"$divide": [1, "$n"]}}, "singleBatch": true})";
+  EXPECT_EQ(Refused(find), "E_TYPE $divide");
+}
+
 }  // namespace
 }  // namespace lockstep::docs
