@@ -77,6 +77,7 @@ absl::StatusOr<IndexKeys> KeysOf(const IndexDefinition& index, std::string_view 
     }
     result.keys = std::move(longer);
   }
+  CHECK(result.multikey || result.keys.size() == 1);
   if (all_missing && index.options.sparse) result.keys.clear();
   for (const std::string& key : result.keys) {
     if (key.size() <= kIndexKeyBytesMax) continue;

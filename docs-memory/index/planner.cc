@@ -7,6 +7,8 @@
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/bson/parse.h"
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
@@ -115,8 +117,8 @@ KeyRange RangeOfComponent(const std::string& prefix, const KeyRange& range, bool
   std::string low = range.end;
   Invert(high, 0);
   Invert(low, 0);
-  // Inverted, [a, b) becomes (~b, ~a] with all that ~a begins.
-  return {prefix + low, Behind(prefix + high)};
+  // Inverted, [a, b) becomes (~b, ~a] with all that ~a begins, and nothing that ~b begins.
+  return {Behind(prefix + low), Behind(prefix + high)};
 }
 
 // The ranges of an index, and how much they narrow it down.
@@ -153,6 +155,8 @@ IndexScan ScanOf(const IndexDefinition& index, const Conditions& conditions, siz
   }
   std::sort(scan.ranges.begin(), scan.ranges.end(),
             [](const KeyRange& a, const KeyRange& b) { return a.begin < b.begin; });
+  for (size_t i = 1; i < scan.ranges.size() && base::AreCostlyChecksOn(); ++i)
+    CHECK(scan.ranges[i - 1].end <= scan.ranges[i].begin) << "the ranges of a scan overlap";
   return scan;
 }
 

@@ -109,6 +109,8 @@ TEST(Plans, UseTheIndexOfEqualityAndOrder) {
     EXPECT_EQ(IdsOf(fiber, store, R"({"agent": 1})", options), "298 295 292 289");
     const auto explained = c.Explain(fiber, Json(R"({"agent": 1})"), options);
     EXPECT_EQ(ToText(*FindField(*explained->Find("stats"), "docs_examined")), "4");
+    const auto up_to_zero = c.Explain(fiber, Json(R"({"agent": 0, "at": {"$lte": 0}})"), options);
+    EXPECT_EQ(ToText(*FindField(*up_to_zero->Find("stats"), "docs_examined")), "1");
     options.no_scan = true;
     EXPECT_EQ(IdsOf(fiber, store, R"({"other": 1})", options), "E_NO_INDEX");
   });
