@@ -17,6 +17,8 @@
 #include "docs-memory/query/computed_value.h"
 #include "docs-memory/query/filter.h"
 #include "docs-memory/query/named_operands.h"
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
@@ -154,6 +156,10 @@ class ResultStream final : public DocumentStream {
       ASSIGN_OR_RETURN(results_, RunOverCollection(fiber, *plan_, collection_, run_));
     }
     ASSIGN_OR_RETURN(std::optional<Document> result, results_->Next(fiber));
+    if (!result && base::AreCostlyChecksOn()) {
+      CHECK_EQ(run_.memory_bytes, 0u) << "a finished stage holds memory";
+      CHECK(run_.context.variables.empty());
+    }
     if (!result) return result;
     if (result->bytes().size() > kDocumentBytesHardMax)
       return Error(ErrorCode::kDocTooLarge, "", "",

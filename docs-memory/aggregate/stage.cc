@@ -83,6 +83,7 @@ absl::Status StageChain::Push(Fiber& fiber, Document document) {
 
 Pulled StageChain::Pull(Fiber& fiber, bool is_input_over) {
   while (finished_ < stages_.size()) {
+    CHECK_LE(finished_, current_);
     Stage& stage = *stages_[current_];
     const bool is_over = current_ == finished_ && (current_ > 0 || is_input_over);
     RETURN_IF_ERROR(run_.work().Charge(1));

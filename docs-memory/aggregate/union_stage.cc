@@ -6,6 +6,7 @@
 
 #include "docs-memory/aggregate/stage_parsers.h"
 #include "docs-memory/query/named_operands.h"
+#include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
@@ -21,6 +22,7 @@ class UnionStage final : public Stage {
   UnionStage(const UnionSource& spec, PipelineRun& run) : spec_(spec), run_(run) {}
 
   absl::Status Push(Fiber& /*fiber*/, Document document) override {
+    CHECK(!waiting_ && others_ == nullptr);
     waiting_ = std::move(document);
     return absl::OkStatus();
   }

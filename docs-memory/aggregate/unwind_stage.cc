@@ -7,6 +7,7 @@
 #include "docs-memory/aggregate/field_paths.h"
 #include "docs-memory/aggregate/stage_parsers.h"
 #include "docs-memory/query/named_operands.h"
+#include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
@@ -32,6 +33,7 @@ class UnwindStage final : public Stage {
   UnwindStage(const Unwinding& spec, PipelineRun& run) : spec_(spec), memory_(run, "$unwind") {}
 
   absl::Status Push(Fiber& /*fiber*/, Document document) override {
+    CHECK(!input_) << "the last document is not unwound yet";
     input_ = std::move(document);
     index_ = 0;
     const ValueRef value = NestedField(input_->ref(), spec_.path);

@@ -13,6 +13,7 @@
 #include "docs-memory/query/computed_value.h"
 #include "docs-memory/query/named_operands.h"
 #include "docs-memory/query/shape.h"
+#include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
@@ -108,6 +109,7 @@ class WindowFieldsStage final : public Stage {
     if (begin == fold.begin && end == fold.end) return fold.result;
     if (begin != fold.begin || fold.accumulator == nullptr)
       fold = {begin, begin, output.field->start(), {}};
+    CHECK_LE(fold.end, end) << "a window only moves forward";
     for (; fold.end < end; ++fold.end) {
       ASSIGN_OR_RETURN(const MaybeValue value,
                        output.field->input.Evaluate(RowAt(fold.end).document.view(), run_.context));

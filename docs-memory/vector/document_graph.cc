@@ -5,7 +5,9 @@
 #include <string_view>
 #include <vector>
 
+#include "framework/base/check.h"
 #include "framework/base/checksum.h"
+#include "framework/base/costly_checks.h"
 
 namespace lockstep::docs {
 
@@ -29,6 +31,8 @@ void DocumentGraph::Attach(const std::string& id, Node node, std::string_view en
   Remove(id);
   graph_.Revive(node, encoded);
   ids_by_node_.emplace(node, node_of_id_.emplace(id, node).first->first);
+  CHECK_EQ(ids_by_node_.size(), node_of_id_.size());
+  if (base::AreCostlyChecksOn()) CHECK_LE(nodes() - dead_nodes(), documents());
 }
 
 void DocumentGraph::Remove(const std::string& id) {

@@ -9,6 +9,9 @@
 #include <span>
 #include <utility>
 
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
+
 namespace lockstep::docs {
 namespace {
 
@@ -127,6 +130,10 @@ std::vector<int32_t> FlatTable::ProductsWith(const FlatVector& wanted) const {
 }
 
 std::optional<VectorCandidates> FlatTable::Search(const VectorQuery& query) const {
+  if (base::AreCostlyChecksOn()) {
+    CHECK_EQ(places_.size(), rows_.size());
+    CHECK_EQ(static_cast<size_t>(std::ranges::count_if(rows_, &Row::is_live)), live_);
+  }
   const FlatVector wanted = FlatVector::Of(query.vector);
   if (query.count == 0 || query.count > live_ / kFlatShare || std::isnan(wanted.norm))
     return std::nullopt;
