@@ -23,8 +23,8 @@ constexpr Duration kThrottlingBackoffMax = Seconds(30);
 // Also the interval at which the memories of other processes and of sync are noticed.
 constexpr Duration kEmbeddingRetryMax = Seconds(120);
 
-uint64_t JitterSeed() {
-  return static_cast<uint64_t>(std::chrono::steady_clock::now().time_since_epoch().count());
+uint64_t JitterSeed(const BackgroundThread& thread) {
+  return static_cast<uint64_t>(thread.Now().time_since_epoch().count());
 }
 
 std::string IdAsJson(const Document& memory) { return ToJson({{"_id", *memory.Find("_id")}}); }
@@ -42,16 +42,17 @@ bool RefusesVector(const Document& reply) {
 }  // namespace
 
 Embedder::Embedder(RunCommand run, EmbedTexts embed, const EmbeddingOptions& embedding,
-                   ToolOptions tools, Report report)
+                   ToolOptions tools, Report report, std::unique_ptr<BackgroundThread> thread)
     : run_(std::move(run)),
       embed_(std::move(embed)),
       model_(embedding.model),
       timeout_(embedding.timeout_ms),
       tools_(std::move(tools)),
       report_(std::move(report)),
-      throttling_(kThrottlingBackoffMax, JitterSeed()),
+      thread_(std::move(thread)),
+      throttling_(kThrottlingBackoffMax, JitterSeed(*thread_)),
       batch_size_(kEmbeddingBatch) {
-  if (!tools_.is_read_only) thread_ = std::jthread(std::bind_front(&Embedder::RunBackground, this));
+  if (!tools_.is_read_only) thread_->Start(std::bind_front(&Embedder::RunBackground, this));
 }
 
 Document Embedder::Run(const Document& command) {
@@ -74,16 +75,16 @@ Document Embedder::Run(const Document& command) {
   const std::lock_guard lock(mutex_);
   last_text_.clear();
   has_new_work_ = has_new_work_ || writes;
-  wake_.notify_all();
+  thread_->Wake();
   return WithFields(reply, {{"warning", warning}});
 }
 
 Embedder::Vectors Embedder::Request(const std::vector<std::string>& texts, Duration patience,
                                     const std::stop_token& stop) {
   std::unique_lock lock(mutex_);
-  if (const auto until = throttled_until_; until > std::chrono::steady_clock::now()) {
-    if (until > std::chrono::steady_clock::now() + patience) return throttled_;
-    wake_.wait_until(lock, stop, until, [] { return false; });
+  if (const auto until = throttled_until_; until > thread_->Now()) {
+    if (until > thread_->Now() + patience) return throttled_;
+    thread_->WaitUntil(lock, stop, until, [] { return false; });
   }
   lock.unlock();
   if (stop.stop_requested()) return absl::CancelledError("the server is stopping");
@@ -91,7 +92,7 @@ Embedder::Vectors Embedder::Request(const std::vector<std::string>& texts, Durat
   if (const Duration pause = edge::RetryAfter(vectors.status()); pause > Duration(0)) {
     lock.lock();
     throttled_ = vectors.status();
-    throttled_until_ = std::max(throttled_until_, std::chrono::steady_clock::now() + pause);
+    throttled_until_ = std::max(throttled_until_, thread_->Now() + pause);
   }
   return vectors;
 }
@@ -105,7 +106,8 @@ Embedder::Vectors Embedder::RequestPatiently(const std::vector<std::string>& tex
     batches_until_growth_ = 1;
     NoteProblem(vectors.status());
     std::unique_lock lock(mutex_);
-    wake_.wait_for(lock, stop, throttling_.After(vectors.status()), [] { return false; });
+    thread_->WaitUntil(lock, stop, thread_->Now() + throttling_.After(vectors.status()),
+                       [] { return false; });
     if (throttling_.failures() > 1) return vectors;
   }
 }
@@ -113,7 +115,7 @@ Embedder::Vectors Embedder::RequestPatiently(const std::vector<std::string>& tex
 absl::StatusOr<Value> Embedder::EmbedForCall(const std::string& text) {
   std::unique_lock lock(mutex_);
   if (text == last_text_) return last_vector_;
-  if (std::chrono::steady_clock::now() < paused_until_) return timed_out_;
+  if (thread_->Now() < paused_until_) return timed_out_;
   lock.unlock();
   const Duration patience = std::min<Duration>(kCallPatience, timeout_);
   Vectors vectors = Request({text}, patience, {});
@@ -121,7 +123,7 @@ absl::StatusOr<Value> Embedder::EmbedForCall(const std::string& text) {
   lock.lock();
   if (absl::IsDeadlineExceeded(vectors.status())) {
     timed_out_ = vectors.status();
-    paused_until_ = std::chrono::steady_clock::now() + timeout_;
+    paused_until_ = thread_->Now() + timeout_;
   }
   RETURN_IF_ERROR(vectors.status());
   last_text_ = text;
@@ -152,15 +154,16 @@ Document Embedder::PendingFilter(bool with_other_models) const {
 // different models would rewrite each other's vectors forever.
 void Embedder::RunBackground(const std::stop_token& stop) {
   bool with_other_models = true;
-  for (edge::Backoff backoff(kEmbeddingRetryMax, JitterSeed()); !stop.stop_requested();) {
+  for (edge::Backoff backoff(kEmbeddingRetryMax, JitterSeed(*thread_)); !stop.stop_requested();) {
     const absl::Status status = EmbedPending(with_other_models, stop);
     if (!status.ok() && !stop.stop_requested()) NoteProblem(status);
     if (status.ok()) with_other_models = false;
     const bool is_done = status.ok() && postponed_.empty();
     if (is_done) backoff.Reset();
     std::unique_lock lock(mutex_);
-    wake_.wait_for(lock, stop, is_done ? kEmbeddingRetryMax : backoff.After(status),
-                   [&] { return status.ok() && has_new_work_; });
+    thread_->WaitUntil(lock, stop,
+                       thread_->Now() + (is_done ? kEmbeddingRetryMax : backoff.After(status)),
+                       [&] { return status.ok() && has_new_work_; });
     has_new_work_ = false;
   }
 }

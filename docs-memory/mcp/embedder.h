@@ -3,15 +3,15 @@
 #define LOCKSTEP_DOCS_MEMORY_MCP_EMBEDDER_H_
 
 #include <chrono>
-#include <condition_variable>
 #include <functional>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <span>
 #include <string>
-#include <thread>
 #include <vector>
 
+#include "docs-memory/mcp/background_thread.h"
 #include "docs-memory/mcp/embedding_endpoint.h"
 #include "docs-memory/mcp/tools.h"
 #include "framework/edge/http/retry_policy.h"
@@ -27,7 +27,8 @@ class Embedder final {
   using Report = std::function<void(const std::string& message)>;
 
   Embedder(RunCommand run, EmbedTexts embed, const EmbeddingOptions& embedding, ToolOptions tools,
-           Report report);
+           Report report, std::unique_ptr<BackgroundThread> thread = NewSystemThread());
+  ~Embedder() { thread_->Stop(); }
 
   // A RunCommand.
   Document Run(const Document& command);
@@ -59,14 +60,14 @@ class Embedder final {
   const std::chrono::milliseconds timeout_;
   const ToolOptions tools_;
   const Report report_;
+  const std::unique_ptr<BackgroundThread> thread_;
   // Only the background thread uses the next five.
   edge::Backoff throttling_;
   size_t batch_size_;
   int batches_until_growth_ = 0;
   std::map<std::string, Value> postponed_;  // ids, by their JSON, that the next pass tries last
   std::map<std::string, Value> failed_in_pass_;
-  std::mutex mutex_;  // guards what follows, except the thread
-  std::condition_variable_any wake_;
+  std::mutex mutex_;  // guards what follows
   bool has_new_work_ = false;
   std::string problem_;  // the last one of the background thread
   // After a timeout, calls fail at once for a while, so that a hung model does not stall each one.
@@ -76,7 +77,6 @@ class Embedder final {
   std::chrono::steady_clock::time_point throttled_until_;
   std::string last_text_;  // a tool may run its command twice
   Value last_vector_;
-  std::jthread thread_;
 };
 
 }  // namespace lockstep::docs::mcp
