@@ -130,6 +130,7 @@ absl::Status Client::Write(Fiber& fiber, Generator& draw, Request request) {
   if (needs_sweep) RETURN_IF_ERROR(AwaitSweep(fiber));
   StoreModel next = model();
   const Prediction prediction = next.Apply(request, store_.now_ms());
+  marks::Sometimes(prediction.is_ambiguous, {"exemption.write_depends_on_plan"});
   if (prediction.is_ambiguous) return absl::OkStatus();
   marks::Sometimes(Is(prediction.status, ErrorCode::kUnique), {"docs.unique_key_refused"});
   ledger_.states.push_back(std::move(next));
@@ -176,7 +177,7 @@ absl::Status Client::ChangeIndex(Fiber& fiber, Generator& draw, const std::strin
   return Compare(fiber);
 }
 
-// The steps of the command `drop`, which itself needs threads.
+// The steps of the command `drop`, with crashes between them.
 absl::Status Client::Drop(Fiber& fiber, Generator& draw, const std::string& name) {
   const CollectionModel dropped = model().collections[name];
   if (dropped.policy.append_only) return absl::OkStatus();
@@ -194,7 +195,10 @@ absl::Status Client::Purge(Fiber& fiber, const std::string& name, int32_t id) {
   // After a crash it would be unknown whether the past has the document.
   std::vector<Ledger::Past> pasts = std::exchange(ledger_.pasts, {});
   const auto result = Send(fiber, request);
-  if (options_.lacks_room && absl::IsResourceExhausted(result.status())) return Compare(fiber);
+  if (options_.lacks_room && absl::IsResourceExhausted(result.status())) {
+    marks::Reach({"exemption.purge_lacks_room"});
+    return Compare(fiber);
+  }
   RETURN_IF_ERROR(result.status());
   for (Ledger::Past& past : pasts) past.collections[name].rows.erase(id);
   ledger_.pasts = std::move(pasts);
@@ -224,6 +228,7 @@ absl::Status Client::Restore(Fiber& fiber, const std::string& name, int32_t id) 
   StoreModel next = model();
   const Prediction prediction = next.Apply(
       {{ReplaceOp(name, {{"_id", id}}, oldest.document, {.upsert = true})}}, store_.now_ms());
+  marks::Sometimes(prediction.is_ambiguous, {"exemption.write_depends_on_plan"});
   if (prediction.is_ambiguous) return absl::OkStatus();
   ledger_.states.push_back(std::move(next));
   RETURN_IF_ERROR(CheckResult(collection.Restore(fiber, Value(id), oldest.rev), prediction));
@@ -279,6 +284,7 @@ absl::Status Client::ReadPast(Fiber& fiber, Generator& draw, const std::string& 
     const absl::Status status = checks.CheckFind(fiber, options);
     const bool may_be_gone = options_.limits_versions || !is_recent;
     if (!may_be_gone || !Is(status, ErrorCode::kHistoryTruncated)) RETURN_IF_ERROR(status);
+    marks::Sometimes(!status.ok(), {"exemption.past_trimmed"});
   }
   return absl::OkStatus();
 }

@@ -13,6 +13,7 @@
 #include "docs-memory/query/schema.h"
 #include "docs-memory/store/aggregation.h"
 #include "docs-memory/store/meta_fields.h"
+#include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
 #include "sim/report/difference.h"
 #include "workloads/documents/workload_universe.h"
@@ -30,6 +31,13 @@ void KeepPage(std::vector<Document>& documents, int64_t skip, int64_t limit) {
   documents.erase(documents.begin(),
                   documents.begin() + std::min<int64_t>(skip, std::ssize(documents)));
   if (limit != 0 && limit < std::ssize(documents)) documents.resize(static_cast<size_t>(limit));
+}
+
+bool AnswersEveryQuery(const CollectionInfo* info, const std::string& name) {
+  const IndexDefinition* const index = info == nullptr ? nullptr : info->Index(name);
+  return index != nullptr && index->state == IndexState::kReady && !index->is_text &&
+         !index->vector_metric && !index->options.sparse && index->only == nullptr &&
+         index->misfits == 0;
 }
 
 absl::Status CompareRows(const char* what, const std::vector<StoredDocument>& found,
@@ -118,7 +126,12 @@ absl::Status ReadChecks::CheckFind(Fiber& fiber, FindOptions options) const {
   const bool computes = draw.OneIn(8);
   options.projection = computes ? Json("{'copy': '$_id'}") : draw.DrawProjection();
   auto result = FindAllIn(fiber, state, name, filter, options, now_ms);
-  if (!options.hint.empty() && Is(result.status(), ErrorCode::kIndex)) return absl::OkStatus();
+  if (!options.hint.empty() && Is(result.status(), ErrorCode::kIndex)) {
+    marks::Reach({"exemption.hint_unusable"});
+    return Expect(options.as_of || options.as_of_ms ||
+                      !AnswersEveryQuery(state->catalog->Find(name), options.hint),
+                  "a usable hint is refused");
+  }
   RETURN_IF_ERROR(result.status());
   for (StoredDocument& one : *result) {
     if (!options.with_meta) break;
