@@ -17,3 +17,6 @@ lockstep_library(docs_testing
   LIBS absl::status absl::statusor absl::strings)
 
 add_subdirectory(reference)
+add_subdirectory(language)
+add_subdirectory(queries)
+add_subdirectory(commands)

@@ -12,3 +12,4 @@ target_link_libraries(lockstep-sim PRIVATE lockstep_log_sim lockstep_operations_
 target_link_libraries(lockstep-sim PRIVATE lockstep_components_sim)
 target_link_libraries(lockstep-sim PRIVATE lockstep_service_api_sim lockstep_service_machine_sim)
 target_link_libraries(lockstep-sim PRIVATE lockstep_kv_tools_sim)
+target_link_libraries(lockstep-sim PRIVATE lockstep_docs_command_sim lockstep_docs_query_sim)

@@ -1,6 +1,8 @@
 #include "workloads/simulator/document_runs.h"
 
 #include "framework/base/random.h"
+#include "workloads/documents/commands/command_run.h"
+#include "workloads/documents/queries/query_run.h"
 #include "workloads/documents/runs.h"
 #include "workloads/simulator/seed_mix.h"
 
@@ -27,6 +29,10 @@ sim::RunOptions ChooseDocumentsRun(uint64_t seed) {
   const uint64_t choice = ChooseEvenly(seed, std::size(runs) + 3);
   return choice < std::size(runs) ? runs[choice] : docs::reference::StoreModelRun();
 }
+
+sim::RunOptions ChooseQueriesRun(uint64_t /*seed*/) { return docs::queries::QueryRun(); }
+
+sim::RunOptions ChooseCommandsRun(uint64_t /*seed*/) { return docs::queries::CommandRun(); }
 
 sim::RunOptions ChooseSharingRun(uint64_t seed) {
   if (ChooseEvenly(seed, 3) == 0) return docs::reference::HubModelRun();

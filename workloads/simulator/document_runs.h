@@ -12,6 +12,8 @@ namespace lockstep::cli {
 // One store, with the reference model, transactions, vectors or agent memory, depending on the
 // seed.
 sim::RunOptions ChooseDocumentsRun(uint64_t seed);
+sim::RunOptions ChooseQueriesRun(uint64_t seed);
+sim::RunOptions ChooseCommandsRun(uint64_t seed);
 sim::RunOptions ChooseSharingRun(uint64_t seed);
 sim::RunOptions ChooseSyncRun(uint64_t seed);
 sim::RunOptions ChooseClocksRun(uint64_t seed);
