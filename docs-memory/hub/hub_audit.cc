@@ -7,7 +7,6 @@
 #include "absl/strings/str_cat.h"
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/hub/hub_keys.h"
-#include "docs-memory/sync/fields.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/tls/digest.h"
 
@@ -55,25 +54,6 @@ std::string RedactedRecord(const Document& record) {
 
 bool IsRedacted(std::string_view record) {
   return record == RedactedRecord(ParseDocument(record).value_or(Document()));
-}
-
-std::string TrimmedRecord() { return Document{{"action", "trimmed"}}.bytes(); }
-
-bool IsTrimmedRow(std::string_view row) {
-  return row.size() > kHashBytes && row.substr(kHashBytes) == TrimmedRecord();
-}
-
-bool NeedsAdminPermission(std::string_view record) {
-  Fields fields(record);
-  const std::string action = fields.StringOr("action", "");
-  if (action != "catalog") return action == "erase" || action == "schema" || action == "filter";
-  const Value changes = fields.Any("changes");
-  ElementReader reader(changes.ref());
-  for (Element change; reader.Next(&change);) {
-    // A definition without an index name is a policy.
-    if (Fields(change.value.bytes).StringOr("id", "").empty()) return true;
-  }
-  return false;
 }
 
 void AppendChange(Writer& writer, const AuditedChange& change) {
@@ -160,35 +140,6 @@ std::optional<std::string> RedactAuditRow(std::string_view row, std::string_view
   return std::string(row.substr(0, kHashBytes)) + RedactedRecord(record);
 }
 
-std::optional<std::string> SpaceThatCaused(std::string_view row) {
-  Fields fields(row.substr(kHashBytes));
-  const std::string code = fields.StringOr("code", "");
-  if (code == "E_FORBIDDEN" || code == "E_TENANT" || code == "E_PARSE") return "";
-  std::string space = fields.StringOr("ns", "");
-  if (space.empty() || NeedsAdminPermission(row.substr(kHashBytes))) return std::nullopt;
-  return space;
-}
-
-absl::Status TrimAuditRow(Fiber& fiber, machine::StoreTransaction& store, const std::string& key) {
-  const std::string tenant = TenantOf(key.substr(kHubAuditPrefix.size()));
-  const uint64_t number = FromBigEndian(key.substr(key.size() - 8));
-  const std::string previous_key = HubAuditKey(tenant, number - 1);
-  ASSIGN_OR_RETURN(const auto previous, store.Get(fiber, Column::kHistory, previous_key));
-  ASSIGN_OR_RETURN(const auto row, store.Get(fiber, Column::kHistory, key));
-  ASSIGN_OR_RETURN(const auto next,
-                   store.Get(fiber, Column::kHistory, HubAuditKey(tenant, number + 1)));
-  ASSIGN_OR_RETURN(const auto head, store.Get(fiber, Column::kPrimary, HubAuditHeadKey(tenant)));
-  ASSIGN_OR_RETURN(const TrailEnd end, DecodeTrailEnd(head.value_or("")));
-  if (!row) return Broken(number, "is missing");
-  if (previous && IsTrimmedRow(*previous)) store.Delete(Column::kHistory, previous_key);
-  if (next ? IsTrimmedRow(*next) : number < end.count) {
-    store.Delete(Column::kHistory, key);
-  } else {
-    store.Put(Column::kHistory, key, row->substr(0, kHashBytes) + TrimmedRecord());
-  }
-  return absl::OkStatus();
-}
-
 absl::Status VerifyHubAudit(Fiber& fiber, const machine::StoreView& view) {
   std::map<std::string, TrailEnd> chains;  // by key without the number
   const auto rows = view.NewIterator(Column::kHistory);
@@ -196,13 +147,11 @@ absl::Status VerifyHubAudit(Fiber& fiber, const machine::StoreView& view) {
     if (rows->key().substr(0, kHubAuditPrefix.size()) != kHubAuditPrefix) break;
     TrailEnd& head = chains[std::string(rows->key().substr(0, rows->key().size() - 8))];
     const uint64_t number = FromBigEndian(rows->key().substr(rows->key().size() - 8));
-    const bool is_trimmed = IsTrimmedRow(rows->value());
-    if (number != head.count + 1 && !is_trimmed) return Broken(head.count + 1, "is missing");
+    if (number != head.count + 1) return Broken(head.count + 1, "is missing");
     if (rows->value().size() < kHashBytes) return Broken(number, "is damaged");
     const std::string hash(rows->value().substr(0, kHashBytes));
     const std::string_view record = rows->value().substr(kHashBytes);
-    if (hash != HashOf(head, record) && !is_trimmed && !IsRedacted(record))
-      return Broken(number, "was changed");
+    if (hash != HashOf(head, record) && !IsRedacted(record)) return Broken(number, "was changed");
     head = {number, hash};
   }
   RETURN_IF_ERROR(rows->status());

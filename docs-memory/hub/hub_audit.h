@@ -53,13 +53,8 @@ absl::StatusOr<Document> ReadHubAudit(Fiber& fiber, const machine::StoreView& vi
                                       std::string_view tenant, uint64_t after, uint64_t count_max);
 // The row with only its time and hash left, if its record is about that namespace.
 std::optional<std::string> RedactAuditRow(std::string_view row, std::string_view space);
-// The namespace for which the row counts. "" if the token was refused there, so that nobody can
-// push out another's records. Nothing for the administrator's acts.
-std::optional<std::string> SpaceThatCaused(std::string_view row);
-// Of adjacent records that were trimmed, only the last one's hash stays, to verify the next.
-absl::Status TrimAuditRow(Fiber& fiber, machine::StoreTransaction& store, const std::string& key);
 // Computes the chains anew. DATA_LOSS: a record was changed, removed or added. The hash of a
-// redacted or trimmed record is taken as it is.
+// redacted record is taken as it is.
 absl::Status VerifyHubAudit(Fiber& fiber, const machine::StoreView& view);
 
 }  // namespace lockstep::docs

@@ -49,13 +49,8 @@ absl::StatusOr<WireError> CheckLineage(Fiber& fiber, const machine::StoreView& v
   if (number != 0) {
     ASSIGN_OR_RETURN(const auto record,
                      view.Get(fiber, Column::kHistory, HubAuditKey(request.tenant, number)));
-    if (!record) {
-      // Unless the record was trimmed.
-      ASSIGN_OR_RETURN(const auto head,
-                       view.Get(fiber, Column::kPrimary, HubAuditHeadKey(request.tenant)));
-      if (!head || FromBigEndian(head->substr(0, 8)) < number) return behind;
-    }
-    if (record && LineageMarkOf(number, *record) != mark)
+    if (!record) return behind;
+    if (LineageMarkOf(number, *record) != mark)
       return WireError{409, "E_EPOCH", "the hub was restored or replaced since the last pull"};
   }
   if (request.acknowledged == 0) return WireError();

@@ -12,22 +12,50 @@
 #include "docs-memory/hub/hub_schema.h"
 #include "docs-memory/sync/fields.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::docs {
+namespace {
+
+constexpr limits::Tunable<size_t> kUsagePageBytes{"hub.usage_page_bytes", size_t{128} * 1024, 1,
+                                                  2048};
+
+// The tombstone of an erased document never goes, so it would use up a quota permanently. With
+// `has_history`, its version was counted already and is taken off again.
+absl::StatusOr<int64_t> ChargeOfDocument(Fiber& fiber, const machine::StoreView& view,
+                                         const machine::Row& row, bool has_history) {
+  const Heads heads = DecodeHubDocument(row.value).value_or(HubDocument()).heads;
+  if (heads.erased.none() || heads.all.size() != 1 || !heads.all[0].deleted)
+    return std::ssize(row.key) + std::ssize(row.value);
+  if (!has_history) return 0;
+  const std::string key = HubVersionKey(row.key, heads.all[0].rev);
+  ASSIGN_OR_RETURN(const auto version, view.Get(fiber, machine::Column::kHistory, key));
+  return -std::ssize(key) - std::ssize(version.value_or(""));
+}
+
+}  // namespace
 
 absl::StatusOr<int64_t> CountHubBytes(Fiber& fiber, const machine::StoreView& view,
                                       std::string_view owner) {
   std::string prefix = HubDocumentPrefix(owner);
-  if (!owner.empty()) {
-    if (owner.back() != '\0') prefix.push_back('\0');
-    return access::CountRowBytes(fiber, view, machine::Column::kPrimary, prefix);
+  int64_t bytes = 0;
+  if (owner.empty()) {
+    ASSIGN_OR_RETURN(bytes, access::CountRowBytes(fiber, view, machine::Column::kHistory,
+                                                  HubVersionPrefix(prefix)));
+  } else if (owner.back() != '\0') {
+    prefix.push_back('\0');
   }
-  ASSIGN_OR_RETURN(const int64_t current,
-                   access::CountRowBytes(fiber, view, machine::Column::kPrimary, prefix));
-  ASSIGN_OR_RETURN(
-      const int64_t history,
-      access::CountRowBytes(fiber, view, machine::Column::kHistory, HubVersionPrefix(prefix)));
-  return current + history;
+  for (std::string from = prefix;;) {
+    ASSIGN_OR_RETURN(const auto rows,
+                     view.ReadRows(fiber, machine::Column::kPrimary, from, kUsagePageBytes()));
+    if (rows.empty()) return bytes;
+    for (const machine::Row& row : rows) {
+      if (!row.key.starts_with(prefix)) return bytes;
+      ASSIGN_OR_RETURN(const int64_t charge, ChargeOfDocument(fiber, view, row, owner.empty()));
+      bytes += charge;
+    }
+    from = rows.back().key + '\0';
+  }
 }
 
 absl::StatusOr<access::Growth> GrowthOfPush(Fiber& fiber, const machine::StoreView& view,

@@ -11,7 +11,7 @@
 namespace lockstep::docs {
 
 // The bytes of the current documents of a tenant or a scope, or for "" those of all documents and
-// their history.
+// their history. The tombstones of erased documents do not count.
 absl::StatusOr<int64_t> CountHubBytes(Fiber& fiber, const machine::StoreView& view,
                                       std::string_view owner);
 

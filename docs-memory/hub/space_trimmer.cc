@@ -3,11 +3,12 @@
 #include <algorithm>
 #include <array>
 #include <map>
+#include <set>
 
-#include "docs-memory/hub/hub_audit.h"
 #include "docs-memory/hub/hub_change.h"
 #include "docs-memory/hub/hub_keys.h"
 #include "docs-memory/hub/tombstone_marks.h"
+#include "docs-memory/store/synced_purge.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
@@ -33,9 +34,10 @@ absl::StatusOr<TrimCharge> ChargeVersion(Fiber& fiber, const machine::StoreView&
   return TrimCharge{ScopeOfKey(key.substr(1)), version ? key.size() + version->size() : 0};
 }
 
-absl::Status TrimVersion(Fiber& fiber, machine::StoreTransaction& store, const std::string& key) {
-  const std::string version = key.substr(kReplacedHeadBytes);
-  store.Delete(Column::kIndex, key);
+absl::Status TrimVersion(Fiber& fiber, machine::StoreTransaction& store,
+                         const machine::Row& entry) {
+  const std::string version = entry.key.substr(kReplacedHeadBytes);
+  store.Delete(Column::kIndex, entry.key);
   ASSIGN_OR_RETURN(const auto kept, store.Get(fiber, Column::kHistory, version));
   if (!kept) return absl::OkStatus();
   store.Delete(Column::kHistory, version);
@@ -61,31 +63,54 @@ absl::StatusOr<TrimCharge> ChargeTombstone(Fiber& fiber, const machine::StoreVie
   return TrimCharge{scope, 3 * document.key.size() + 2 * document.value.size()};
 }
 
-absl::Status TrimTombstone(Fiber& fiber, machine::StoreTransaction& store, const std::string& key) {
-  const std::string scope = ScopeOfKey(key);
+absl::Status TrimTombstone(Fiber& fiber, machine::StoreTransaction& store,
+                           const machine::Row& entry) {
+  const std::string scope = ScopeOfKey(entry.key);
   ASSIGN_OR_RETURN(HubScope counts, ReadScope(fiber, store, scope));
   HubChanges changes(store, HubPolicy(), 0);
   const Revision grave = counts.grave;
   ASSIGN_OR_RETURN(const machine::Row row,
-                   ReadTombstone(fiber, store, scope, SequenceOfGrave(key)));
+                   ReadTombstone(fiber, store, scope, SequenceOfGrave(entry.key)));
   ASSIGN_OR_RETURN(const HubDocument document,
-                   changes.DropTombstone(fiber, scope, SequenceOfGrave(key), counts));
+                   changes.DropTombstone(fiber, scope, SequenceOfGrave(entry.key), counts));
   store.Put(Column::kPrimary, ScopeKey(scope), EncodeHubScope(counts));
-  return MarkTombstone(fiber, store, row.key, document.heads.winner()->rev, grave);
+  return MarkTombstone(fiber, store, row.key, document.heads.winner()->rev, grave,
+                       FromBigEndian(entry.value));
 }
 
-absl::StatusOr<TrimCharge> ChargeAuditRow(Fiber&, const machine::StoreView&,
-                                          const machine::Row& row) {
-  const std::optional<std::string> space = SpaceThatCaused(row.value);
-  return TrimCharge{space ? ScopeOf(TenantOf(row.key.substr(1)), *space) : ""};
+absl::StatusOr<TrimCharge> ChargeAncestors(Fiber&, const machine::StoreView&,
+                                           const machine::Row& row) {
+  ASSIGN_OR_RETURN(const HubVersion version, DecodeHubVersion(row.value));
+  return TrimCharge{version.resolves.size() > kHeadsMax ? ScopeOfKey(row.key.substr(1)) : ""};
 }
 
-absl::StatusOr<TrimCharge> ChargeMark(Fiber&, const machine::StoreView&, const machine::Row& row) {
+// Keeps the revisions that the history has, which reads of the past need. Of the others the newest
+// stays to show the gap, and so does the newest that announces an erasure.
+absl::Status TrimAncestors(Fiber& fiber, machine::StoreTransaction& store,
+                           const machine::Row& row) {
+  ASSIGN_OR_RETURN(HubVersion version, DecodeHubVersion(row.value));
+  std::set<Revision> named(version.resolves.begin(), version.resolves.end());
+  version.resolves.clear();
+  const std::string prefix = row.key.substr(0, row.key.size() - kRevisionBytes);
+  const auto at = store.NewIterator(Column::kHistory);
+  for (at->Seek(fiber, prefix); at->Valid() && at->key().starts_with(prefix); at->Next(fiber)) {
+    if (named.erase(RevisionIn(at->key())) > 0) version.resolves.push_back(RevisionIn(at->key()));
+  }
+  RETURN_IF_ERROR(at->status());
+  std::map<bool, Revision> newest;
+  for (const Revision& rev : named) newest[rev.node == kPurgeMark.node] = rev;
+  for (const auto& [is_erasure, rev] : newest) version.resolves.push_back(rev);
+  store.Put(Column::kHistory, row.key, EncodeHubVersion(version));
+  return absl::OkStatus();
+}
+
+absl::StatusOr<TrimCharge> ChargeRefusal(Fiber&, const machine::StoreView&,
+                                         const machine::Row& row) {
   return TrimCharge{ScopeOfKey(row.key)};
 }
 
-absl::Status TrimRefusal(Fiber&, machine::StoreTransaction& store, const std::string& key) {
-  store.Delete(Column::kPrimary, key);
+absl::Status TrimRefusal(Fiber&, machine::StoreTransaction& store, const machine::Row& row) {
+  store.Delete(Column::kPrimary, row.key);
   return absl::OkStatus();
 }
 
@@ -97,13 +122,12 @@ struct TrimKind final {
   decltype(&TrimVersion) trim;
 };
 
-constexpr std::array<TrimKind, 5> kTrimKinds = {{
+constexpr std::array<TrimKind, 4> kTrimKinds = {{
     {Column::kIndex, kReplacedPrefix, 0, ChargeVersion, TrimVersion},
     {Column::kIndex, kGravePrefix, 0, ChargeTombstone, TrimTombstone},
-    {Column::kHistory, kHubAuditPrefix, uint64_t{16} * 1024, ChargeAuditRow, TrimAuditRow},
+    {Column::kHistory, "v", 0, ChargeAncestors, TrimAncestors},
     // A mark must outlast a whole push, which its store has yet to hear of.
-    {Column::kPrimary, kRefusedPrefix, uint64_t{512} * 1024, ChargeMark, TrimRefusal},
-    {Column::kIndex, kTombstoneMarkPrefix, uint64_t{512} * 1024, ChargeMark, TrimTombstoneMark},
+    {Column::kPrimary, kRefusedPrefix, uint64_t{512} * 1024, ChargeRefusal, TrimRefusal},
 }};
 
 // An entry stays if something else removes its row, so `bytes_` is an upper bound.
@@ -138,7 +162,7 @@ class TrimQueue final {
       bytes_ -= FromBigEndian(entry->substr(0, 8));
       const std::string key = entry->substr(8);
       ASSIGN_OR_RETURN(const auto row, store_.Get(fiber, kind_.column, key));
-      if (row) RETURN_IF_ERROR(kind_.trim(fiber, store_, key));
+      if (row) RETURN_IF_ERROR(kind_.trim(fiber, store_, {key, *row}));
     }
     store_.Put(Column::kIndex, key_,
                BigEndian64(first_) + BigEndian64(next_) + BigEndian64(bytes_));
@@ -194,18 +218,17 @@ absl::Status SpaceTrimmer::Trim(Fiber& fiber, std::optional<uint64_t> limit) {
     if (!charge.scope.empty())
       added[{charge.scope, kind}].emplace_back(key, key.size() + value->size() + charge.bytes);
   }
-  SpaceTrimmer marks(store_);  // those that trimmed tombstones leave
   for (const auto& [owner, rows] : added) {
     // The sweep of an erased user may be past the queues.
     ASSIGN_OR_RETURN(const auto erased,
                      store_.Get(fiber, Column::kPrimary, ErasedUserKey(owner.first)));
     if (erased) continue;
-    TrimQueue queue(marks, kTrimKinds[owner.second], owner.first);
+    TrimQueue queue(store_, kTrimKinds[owner.second], owner.first);
     RETURN_IF_ERROR(queue.Load(fiber));
     for (const auto& [key, bytes] : rows) queue.Add(key, bytes);
     RETURN_IF_ERROR(queue.TrimAndSave(fiber, quota));
   }
-  return marks.Trim(fiber, quota);
+  return absl::OkStatus();
 }
 
 }  // namespace lockstep::docs

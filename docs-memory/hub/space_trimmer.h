@@ -1,5 +1,5 @@
-// Bounds what the writes of a namespace leave behind: replaced versions, tombstones, audit records
-// and marks of refused changes (decision 135).
+// Bounds what the writes of a namespace leave behind: replaced versions, tombstones, long lists
+// of ancestors and marks of refused changes (decision 135).
 //
 // Each kind has a queue per namespace, in the order of writing. When a queue exceeds its share of
 // the quota, its oldest rows go. So the work is in proportion to the command, not to the namespace.

@@ -26,15 +26,17 @@ std::string UnmarkedTombstoneKey(std::string_view scope) { return std::string("U
 
 absl::Status MarkTombstone(Fiber& fiber, machine::StoreTransaction& store,
                            std::string_view document_key, const Revision& rev,
-                           const Revision& grave) {
+                           const Revision& grave, uint64_t deleted_ms) {
   const std::string key = UnmarkedTombstoneKey(ScopeOfKey(document_key));
   ASSIGN_OR_RETURN(const auto unmarked, store.Get(fiber, Column::kIndex, key));
   if (!unmarked) store.Put(Column::kIndex, key, SortableRevision(grave));
-  store.Put(Column::kIndex, TombstoneMarksOf(document_key) + SortableRevision(rev), "");
+  const std::string mark = TombstoneMarksOf(document_key) + SortableRevision(rev);
+  store.Put(Column::kIndex, mark, "");
+  store.Put(Column::kIndex, std::string(kMarkTimePrefix) + BigEndian64(deleted_ms) + mark, "");
   return absl::OkStatus();
 }
 
-absl::Status TrimTombstoneMark(Fiber& fiber, machine::StoreTransaction& store,
+absl::Status DropTombstoneMark(Fiber& fiber, machine::StoreTransaction& store,
                                const std::string& key) {
   store.Delete(Column::kIndex, key);
   return NoteUnmarkedTombstone(fiber, store, ScopeOfKey(key), RevisionIn(key));

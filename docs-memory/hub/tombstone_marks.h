@@ -14,14 +14,16 @@
 namespace lockstep::docs {
 
 inline constexpr std::string_view kTombstoneMarkPrefix = "G";
+// Before the time of the deletion and the key of its mark, which lasts for `tombstones_ms`.
+inline constexpr std::string_view kMarkTimePrefix = "m";
 // The newest tombstone that went without a mark. The row exists from the scope's first mark on.
 std::string UnmarkedTombstoneKey(std::string_view scope);
 
 // `grave`: the scope's, before this tombstone was dropped.
 absl::Status MarkTombstone(Fiber& fiber, machine::StoreTransaction& store,
                            std::string_view document_key, const Revision& rev,
-                           const Revision& grave);
-absl::Status TrimTombstoneMark(Fiber& fiber, machine::StoreTransaction& store,
+                           const Revision& grave, uint64_t deleted_ms);
+absl::Status DropTombstoneMark(Fiber& fiber, machine::StoreTransaction& store,
                                const std::string& key);
 absl::Status NoteUnmarkedTombstone(Fiber& fiber, machine::StoreTransaction& store,
                                    std::string_view scope, const Revision& rev);

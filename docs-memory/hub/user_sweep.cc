@@ -51,9 +51,10 @@ std::vector<SweepPhase> SweepPhasesOf(const std::string& scope) {
                                  DefinitionPrefix(scope), HubReceiptKey(scope, "")})
     phases.push_back({Swept::kRow, Column::kPrimary, key.substr(0, 1 + scope.size())});
   phases.push_back({Swept::kAuditRecord, Column::kHistory, HubAuditPrefix(TenantOf(scope))});
-  for (const std::string& prefix : {TrimQueuePrefix(scope), UnmarkedTombstoneKey(scope),
-                                    std::string(kTombstoneMarkPrefix) + scope})
+  const std::string marks = std::string(kTombstoneMarkPrefix) + scope;
+  for (const std::string& prefix : {TrimQueuePrefix(scope), UnmarkedTombstoneKey(scope), marks})
     phases.push_back({Swept::kRow, Column::kIndex, prefix});
+  phases.push_back({Swept::kTimedEntry, Column::kIndex, std::string(kMarkTimePrefix), marks});
   return phases;
 }
 

@@ -413,7 +413,7 @@ def what_a_user_leaves_behind_is_trimmed(tools, directory):
         api.ok("put", login.token("ann"), coll="notes", doc={"_id": 2})
         same(len(api.call("/v1/history/notes/1?tenant=acme&ns=ann", token=login.token("ann"))[1]["versions"]), 2)
         spaces = [one["act"].get("ns") for one in api.call("/v1/audit?tenant=acme&limit=1000")[1]["records"]]
-        check(spaces.count("ann") == 3 and "bob" in spaces and len(spaces) < 25, spaces)
+        check(spaces.count("ann") == 3 and spaces.count("bob") >= 80, spaces)
         phone.sync()
         same(phone.ids(), ["offline"])
 
@@ -422,19 +422,6 @@ def push_out_tombstones(api, token):
     for _ in range(5):
         api.ok("put", token, coll="scraps", docs=[{}] * 50)
         api.ok("delete", token, coll="scraps", filter={}, all=True)
-
-
-def trimming_spares_the_records_of_an_administrator(tools, directory):
-    with users_hub(tools, 1, directory, "--namespace-space-limit", "50000") as (hub, login):
-        api, bob = Api(hub), login.token("bob")
-        scope, operator = {"tenant": "acme", "ns": "bob"}, api.new_token(ns=["bob"])
-        api.ok("put", bob, coll="notes", doc={"_id": 1})
-        api.ok("erase", operator, **scope, coll="notes", id=1)
-        api.ok("schemas", operator, **scope, coll="notes", schema={"required": ["text"]})
-        api.ok("filters", operator, **scope, filter={"text": "x"})
-        push_out_tombstones(api, bob)
-        actions = [one["act"]["action"] for one in api.call("/v1/audit?tenant=acme&limit=1000")[1]["records"]]
-        same([action for action in actions if action != "token"][:5], ["trimmed", "erase", "schema", "filter", "trimmed"])
 
 
 def push_out_history(api, token):
@@ -581,6 +568,6 @@ if __name__ == "__main__":
           deletions_behind_a_long_queue_free_a_quota, erasure_reaches_all_files_and_devices, a_restored_backup_is_erased_again,
           a_restore_suspends_jwts_and_an_erasure_reaches_later_devices, what_a_user_leaves_behind_is_trimmed,
           trimming_spares_the_edits_of_a_restored_device, a_restored_device_keeps_new_inserts_and_revives_none,
-          trimming_spares_the_records_of_an_administrator, a_purge_needs_no_tombstone,
+          a_purge_needs_no_tombstone,
           a_purged_id_merges_again_without_its_history,
           receipts_count_for_their_user, a_purged_memory_leaves_the_hub_and_all_devices, a_purge_waits_for_the_upgrade])
