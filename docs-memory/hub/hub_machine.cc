@@ -670,7 +670,10 @@ absl::StatusOr<HubReply> HubMachine::Execute(Fiber& fiber, const HubCall& call,
     // (The tombstone falls due like any other.)
     NoteDue(0);
     RETURN_IF_ERROR(NoteOwnRevision(fiber, context, now_ms));
-    return EraseDocument(fiber, call, admission.claims, now_ms, store);
+    ASSIGN_OR_RETURN(HubReply reply, EraseDocument(fiber, call, admission.claims, now_ms, store));
+    if (reply.status == 200 && context.machine_version() >= kHubTrimVersion)
+      RETURN_IF_ERROR(RequestFilePurge(fiber, store).status());
+    return reply;
   }
   if (call.what != "policy") return Refuse(404, "E_NOT_FOUND", "there is no such command");
   NoteDue(0);
@@ -707,8 +710,7 @@ absl::StatusOr<HubReply> HubMachine::Push(Fiber& fiber, const HubCall& call,
   }
   HubPush push(store, policy, epoch, now_ms, std::move(filters));
   if (context.machine_version() >= kHubMergeVersion) push.MergeConcurrentChanges();
-  if (context.machine_version() >= kHubTrimVersion && admission.claims.filters.empty())
-    push.AllowPurges();
+  if (context.machine_version() >= kHubTrimVersion) push.AllowPurges();
   ASSIGN_OR_RETURN(PushOutcome outcome, push.Run(fiber, *request, revisions));
   if (push.needs_file_purge()) RETURN_IF_ERROR(RequestFilePurge(fiber, store).status());
   if (!outcome.refusal.code.empty()) return refuse(Refuse(outcome.refusal));

@@ -207,9 +207,9 @@ absl::Status HubPush::Purge(Fiber& fiber, const PushChange& change, const std::s
   return changes_.Erase(fiber, scope_, key, change.edit, counts_.last, document);
 }
 
-// The hub's own erasures, of node 0, leave the files to compaction.
 void HubPush::NoteUnapplied(const PushChange& change, const HubDocument& document) {
-  if (!change.edit.head.deleted && document.heads.erased.node != 0) needs_file_purge_ = true;
+  if (allows_purges_ && !change.edit.head.deleted && !document.heads.erased.none())
+    needs_file_purge_ = true;
 }
 
 bool HubPush::IsBookkeeping(const Edit& edit) const {
@@ -319,7 +319,10 @@ absl::Status HubPush::Apply(Fiber& fiber, const PushChange& change, const std::s
                             HubDocument& document, ChangeVerdict& verdict) {
   ASSIGN_OR_RETURN(const bool known, IsKnown(fiber, change, key, document, verdict));
   if (known) return absl::OkStatus();
-  if (Purges(change.edit)) return Purge(fiber, change, key, document, verdict);
+  if (Purges(change.edit)) {
+    ASSIGN_OR_RETURN(const bool may_purge, filters_->AllowsAllVersions(fiber, store_, key));
+    if (may_purge) return Purge(fiber, change, key, document, verdict);
+  }
   Edit edit = change.edit;
   if (filters_) {
     const bool is_current = FollowBookkeeping(document.heads, edit);

@@ -57,7 +57,7 @@ class HubPush final {
 
   absl::StatusOr<PushOutcome> Run(Fiber& fiber, const PushRequest& request,
                                   RevisionClock& revisions);
-  // Otherwise a purge is a plain deletion.
+  // Otherwise a purge is a plain deletion. REQUIRES: `filters`.
   void AllowPurges() { allows_purges_ = true; }
   // After Run: whether the files, or this push in the log, may hold an erased document.
   bool needs_file_purge() const { return needs_file_purge_; }

@@ -64,6 +64,19 @@ std::optional<std::string> TokenFilters::RefusalOf(const Edit& edit, const Heads
   return std::nullopt;
 }
 
+absl::StatusOr<bool> TokenFilters::AllowsAllVersions(Fiber& fiber, const machine::StoreView& view,
+                                                     std::string_view document_key) const {
+  if (ids_.empty()) return true;
+  const std::string prefix = HubVersionPrefix(document_key);
+  const auto row = view.NewIterator(machine::Column::kHistory);
+  for (row->Seek(fiber, prefix); row->Valid() && row->key().starts_with(prefix); row->Next(fiber)) {
+    ASSIGN_OR_RETURN(const HubVersion version, DecodeHubVersion(row->value()));
+    if (!Allows(version.head)) return false;
+  }
+  RETURN_IF_ERROR(row->status());
+  return true;
+}
+
 void TokenFilters::HideOthers(PullAnswer& answer) const {
   for (PulledChange& change : answer.changes) {
     std::erase_if(change.heads.all, [this](const Head& head) { return !Allows(head); });

@@ -110,8 +110,9 @@ absl::Status CheckPurgesDone(const PushRequest& request, const PushAnswer& answe
       continue;
     return absl::FailedPreconditionError(absl::StrCat(
         "E_UPGRADE: the hub has deleted ", ToText(change.id), " in ", change.collection,
-        ", but has not purged it. It does so when its upgrade is finished, unless this token has "
-        "registered filters. Its administrator can also POST /v1/erase. Sync again to continue"));
+        ", but has not purged it. It does so when its upgrade is finished, unless a version is "
+        "outside this token's filters. Its administrator can also POST /v1/erase. Sync again to "
+        "continue"));
   }
   return absl::OkStatus();
 }
