@@ -13,6 +13,7 @@
 #include "docs-memory/store/bookkeeping.h"
 #include "docs-memory/store/merge_request.h"
 #include "docs-memory/store/portable.h"
+#include "docs-memory/store/synced_purge.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 
@@ -107,12 +108,12 @@ class MergePlanner final {
 
   // Leaves `merge_.seen` empty if the ancestor is unknown.
   absl::Status LoadSeen(Fiber& fiber) {
+    if (edit_.base.none() && !edit_.resolves.empty()) return LoadAncestorOfUpload(fiber);
     if (edit_.base.none()) {
       const auto is_same = [&](const Head& head) {
         return ContentOf(head) == ContentOf(edit_.head);
       };
-      if (edit_.resolves.empty() && std::ranges::all_of(heads_.all, is_same))
-        merge_.seen.emplace_back();
+      if (std::ranges::all_of(heads_.all, is_same)) merge_.seen.emplace_back();
       return absl::OkStatus();
     }
     merge_.is_on_winner = heads_.winner() != nullptr && heads_.winner()->rev == edit_.base;
@@ -124,6 +125,20 @@ class MergePlanner final {
     if (merge_.seen.empty()) return absl::OkStatus();
     for (size_t i = 0; i < std::min(edit_.resolves.size(), kHeadsMax); ++i)
       RETURN_IF_ERROR(AddSeen(fiber, edit_.resolves[i]));
+    return absl::OkStatus();
+  }
+
+  // A store that refills a restored hub names its ancestors, but no base if the hub has replaced
+  // them all.
+  absl::Status LoadAncestorOfUpload(Fiber& fiber) {
+    // A stale upload must not undo a deletion, and a merge must not bring back erased fields.
+    if (heads_.winner() == nullptr || heads_.winner()->deleted ||
+        std::ranges::count(edit_.resolves, kPurgeMark.node, &Revision::node) > 0)
+      return absl::OkStatus();
+    std::vector<Revision> named = edit_.resolves;
+    std::ranges::sort(named, std::greater());
+    for (size_t i = 0; i < std::min(named.size(), kPastWritesMax) && merge_.seen.empty(); ++i)
+      RETURN_IF_ERROR(AddSeen(fiber, named[i]));
     return absl::OkStatus();
   }
 

@@ -238,6 +238,22 @@ TEST_F(HubMergeTest, AnOlderStoreIsMergedByTheHistory) {
   EXPECT_EQ(merge().size(), 2U);
 }
 
+TEST_F(HubMergeTest, AnUploadAfterARestoreMergesWithALaterChange) {
+  request_ = Document{{"rules", "memory"}};
+  Head ancestor;
+  std::string lost;
+  before_push_ = [&](ApiHub& hub) { ancestor = HeadsAt(hub).at(0); };
+  after_pushes_ = [&](ApiHub& hub) {
+    PushChange upload = Change(ancestor, lost, 7, 600);
+    upload.edit.base = {};
+    upload.edit.resolves = {ancestor.rev, {550, 0, 7}};
+    Send(hub, upload);
+  };
+  EXPECT_EQ(InAnyOrder("{'text': '5mg', 'n': 1}", {Sets("'n': 2")}), Texts{"deleted"});
+  lost = "{'$set': {'text': '2mg'}}";
+  EXPECT_EQ(InAnyOrder("{'text': '5mg', 'n': 1}", {Sets("'n': 2")}), Texts{"{text:2mg,n:2}"});
+}
+
 TEST_F(HubMergeTest, KeepsWholeVersionsThatMustNotMix) {
   EXPECT_EQ(InAnyOrder("{'m': {'a': 1}}", {Sets("'m': 1"), Sets("'m.b': 1")}),
             (Texts{"{m:{a:1,b:1}}", "{m:1}"}));
