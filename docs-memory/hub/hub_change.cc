@@ -4,6 +4,8 @@
 #include <vector>
 
 #include "docs-memory/hub/mutants.h"
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 
@@ -76,6 +78,9 @@ void HubChanges::Unlist(std::string_view scope, const std::string& key,
 
 absl::Status HubChanges::Apply(Fiber& fiber, std::string_view scope, const std::string& key,
                                const Edit& edit, uint64_t sequence, HubDocument& document) {
+  if (base::AreCostlyChecksOn()) {
+    CHECK_GT(sequence, document.heads.sequence) << "pulls would miss this change";
+  }
   if (document.heads.sequence != 0) Unlist(scope, key, document);
   std::vector<Revision> replaced{edit.head.rev};
   for (const Head& head : document.heads.all) replaced.push_back(head.rev);
@@ -154,6 +159,10 @@ absl::StatusOr<HubDocument> HubChanges::DropTombstone(Fiber& fiber, std::string_
                                                       uint64_t sequence, HubScope& counts) {
   ASSIGN_OR_RETURN(const machine::Row row, ReadTombstone(fiber, store_, scope, sequence));
   ASSIGN_OR_RETURN(HubDocument document, DecodeHubDocument(row.value));
+  if (base::AreCostlyChecksOn()) {
+    CHECK(IsGrave(document.heads) && document.heads.sequence == sequence)
+        << "only a tombstone may be dropped";
+  }
   RETURN_IF_ERROR(Forget(fiber, scope, row.key, document));
   counts.floor = std::max(counts.floor, sequence);
   counts.grave = std::max(counts.grave, document.heads.winner()->rev);

@@ -16,6 +16,7 @@
 #include "docs-memory/store/portable.h"
 #include "docs-memory/store/synced_purge.h"
 #include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
@@ -107,6 +108,9 @@ absl::StatusOr<PushOutcome> HubPush::Run(Fiber& fiber, const PushRequest& reques
   RETURN_IF_ERROR(Confirm(fiber, std::min(request.confirmed, node_.last)));
   node_.checkpoint = std::max(node_.checkpoint, request.checkpoint);
   node_.seen_ms = now_ms_;
+  if (base::AreCostlyChecksOn()) {
+    CHECK_LE(node_.confirmed, node_.last);
+  }
   outcome.answer.last_number = node_.last;
   store_.Put(Column::kPrimary, NodeKey(scope_, node_id_), EncodeHubNode(node_));
   store_.Put(Column::kPrimary, ScopeKey(scope_), EncodeHubScope(counts_));
@@ -180,6 +184,11 @@ absl::Status HubPush::Process(Fiber& fiber, const PushChange& change, ChangeVerd
     store_.Put(Column::kPrimary, RefusedKey(scope_, node_id_, rev), "");
     ++node_.refused;
   }
+  if (base::AreCostlyChecksOn()) {
+    CHECK_EQ(verdict.verdict == Verdict::kRejected, !verdict.code.empty());
+    CHECK_LE(verdict.sequence, counts_.last)
+        << "the store would wait for a sequence that no pull reaches";
+  }
   node_.last = std::max(node_.last, change.number);
   Complete(document, verdict);
   if (verdict.verdict != Verdict::kApplied) NoteUnapplied(change, document);
@@ -193,7 +202,17 @@ bool HubPush::Purges(const Edit& edit) const { return allows_purges_ && IsPurge(
 // It also takes versions that its author has not seen, because they may quote the others.
 absl::Status HubPush::Purge(Fiber& fiber, const PushChange& change, const std::string& key,
                             HubDocument& document, ChangeVerdict& verdict) {
-  if (document.heads.erased == change.edit.head.rev) {
+  const Revision& rev = change.edit.head.rev;
+  bool is_done = document.heads.erased == rev;
+  ASSIGN_OR_RETURN(const bool has_copies, HasCopies(fiber, rev));
+  // A copy may repeat a purge after a later one, and must not erase what was written since.
+  if (has_copies && document.heads.erased > rev) {
+    const auto oldest = store_.NewIterator(Column::kHistory);
+    oldest->Seek(fiber, HubVersionPrefix(key));
+    RETURN_IF_ERROR(oldest->status());
+    is_done = !oldest->Valid() || oldest->key() > HubVersionKey(key, rev);
+  }
+  if (is_done) {
     verdict.verdict = Verdict::kDuplicate;
     verdict.sequence = document.heads.sequence;
     return absl::OkStatus();
@@ -298,20 +317,19 @@ absl::StatusOr<std::string> HubPush::LatenessOf(Fiber& fiber, const PushChange& 
   const bool follows_erasure =
       merges_ && !erased.none() && change.merge.Find("erased") == Value(erased.ToText()).ref();
   // Planted bug M200: only what is not there is watched.
-  const bool may_be_deleted = !follows_erasure && rev <= document.grave &&
-                              (is_first || is_base_unknown) &&
-                              (is_new || !mutant::Enabled(mutant::kM200NewLifeTakesOldChanges));
+  bool may_be_deleted = !follows_erasure && rev <= document.grave &&
+                        (is_first || is_base_unknown) &&
+                        (is_new || !mutant::Enabled(mutant::kM200NewLifeTakesOldChanges));
+  if (may_be_deleted && document.grave.ms != kRevisionMsMax) {
+    ASSIGN_OR_RETURN(may_be_deleted,
+                     MayHaveDroppedTombstone(fiber, store_, KeyOfDocument(change), rev));
+  }
   if (may_be_deleted && !is_first) return std::string(kDeleted);
   // (Of what is not there, nothing but a purge has taken versions away.)
   const bool may_be_forgotten = !is_new && rev <= std::max(document.forgotten, counts_.forgotten);
   if (!may_be_deleted && !may_be_forgotten) return std::string();
   ASSIGN_OR_RETURN(const bool has_copies, HasCopies(fiber, rev));
   if (!has_copies) return std::string();
-  if (!may_be_forgotten && document.grave.ms != kRevisionMsMax) {
-    ASSIGN_OR_RETURN(const bool may_repeat,
-                     MayHaveDroppedTombstone(fiber, store_, KeyOfDocument(change), rev));
-    if (!may_repeat) return std::string();
-  }
   return std::string(may_be_deleted ? kDeleted : kForgotten);
 }
 
@@ -376,6 +394,9 @@ absl::Status HubPush::Apply(Fiber& fiber, const PushChange& change, const std::s
   RETURN_IF_ERROR(changes_.Apply(fiber, scope_, key, edit, counts_.last, document));
   for (const Edit& next : merged)
     RETURN_IF_ERROR(changes_.Apply(fiber, scope_, key, next, ++counts_.last, document));
+  if (base::AreCostlyChecksOn() && !merged.empty() && !merged.back().head.deleted) {
+    CHECK(*document.heads.winner() == merged.back().head) << "the result of a merge must win";
+  }
   return absl::OkStatus();
 }
 

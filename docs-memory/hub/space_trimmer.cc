@@ -9,6 +9,7 @@
 #include "docs-memory/hub/hub_keys.h"
 #include "docs-memory/hub/tombstone_marks.h"
 #include "docs-memory/store/synced_purge.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
@@ -163,6 +164,9 @@ class TrimQueue final {
       const std::string key = entry->substr(8);
       ASSIGN_OR_RETURN(const auto row, store_.Get(fiber, kind_.column, key));
       if (row) RETURN_IF_ERROR(kind_.trim(fiber, store_, {key, *row}));
+    }
+    if (base::AreCostlyChecksOn()) {
+      CHECK(first_ <= next_ && (first_ == next_) == (bytes_ == 0)) << "the queue is miscounted";
     }
     store_.Put(Column::kIndex, key_,
                BigEndian64(first_) + BigEndian64(next_) + BigEndian64(bytes_));

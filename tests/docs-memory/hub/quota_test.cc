@@ -1,0 +1,100 @@
+// What a quota trims and counts, and purges beside it.
+#include <gtest/gtest.h>
+
+#include "docs-memory/store/synced_purge.h"
+#include "tests/docs-memory/hub/api_hub.h"
+
+namespace lockstep::docs {
+namespace {
+
+class HubQuotaTest : public testing::Test {
+ protected:
+  static constexpr uint64_t kAuthor = uint64_t{1} << 32;
+  static constexpr uint64_t kCopy = uint64_t{2} << 32;
+
+  HubQuotaTest() {
+    hub_.version = 5;
+    hub_.space_limit = 100;
+  }
+
+  static PushChange Write(int id, uint64_t ms, uint64_t base_ms = 0) {
+    return {0,
+            "c",
+            id,
+            {{{ms, 0, kAuthor}, false, 0, 0, Document{{"_id", id}}.bytes()},
+             {base_ms, 0, base_ms == 0 ? 0 : kAuthor},
+             {}}};
+  }
+
+  static PushChange Delete(int id, uint64_t ms, std::vector<Revision> resolves = {}) {
+    return {0, "c", id, {{{ms, 0, kAuthor}, true, 0, 0, ""}, {}, std::move(resolves)}};
+  }
+
+  ChangeVerdict Send(PushChange change, uint64_t node = kAuthor) {
+    change.number = ++numbers_[node];
+    const PushRequest request{"t", "n", node, 0, change.number, 0, {change}};
+    return DecodePushAnswer(hub_.Apply("push", Encode(request)).body.view())->verdicts.at(0);
+  }
+
+  void SetClaims(const Claims& claims) {
+    hub_.Apply("token", {{"hash", Value::Binary(0, "hash")}, {"claims", Encode(claims)}});
+  }
+  int64_t Usage(const char* owner) {
+    return hub_.Query("usage", {{"owner", owner}}).body.Find("bytes")->int64();
+  }
+
+  ApiHub hub_;
+  std::map<uint64_t, uint64_t> numbers_;
+};
+
+TEST_F(HubQuotaTest, ManyDeletionsCostNoAuditRecordAndNoOlderWrite) {
+  hub_.Run([&] {
+    for (int id = 1; id <= 7000; ++id) Send(Delete(id, 1000 + id));
+    EXPECT_EQ(Send(Write(0, 500), kCopy).code, "");
+    EXPECT_EQ(Send(Write(1, 600), kCopy).code, "E_DELETED");
+    EXPECT_EQ(Send(Write(2, 1500, 1002)).code, "");
+    SetClaims({"t", {"n"}, kMayAudit, 0, 0, 0, {}});
+    EXPECT_EQ(hub_.Query("audit", {{"tenant", "t"}, {"limit", 5}}).body.Find("last")->int64(), 5);
+  });
+}
+
+TEST_F(HubQuotaTest, TrimsALongListOfAncestors) {
+  hub_.Run([&] {
+    PushChange change = Write(1, 5000);
+    for (uint64_t ms = 1; ms < 1000; ++ms) change.edit.resolves.push_back({ms, 0, kCopy});
+    EXPECT_EQ(Send(change).code, "");
+    EXPECT_LT(Usage(""), 500);
+  });
+}
+
+TEST_F(HubQuotaTest, AnErasureRewritesTheFilesAndFreesAllSpace) {
+  hub_.Run([&] {
+    Send(Write(1, 500));
+    hub_.Apply("erase", {{"tenant", "t"}, {"ns", "n"}, {"coll", "c"}, {"id", 1}});
+    EXPECT_TRUE(hub_.Query("purge-due", {{"member", HexOf(1)}}).body.Find("purge"));
+    EXPECT_EQ(Usage("t"), 0);
+    EXPECT_EQ(Usage(""), 0);
+  });
+}
+
+TEST_F(HubQuotaTest, AFilteredTokenPurgesOnlyItsOwnDocuments) {
+  hub_.Run([&] {
+    for (const int id : {1, 2}) Send(Write(id, 500));
+    const HubReply filter =
+        hub_.Apply("filter", {{"tenant", "t"}, {"ns", "n"}, {"filter", Document{{"_id", 1}}}});
+    SetClaims({"t", {"n"}, kMayPush, 0, 0, 0, {*FromHex("id", filter.body.Find("id")->string())}});
+    EXPECT_EQ(Send(Delete(1, 600, {kPurgeMark})).detail, kPurgedDetail);
+    EXPECT_EQ(Send(Delete(2, 700, {kPurgeMark})).code, "E_FORBIDDEN");
+  });
+}
+
+TEST_F(HubQuotaTest, ACopyDoesNotRepeatAPurgeAfterALaterOne) {
+  hub_.Run([&] {
+    for (const uint64_t ms : {500, 600}) Send(Delete(1, ms, {kPurgeMark}));
+    Send(Write(1, 700, 600));
+    EXPECT_EQ(Send(Delete(1, 500, {kPurgeMark}), kCopy).winner.ms, 700U);
+  });
+}
+
+}  // namespace
+}  // namespace lockstep::docs
