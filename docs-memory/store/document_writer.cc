@@ -166,7 +166,9 @@ absl::Status DocumentWriter::ChangeOne(Fiber& fiber, const Operation& operation,
   put.document = changed.bytes();
   RETURN_IF_ERROR(work_.Apply(fiber, std::move(put), result));
   ++result.modified;
-  return TrimVersions(fiber, work_, work_.mutations().back());
+  // The write has happened, so an error would make the caller repeat it. The next write trims.
+  TrimVersions(fiber, work_, work_.mutations().back()).IgnoreError();
+  return absl::OkStatus();
 }
 
 absl::StatusOr<Document> DocumentWriter::Changed(const Operation& operation, const Wanted& wanted,
@@ -236,12 +238,6 @@ absl::Status DocumentWriter::Purge(Fiber& fiber, const Operation& operation, Wri
   const CollectionInfo* const info = work_.catalog()->Find(operation.collection);
   if (info == nullptr) return absl::OkStatus();
   const bool is_synced = work_.state().sync.Covers(info->name);
-  // A token with registered filters cannot erase.
-  if (is_synced && work_.state().sync.scope->filter_id != 0) {
-    return Error(ErrorCode::kSynced, "_id", ToText(*id),
-                 "the collection is synced: the others and the hub have the document, too. Erase "
-                 "it at the hub with POST /v1/erase");
-  }
   const std::string key = DocumentKey(info->id, KeyOf(*id));
   ASSIGN_OR_RETURN(const auto row, work_.rows().Get(fiber, Column::kPrimary, key));
   // A trim removes the last row of a deleted document, but leaves its versions in the files.

@@ -111,8 +111,13 @@ absl::Status Executor::Dispatch(Fiber& fiber, const Operation& operation, WriteR
       return DocumentWriter(work_).Delete(fiber, operation, result);
     case Kind::kExpect:
       return DocumentWriter(work_).Expect(fiber, operation);
-    case Kind::kPurge:
-      return DocumentWriter(work_).Purge(fiber, operation, result);
+    case Kind::kPurge: {
+      // In a synced store it takes two mutations.
+      work_.SetSavepoint();
+      absl::Status purged = DocumentWriter(work_).Purge(fiber, operation, result);
+      purged.ok() ? work_.ReleaseSavepoint() : work_.RollBack();
+      return purged;
+    }
     case Kind::kCreateIndex:
       return CatalogWriter(work_).CreateIndex(fiber, operation, result);
     case Kind::kDropIndex:

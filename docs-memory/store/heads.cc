@@ -6,6 +6,7 @@
 
 #include "docs-memory/store/mutants.h"
 #include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
@@ -55,6 +56,10 @@ bool Heads::Apply(const Edit& edit) {
   while (all.size() > kHeadsMax) {
     all.pop_back();
     ++evicted;
+  }
+  if (base::AreCostlyChecksOn()) {
+    CHECK(std::ranges::adjacent_find(all, std::less_equal(), &Head::rev) == all.end())
+        << "the revisions of heads must fall";
   }
   return true;
 }

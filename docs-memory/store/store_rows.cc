@@ -4,6 +4,7 @@
 
 #include "docs-memory/store/offline.h"
 #include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 
@@ -49,6 +50,9 @@ absl::StatusOr<uint64_t> StoreRows::Replay(Fiber& fiber, const std::vector<raft:
 
 absl::Status StoreRows::Commit(Fiber& fiber, uint64_t entry,
                                std::unique_ptr<machine::StoreTransaction> transaction) {
+  if (base::AreCostlyChecksOn()) {
+    CHECK_GE(entry, applier_.state().applied) << "a restart would replay entries twice";
+  }
   applier_.Save(entry, *transaction);
   if (rewritable_ != nullptr && applier_.TakeErased()) {
     transaction->Put(machine::Column::kSystem, kNeedsRewriteKey, "");

@@ -70,6 +70,7 @@ void UnitOfWork::RollBack() {
 }
 
 std::vector<Mutation> UnitOfWork::Finish() {
+  CHECK(!savepoint_) << "a batch was neither finished nor undone";
   transaction_.DropIterators();
   return std::move(mutations_);
 }

@@ -55,7 +55,6 @@ TEST_F(ReadErrors, ReachWritersAndChangeNothing) {
     EXPECT_EQ(Ids(R"({"n": 11})"), "1");
     Write(DeleteOp("c", Json(R"({"n": 2})"), false));
     Write(PurgeOp("c", Value(3)));
-    Do(*SetPolicyOp("c", {.versions_max = 1}));
     FailEachRead([&] {
       return store_
           ->WriteBatch(fiber(), {InsertOp("c", {Id(8)}), SetOp(8, R"({"n": 8})")},
@@ -67,6 +66,29 @@ TEST_F(ReadErrors, ReachWritersAndChangeNothing) {
     Write(Op(Kind::kTrim));
     Write(IndexOp(Kind::kDropIndex, "c", "n"));
     EXPECT_EQ(Ids("{}", {.show_expired = true}), "0 1 4 5 8");
+  });
+}
+
+TEST_F(ReadErrors, InTheTrimOfVersionsDoNotFailAnAppliedWrite) {
+  Live([&] {
+    Do(*SetPolicyOp("c", {.versions_max = 1}));
+    Insert(R"({"_id": 1, "n": 0})");
+    int acknowledged = 0;
+    for (int step = 1; step < 30; ++step) {
+      rows_.failing_read = rows_.reads + step;
+      if (Try(UpdateOp("c", Id(1), Json(R"({"$inc": {"n": 1}})"), false)).ok()) ++acknowledged;
+      rows_.failing_read = 0;
+    }
+    EXPECT_EQ(Ids(R"({"n": )" + std::to_string(acknowledged) + "}"), "1");
+  });
+}
+
+TEST_F(ReadErrors, LeaveNoHalfOfASyncedPurge) {
+  Live([&] {
+    MustEnable(fiber(), *store_);
+    Insert(R"({"_id": 1})");
+    Write(PurgeOp("c", Value(1)));
+    EXPECT_EQ(state().state.sync.queued, 2u);
   });
 }
 
