@@ -116,6 +116,7 @@ absl::Status Syncer::CheckAccess(Fiber& fiber) {
     const absl::Status refused = FailPull(*refusal);
     return OrdersErasure(refused) ? EraseStore(fiber, store_) : refused;
   }
+  checks_first_push_ = checks_first_push_ || !refusal.ok();
   // Only a first sync may begin offline: later, there is a working scope to lose.
   if (is_new && IsAcceptedByHub(sync)) RETURN_IF_ERROR(refusal.status());
   const ReadStateRef newest = store_.state();
@@ -131,6 +132,13 @@ absl::Status Syncer::CheckAccess(Fiber& fiber) {
 absl::Status Syncer::CheckFirstPush(Fiber& fiber) {
   const ReadStateRef read = store_.state();
   if (!checks_first_push_ || read->state.sync.queued == 0) return absl::OkStatus();
+  if (options_.scope.filter.empty()) {
+    // CheckAccess got no answer, so the token may still turn out to have filters.
+    const Duration timeout = options_.timeout / std::ssize(options_.hub.addresses);
+    ASSIGN_OR_RETURN(const WireError refusal, Probe(fiber, options_.scope, timeout));
+    checks_first_push_ = IsForFilter(refusal);
+    return checks_first_push_ ? FailPull(refusal) : absl::OkStatus();
+  }
   ASSIGN_OR_RETURN(const uint64_t first, FirstNumber(fiber, *read));
   if (first > 1) return absl::OkStatus();
   absl::Status outside = CheckNoNewDocumentOutside(fiber, *read, options_.scope);

@@ -60,7 +60,8 @@ absl::StatusOr<bool> DoDeletionsFollow(Fiber& fiber, const ReadState& state,
       }
       ASSIGN_OR_RETURN(const size_t bytes, BytesFreedBy(fiber, state, change));
       freed += bytes;
-      if (freed >= added && change.number > request.changes.back().number) return true;
+      // The hub may cut off the end of a large request.
+      if (freed >= added && change.number >= request.changes.back().number) return true;
     }
   }
   return false;
