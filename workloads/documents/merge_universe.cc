@@ -12,6 +12,7 @@
 #include "docs-memory/sync/syncer.h"
 #include "framework/base/checksum.h"
 #include "framework/base/status_macros.h"
+#include "workloads/documents/exemption.h"
 #include "workloads/documents/fleet.h"
 #include "workloads/documents/hub_operator.h"
 #include "workloads/documents/runs.h"
@@ -70,9 +71,12 @@ class MergeUniverse final {
     Syncer syncer(store, store.environment(), store.environment().network, options);
     memory::MemoryWriter writer(store, kMemories, {});
     const auto turn = [&](Fiber& on) {
+      const Sequence before = store.state()->state.sequence;
       const absl::Status status = writes ? Step(on, store, writer) : absl::OkStatus();
       const bool met_pull = absl::IsNotFound(status) || Is(status, ErrorCode::kRevMismatch);
-      return met_pull ? absl::OkStatus() : status;
+      const bool has_changed = store.status().state.sequence != before;
+      return IsExempt(met_pull && has_changed, {"exemption.merge_met_pull"}) ? absl::OkStatus()
+                                                                             : status;
     };
     const auto sync = [&](Fiber& on) {
       absl::Status status = syncer.Once(on);

@@ -8,6 +8,7 @@
 #include "docs-memory/store/collection.h"
 #include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
+#include "workloads/documents/exemption.h"
 
 namespace lockstep::docs {
 namespace {
@@ -38,7 +39,9 @@ void ShareWorkload::Pause(Fiber& fiber, Duration longest) {
 absl::Status ShareWorkload::Excuse(Fiber& fiber, const absl::Status& status, MonoTime began) const {
   const bool is_timeout =
       Is(status, ErrorCode::kStoreInUse) || Is(status, ErrorCode::kOutcomeUnknown);
-  return is_timeout && fiber.now() - began >= patience_ ? absl::OkStatus() : status;
+  return IsExempt(is_timeout && fiber.now() - began >= patience_, {"exemption.share_timeout"})
+             ? absl::OkStatus()
+             : status;
 }
 
 absl::Status ShareWorkload::Increment(Fiber& fiber, share::SharedStore& store) {

@@ -53,8 +53,6 @@ class Universe final {
       backup_at_ = 2;
       restore_at_ = 4;
     }
-    if (restore_at_ != 0) oracle_.ExpectRestores();
-    if (has_rules()) oracle_.ExpectSchemas();
     const size_t count = 2 + random_.Below(4);
     for (size_t i = 0; i < count; ++i) AddEdge(i, count);
     operator_ = AddMachine(150, "operator");
@@ -95,7 +93,10 @@ class Universe final {
                          [](const auto& edge) { return edge->is_compared(); });
     };
     if (!stage_.RunUntil(limit, compared)) Fail(DescribeNoise());
+    // Its oracles count their exemptions between events.
+    marks::Counts* const earlier = marks::Listen(&world_.marks());
     CheckHub(limit);
+    marks::Listen(earlier);
     if (listening_ != nullptr) CheckListener(limit);
     if (shares_indexes() && world_.marks().contains(kMarkApiWrite.name)) CheckIndexes(limit);
     CountTotals();
@@ -443,6 +444,7 @@ class Universe final {
         Govern(fiber, environment);
       if (round == backup_at_) admin_.Insist(fiber, environment, "/test/backup", "{}");
       if (round != restore_at_ || !stage_.Happens("nemesis.hub_restore")) continue;
+      oracle_.ExpectRestores();
       if (restores_often()) LeaveBehind();
       const char* const restore = wipes() ? "/test/wipe" : "/test/restore";
       admin_.Insist(fiber, environment, rolls_back() ? "/test/rollback" : restore, "{}");
@@ -475,6 +477,7 @@ class Universe final {
     }
     if (!has_rules() || governing_.Below(5) != 0) return;
     const auto n_max = static_cast<int64_t>(500 + governing_.Below(700));
+    oracle_.ExpectSchemas();
     admin_.SetSchema(fiber, environment, n_max > 1000 ? "{}" : ToJson(SchemaOf(n_max)));
   }
 
