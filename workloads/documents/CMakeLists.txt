@@ -16,6 +16,7 @@ lockstep_library(docs_testing
        lockstep_docs_store lockstep_docs_sync lockstep_docs_share lockstep_docs_hub lockstep_docs_memory lockstep_fiber lockstep_docs_simulated_rows
   LIBS absl::status absl::statusor absl::strings)
 
+add_subdirectory(alone)
 add_subdirectory(reference)
 add_subdirectory(language)
 add_subdirectory(queries)

@@ -4,6 +4,7 @@ target_link_libraries(lockstep-sim PRIVATE
   lockstep_flags lockstep_sim_campaign lockstep_kv_sim lockstep_system_sim lockstep_mixed_sim lockstep_docs_reference_sim
   lockstep_conformance lockstep_sim_backups lockstep_store lockstep_sim_interpose lockstep_mutants_on)
 target_link_libraries(lockstep-sim PRIVATE lockstep_replication_sim)
+target_link_libraries(lockstep-sim PRIVATE lockstep_docs_alone_sim)
 
 include(${PROJECT_SOURCE_DIR}/cmake/lockstep-schema.cmake)
 lockstep_schema(simulated_jobs_schema jobs.proto ROOT ${PROJECT_SOURCE_DIR}/examples/job-queue)

@@ -32,6 +32,7 @@
 #include "workloads/cluster/serial/serial_workload.h"
 #include "workloads/replication/replication_run.h"
 #include "workloads/components/run.h"
+#include "workloads/documents/alone/runs.h"
 #include "workloads/kv/kv_sim_workload.h"
 #include "workloads/operations/runs.h"
 #include "workloads/services/runs.h"
@@ -184,6 +185,7 @@ constexpr WorkloadInfo kWorkloads[] = {
     {"replication", nullptr, {}, WithSmallLimits<replication::RunReplication>},
     {"components", nullptr, {}, RunDirected<components::ComponentsRun>},
     {"commands", nullptr, {}, RunDirected<ChooseCommandsRun>},
+    {"hub-machine", nullptr, {}, RunDirected<docs::alone::ChooseRun>},
     {"keyspaces", MakeKeyspacesWorkload, {}},
     {"kv", MakeKvWorkload, kv::kMarks},
     {"kv-api", nullptr, {}, WithSmallLimits<mixed::RunKvApi>},

@@ -15,8 +15,8 @@
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/store/sync_reader.h"
 #include "framework/store/memory_store.h"
-#include "tests/docs-memory/store/faulty_rows.h"
 #include "tests/docs-memory/store/synced.h"
+#include "workloads/documents/faulty_rows.h"
 
 namespace lockstep::docs {
 

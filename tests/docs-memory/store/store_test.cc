@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/docs-memory/store/device.h"
-#include "tests/docs-memory/store/faulty_rows.h"
+#include "workloads/documents/faulty_rows.h"
 
 namespace lockstep::docs {
 namespace {

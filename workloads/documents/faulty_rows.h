@@ -1,6 +1,6 @@
 // Rows whose reads, commits and flushes fail when a test says so.
-#ifndef LOCKSTEP_TESTS_DOCS_MEMORY_STORE_FAULTY_ROWS_H_
-#define LOCKSTEP_TESTS_DOCS_MEMORY_STORE_FAULTY_ROWS_H_
+#ifndef LOCKSTEP_WORKLOADS_DOCUMENTS_FAULTY_ROWS_H_
+#define LOCKSTEP_WORKLOADS_DOCUMENTS_FAULTY_ROWS_H_
 
 #include <memory>
 #include <optional>
@@ -139,4 +139,4 @@ class FaultyRows final : public machine::OrderedStore {
 
 }  // namespace lockstep::docs
 
-#endif  // LOCKSTEP_TESTS_DOCS_MEMORY_STORE_FAULTY_ROWS_H_
+#endif  // LOCKSTEP_WORKLOADS_DOCUMENTS_FAULTY_ROWS_H_

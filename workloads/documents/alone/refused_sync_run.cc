@@ -1,0 +1,177 @@
+// RunRefusedSyncs of runs.h. Each turn has a new hub and a new store.
+#include "absl/strings/str_cat.h"
+#include "workloads/documents/alone/device.h"
+#include "workloads/documents/alone/runs.h"
+
+namespace lockstep::docs::alone {
+namespace {
+
+class RefusedSync final {
+ public:
+  RefusedSync(Turns& turns, int number)
+      : turns_(turns), device_(turns, wire_, absl::StrCat("store", number), token_, "n") {}
+
+  void FillQuota() {
+    HubServiceOptions options;
+    int64_t& limit = *turns_.Pick(
+        {&options.space_bytes_max, &options.tenant_bytes_max, &options.limits.quota_bytes});
+    limit = &limit == &options.limits.quota_bytes ? 9000 : 4500;
+    hub_.Serve(options);
+    hub_.trim_limit = 1;
+    for (int id = 1; id <= 3; ++id) {
+      Put(id, 1500);
+      ExpectSynced();
+    }
+    const Texts full = texts_;
+    Put(4, 600);
+    ExpectRefused("E_QUOTA", full);
+    const int gone = turns_.Pick({1, 4});
+    turns_.OneIn(3) ? device_.Write(PurgeOp("c", Value(gone))) : device_.Delete(gone);
+    texts_.erase(gone);
+    ExpectSynced();
+  }
+
+  void ExceedRequestSize() {
+    HubServiceOptions options;
+    options.limits.request_bytes = 1500;
+    hub_.Serve(options);
+    ExpectSynced();
+    for (int id = turns_.Below(6); id > 0; --id) Put(id, 500);
+    const Texts small = texts_;
+    Put(7, 1500);
+    Put(8, 10);
+    ExpectRefused("E_TOO_LARGE", small);
+    if (turns_.OneIn(2)) {
+      hub_.Serve();
+    } else {
+      device_.Delete(7);
+      texts_.erase(7);
+    }
+    ExpectSynced();
+  }
+
+  void BringDocumentsOutsideFilter() {
+    const Document filter{{"mine", true}};
+    const std::string id =
+        TextAt(hub_.Granted(hub_.Post(token_, "/v1/filters",
+                                      {{"tenant", "t"}, {"ns", "n"}, {"filter", filter}})),
+               "id");
+    const bool was_synced = turns_.OneIn(3);
+    if (was_synced) ExpectSynced();
+    device_.sync.hub.token = hub_.MakeToken({{"filters", Value::Array({id})}});
+    if (turns_.OneIn(2)) Put(1, 10);
+    device_.Put(2, texts_[2] = "another's", /*is_mine=*/false);
+    ExpectRefused("E_FORBIDDEN", {});
+    device_.sync.scope.filter = filter;
+    ExpectRefused("E_FORBIDDEN", {});
+    if (was_synced || turns_.OneIn(2)) {
+      device_.sync.hub.token = token_;
+      device_.sync.scope.filter = {};
+    } else {
+      device_.Delete(2);
+      texts_.erase(2);
+      if (turns_.OneIn(2)) device_.sync.scope = {"t", "n", {}, {}, turns_.Must(FromHex("id", id))};
+    }
+    ExpectSynced();
+    device_.Put(3, "a secret");
+    turns_.Same(device_.Sync(), "", "outcome of a sync");
+    device_.Write(PurgeOp("c", Value(3)));
+    ExpectSynced();
+    turns_.Same(RowWith(hub_.Rows(), "secret"), "", "row of a purged document");
+  }
+
+  void MeetRestoredHub() {
+    Put(1, 10);
+    ExpectSynced();
+    const Texts old = texts_;
+    const AllRows backup = hub_.Rows();
+    Put(2, 10);
+    ExpectSynced();
+    hub_.Load(backup);
+    hub_.Granted(hub_.Post(LoneHub::kAdmin, "/v1/epoch", {}));
+    const bool may_push = turns_.OneIn(2);
+    if (may_push) {
+      // The hub drops a tombstone that is newer than the lost document.
+      hub_.Granted(
+          hub_.Post(LoneHub::kAdmin, "/v1/retention", {{"tombstones_ms", 1}, {"node_ttl_ms", 1}}));
+      hub_.now_ms += 10;
+      hub_.Granted(hub_.Post(token_, "/v1/put", Json("{'ns': 'n', 'coll': 'd', 'doc': {}}")));
+      hub_.Granted(hub_.Post(token_, "/v1/delete",
+                             Json("{'ns': 'n', 'coll': 'd', 'filter': {}, 'all': true}")));
+      hub_.now_ms += 10;
+      hub_.Retain();
+    } else {
+      device_.sync.hub.token = hub_.MakeToken({{"perms", Value::Array({"pull"})}});
+    }
+    ExpectRefused("E_SYNCED", old);
+    const bool uploads = may_push && turns_.OneIn(2);
+    device_.sync.missing = uploads ? MissingAtHub::kUpload : MissingAtHub::kDrop;
+    if (!uploads) texts_ = old;
+    ExpectSynced();
+  }
+
+  void MeetOtherIndex() {
+    hub_.Granted(hub_.Post(token_, "/v1/catalog",
+                           Json("{'tenant': 't', 'ns': 'n', 'changes': [{'coll': 'c', 'index': "
+                                "'i', 'spec': {'fields': {'text': 'text'}}}]}")));
+    // A collection has one text index.
+    const std::string name = turns_.Pick({"i", "j"});
+    device_.sync.hub.token = hub_.MakeToken({{"perms", Value::Array({"pull"})}});
+    device_.Write(*CreateIndexOp("c", {{"other", "text"}}, {.name = name}));
+    ExpectSynced();
+    turns_.Same(device_.synced.not_synced.size(), name == "i" ? 1U : 2U,
+                "number of unsynced indexes");
+    device_.Write(IndexOp(Operation::Kind::kDropIndex, "c", name));
+    ExpectSynced();
+    const auto indexes = Collection(device_.store(), "c").Indexes();
+    turns_.Expect(
+        device_.synced.not_synced.empty() && indexes.size() == 1 && indexes[0].Key().Find("text"),
+        "a store does not adopt the hub's index");
+  }
+
+ private:
+  void Put(int id, size_t bytes) { device_.Put(id, texts_[id] = std::string(bytes, 'x')); }
+
+  void ExpectOutcome(const char* code, const Texts& at_hub) {
+    turns_.Same(device_.Sync(), code, "outcome of a sync");
+    turns_.Same(Show(device_.Read()), Show(texts_), "documents after a sync");
+    Texts found;
+    for (const Document& one :
+         ListAt(hub_.Granted(
+                    hub_.Post(token_, "/v1/find", Json("{'ns': 'n', 'coll': 'c', 'filter': {}}"))),
+                "documents"))
+      found[static_cast<int>(NumberAt(one, "id"))] = TextAt(Inner(one, "doc"), "text");
+    turns_.Expect(found == at_hub, "the hub has other documents", code);
+  }
+
+  void ExpectRefused(const char* code, const Texts& at_hub) {
+    ExpectOutcome(code, at_hub);
+    turns_.Same(device_.CountDeadLetters(), 0U, "number of dead letters");
+  }
+
+  void ExpectSynced() {
+    ExpectOutcome("", texts_);
+    turns_.Same(device_.store().state()->state.sync.queued, 0U, "length of the queue after a sync");
+  }
+
+  Turns& turns_;
+  LoneHub hub_{turns_, 5};
+  Wire wire_{turns_, hub_};
+  const std::string token_ = hub_.MakeToken();
+  Device device_;
+  Texts texts_;
+};
+
+}  // namespace
+
+void RunRefusedSyncs(Turns& turns) {
+  int number = 0;
+  turns.Take(10,
+             {{"quota", 2, [&] { RefusedSync(turns, ++number).FillQuota(); }},
+              {"request size", 1, [&] { RefusedSync(turns, ++number).ExceedRequestSize(); }},
+              {"filter", 2, [&] { RefusedSync(turns, ++number).BringDocumentsOutsideFilter(); }},
+              {"restore", 2, [&] { RefusedSync(turns, ++number).MeetRestoredHub(); }},
+              {"index", 1, [&] { RefusedSync(turns, ++number).MeetOtherIndex(); }}});
+}
+
+}  // namespace lockstep::docs::alone

@@ -1,0 +1,31 @@
+// The workload `hub-machine`: a hub, and stores, without Raft or RocksDB.
+#ifndef LOCKSTEP_WORKLOADS_DOCUMENTS_ALONE_RUNS_H_
+#define LOCKSTEP_WORKLOADS_DOCUMENTS_ALONE_RUNS_H_
+
+#include <cstdint>
+
+#include "sim/scenario/stage.h"
+
+namespace lockstep::docs::alone {
+
+class Turns;
+
+// The seed chooses one of the runs below.
+sim::RunOptions ChooseRun(uint64_t seed);
+
+// Pushes, pulls, retention, quotas and erasures against HubModel, at every machine version.
+void RunProtocol(Turns& turns);
+// Concurrent edits of fields against multi-value registers.
+void RunMerges(Turns& turns);
+// Every route of the OpenAPI document, with drawn tokens, fields and limits.
+void RunRoutes(Turns& turns);
+// Stores whose reads fail sync with a hub whose answers are lost or malformed.
+void RunDevices(Turns& turns);
+// Stores meet the hub's quotas, filters and restores, and take the documented way out.
+void RunRefusedSyncs(Turns& turns);
+// Guests of a store meet wrong keys, a stopped host and a read-only directory.
+void RunGuests(Turns& turns);
+
+}  // namespace lockstep::docs::alone
+
+#endif  // LOCKSTEP_WORKLOADS_DOCUMENTS_ALONE_RUNS_H_
