@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
+#include "framework/base/check.h"
 #include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
 #include "framework/fiber/parallel.h"
@@ -50,6 +51,7 @@ Arrival Mover::Probe(Fiber& fiber, GroupId group, const Place& place) {
 absl::Status Mover::Advance(Fiber& fiber, GroupId group, const Place& place,
                             const Arrival& arrival) {
   if (!place.HasArrived(arrival)) return absl::UnavailableError("the new replicas are not ready");
+  CHECK(place.is_moving());
   arrived_[group] = place.placement.version;
   const absl::Cleanup forget = [&] { arrived_.erase(group); };
   Map written;
@@ -66,6 +68,7 @@ absl::Status Mover::Advance(Fiber& fiber, GroupId group, const Place& place,
   };
   RETURN_IF_ERROR(set_.Write(fiber, fiber.now() + kMoverTimeout, advance));
   for (const auto& [one, next] : written.placements) {
+    CHECK(next.serving == next.placement.voters);
     if (next.is_moving()) continue;
     ++moves_;
     trace_.Emit(runtime::TraceLevel::kInfo, set_.wording().moved_event,

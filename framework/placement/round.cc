@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 
 namespace lockstep::placement {
 namespace {
@@ -27,6 +28,17 @@ std::vector<planner::Step> StepsToMode(const Round& round, const Map& map,
     if (map.Of(step.group).placement.voters.empty() == places) steps.push_back(step);
   }
   return steps;
+}
+
+// By the map and the member list, from which the planner's view is derived.
+void CheckNewReplicas(const planner::Step& step, const Map& map,
+                      const replica::MemberList& members) {
+  CHECK(step.kind != StepKind::kMove || !step.replicas.empty()) << "a move leaves no replica";
+  for (const NodeId node : step.replicas) {
+    if (step.kind == StepKind::kMove && map.Of(step.group).Names(node)) continue;
+    CHECK(members.Find(node) != nullptr && !map.Of(node).is_draining)
+        << "a copy goes to a node that leaves";
+  }
 }
 
 Explanation::Group ExplainGroup(const planner::Partition& view, const Place& place) {
@@ -52,6 +64,7 @@ void Decide(const Map& map, const replica::MemberList& members, const Survey& su
   std::set<GroupId> named;
   for (const planner::Step& step : round.plan.steps) {
     CHECK(named.insert(step.group).second) << "the planner has two steps for one group";
+    if (base::AreCostlyChecksOn()) CheckNewReplicas(step, map, members);
     const ReplicaReport report = survey.Of(step.group).report;
     round.split_keys.try_emplace(
         step.group, step.kind == StepKind::kSplitByLoad ? report.load_key : report.size_key);

@@ -17,3 +17,4 @@ lockstep_library(system
     lockstep_ranges lockstep_ranges_state lockstep_ranges_proto lockstep_system_proto lockstep_placement lockstep_client lockstep_health
   LIBS absl::cleanup absl::status absl::statusor absl::strings absl::str_format absl::time Boost::json)
 target_sources(lockstep_system PRIVATE named_holds.cc lost_stamps.cc PUBLIC FILE_SET HEADERS FILES named_holds.h lost_stamps.h)
+target_sources(lockstep_system PRIVATE catalog_invariants.cc placement/partition_round.cc)

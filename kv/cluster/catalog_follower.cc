@@ -3,10 +3,12 @@
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 #include "framework/node/backup/history_calls.h"
 #include "framework/node/safety/giving_way.h"
 #include "framework/node/timeouts.h"
+#include "kv/cluster/catalog_invariants.h"
 #include "kv/cluster/lost_stamps.h"
 #include "kv/partitions/partitions.h"
 
@@ -130,6 +132,7 @@ absl::Status CatalogFollower::Change(Fiber& fiber, MonoTime deadline, Plan plan)
   for (;;) {
     RETURN_IF_ERROR(Sync(fiber, deadline));
     const int64_t revision = catalog_.revision;
+    const auto before = base::AreCostlyChecksOn() ? std::make_unique<Catalog>(catalog_) : nullptr;
     ASSIGN_OR_RETURN(const replica::ReplicaStatus status, system_.Status(fiber, deadline));
     SystemChange change{{{kCatalogKey, ""}}};
     RETURN_IF_ERROR(plan(catalog_, status.configuration.voters, change));
@@ -148,8 +151,10 @@ absl::Status CatalogFollower::Change(Fiber& fiber, MonoTime deadline, Plan plan)
           "was done");
     }
     if (!*is_done) continue;
-    if (LoadIfChanged(fiber).ok()) return absl::OkStatus();
-    return absl::DeadlineExceededError("it is done, but this node cannot read the system group");
+    if (!LoadIfChanged(fiber).ok())
+      return absl::DeadlineExceededError("it is done, but this node cannot read the system group");
+    if (before != nullptr) CheckCatalogChange(*before, catalog_);
+    return absl::OkStatus();
   }
 }
 

@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "absl/strings/numbers.h"
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 #include "framework/replica/replica.h"
 #include "framework/replica/time_jumps.h"
@@ -120,6 +122,7 @@ absl::Status StampClock::RaiseBound(Fiber& fiber, replica::Replica& replica, raf
                       .status());
   // A later leader may have read the bound before it committed this one.
   if (replica.raft().term() != term) return absl::AbortedError("the term has ended");
+  CHECK(!base::AreCostlyChecksOn() || bound >= bound_) << "the stamps have gone back";
   bound_ = bound;
   return absl::OkStatus();
 }

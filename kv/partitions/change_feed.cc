@@ -6,6 +6,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/bytes.h"
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
 #include "framework/runtime/timeline.h"
@@ -85,6 +87,7 @@ class ChangeFeed::Page final {
     if (!absl::IsUnavailable(status) || at_.rest == whole) RETURN_IF_ERROR(status);
     const bool has_rest = is_full_ || !status.ok();
     response_.set_complete_up_to(has_rest ? at_.after : at_.until);
+    if (base::AreCostlyChecksOn()) CheckChanges(whole, has_rest);
     marks::Sometimes(has_rest, {"feed.window_in_pages"});
     if (has_rest) response_.set_resume(EncodeResume(at_));
     feed_.holds_.NotePage(at_.after, whole, has_rest ? std::optional(at_.rest) : std::nullopt,
@@ -170,6 +173,19 @@ class ChangeFeed::Page final {
     }
     if (answer.has_rest()) MoveTo(answer.rest().begin(), answer.seen());
     return !answer.has_rest();
+  }
+
+  void CheckChanges(const Span& whole, bool has_rest) const {
+    std::pair<std::string, Stamp> last;
+    for (const v1::Change& change : response_.changes()) {
+      CHECK(whole.Contains(change.key()) && at_.after < change.stamp() &&
+            change.stamp() <= at_.until)
+          << "a change is outside its window";
+      const auto before = std::exchange(last, {change.key(), change.stamp()});
+      CHECK(before < last) << "a change is out of order";
+      CHECK(!has_rest || last <= std::pair(at_.rest.begin, at_.seen))
+          << "a change would be sent again";
+    }
   }
 
   void MoveTo(const std::string& key, Stamp seen) {

@@ -9,6 +9,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 #include "kv/partitions/mutants.h"
 #include "kv/partitions/proto/limit_checks.h"
@@ -168,6 +170,8 @@ class Committer::Attempt final {
   absl::StatusOr<internal::Result> Propose(Fiber& fiber, Piece& piece, MonoTime until) {
     Partitions& partitions = gateway_.partitions;
     internal::Part& part = *piece.command->mutable_part();
+    CHECK(!base::AreCostlyChecksOn() || IsSamePart(part, piece.partition->range))
+        << "a part has keys of another partition";
     part.set_epoch(piece.partition->epoch > 1 ? piece.partition->epoch : 0);
     part.set_allows_large_ranges(HasRanges(part) &&
                                  partitions.AllowsLargeRanges(fiber, *piece.partition));

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "framework/base/check.h"
 #include "kv/partitions/proto/partition.pb.h"
 
 namespace lockstep::ranges {
@@ -94,6 +95,7 @@ void Concluder::Send(Fiber& fiber, Queue& queue) {
     const std::vector<std::shared_ptr<Decided>> resolved = std::exchange(queue.resolving, {});
     if (!result.ok()) continue;
     for (const auto& decided : resolved) {
+      CHECK_GT(decided->unresolved, 0u);
       if (--decided->unresolved > 0 || decided->commit == 0 || decided->finish == Finish::kNever)
         continue;
       for (const GroupId group : decided->parts) {

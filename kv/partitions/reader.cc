@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 #include "kv/partitions/mutants.h"
 #include "kv/partitions/proto/partition.pb.h"
@@ -15,6 +17,17 @@ namespace {
 
 // A lock is gone from memory a moment before it is gone from what readers see.
 constexpr Duration kVisibilityPause = Milliseconds(1);
+
+void CheckPage(const v1::RangeRead& asked, Stamp stamp, const v1::RangeRows& page) {
+  CHECK(asked.limit() == 0 || std::cmp_less_equal(page.rows_size(), asked.limit()));
+  const Span rest = page.has_rest() ? Span::Of(page.rest()) : Span::None();
+  Span ahead = Span::Of(asked.range());
+  for (const v1::Row& row : page.rows()) {
+    CHECK(ahead.Contains(row.key()) && !rest.Contains(row.key())) << "a row is out of order";
+    CHECK_LE(row.stamp(), stamp);
+    ahead = asked.reverse() ? Span{ahead.begin, row.key()} : Span{row.key() + '\0', ahead.end};
+  }
+}
 
 }  // namespace
 
@@ -50,6 +63,7 @@ class Reader::Run final {
       RETURN_IF_ERROR(
           ReadRange(fiber, range, std::min({wanted, page_bytes, 2 * bytes_max_}), page));
       if (bytes_ > bytes_max_) return Overflow();
+      if (base::AreCostlyChecksOn()) CheckPage(range, stamp_, page);
       const auto rest = page.has_rest() ? std::optional(Span::Of(page.rest())) : std::nullopt;
       reader_.holds_.NotePage(stamp_, Span::Of(range.range()), rest, partitions_.Estimate());
     }

@@ -178,6 +178,7 @@ void LeaseRenewals::Judge(Fiber& fiber, Batch& batch, MonoTime deadline) {
             : caller_.Query(fiber,
                             EncodeCommandFor(Actor::User(asker.user, asker.revision), kKind, body),
                             deadline);
+    CHECK(!reply.ok() || reply.response().size() == places.size());
     for (size_t i = 0; i < places.size(); ++i) {
       if (!reply.ok()) {
         batch.refused[places[i]] = reply.status();

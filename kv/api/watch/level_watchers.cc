@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/tunable.h"
 
 namespace lockstep::kv {
@@ -15,6 +16,15 @@ namespace {
 constexpr limits::Tunable<size_t> kResponsesAtOnce{"watch.responses_per_turn", 256, 1, 3};
 // Events that are noted for watchers before they are sent.
 constexpr limits::Tunable<size_t> kEventsNotedMax{"watch.matched_events", 10'000, 1, 8};
+
+void CheckSyncedCounts(WatcherGroup& group, size_t size, size_t wanting_previous) {
+  group.VisitAll([&](Watcher& watcher) {
+    CHECK(watcher.is_level && watcher.stream.Find(watcher.id) == &watcher);
+    --size;
+    if (watcher.wish.wants_previous) --wanting_previous;
+  });
+  CHECK(size == 0 && wanting_previous == 0) << "the synced watchers are miscounted";
+}
 
 }  // namespace
 
@@ -28,6 +38,7 @@ ChangeQuery LevelWatchers::NextQuery() const {
 }
 
 void LevelWatchers::Deliver(Fiber& fiber, WatchBatch& batch, const ChangeQuery& query) {
+  if (base::AreCostlyChecksOn()) CheckSyncedCounts(group_, size_, wanting_previous_);
   head_ = batch.head();
   if (batch.gap() != gap_) SetGap(batch.gap());
   if (empty()) return;

@@ -37,6 +37,7 @@ void WatchAllowance::Return(const std::string& client, size_t bytes) {
   --watches_;
   found->second -= bytes;
   if (found->second == 0) clients_.erase(found);
+  CHECK(clients_.size() <= watches_ && clients_.empty() == (used_bytes_ == 0));
 }
 
 }  // namespace lockstep::kv

@@ -6,6 +6,7 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "kv/proto/rpc.pb.h"
 
 namespace lockstep::kv {
@@ -127,6 +128,11 @@ bool WatchStream::SendEvents(Watcher& watcher, WatchBatch& batch, std::string_vi
   if (call_ == nullptr) return true;
   const std::string own = EncodeOwnFields(watcher, false);
   Pieces response(View(header), own);
+  if (base::AreCostlyChecksOn()) {
+    CHECK(std::ranges::adjacent_find(watcher.events, std::greater_equal()) == watcher.events.end())
+        << "events are out of order";
+    CHECK_GE(batch.revision(watcher.events.front()), watcher.next) << "an event is sent again";
+  }
   for (const uint32_t event : watcher.events) {
     response.Add(View(batch.Encoded(event, watcher.wish.wants_previous)));
   }

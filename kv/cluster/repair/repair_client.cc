@@ -10,6 +10,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/time/time.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/members/lineage.h"
 #include "kv/cluster/backup.h"
 #include "kv/cluster/catalog.h"
@@ -30,7 +31,7 @@ constexpr Duration kRepairCallTimeout = Seconds(30);
 constexpr Duration kRepairPatience = Seconds(60);
 constexpr Duration kRepairRetryPause = Milliseconds(500);
 // With one more row, a request stays below the default --max-request-bytes.
-constexpr size_t kImportBytes = size_t{256} << 10;
+constexpr limits::Tunable<size_t> kImportBytes{"repair.import_bytes", size_t{256} << 10, 1, 256};
 
 // Where some keys of a lost partition come from.
 struct Source final {
@@ -196,7 +197,7 @@ class PartitionRepairer final {
   absl::Status Import(StoredRow row) {
     pending_bytes_ += row.ByteSizeLong();
     *pending_.add_rows() = std::move(row);
-    return pending_bytes_ < kImportBytes ? absl::OkStatus() : Flush();
+    return pending_bytes_ < kImportBytes() ? absl::OkStatus() : Flush();
   }
 
   absl::Status Flush() {

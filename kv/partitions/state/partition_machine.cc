@@ -4,6 +4,8 @@
 
 #include <utility>
 
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 #include "kv/partitions/proto/partition.pb.h"
@@ -40,6 +42,23 @@ Span StoredSpan(const PartitionState& state) {
                         transfer.has_leftover() && !transfer.has_drop_from();
   return has_kept ? Hull(state.descriptor.range, Span::Of(transfer.span()))
                   : state.descriptor.range;
+}
+
+void CheckCommandEffect(const Head& head, uint64_t epoch, const PartitionState& state) {
+  CHECK(state.head.horizon >= head.horizon && state.head.swept >= head.swept &&
+        state.head.refused >= head.refused)
+      << "a mark of the history has gone back";
+  CHECK_LE(state.head.swept, state.head.horizon);
+  const Descriptor& own = state.descriptor;
+  CHECK(own.epoch == epoch || (own.epoch == epoch + 1 && own.resized_at == state.head.time));
+  const Span span = Span::Of(state.transfer.span());
+  CHECK(!state.is_exporting() || own.range.Covers(span)) << "it exports keys of another partition";
+  CHECK(!HasForeignRows(state.transfer) || !own.range.Overlaps(span))
+      << "it would drop its own keys";
+  for (const std::string& id : state.locks.holders()) {
+    const Vote* const vote = state.votes.Find(id);
+    CHECK(vote != nullptr && !vote->is_committed) << "a lock has no open vote";
+  }
 }
 
 void TellUsage(const PartitionState& state, internal::Usage& usage) {
@@ -103,6 +122,8 @@ absl::StatusOr<std::string> PartitionMachine::Apply(Fiber& fiber, std::string_vi
   if (state_.head.index == 0) {
     store.Put(machine::Column::kSystem, kDescriptorKey, EncodeDescriptor(state_.descriptor));
   }
+  const Head before = state_.head;
+  const uint64_t epoch = state_.descriptor.epoch;
   state_.head.index = context.index();
   state_.head.time = context.time().ns;
   state_.optimistic_locks.Expire(store, state_.head.time - state_.descriptor.lifetime.count());
@@ -124,6 +145,7 @@ absl::StatusOr<std::string> PartitionMachine::Apply(Fiber& fiber, std::string_vi
   } else if (parsed.has_transfer()) {
     RETURN_IF_ERROR(ApplyTransferStep(fiber, state_, context.store(), parsed.transfer(), result));
   }
+  if (base::AreCostlyChecksOn()) CheckCommandEffect(before, epoch, state_);
   if (command.size() > kReusedCommandBytesMax()) parsed.Clear();
   store.Put(machine::Column::kSystem, kHeadKey, EncodeHead(state_.head));
   return result.SerializeAsString();
