@@ -267,13 +267,18 @@ void Configure(replica::NodeOptions& options, kv::KvNodeOptions kv, const System
   };
   spec.manages_groups = true;
   AddModule(options, std::move(spec));
-  // Every keyspace has the response limits of the main one, and a quarter of its key cache.
-  const auto make_keyspace = [setup] {
-    return std::make_unique<kv::KvMachine>(setup->kv.responses, setup->kv.recent_keys_bytes / 4,
-                                           setup->kv.service.election_timeout);
+  options.describe_hosted = [setup](const replica::HostedGroup& group,
+                                    runtime::Environment& environment) {
+    // Every keyspace has the response limits of the main one, and a quarter of its key cache. But a
+    // node must read the whole catalog, however little --max-response-bytes allows its clients.
+    kv::ResponseLimits responses = setup->kv.responses;
+    if (group.group == kSystemGroup) responses.bytes_max = kv::kResponseBytesCeiling;
+    const auto make_keyspace = [&] {
+      return std::make_unique<kv::KvMachine>(responses, setup->kv.recent_keys_bytes / 4,
+                                             setup->kv.service.election_timeout);
+    };
+    return DescribeGroupWith(make_keyspace, &setup->oracle_batches, group, environment);
   };
-  options.describe_hosted =
-      std::bind_front(DescribeGroupWith, make_keyspace, &setup->oracle_batches);
   ConfigureRestore(options, {.revision_bump = kForcedRevisionBump});
 }
 
