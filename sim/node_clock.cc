@@ -65,6 +65,7 @@ void NodeClock::FreezeMonotonic(Duration duration) {
   base_virtual_ = world_.now() + Nanoseconds(lasts);
   wall_minus_monotonic_ns_ += duration.count();
   world_.CountFault(FaultClass::kMonotonicFreeze);
+  ++world_.marks()["clock.stood_still"];
 }
 
 void NodeClock::FreezeWall(Duration duration) {

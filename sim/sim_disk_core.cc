@@ -408,6 +408,7 @@ void SimDiskCore::Wait(Fiber& fiber, Duration latency) {
 }
 
 void SimDiskCore::set_capacity(uint64_t bytes) {
+  if (bytes < capacity_bytes_) ++world_.marks()["disk.was_filled"];
   if (bytes != capacity_bytes_) {
     Tell(bytes < capacity_bytes_ ? "disk.full" : "disk.room", {}, static_cast<int64_t>(bytes));
   }

@@ -9,6 +9,7 @@
 #include "kv/partitions/backup/chain_writer.h"
 #include "sim/backups/backup_bucket.h"
 #include "workloads/cluster/ranges_sim_client.h"
+#include "workloads/kv/exemptions.h"
 
 namespace lockstep::system {
 namespace {
@@ -100,7 +101,8 @@ class FeedConsumer final {
       history_.JudgeRefusal(fiber, client_, changes.status(), std::exchange(cursor_, {}).after,
                             history_.length);
       ASSIGN_OR_RETURN(const ranges::Transaction now, client_.Begin(fiber));
-      if (has_space_ && now.read_stamp() < held_until_) Fail(changes.status());
+      if (has_space_ && now.read_stamp() < held_until_ && !kv::IsExemptByFullDisk())
+        Fail(changes.status());
     }
     RETURN_IF_ERROR(changes.status());
     for (const ranges::Change& change : *changes) {
@@ -128,8 +130,9 @@ class FeedConsumer final {
       if (absl::IsFailedPrecondition(added.status()) && held_from != 0) Fail(added.status());
       if (absl::IsOutOfRange(added.status())) {
         if (held_from != 0)
-          history_.JudgeRefusal(fiber, client_, added.status(), held_from,
-                                has_space_ ? kFeedHoldTtl : history_.length);
+          history_.JudgeRefusal(
+              fiber, client_, added.status(), held_from,
+              has_space_ && !kv::IsExemptByFullDisk() ? kFeedHoldTtl : history_.length);
         held_from = 0;
         bucket_.files.clear();
       }

@@ -98,7 +98,7 @@ void RangesSimWorkload::RunClient(Fiber& fiber, runtime::Environment& environmen
   if (clients_at_work_ == 0) {
     operating.Spawn("ranges.feed", [&](Fiber& own) {
       ConsumeFeed(own, environment, plan, EndpointsOf(environment, plan.endpoints), history_,
-                  /*has_space=*/!connect_ && !plan.disks_fill, incremental_backup_);
+                  /*has_space=*/!connect_, incremental_backup_);
     });
   }
   if (clients_at_work_++ == 0 && least_factor_) {

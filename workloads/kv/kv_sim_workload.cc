@@ -12,6 +12,7 @@
 #include "kv/api/errors.h"
 #include "kv/kv_node.h"
 #include "kv/proto/rpc.pb.h"
+#include "workloads/kv/exemptions.h"
 #include "workloads/kv/kv_call.h"
 
 namespace lockstep::kv {
@@ -269,7 +270,7 @@ void KvSimWorkload::CheckStaleness(const Client& client, int64_t called_ns, Dura
   }
   const sim::ClockBudget& clocks = client.plan.clocks;
   // (By a clock that stands still nothing gets old.)
-  if (allowed > Duration(0) && !clocks.freezes && !certain_) {
+  if (allowed > Duration(0) && !certain_ && !IsExemptByFrozenClock()) {
     certain_ = staleness_.Check(called_ns, allowed, clocks.drift_ppm, result.response.revision,
                                 checkers::DescribeRequest(request));
     is_told_first_ = certain_.has_value();
@@ -311,7 +312,7 @@ bool KvSimWorkload::RunOne(Fiber& fiber, edge::GrpcChannel& channel, Client& cli
   CheckUpkeep(client, request, result);
   if (client.plan.recorder != nullptr) TellReturned(client, id, request, result);
   // (A node may also say that of its own disk.)
-  if (!client.plan.disks_fill || result.error != kNoSpace.text) {
+  if (result.error != kNoSpace.text || !IsExemptByFullDisk()) {
     NoteForAlarms(began, request, result);
   }
   Record(id, client.plan.universe_ns(), result);
@@ -334,8 +335,8 @@ bool KvSimWorkload::RunOne(Fiber& fiber, edge::GrpcChannel& channel, Client& cli
 // What there is too much of becomes less by compactions.
 void KvSimWorkload::CheckUpkeep(const Client& client, const KvRequest& request,
                                 const CallResult& result) {
-  if (certain_ || client.plan.disks_fill || request.kind != KvRequest::Kind::kCompact) return;
-  if (result.error != kTooManyRequests.text) return;
+  if (certain_ || request.kind != KvRequest::Kind::kCompact) return;
+  if (result.error != kTooManyRequests.text || IsExemptByFullDisk()) return;
   certain_ = checkers::Violation{"upkeep",
                                  absl::StrCat("client c", client.plan.index + 1, " called ",
                                               checkers::DescribeRequest(request),

@@ -14,6 +14,7 @@
 #include "sim/cluster/simulated_store.h"
 #include "sim/profile_text.h"
 #include "workloads/cluster/mixed/ledger.h"
+#include "workloads/cluster/mixed/overload.h"
 
 namespace lockstep::mixed {
 namespace {
@@ -124,6 +125,20 @@ TEST_F(LedgerTest, RejectsLeaseTimeThatIsAheadOfTrueTime) {
     Apply(kv::EncodeCommand(CommandKind::kLeaseTick, tick));
   }
   EXPECT_EQ(oracle(), "lease: not early");
+}
+
+TEST(OverloadWitness, NeedsAWindowThatWasFullDuringTheCall) {
+  marks::Counts counts;
+  marks::Counts* const previous = marks::Listen(&counts);
+  marks::Reach({"replica.write_waits_for_window"});
+  const OverloadWitness call;
+  EXPECT_FALSE(call.HasMetAnyLimit());
+  marks::Reach(replica::kMarkLogFull);
+  EXPECT_TRUE(call.HasMetAnyLimit());
+  EXPECT_FALSE(call.WasWindowFull());
+  marks::Reach({"replica.write_waits_for_window"});
+  EXPECT_TRUE(call.WasWindowFull());
+  marks::Listen(previous);
 }
 
 TEST_F(LedgerTest, RejectsLeaseTimeThatPassedInAnOutage) {

@@ -11,6 +11,7 @@
 #include "framework/telemetry/top.pb.h"
 #include "kv/cluster/partition_grants.h"
 #include "workloads/cluster/mixed/operations.h"
+#include "workloads/kv/exemptions.h"
 
 namespace lockstep::mixed {
 namespace {
@@ -51,7 +52,10 @@ void ListAlarms(Turn& turn) {
     // A node adds the trouble of its own disk. Without its state it knows no other alarms.
     const auto response = Parse<pb::AlarmResponse>(reply.answer.body);
     for (const pb::AlarmMember& alarm : response.alarms()) {
-      if (alarm.memberid() == turn.node + 1) return;
+      if (alarm.memberid() != turn.node + 1) continue;
+      if (alarm.alarm() == pb::NOSPACE ? kv::IsExemptByFullDisk()
+                                       : kv::IsExempt(true, "exemption.kv_state_was_lost"))
+        return;
     }
   }
   const std::string query = kv::EncodeCommand(CommandKind::kAlarms, request);
@@ -73,7 +77,7 @@ void Status(Turn& turn) {
   if (!turn.JudgeAccess(reply, reply.local, /*needs_root=*/false)) return;
   if (!reply.ok()) return turn.Require(false, reply, "was refused");
   const auto status = Parse<pb::StatusResponse>(reply.answer.body);
-  if (!status.errors().empty()) return;
+  if (kv::IsExempt(!status.errors().empty(), "exemption.kv_status_has_errors")) return;
   const int64_t revision = status.header().revision();
   const auto has_revision = [&](const State& state) {
     return revision == 0 || revision == state.model.keys().revision();

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/marks.h"
+#include "workloads/kv/exemptions.h"
 
 namespace lockstep::mixed {
 namespace {
@@ -70,7 +71,7 @@ std::optional<std::string> LeaseOutages::OnTick(const kv::internal::LeaseTick& t
     }
     // A leader whose clock stood still cannot notice that it was paused.
     const bool had_outage = std::exchange(lease.saw_election, false) ||
-                            (silence > kUnnoticedSilenceMax && !clocks_.freezes);
+                            (silence > kUnnoticedSilenceMax && !kv::IsExemptByFrozenClock());
     if (had_outage && has_grace_)
       lease.grace_end = std::min(now_, lease.served_end) + Shortest(lease.window);
     if (may_extend) lease.grace_max = lease.window + Milliseconds(tick.grace_margin());

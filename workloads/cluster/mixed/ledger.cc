@@ -16,6 +16,7 @@
 #include "kv/state/response_meter.h"
 #include "sim/wrong_event.h"
 #include "workloads/cluster/mixed/message_text.h"
+#include "workloads/kv/exemptions.h"
 
 namespace lockstep::mixed {
 namespace {
@@ -179,7 +180,7 @@ bool Ledger::OnPromised(int64_t id, int64_t ttl, int64_t called_ns, size_t oldes
   for (size_t i = oldest; i <= position(); ++i) {
     if (ttl == 0 || at(i).model.keys().LeaseTtls()[id] != ttl) continue;
     // A leader whose clock stood still cannot know how old its state is.
-    if (referee_.clocks.freezes) return true;
+    if (kv::IsExemptByFrozenClock()) return true;
     if (i < position()) {
       const State& next = at(i + 1);
       if (next.applied_ns < called_ns - missed_ns) continue;
@@ -201,7 +202,7 @@ bool Ledger::OnPromised(int64_t id, int64_t ttl, int64_t called_ns, size_t oldes
 }
 
 void Ledger::OnLeaderWrote(int64_t called_ns, uint64_t term) {
-  if (was_corrupt_) return;
+  if (kv::IsExempt(was_corrupt_, "exemption.kv_alarm_stopped_leases")) return;
   lost_.OnWritten(called_ns, referee_.now_ns(), term);
   const int64_t drift_ns = 1000 * referee_.clocks.drift_ppm;  // in a second
   for (const auto& [id, ttl] : model().keys().LeaseTtls()) {

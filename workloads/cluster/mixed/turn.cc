@@ -14,6 +14,7 @@
 #include "kv/gateway/descriptors.h"
 #include "kv/gateway/routes.h"
 #include "workloads/cluster/mixed/message_text.h"
+#include "workloads/cluster/mixed/overload.h"
 
 namespace lockstep::mixed {
 namespace {
@@ -26,6 +27,20 @@ constexpr Duration kQuorumWaitMin = Milliseconds(250);
 
 Answer Lost(absl::string_view why) {
   return {static_cast<int>(edge::GrpcCode::kUnavailable), std::string(why)};
+}
+
+void JudgeOverload(Turn& turn, const Reply& reply, const OverloadWitness& overload) {
+  Referee& referee = turn.stage.referee;
+  if (kv::IsExempt(!referee.is_calm, "exemption.kv_overload_under_faults")) return;
+  // Only a short deadline passes while a write waits behind its client's other writes.
+  const bool has_room = turn.host.plan.has_room;
+  if (kv::IsExempt(has_room && turn.timeout < kCalmTimeout && overload.WasWindowFull(),
+                   "exemption.kv_window_was_full"))
+    return;
+  // Some runs have tiny limits under every profile.
+  turn.Require(kv::IsExempt(!has_room && overload.HasMetAnyLimit(), "exemption.kv_limit_was_met"),
+               reply, "was refused without overload");
+  referee.is_calm = false;
 }
 
 }  // namespace
@@ -128,7 +143,7 @@ bool Turn::IsDefinite(const Answer& answer) const {
       return false;
     // A node gives the errors of the two alarms for its own disk, too.
     case kResourceExhausted:
-      return text == kv::kNoSpace.text && !host.plan.disks_fill;
+      return text == kv::kNoSpace.text && !kv::IsExemptByFullDisk();
     case kDataLoss:
       return stage.referee.is_calm;
     // Failures of a node have these codes, but not etcd's texts.
@@ -148,7 +163,7 @@ void Turn::JudgeRate(const Reply& reply, int64_t called_ns) {
     return stage.rates.OnReturned(node, login.user, stage.referee.now_ns(), reply.is_definite);
   const auto violation = stage.rates.OnRefused(node, login.user, called_ns);
   // The simulator's operator uses root's rate, too.
-  if (violation && login.user != kRoot && !stage.referee.clocks.freezes)
+  if (violation && login.user != kRoot && !kv::IsExemptByFrozenClock())
     ledger.Fail(violation->oracle, violation->verdict + " at " + violation->where);
 }
 
@@ -178,20 +193,19 @@ Reply Turn::Exchange(const std::string& method, const std::string& request,
   Reply reply{method, request};
   const int64_t called_ns = reply.called_ns = stage.referee.now_ns();
   stage.rates.OnCall(node, login.user);
+  const OverloadWitness overload;
   send(reply);
   reply.is_definite = IsDefinite(reply.answer);
   JudgeRate(reply, called_ns);
   reply.during = {called, ledger.position()};
   reply.local = {ledger.OldestAt(node, progress), ledger.position()};
-  reply.fresh = stage.referee.clocks.leases_hold ? reply.during : reply.local;
+  const bool may_be_stale =
+      kv::IsExempt(!stage.referee.clocks.leases_hold, "exemption.kv_drift_beyond_lease");
+  reply.fresh = may_be_stale ? reply.local : reply.during;
   if (recorder != nullptr)
     recorder->OnReturned({stage.referee.now_ns()}, id,
                          reply.is_definite ? ShowAnswer(method, reply.answer) : "");
-  // Some runs have tiny limits under every profile. A node's own proposals may be refused there.
-  if (reply.answer == Refuse(kv::kTooManyRequests)) {
-    Require(!stage.referee.is_calm || !host.plan.has_room, reply, "was refused without overload");
-    stage.referee.is_calm = false;
-  }
+  if (reply.answer == Refuse(kv::kTooManyRequests)) JudgeOverload(*this, reply, overload);
   const Duration took = fiber.now() - began;
   reply.freshest = took < std::min(timeout / 4, kQuorumWaitMin) ? reply.fresh : reply.local;
   if (reply.is_definite) {
@@ -288,13 +302,15 @@ bool Turn::ExplainsRefusal(const Answer& refusal, Window local, Expected expecte
 }
 
 void Turn::Judge(const Reply& reply, Window window, Expected expected) {
-  if (!reply.is_definite) return;
+  if (kv::IsExempt(!reply.is_definite, "exemption.kv_outcome_unknown")) return;
   const auto fits = [&](const State& state) { return Matches(expected(state), reply.answer); };
   if (ledger.Any(window, fits)) return;
   const bool must_be_fresh = stage.features.Has(Feature::kFreshDenials) &&
                              reply.method.starts_with("/etcdserverpb.KV/") &&
                              reply.answer == Refuse(kv::kPermissionDenied);
-  if (!must_be_fresh && ExplainsRefusal(reply.answer, reply.local, expected)) return;
+  if (kv::IsExempt(!must_be_fresh && ExplainsRefusal(reply.answer, reply.local, expected),
+                   "exemption.kv_node_lagged_in_auth"))
+    return;
   Require(false, reply,
           "fits no state of the model; against the newest: " +
               ShowWrongAnswer(reply.method, reply.answer, expected(ledger.at(window.last))));
@@ -345,8 +361,8 @@ Reply Turn::Write(const std::string& method, CommandKind kind, const Message& re
   Reply reply = Call(method, request.SerializeAsString());
   JudgeWrite(reply, command);
   const sim::ClockBudget& clocks = stage.referee.clocks;
-  if (reply.ok() && ledger.progress(node).leads && clocks.leases_hold && !clocks.freezes &&
-      !host.plan.disks_fill) {
+  if (reply.ok() && ledger.progress(node).leads && clocks.leases_hold &&
+      !kv::IsExemptByFrozenClock() && !kv::IsExemptByFullDisk()) {
     ledger.OnLeaderWrote(called_ns, HeaderOf(reply.answer).raft_term());
   }
   const bool is_refused = (reply.is_definite && !reply.ok()) ||
