@@ -17,6 +17,7 @@ struct Share final {
 // Percent of the seeds. Cheap workloads have more of them, so that a minute reaches every mark of
 // docs/promises.md. The presets of `mixed` turn on further oracles, such as those for limits.
 constexpr Share kWorkloadShares[] = {
+    {"kv-models", 12}, {"kv-methods", 6},
     {"mixed", 12},  {"clocks", 3},    {"log", 2},        {"serial", 3},    {"operations", 10},
     {"on-call", 3}, {"kv-api", 2},    {"kv-machine", 4}, {"kv", 7},        {"partitions", 1},
     {"scaling", 7}, {"lifecycle", 3}, {"service", 6},    {"leases", 2},    {"users", 2},

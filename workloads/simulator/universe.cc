@@ -26,6 +26,8 @@
 #include "sim/small_limits_scope.h"
 #include "workloads/cluster/conformance/conformance.h"
 #include "workloads/cluster/conformance/tools/episodes.h"
+#include "workloads/cluster/conformance/methods/methods.h"
+#include "workloads/cluster/conformance/models/models.h"
 #include "workloads/cluster/keyspaces_sim_workload.h"
 #include "workloads/cluster/mixed/mixed_workload.h"
 #include "workloads/cluster/ranges_sim_workload.h"
@@ -190,6 +192,8 @@ constexpr WorkloadInfo kWorkloads[] = {
     {"kv", MakeKvWorkload, kv::kMarks},
     {"kv-api", nullptr, {}, WithSmallLimits<mixed::RunKvApi>},
     {"kv-machine", nullptr, {}, WithSmallLimits<mixed::RunKvMachine>},
+    {"kv-methods", nullptr, {}, WithSmallLimits<mixed::RunKvMethods>},
+    {"kv-models", nullptr, {}, WithSmallLimits<mixed::RunKvModels>},
     {"kubernetes", mixed::MakePreset<mixed::Preset::kKubernetes>, {}},
     {"kv-tools", nullptr, {}, WithSmallLimits<mixed::RunKvTools>},
     {"leases", mixed::MakePreset<mixed::Preset::kLeases>, kv::kLeaseMarks},

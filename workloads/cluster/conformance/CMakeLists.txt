@@ -1,5 +1,5 @@
 lockstep_library(conformance_machine
-  SOURCES machine_commands.cc machine_queries.cc machine_restore.cc machine_script.cc machine_storage.cc script.cc
+  SOURCES machine_commands.cc machine_queries.cc machine_restore.cc machine_script.cc machine_storage.cc machine_twins.cc script.cc
   HEADERS conformance.h machine_script.h memory_file.h requests.h script.h
   DEPS lockstep_mixed_sim lockstep_base lockstep_fiber lockstep_wire lockstep_edge lockstep_members lockstep_store lockstep_sim lockstep_sim_cluster lockstep_sim_scenario
     lockstep_backups lockstep_bbolt lockstep_kv_api lockstep_kv_backup lockstep_kv_state lockstep_kv_testing
@@ -18,3 +18,20 @@ lockstep_library(conformance
   HEADERS api_script.h
   DEPS lockstep_conformance_machine lockstep_kv lockstep_gateway lockstep_kv_gateway lockstep_kv_migration lockstep_kv_proto lockstep_node lockstep_runtime
   LIBS absl::strings)
+
+lockstep_library(partition_models
+  SOURCES models/chain_doubles.cc models/chain_episode.cc models/lone_partition.cc models/split_keyspace.cc
+    models/staggered_backup.cc models/transfer_episode.cc
+  DEPS lockstep_conformance_machine lockstep_partition_sim lockstep_ranges lockstep_ranges_backup lockstep_ranges_client
+    lockstep_ranges_proto lockstep_ranges_state)
+
+lockstep_library(kv_models
+  SOURCES models/catalog_episode.cc models/catalog_model.cc models/gate_episode.cc models/guard_episode.cc models/models.cc
+    models/plan_judge.cc models/planner_episode.cc models/polled_round.cc models/token_episode.cc
+  DEPS lockstep_partition_models lockstep_access lockstep_placement lockstep_planner lockstep_system)
+
+lockstep_library(kv_methods
+  SOURCES methods/admin_commands.cc methods/any_flags.cc methods/any_method.cc methods/hold_commands.cc methods/method_table.cc
+    methods/methods.cc methods/repair_commands.cc methods/served_cluster.cc
+  DEPS lockstep_conformance lockstep_client lockstep_diagnostics lockstep_system lockstep_system_proto
+  LIBS protobuf::libprotobuf)

@@ -64,7 +64,7 @@ replica::NodeOptions ApiScript::OptionsOf(size_t id) {
   ExpectOk(kv::Check(settings));
   kv::KvNodeOptions kv = kv::Prepare(options, settings, replica::NodeConfig());
   if (adjust) adjust(options, kv);
-  kv::Configure(options, std::move(kv));
+  configure ? configure(options, std::move(kv)) : kv::Configure(options, std::move(kv));
   options.make_machine = [this, id, make = options.make_machine] {
     auto made = make();
     machines[id] = made.get();

@@ -89,12 +89,15 @@ class ApiScript final : public Script {
   // Each name includes its labels, and lacks "etcd_". -1: the page has no such line.
   void ExpectMetrics(const std::map<std::string, int64_t>& values, Where where = Where::current());
   edge::GrpcChannel& Channel(size_t id);
+  edge::Metadata AllHeaders() const;
   // Later calls use new connections over this network. Null: the plain one.
   void Reconnect(runtime::Network* over = nullptr);
 
   // Read at each start of a node.
   kv::KvSettings settings;
   std::function<void(replica::NodeOptions&, kv::KvNodeOptions&)> adjust;
+  // If set, it replaces kv::Configure.
+  std::function<void(replica::NodeOptions&, kv::KvNodeOptions)> configure;
   // For the next calls.
   size_t node = 1;
   std::string token;
@@ -108,7 +111,6 @@ class ApiScript final : public Script {
  private:
   void Boot(size_t id);
   replica::NodeOptions OptionsOf(size_t id);
-  edge::Metadata AllHeaders() const;
   void JudgeHeader(const std::string& response, Where where = Where::current());
 
   std::map<size_t, size_t> clusters_;  // by node; the id is that of the cluster's first node

@@ -20,29 +20,6 @@ namespace {
 constexpr size_t kLongKeyBytes = 300;
 constexpr size_t kLongValueBytes = 5000;
 
-struct ScriptContext final : machine::ApplyContext {
-  ScriptContext(machine::StoreTransaction& its_rows, WallTime its_now, bool awaits)
-      : rows(its_rows), now(its_now), has_caller(awaits) {}
-  machine::StoreTransaction& store() override { return rows; }
-  uint64_t index() const override { return 1; }
-  uint64_t term() const override { return 1; }
-  WallTime time() const override { return now; }
-  void Publish(std::string) override {}
-  bool is_awaited() const override { return has_caller; }
-  void Answer(std::string full) override { answer = std::move(full); }
-
-  machine::StoreTransaction& rows;
-  WallTime now;
-  bool has_caller;
-  std::optional<std::string> answer;
-};
-
-std::string OnBehalfOf(const Login& login, const std::string& command) {
-  if (login.is_member) return kv::PutActor(kv::Actor::Node(), command);
-  return login.user.empty() ? command
-                            : kv::PutActor(kv::Actor::User(login.user, login.revision), command);
-}
-
 // The operations behind a response, and bounds for the memory that it takes to build it.
 struct ResponseTally final {
   ResponseTally(const std::string& request, const Answer& answer) {
@@ -123,6 +100,14 @@ void RunMachineSteps(MachineScript& script) {
     if (!script.TakesStep(static_cast<uint64_t>(i), kind)) continue;
     script.requests.Reseed(script.Below(SIZE_MAX));
     step.run(script);
+  }
+  uint64_t number = kSteps + 2;
+  for (const MachineStep& step : MachineTwins()) {
+    for (const uint64_t end = number + step.weight; number < end; ++number) {
+      if (!script.TakesStep(number, end)) continue;
+      script.requests.Reseed(script.Below(SIZE_MAX));
+      step.run(script);
+    }
   }
   if (script.TakesStep(kSteps + 1, 0)) RestoreMachine(script);
 }

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "framework/store/memory_store.h"
+#include "kv/state/auth/auth_actor.h"
 #include "kv/state/kv_machine.h"
 #include "workloads/cluster/conformance/requests.h"
 #include "workloads/cluster/conformance/script.h"
@@ -20,6 +21,29 @@ namespace lockstep::mixed {
 inline const Login kMember{.is_member = true};
 // A restore may begin by deleting this key, and compacting at that revision.
 inline constexpr char kLastDeletedKey[] = "last";
+
+struct ScriptContext final : machine::ApplyContext {
+  ScriptContext(machine::StoreTransaction& its_rows, WallTime its_now, bool awaits)
+      : rows(its_rows), now(its_now), has_caller(awaits) {}
+  machine::StoreTransaction& store() override { return rows; }
+  uint64_t index() const override { return 1; }
+  uint64_t term() const override { return 1; }
+  WallTime time() const override { return now; }
+  void Publish(std::string) override {}
+  bool is_awaited() const override { return has_caller; }
+  void Answer(std::string full) override { answer = std::move(full); }
+
+  machine::StoreTransaction& rows;
+  WallTime now;
+  bool has_caller;
+  std::optional<std::string> answer;
+};
+
+inline std::string OnBehalfOf(const Login& login, const std::string& command) {
+  if (login.is_member) return kv::PutActor(kv::Actor::Node(), command);
+  return login.user.empty() ? command
+                            : kv::PutActor(kv::Actor::User(login.user, login.revision), command);
+}
 
 // Any read of the store may fail. The machine must then fail too, or still give the right answer.
 class MachineScript final : public Script {
@@ -78,6 +102,8 @@ struct MachineStep final {
 std::vector<MachineStep> MachineCommands();
 std::vector<MachineStep> MachineQueries();
 std::vector<MachineStep> MachineStorage();
+// These run near the end, each as often as its weight says.
+std::vector<MachineStep> MachineTwins();
 // Replaces the script's store with a restored one, so it must come last.
 void RestoreMachine(MachineScript& script);
 // Compares all users, roles, leases, alarms and keys with the model.

@@ -19,45 +19,6 @@
 namespace lockstep::mixed {
 namespace {
 
-template <typename Value>
-void JudgeFlag(ApiScript& api, Value kv::KvSettings::*flag, const std::vector<Value>& valid,
-               const std::vector<Value>& invalid) {
-  kv::KvSettings settings = api.settings;
-  for (const auto* values : {&valid, &invalid}) {
-    for (const Value& value : *values) {
-      settings.*flag = value;
-      api.Require(kv::Check(settings).ok() == (values == &valid),
-                  absl::StrCat("the flag value '", value,
-                               values == &valid ? "' is valid" : "' is invalid"));
-    }
-  }
-}
-
-void FlagValues(ApiScript& api) {
-  using Flags = kv::KvSettings;
-  for (const auto flag : {&Flags::max_response_bytes, &Flags::max_concurrent_streams,
-                          &Flags::user_rate_limit, &Flags::user_space_limit})
-    JudgeFlag(api, flag, {0, 1}, {-1});
-  JudgeFlag(api, &Flags::max_request_bytes, {1}, {0});
-  JudgeFlag(api, &Flags::max_txn_ops, {1, 1024}, {0, 1025});
-  JudgeFlag(api, &Flags::auth_token_ttl, {0, 3'153'600'000}, {-1, 3'153'600'001});
-  JudgeFlag(api, &Flags::metrics, {"basic", "extensive"}, {"all"});
-  JudgeFlag(api, &Flags::auth_token, {"", "simple,a=b", "jwt,sign-method=HS256"},
-            {"x", "jwt", "simple,a", "simple,a=1,a=2", "jwt,sign-method=HS256,ttl=0s",
-             "jwt,sign-method=HS256,ttl=x"});
-  JudgeFlag(api, &Flags::watch_progress_notify_interval, {"0", "1ms", "100000000"}, {"5", "soon"});
-  JudgeFlag(api, &Flags::corrupt_check_time, {"", "0", "1s", "1000000000", "876000h"},
-            {"5", "999ms", "876001h", "x"});
-  JudgeFlag(api, &Flags::cors, {"", "http://a, https://b:1"},
-            {"a", "http", "ftp://a", "http://", "http://a/", "http://a?", "http://a#", "http://a b",
-             "http://\x7f"});
-  JudgeFlag(api, &Flags::auto_compaction_mode, {"", "periodic", "revision"}, {"daily"});
-  JudgeFlag(api, &Flags::auto_compaction_retention, {"", "0", "876000", "30m"},
-            {"-1", "876001", "x"});
-  api.settings.auto_compaction_mode = "revision";
-  JudgeFlag(api, &Flags::auto_compaction_retention, {"0", "1000000"}, {"-1", "30m"});
-}
-
 pb::MemberUpdateRequest MemberAt(uint64_t id, const std::vector<std::string>& urls = {}) {
   pb::MemberUpdateRequest request;
   request.set_id(id);
@@ -311,8 +272,7 @@ void CorruptionAlarm(ApiScript& api) {
 }  // namespace
 
 std::vector<ApiScenario> OperatorScenarios() {
-  return {{"flags", FlagValues},
-          {"members", MemberChanges},
+  return {{"members", MemberChanges},
           {"learner", LearnerLifecycle},
           {"compaction by age", CompactionByAge},
           {"compaction by count", CompactionByCount},

@@ -45,10 +45,6 @@ void MalformedRequests(ApiScript& api) {
   api.Succeed("KV/Txn", reads);
   api.Require(api.Status().raftindex() == index, "reads and invalid requests stay out of the log");
   for (const char* method :
-       {"KV/Range", "KV/RangeStream", "KV/Put", "KV/Txn", "Watch/Watch", "Lease/LeaseKeepAlive",
-        "Cluster/MemberAdd", "/v3electionpb.Election/Observe"})
-    api.Expect(api.Call(method, kGarbage), kv::kMalformed);
-  for (const char* method :
        {"KV/RangeStream", "Maintenance/Snapshot", "/v3electionpb.Election/Observe"}) {
     const auto stream = api.Open(method);
     stream->EndWrites();

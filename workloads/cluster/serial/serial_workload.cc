@@ -10,7 +10,6 @@
 #include "kv/cluster/system_rows.h"
 #include "sim/cluster/run_hooks.h"
 #include "sim/cluster/shard_count.h"
-#include "workloads/cluster/partition/episodes.h"
 #include "workloads/cluster/serial/drills.h"
 
 namespace lockstep::serial {
@@ -18,8 +17,6 @@ namespace {
 
 constexpr Duration kRunLimit = Seconds(300);
 constexpr int kOperationsPerDrill = 10;
-constexpr uint64_t kPartitionEpisodes = 6;
-constexpr uint64_t kRestoreEpisodes = 100;
 
 struct Step final {
   const char* name;
@@ -107,20 +104,6 @@ void RunOperations(Stage stage) {
   stage.rig.AwaitRest(Milliseconds(300));
 }
 
-void RunEpisodes(Rig& rig) {
-  rig.step = "partition model";
-  const auto run = [&](uint64_t count, absl::Status (*episode)(Fiber&, uint64_t)) {
-    for (; count > 0; --count) {
-      if (!TakesStep(rig, rig.step)) continue;
-      const absl::Status status = episode(rig.fiber, rig.random.Next());
-      rig.Require(status.ok(), status.message());
-    }
-  };
-  run(kPartitionEpisodes, system::RunPartitionEpisode);
-  run(kRestoreEpisodes, system::RunRestoreEpisode);
-  run(rig.plan.seed % 5 < 3 ? 1 : 0, system::RunLimitEpisode);
-}
-
 // The environment of one node's services.
 class ProbedEnvironment final : public runtime::FaultPoints, public runtime::Trace {
  public:
@@ -189,7 +172,6 @@ class SerialWorkload final : public sim::Workload, private sim::RunHooks {
   void RunClient(Fiber& fiber, runtime::Environment& environment,
                  const sim::ClientPlan& plan) override {
     Rig rig(fiber, environment, *cluster_, probes_, plan);
-    RunEpisodes(rig);
     rig.step = "setup";
     rig.random = system::RequestSource(plan.seed);
     Administrator admin(rig);

@@ -1,0 +1,21 @@
+// The workload `kv-methods`: the methods, flags and operator commands of `lockstep serve`.
+#ifndef LOCKSTEP_WORKLOADS_CLUSTER_CONFORMANCE_METHODS_METHODS_H_
+#define LOCKSTEP_WORKLOADS_CLUSTER_CONFORMANCE_METHODS_METHODS_H_
+
+#include "workloads/cluster/conformance/methods/served_cluster.h"
+
+namespace lockstep::mixed {
+
+// A seed runs one of the scripts below.
+sim::RunResult RunKvMethods(uint64_t seed, sim::Draws& steps);
+
+// Each is in the source file of its name.
+void RunAnyMethod(ServedCluster& cluster);
+void RunAnyFlags(ServedCluster& cluster);
+void RunAdminCommands(ServedCluster& cluster);
+void RunHoldCommands(ServedCluster& cluster);
+void RunRepairCommands(ServedCluster& cluster);
+
+}  // namespace lockstep::mixed
+
+#endif  // LOCKSTEP_WORKLOADS_CLUSTER_CONFORMANCE_METHODS_METHODS_H_

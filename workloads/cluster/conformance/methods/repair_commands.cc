@@ -1,0 +1,236 @@
+// `lockstep admin partitions repair` after the loss of a node: too early, with wrong options,
+// interrupted and repeated. It may lose only what the lost node alone had since the backup.
+#include <algorithm>
+
+#include "absl/strings/match.h"
+#include "client/connection.h"
+#include "framework/node/safety/member_safety.h"
+#include "kv/cluster/repair/repair_client.h"
+#include "kv/partitions/client/connected.h"
+#include "workloads/cluster/conformance/methods/methods.h"
+#include "workloads/cluster/partition/partition_model.h"
+
+namespace lockstep::mixed {
+namespace {
+
+class RepairCommands final {
+ public:
+  explicit RepairCommands(ServedCluster& cluster) : cluster_(cluster) {
+    options_.report = [this](const std::string& text) { output_ += text; };
+  }
+
+  void Run() {
+    SetUp();
+    LoseNode();
+    client::Settings settings;
+    for (const size_t node : {lost_ % 3 + 1, (lost_ + 1) % 3 + 1})
+      settings.targets.push_back({absl::StrCat("n", node), absl::StrCat("n", node, ":2379")});
+    runtime::Environment& host = api_.environment();
+    api_.ExpectOk(connection_.emplace(settings).Prepare(
+        api_.fiber(), {host.scheduler, host.network, host.clock, host.trace}));
+    if (api_.Chance(30)) TryTooEarly();
+    api_.headers.Add(replica::kRemovalMetadata, replica::kForcedRemoval);
+    api_.Succeed("Cluster/MemberRemove", Numbers(static_cast<int64_t>(lost_)));
+    if (api_.Chance(60)) TryWrongly();
+    if (api_.Chance(60)) Interrupt();
+    options_.allows_missing_ranges = factor_ == 1 && backup_.empty();
+    absl::Status status;
+    const bool has_failed =
+        cluster_.FailsQuery(api_.Between(0, 300), [&] { status = Repair(options_, backup_); });
+    api_.ExpectOk(has_failed ? Repair(options_, backup_) : status);
+    CheckRepaired();
+  }
+
+ private:
+  using Code = edge::GrpcCode;
+  static constexpr const char* kKeys[] = {"a", "c", "e", "m", "p", "x"};
+
+  void SetUp() {
+    cluster_.has_failing_queries = true;
+    api_.timeout = Seconds(40);
+    api_.Start(3);
+    early_backup_ = TakeBackup();
+    cluster_.Expect("SetConfig", Strings("partitions/replication-factor", absl::StrCat(factor_)));
+    admin::v1::CreatePartitionsRequest create;
+    for (const char* bound : {"", "m", ""}) create.add_bounds(bound);
+    cluster_.Expect("CreatePartitions", create);
+    cluster_.AwaitRest();
+    WriteRows("old");
+    if (api_.Chance(50)) {
+      backup_ = TakeBackup();
+      saved_ = rows_;
+    }
+    WriteRows("new");
+  }
+
+  void WriteRows(const std::string& value) {
+    for (const char* key : kKeys) {
+      if (api_.Chance(70)) api_.Expect(cluster_.Put(key, rows_[key] = value).code, 0);
+    }
+  }
+
+  std::string TakeBackup() {
+    const auto stream = api_.Open("/lockstep.Group/Backup", Strings());
+    stream->EndWrites();
+    std::string bytes;
+    while (const auto piece = api_.Poll(stream, api_.timeout)) bytes += *piece;
+    api_.Expect(api_.End(stream), Answer());
+    return bytes;
+  }
+
+  // Perhaps at any moment of a merge, or after it.
+  void LoseNode() {
+    const auto view = cluster_.AwaitRest();
+    const auto& victim = PickFrom(api_, view.partitions());
+    lost_ = PickFrom(api_, victim.replicas());
+    request_.set_partition(victim.id());
+    for (const auto& one : view.partitions()) {
+      if (factor_ == 1 && one.replicas(0) == lost_)
+        lost_spans_.push_back({one.begin(), merges_ ? "" : one.end()});
+    }
+    api_.node = lost_ % 3 + 1;
+    stamp_before_ = cluster_.Now();
+    if (merges_) {
+      cluster_.Expect("Merge", Strings("m"));
+      api_.Sleep(Microseconds(api_.Between(0, 500 << api_.Below(8))));
+    }
+    api_.host(lost_).Kill();
+    api_.Sleep(Seconds(5));
+    api_.AwaitServing(api_.node);
+    if (!merges_) CheckLossIsShown(std::ranges::count(victim.replicas(), api_.node) > 0);
+  }
+
+  void CheckLossIsShown(bool has_replica) {
+    if (has_replica)
+      api_.Require(absl::StrContains(api_.Http("GET", "/readyz?verbose").body,
+                                     "not caught up with partition"),
+                   "a node is not ready before its partitions have served");
+    const auto status = cluster_.Ask<admin::v1::StatusResponse>("Status");
+    for (const auto& group : status.groups()) {
+      if (group.id() == request_.partition())
+        api_.Require(!group.problem().empty(), "the status shows a lost partition");
+    }
+  }
+
+  std::string BackUpOtherCluster() {
+    const size_t own = api_.node;
+    api_.Start();
+    std::string bytes = TakeBackup();
+    api_.node = own;
+    return bytes;
+  }
+
+  absl::Status Repair(system::RepairOptions options, const std::string& backup) {
+    api_.NoteRequest("partitions repair, after", std::exchange(output_, ""));
+    if (!backup.empty()) {
+      options.open_backup = [&](Fiber& fiber) {
+        return replica::BackupReader::Open(
+            fiber, [rest = backup](Fiber&) mutable { return std::exchange(rest, ""); });
+      };
+    }
+    return system::RepairPartitions(api_.fiber(), *connection_, options);
+  }
+
+  void ExpectNoEffect(const system::RepairOptions& options, const std::string& backup,
+                      const std::string& words) {
+    const ServedCluster::Rows before = cluster_.List("_/groups/");
+    const absl::Status status = Repair(options, backup);
+    api_.Require(
+        status.ok() == options.is_dry_run && absl::StrContains(output_ + status.ToString(), words),
+        words + ", not " + output_ + status.ToString());
+    api_.Require(cluster_.List("_/groups/") == before, "a refused repair changes nothing");
+  }
+
+  void TryTooEarly() {
+    if (api_.Chance(50))
+      return ExpectNoEffect(options_, backup_, absl::StrCat("do not answer: n", lost_));
+    cluster_.Expect("BeginRepair", request_, Code::kFailedPrecondition, "do not answer");
+  }
+
+  void TryWrongly() {
+    system::RepairOptions options = options_;
+    if (factor_ == 1 && !merges_ && api_.Chance(40))
+      return ExpectNoEffect(options, "", "--allow-missing-ranges");
+    if (api_.Chance(20)) return ExpectNoEffect(options, BackUpOtherCluster(), "of another cluster");
+    if (api_.Chance(25))
+      return ExpectNoEffect(options, early_backup_, "before there were partitions");
+    if (!backup_.empty() && api_.Chance(40))
+      return ExpectNoEffect(options, backup_.substr(0, api_.OneOf<size_t>({9, backup_.size() - 1})),
+                            "");
+    options.allows_missing_ranges = options.is_dry_run = api_.Chance(60);
+    if (!options.is_dry_run) options.unused_backup = "--backup FILE";
+    ExpectNoEffect(options, "", options.is_dry_run ? "would be replaced" : "--no-backup");
+  }
+
+  // A command that has died after its first step, and perhaps one that takes over and dies too.
+  void Interrupt() {
+    const auto begun = cluster_.Ask<admin::v1::LostPartition>("BeginRepair", request_);
+    if (begun.attempt() == 0) return api_.Require(merges_, "a partition with keys is replaced");
+    cluster_.ExpectFinding("repair_unfinished");
+    request_.set_attempt(begun.attempt());
+    cluster_.Expect("ExportForRepair", request_, Code::kInvalidArgument, "not one of a partition");
+    admin::v1::RepairRequest wrong = request_;
+    wrong.mutable_copy()->set_group(request_.partition());
+    wrong.mutable_copy()->set_node(lost_);
+    cluster_.Expect("ExportForRepair", wrong, Code::kUnavailable, "a survivor fails");
+    wrong.set_message(kGarbage);
+    for (const char* method : {"ExportForRepair", "ImportForRepair"})
+      cluster_.Expect(method, wrong, Code::kInvalidArgument, "malformed");
+    wrong.set_partition(begun.replacement());
+    cluster_.Expect("BeginRepair", wrong, Code::kNotFound);
+    if (api_.Chance(60)) return;
+    api_.Require(
+        cluster_.Ask<admin::v1::LostPartition>("BeginRepair", request_).attempt() > begun.attempt(),
+        "a new attempt");
+    for (const char* method : {"ExportForRepair", "ImportForRepair", "FinishRepair"})
+      cluster_.Expect(method, request_, Code::kAborted);
+    marks::Reach({"repair.taken_over"});
+  }
+
+  void CheckRepaired() {
+    ServedCluster::Rows found = cluster_.Scan();
+    for (const std::string key : kKeys) {
+      const bool is_lost = std::ranges::any_of(
+          lost_spans_, [&](const auto& span) { return system::SpanHas(span, key); });
+      // The other side of a merge may have the newest rows.
+      const bool is_newest = found[key] == rows_[key] && (!is_lost || merges_);
+      api_.Require(is_newest || (is_lost && found[key] == saved_[key]),
+                   absl::StrCat("the best copy of the key ", key, ", not '", found[key],
+                                "', after: ", output_));
+    }
+    ranges::Client client(ranges::EndpointsOver(*connection_), api_.environment().random);
+    const absl::Status old_read = client.Read(api_.fiber(), {"a", "x"}, stamp_before_).status();
+    api_.Require(merges_ || absl::IsOutOfRange(old_read), "the history begins anew");
+    api_.ExpectOk(client.Apply(api_.fiber(), {{.key = "a"}, {.key = "x"}}).status());
+
+    api_.Expect(cluster_.Ask<admin::v1::LostPartition>("BeginRepair", request_).attempt(), 0);
+    cluster_.Expect("FinishRepair", request_);
+    const auto view = cluster_.AwaitRest();
+    for (const auto& one : view.partitions()) api_.Expect(one.replicas_size(), factor_);
+    request_.set_partition(view.partitions(0).id());
+    cluster_.Expect("BeginRepair", request_, Code::kFailedPrecondition, "it has a quorum");
+    cluster_.ExpectFinding("repair_unfinished", false);
+  }
+
+  ServedCluster& cluster_;
+  ApiScript& api_ = cluster_.api;
+  const int64_t factor_ = api_.Between(1, 2);
+  const bool merges_ = api_.Chance(50);
+  size_t lost_ = 0;
+  std::vector<ranges::Span> lost_spans_;  // that may have had no other copy
+  ranges::Stamp stamp_before_ = 0;
+  admin::v1::RepairRequest request_;
+  ServedCluster::Rows rows_;
+  ServedCluster::Rows saved_;
+  std::string early_backup_;
+  std::string backup_;
+  std::optional<client::Connection> connection_;
+  system::RepairOptions options_;
+  std::string output_;
+};
+
+}  // namespace
+
+void RunRepairCommands(ServedCluster& cluster) { RepairCommands(cluster).Run(); }
+
+}  // namespace lockstep::mixed
