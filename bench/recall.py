@@ -163,7 +163,7 @@ def with_interval(values: list[list[float]], sign: str = "") -> str:
 def report(name: str, conversations: list[Conversation], searches: dict[str, Search], unrelated: list[str]) -> None:
     print(f"\n{name}: {len(conversations)} conversations, {sum(len(one.turns) for one in conversations)} turns,",
           f"{sum(len(one.questions) for one in conversations)} questions\n\n| Search | Recall@{LIMIT} | Above the better baseline |",
-          f"With minScore {THRESHOLD} | Unrelated questions that then get nothing |\n|---|---|---|---|---|")
+          f"With threshold {THRESHOLD} | Unrelated questions that then get nothing |\n|---|---|---|---|---|")
     peers: dict[str, Search] = {f"FTS5 {sqlite3.sqlite_version}": search_fts5}
     if any("vector" in title for title in searches):
         peers["cosine"] = search_cosine

@@ -139,7 +139,7 @@ Command AddDocsRecall(CLI::App& docs) {
   AddDateField(app, *call, "--as-of", "asOf",
                "Only memories that hold at this time: 2022-06-01 or 2022-06-01T08:00Z");
   AddJsonField(app, *call, "--limit", "limit", "Maximum number of results; default 10");
-  AddJsonField(app, *call, "--min-score", "minScore",
+  AddJsonField(app, *call, "--threshold", "threshold",
                "Drop weaker results; 0.3 drops most unrelated ones");
   AddJsonField(app, *call, "--max-chars", "maxChars", "Maximum total length of the results' texts");
   AddJsonField(app, *call, "--vector", "vector", "The embedding of the query");

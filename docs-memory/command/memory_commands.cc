@@ -227,12 +227,14 @@ absl::Status Revise(CommandContext& context, const CommandCall& call, Writer& re
 
 absl::Status Recall(CommandContext& context, const CommandCall& call, Writer& reply) {
   ASSIGN_OR_RETURN(const memory::RecallRequest request, RecallRequestOf(call.fields));
+  memory::Fraction threshold = 0;
+  RETURN_IF_ERROR(ReadFraction(call.fields, "threshold", 1, threshold));
   memory::Recalled recalled;
   const auto read = [&](Fiber& fiber, const MemoryView& view) -> Reply {
     ASSIGN_OR_RETURN(const auto calendar,
                      CalendarOf(call.fields, request.now_ms.value_or(view.now_ms)));
-    ASSIGN_OR_RETURN(
-        recalled, memory::RecallAsOf(fiber, view, request, call.fields.DateMs("asOf"), calendar));
+    ASSIGN_OR_RETURN(recalled, memory::RecallAsOf(fiber, view, request, call.fields.DateMs("asOf"),
+                                                  calendar, threshold));
     return std::move(recalled.reply);
   };
   RETURN_IF_ERROR(WithView(context, call, reply, read));

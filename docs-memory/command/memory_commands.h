@@ -79,6 +79,7 @@ inline constexpr FieldRule kRecall[] = {
     {"tiers", kStrings},
     {"weights", kDocument, false, {}, kWeights},
     {"minScore"},
+    {"threshold"},
     {"now", kDate},
     {"asOf", kDate},
     {"timeZone", kString},

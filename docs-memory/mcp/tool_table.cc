@@ -12,7 +12,8 @@ constexpr Tool kTools[] = {
      "Store one fact, preference or event for later conversations. The result lists stored "
      "memories that it may repeat or contradict. They are kept: use link or forget if one is "
      "outdated."},
-    {"recall", "recall", Effect::kReads, "", "query asOf limit minScore maxChars tags tiers vector",
+    {"recall", "recall", Effect::kReads, "",
+     "query asOf limit threshold maxChars tags tiers vector",
      "Get the memories that best fit a question, ranked by words, importance, recency and trust, "
      "each with the reason. Matching is by words, so include names and likely synonyms. Without a "
      "query, returns the most important and recent memories. If a result has conflicts, two "
@@ -66,7 +67,7 @@ constexpr std::string_view kArgumentSchemas = R"({
   "expectRev": {"type": "string", "description": "Fail unless the memory still has this rev"},
   "limit": {"type": "integer", "minimum": 1, "maximum": 100,
     "description": "The most results to return; default 10"},
-  "minScore": {"type": "number", "minimum": 0, "maximum": 1,
+  "threshold": {"type": "number", "minimum": 0, "maximum": 1,
     "description": "Drops weaker results; 0.3 drops most unrelated memories, but also paraphrases"},
   "skip": {"type": "integer", "minimum": 0, "description": "Results to skip, for the next page"},
   "maxChars": {"type": "integer", "minimum": 1,

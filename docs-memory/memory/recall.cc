@@ -50,10 +50,11 @@ Question QuestionOf(std::string_view query, std::string_view user, int64_t now_m
 class Recaller final {
  public:
   Recaller(const MemoryView& view, const RecallRequest& request, std::optional<int64_t> as_of_ms,
-           const Calendar& calendar)
+           const Calendar& calendar, Fraction threshold)
       : view_(view),
         request_(request),
         calendar_(calendar),
+        threshold_(threshold),
         now_ms_(request.now_ms.value_or(as_of_ms.value_or(view.now_ms))),
         asked_(AskedTimeOf(request, as_of_ms, view.now_ms, calendar)),
         limit_(static_cast<size_t>(request.budget.items)),
@@ -200,8 +201,7 @@ class Recaller final {
     size_t room = limit_;
     for (const Ranked* const one : ranked) {
       if (room > recurrences_min() && !one->recurs &&
-          2 * one->score.total >= ranked[0]->score.total &&
-          ScaleUp(one->score.total, evidence) >= request_.score_min)
+          2 * one->score.total >= ranked[0]->score.total && ScoresEnough(*one, evidence))
         --room;
     }
     std::vector<Ranked*> kept;
@@ -292,6 +292,11 @@ class Recaller final {
     return ranking.Add(fiber, std::move(memories), matches);
   }
 
+  bool ScoresEnough(const Ranked& ranked, Fraction evidence) const {
+    return ranked.score.total >= request_.score_min &&
+           ScaleUp(ranked.score.total, evidence) >= threshold_;
+  }
+
   // Turns the score that ranks within this query into the one that the caller sees.
   void FinishScore(Ranked& ranked, Fraction evidence) const {
     Score& score = ranked.score;
@@ -306,8 +311,8 @@ class Recaller final {
     ResultList results(request_.budget, now_ms_);
     int64_t omitted = 0;
     for (Ranked* const one : ranked) {
+      if (results.is_full() || !ScoresEnough(*one, evidence)) break;
       FinishScore(*one, evidence);
-      if (results.is_full() || one->score.total < request_.score_min) break;
       if (results.HasRoomFor(one->memory) &&
           results.Add(one->memory, ExplainResult(*one, keywords_, now_ms_))) {
         recalled.memories.push_back(std::move(one->memory));
@@ -323,6 +328,7 @@ class Recaller final {
   const MemoryView& view_;
   const RecallRequest& request_;
   const Calendar calendar_;
+  const Fraction threshold_;
   const int64_t now_ms_;
   const AskedTime asked_;
   const size_t limit_;
@@ -342,13 +348,13 @@ absl::StatusOr<Recalled> Recall(Fiber& fiber, const MemoryView& view,
 
 absl::StatusOr<Recalled> RecallAsOf(Fiber& fiber, const MemoryView& view,
                                     const RecallRequest& request, std::optional<int64_t> as_of_ms,
-                                    const Calendar& calendar) {
+                                    const Calendar& calendar, Fraction threshold) {
   RETURN_IF_ERROR(request.budget.Check());
   if (request.query.size() > kTextBytesMax)
     return Error(ErrorCode::kCommand, "query", "", "is longer than 64 KiB; shorten it");
   MemoryView cached = view;
   if (cached.cache == nullptr) cached.cache = NewIndexCache();
-  return Recaller(cached, request, as_of_ms, calendar).Run(fiber);
+  return Recaller(cached, request, as_of_ms, calendar, threshold).Run(fiber);
 }
 
 }  // namespace lockstep::docs::memory

@@ -11,10 +11,11 @@
 namespace lockstep::docs::memory {
 
 // Recall among the memories that hold at `as_of_ms`. Without that date, the same as Recall, whose
-// days are those of UTC.
+// days are those of UTC. `threshold` is the least reported score, whereas the request's `score_min`
+// applies before the query's evidence scales it.
 absl::StatusOr<Recalled> RecallAsOf(Fiber& fiber, const MemoryView& view,
                                     const RecallRequest& request, std::optional<int64_t> as_of_ms,
-                                    const Calendar& calendar = {});
+                                    const Calendar& calendar = {}, Fraction threshold = 0);
 
 }  // namespace lockstep::docs::memory
 

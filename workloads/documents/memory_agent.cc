@@ -184,11 +184,13 @@ absl::Status CheckEvents(Fiber& fiber, const memory::MemoryView& view) {
 
 // One word in common is no answer, whatever else the scope has.
 absl::Status CheckThreshold(Fiber& fiber, const memory::MemoryView& view) {
-  memory::RecallRequest request{.query = "Which ships carried tea from Canton?",
-                                .score_min = memory::Percent(30)};
-  ASSIGN_OR_RETURN(const auto by_words, memory::Recall(fiber, view, request));
+  memory::RecallRequest request{.query = "Which ships carried tea from Canton?"};
+  const auto ask = [&] {
+    return memory::RecallAsOf(fiber, view, request, {}, {}, memory::Percent(30));
+  };
+  ASSIGN_OR_RETURN(const auto by_words, ask());
   request.vector = Value::Array({-1, 0, 0});
-  ASSIGN_OR_RETURN(const auto by_both, memory::Recall(fiber, view, request));
+  ASSIGN_OR_RETURN(const auto by_both, ask());
   if (by_words.memories.empty() && by_both.memories.empty()) return absl::OkStatus();
   return absl::InternalError("a stray word scores high: " + ToJson(by_words.reply) +
                              ToJson(by_both.reply));

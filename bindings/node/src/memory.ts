@@ -63,7 +63,10 @@ export interface RecallOptions extends Selection {
   vectorModel?: string;
   tiers?: readonly Tier[];
   weights?: Signals;
+  /** The least score relative to the best match of this query. */
   minScore?: number;
+  /** The least `score`. With 0.3, most unrelated questions get nothing. */
+  threshold?: number;
   now?: Date;
   /** The zone of days such as "yesterday": an IANA name or an offset. By default that of store.memory(), or the machine's. */
   timeZone?: string;

@@ -87,13 +87,13 @@ TEST_F(MemoryTest, OneThresholdSeparatesAnswersFromStrayWords) {
   Put("c", "My commute takes an hour");
   Put("y", "Saw a film", {{"at", InDays(-1)}});
   const auto answer = [&](const char* query) {
-    return Ids({{"query", query}, {"minScore", 0.3}, {"timeZone", "UTC"}, {"limit", 1}});
+    return Ids({{"query", query}, {"threshold", 0.3}, {"timeZone", "UTC"}, {"limit", 1}});
   };
   EXPECT_EQ(answer("How long is the Danube?") + answer("Who directed the film Alien?"), "");
   EXPECT_EQ(answer("How long is my commute?") + answer("What happened yesterday?"), "cy");
-  EXPECT_EQ(Ids({{"query", "How long is the Danube?"}}), "w");
+  EXPECT_EQ(Ids({{"query", "How long is the Danube?"}, {"minScore", 0.8}}), "w");
   for (const char* query : {"When was the last time I saw a film?", "Which film one day ago?"})
-    EXPECT_EQ(Ids({{"query", query}, {"minScore", 0.7}, {"timeZone", "UTC"}}), "y") << query;
+    EXPECT_EQ(Ids({{"query", query}, {"threshold", 0.7}, {"timeZone", "UTC"}}), "y") << query;
 }
 
 TEST_F(MemoryTest, TheStrongerEvidenceDecidesBetweenWordsAndVectors) {
