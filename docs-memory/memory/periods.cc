@@ -72,6 +72,7 @@ class PeriodReader final {
     for (int dates = 0; at_ < std::ssize(words_) && dates < kDatesMax; ++at_) {
       if (ReadMonth() || ReadYear() || ReadRelative()) ++dates;
     }
+    if (found_.periods.empty()) ReadWeekday();
     return found_;
   }
 
@@ -158,6 +159,23 @@ class PeriodReader final {
     if (weekday == 0) return AddUnitsAgo(Word(1), 1);
     Add(absl::PrevWeekday(today_, static_cast<absl::Weekday>(weekday - 1)));
     return true;
+  }
+
+  // "On Wednesday" is the nearest one in the direction of the tense. In the present tense it may be
+  // a habit.
+  void ReadWeekday() {
+    const auto has = [&](std::string_view list) {
+      return std::ranges::any_of(words_, [&](const auto& word) { return IsListed(list, word); });
+    };
+    const bool is_past = is_past_ || !has("|am|are|can|do|does|is|ll|next|s|shall|should|will|");
+    if (!is_past && !has("|going|ll|next|planned|scheduled|will|")) return;
+    for (at_ = 0; at_ < std::ssize(words_) && found_.periods.empty(); ++at_) {
+      const int number = NumberOfName(kWeekdayNames, Word(0));
+      if (number == 0 || !IsListed(is_past ? "|on|this|" : "|next|on|this|", Word(-1))) continue;
+      const auto weekday = static_cast<absl::Weekday>(number - 1);
+      Add(is_past ? absl::PrevWeekday(today_, weekday) : absl::NextWeekday(today_, weekday));
+      TakeWords(0, 0);
+    }
   }
 
   bool AddUnitsAgo(std::string_view unit, int64_t count) {

@@ -96,6 +96,19 @@ TEST_F(MemoryTest, OneThresholdSeparatesAnswersFromStrayWords) {
     EXPECT_EQ(Ids({{"query", query}, {"threshold", 0.7}, {"timeZone", "UTC"}}), "y") << query;
 }
 
+TEST_F(MemoryTest, AWeekdayIsTheNearestOneInTheTenseOfTheQuestion) {
+  const auto noon = [](int day) { return Value::Date(day * memory::kDayMs + memory::kDayMs / 2); };
+  for (const int day : {6, 13, 14, 20, 21})  // day 6 is Wednesday, 7 January 1970
+    Put(std::to_string(day), "Lunch at table " + std::to_string(day), {{"at", noon(day)}});
+  const auto answer = [&](const char* query) {
+    return Ids({{"query", query}, {"now", noon(16)}, {"timeZone", "UTC"}, {"limit", 1}});
+  };
+  EXPECT_EQ(answer("Where did I have lunch on Wednesday?"), "13");
+  EXPECT_EQ(answer("On Wednesday, who came to lunch?"), "13");
+  EXPECT_EQ(answer("Where will I have lunch on Wednesday?"), "20");
+  EXPECT_EQ(answer("Where was lunch on Wednesday, 7 January?"), "6");
+}
+
 TEST_F(MemoryTest, TheStrongerEvidenceDecidesBetweenWordsAndVectors) {
   // Some models give all texts a large common component.
   for (const int bias : {0, 20}) {
