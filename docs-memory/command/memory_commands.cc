@@ -125,8 +125,8 @@ Value IdsInAllForms(const std::vector<std::string>& texts) {
 memory::Draft DraftOf(const Fields& fields) {
   DocumentBuilder content;
   for (const char* name :
-       {"text", "importance", "trust", "at", "timedAt", "validUntil", "key", "source", "tier",
-        "metadata", "thread", "author", "vector", "vectorModel"}) {
+       {"text", "importance", "trust", "at", "timedAt", "localAt", "validUntil", "key", "source",
+        "tier", "metadata", "thread", "author", "vector", "vectorModel"}) {
     if (const auto value = fields.Get(name)) content.Add(name, *value);
   }
   if (fields.Has("tags")) content.Add("tags", BuildArray(fields.Strings("tags")));

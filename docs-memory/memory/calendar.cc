@@ -22,8 +22,9 @@ NamedPeriods Calendar::PeriodsIn(std::string_view question, int64_t now_ms) cons
   return named;
 }
 
-int64_t Calendar::InstantOf(int64_t at_ms, bool is_day) const {
-  return is_day && at_ms % kDayMs == 0 ? StartOfDay(zone, at_ms) : at_ms;
+int64_t Calendar::InstantOf(int64_t at_ms, bool is_local) const {
+  if (!is_local) return at_ms;
+  return at_ms % kDayMs == 0 ? StartOfDay(zone, at_ms) : zone.ToUtc(at_ms);
 }
 
 int64_t Calendar::DayOf(int64_t ms) const {

@@ -23,8 +23,8 @@ struct Calendar final {
 
   // FindPeriods, with the days of the zone.
   NamedPeriods PeriodsIn(std::string_view question, int64_t now_ms) const;
-  // The instant to compare with those periods. `is_day`: midnight UTC stands for a bare day.
-  int64_t InstantOf(int64_t at_ms, bool is_day) const;
+  // The instant to compare with those periods. `is_local`: the date had no zone.
+  int64_t InstantOf(int64_t at_ms, bool is_local) const;
   // Counted from 1 January 1970.
   int64_t DayOf(int64_t ms) const;
   // The calendar that chooses among facts, most of which begin on a bare day.

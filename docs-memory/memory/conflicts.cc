@@ -11,7 +11,7 @@ namespace lockstep::docs::memory {
 namespace {
 
 constexpr std::string_view kUnshownFields[] = {"vector",  "vectorLength", "vectorModel", "clockAt",
-                                               "timedAt", "position",     "rev"};
+                                               "timedAt", "localAt",      "position",    "rev"};
 
 // REQUIRES: neither is deleted. The names refer to the heads.
 std::set<std::string_view> FieldsThatDiffer(const Head& a, const Head& b) {

@@ -6,6 +6,7 @@
 #include <tuple>
 #include <utility>
 
+#include "docs-memory/bson/date_text.h"
 #include "docs-memory/memory/calendar.h"
 #include "docs-memory/memory/dates.h"
 #include "docs-memory/memory/wording.h"
@@ -22,11 +23,14 @@ constexpr std::string_view kTimeWords =
     "yesterday today tomorrow tonight ago last next recently since week weekend month year monday "
     "tuesday wednesday thursday friday saturday sunday";
 
-// Callers give a bare day as its start in UTC, which must not become the evening before.
-bool IsDatedByDay(const Memory& memory) {
+// A bare day or a time without a zone is stored as UTC, and must keep its day in every zone.
+bool HasLocalDate(const Memory& memory) {
   const int64_t at_ms = memory.at_ms();
-  return at_ms % kDayMs == 0 && DateField(memory, "timedAt") != at_ms &&
-         !NamesTimeOfDay(memory.String("at"));
+  const std::string_view text = memory.String("at");
+  if (DateField(memory, "localAt") == at_ms ||
+      (!text.empty() && ParseDate(std::string(text) + "Z").ok()))
+    return true;
+  return at_ms % kDayMs == 0 && DateField(memory, "timedAt") != at_ms && !NamesTimeOfDay(text);
 }
 
 }  // namespace
@@ -87,7 +91,7 @@ void ScopeIndex::Add(std::string id, const Memory& memory, Sequence sequence) {
                       .has_thread = !memory.String("thread").empty(),
                       .has_author = !author.empty(),
                       .is_question = HasQuestionMark(text),
-                      .is_dated_by_day = IsDatedByDay(memory)});
+                      .has_local_date = HasLocalDate(memory)});
   sketches_.emplace_back();
   for (const Path& path : paths_) {
     VisitPathAndElements(document, path, [&](const ValueRef* value) {

@@ -58,7 +58,7 @@ class ScopeIndex final {
     bool is_question = false;
     bool mentions_time = false;
     uint8_t first_person_words = 0;  // "I", "me" and "my"; saturates
-    bool is_dated_by_day = false;    // `at` is a day without a time
+    bool has_local_date = false;     // `at` is a day or a time without a zone, read as UTC
   };
   struct Posting final {
     Slot slot = 0;

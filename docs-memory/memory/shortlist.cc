@@ -451,7 +451,7 @@ class Shortlister final {
 
   Fraction Closeness(const ScopeIndex::Entry& entry) const {
     return request_.question->dates.Closeness(
-        request_.calendar.InstantOf(entry.at_ms, entry.is_dated_by_day));
+        request_.calendar.InstantOf(entry.at_ms, entry.has_local_date));
   }
 
   Fraction TimeSignal(const ScopeIndex::Entry& entry, const Evidence& evidence) const {

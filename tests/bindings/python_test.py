@@ -266,11 +266,15 @@ class Collections(StoreCase):
 
     def test_memory_keeps_the_days_of_naive_times_on_any_machine(self):
         for zone, hour in ("America/Chicago", 2), ("Asia/Tokyo", 22):
-            memory = self.store.memory(user=zone)
+            memory, named = self.store.memory(user=zone), self.store.memory("named", user=zone, time_zone=zone)
             for day, name in enumerate(["Ann", "Bob", "Eve"], 1):
                 memory.remember(name + " called", at=datetime(2024, 6, day, hour))
+                named.remember(name + " called", at=datetime(2024, 6, day, hour))
+                self.store.imported.insert_one({"text": name + " called", "user": zone, "at": f"2024-06-0{day}T{hour:02}:00"})
             with mock.patch.dict("os.environ", TZ=zone):
                 self.assertEqual(memory.recall("Who called yesterday?", now=datetime(2024, 6, 3, 12))[0]["text"], "Bob called")
+                for one in memory, named, self.store.memory("imported", user=zone):
+                    self.assertEqual(one.recall("Who called on 2 June 2024?")[0]["text"], "Bob called")
 
     def test_memory_keeps_a_bare_day_in_the_zone_of_the_user(self):
         for zone in "America/Chicago", "-03:30", "-08", timezone(timedelta(hours=-5)), ZoneInfo("Asia/Tokyo"):

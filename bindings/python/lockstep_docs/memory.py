@@ -23,15 +23,22 @@ def _zone_name(zone: str | tzinfo | None, now: object) -> str | None:
     return name or (now if isinstance(now, datetime) else datetime.now()).astimezone(zone).strftime("%z")[:5]
 
 
-def _within_day(date: object, zone: str | tzinfo | None) -> object:
-    """Midnight without a zone is a bare day. West of UTC it would otherwise be the evening before."""
-    if not zone or not isinstance(date, datetime) or date.tzinfo or date.time() != time():
+def _is_local(date: datetime) -> bool:
+    """Whether it has no zone, and does not come from datetime.utcnow()."""
+    return not date.tzinfo and abs(date.replace(tzinfo=timezone.utc) - datetime.now(timezone.utc)) > timedelta(minutes=1)
+
+
+def _in_zone(date: object, zone: str | tzinfo | None) -> object:
+    """A date without a zone is in the named one. Midnight is a bare day, which begins no earlier than in UTC."""
+    if not zone or not isinstance(date, datetime) or not _is_local(date):
         return date
     name = str(_zone_name(zone, date.replace(tzinfo=timezone.utc)))
     try:
         local = datetime.strptime(name.ljust(5, "0"), "%z").tzinfo if name[0] in "+-" else ZoneInfo(name)
     except (KeyError, ValueError):
         raise ValueError(f"Python does not know the time zone {name!r}; correct it, or install the package tzdata") from None
+    if date.time() != time():
+        return date.replace(tzinfo=local)
     return max(date.replace(tzinfo=timezone.utc), date.replace(tzinfo=local))
 
 
@@ -55,11 +62,13 @@ class Memory:
         # Options often come from a model, which must not leave the scope.
         if fixed := named.keys() & {name, *self._scope}:
             raise TypeError(f"store.memory() has set {', '.join(sorted(fixed))}; call it again for another scope")
+        for field in named.keys() & {"at", "validUntil", "asOf", "now"}:
+            named[field] = _in_zone(named[field], self._time_zone)
         at = named.get("at")
         if isinstance(at, datetime) and at.utcoffset() and at.timestamp() % 86400 == 0:
             named["timedAt"] = at  # or this midnight of UTC would count as a bare day
-        for field in named.keys() & {"at", "validUntil", "asOf", "now"}:
-            named[field] = _within_day(named[field], self._time_zone)
+        elif isinstance(at, datetime) and _is_local(at) and at.time() != time():
+            named["localAt"] = at
         return {name: self._collection, **named, **self._scope}
 
     def _run(self, name: str, /, **options: Any) -> Document:
