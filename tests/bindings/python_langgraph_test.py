@@ -114,7 +114,7 @@ class Saver(StoreCase):
                  "notes": {"topics": {name: [draw.randbytes(30_000).hex()] for name in "abc"}}}
         for name, builder in shapes(lambda: draw.randbytes(100).hex()).items():
             with self.subTest(name):
-                for input in start, {"messages": ["one"]}, {"messages": ["two"]}, {"messages": ["three"]}:
+                for input in start, *({"messages": [text]} for text in "abcd"):
                     before = stored_bytes(self.store)
                     state = builder.compile(LockstepSaver(self.store)).invoke(input, thread(name))
                 self.assertLess(stored_bytes(self.store) - before, 15_000)  # of a state of 600,000
@@ -124,7 +124,7 @@ class Saver(StoreCase):
             self.assertEqual(self.store.checkpoints.count_documents({}), 0)
 
     def test_shared_values_outlive_deletions_by_another_saver(self):
-        draw, savers, config, written = random.Random(1), [LockstepSaver(self.store) for _ in range(2)], thread("t"), {}
+        draw, savers, config, written = random.Random(1), [LockstepSaver(self.store, layout=3) for _ in range(2)], thread("t"), {}
         parts = [draw.randbytes(draw.choice([10, 500, 3000])) for _ in range(200)]
         for step in range(60):
             value, write = (draw.choices(parts, k=draw.choice([1, 5, 100])) for _ in range(2))
@@ -144,7 +144,7 @@ class Saver(StoreCase):
             draw = random.Random(seed)
             value = draw.randbytes(2000) * draw.choice([1, 40])
             checkpoint = {**empty_checkpoint(), "channel_values": {"v": value}}
-            LockstepSaver(self.store).put(thread("t"), checkpoint, {}, {})
+            LockstepSaver(self.store, layout=3).put(thread("t"), checkpoint, {}, {})
             record = draw.choice(records.find({"thread": "t", "kind": draw.choice(["checkpoint", "chunk"])}, sort={"sizes": 1}).to_list())
             part = record.get("entries", [record])[0]
             field = draw.choice(["data", "sizes"] if part is record else ["extents", "height"])
@@ -156,7 +156,7 @@ class Saver(StoreCase):
                 part[field] += b"" if field == "data" else draw.randbytes(2 * draw.randrange(20))
             records.replace_one({"_id": record["_id"]}, record)
             records.insert_one({"thread": None, "kind": "release", "ns": "blocks", "position": 0, "of": "t", "stage": 2, "pieces": []})
-            saver = LockstepSaver(self.store)
+            saver = LockstepSaver(self.store, layout=3)
             saver.put(thread("other"), empty_checkpoint(), {}, {})
             try:
                 self.assertTrue(saver.get_tuple(thread("t")).checkpoint["channel_values"] == {"v": value}, seed)
@@ -168,12 +168,12 @@ class Saver(StoreCase):
         self.assertGreater(refused, 40)
 
     def test_a_turn_during_pruning_keeps_the_blocks_that_it_reuses(self):
-        pruner, note = LockstepSaver(self.store), os.urandom(2000).hex()
-        graph, delete = single(lambda _: {}).compile(LockstepSaver(self.store)), pruner._blocks.delete
+        pruner, note = LockstepSaver(self.store, layout=3), os.urandom(2000).hex()
+        graph, delete = single(lambda _: {}).compile(LockstepSaver(self.store, layout=3)), pruner._blocks.delete
         graph.invoke({"transcript": note}, thread("t"))
         earlier = graph.get_state(thread("t")).config
         graph.invoke({"transcript": "short"}, thread("t"))
-        graph = single(lambda _: {}).compile(LockstepSaver(self.store))
+        graph = single(lambda _: {}).compile(LockstepSaver(self.store, layout=3))
         graph.get_state(earlier)
         with mock.patch.object(pruner._blocks, "delete", lambda *keys: (graph.invoke({"transcript": note}, thread("t")), delete(*keys))):
             pruner.prune(["t"])
@@ -254,7 +254,7 @@ class Saver(StoreCase):
             self.assertTrue(LockstepSaver(self.store).get_tuple(config).checkpoint["channel_values"] == {"v": value})
 
     def test_pruning_frees_what_left_a_window_of_messages(self):
-        saver, texts = LockstepSaver(self.store), [os.urandom(500).hex() for _ in range(40)]
+        saver, texts = LockstepSaver(self.store, layout=3), [os.urandom(500).hex() for _ in range(40)]
         for text in texts:
             old = chat_on(saver).get_state(thread("t")).values.get("messages", [])[:-8]
             chat_on(saver).invoke({"messages": [*(RemoveMessage(message.id) for message in old), text]}, thread("t"))
@@ -263,7 +263,7 @@ class Saver(StoreCase):
         self.assertLess(stored_bytes(self.store), 20_000)
 
     def test_a_thread_of_release_0_4_goes_on(self):
-        older, saver = released(self, "saver").LockstepSaver(self.store), LockstepSaver(self.store)
+        older, saver = released(self, "saver").LockstepSaver(self.store), LockstepSaver(self.store, layout=3)
         say(older, "a" * 300_000, "b")
         say(LockstepSaver(self.store, layout=1), "c")
         self.assertEqual(said(older)[1:], ["b", "c"])
@@ -274,6 +274,11 @@ class Saver(StoreCase):
         self.assertEqual(said(LockstepSaver(self.store)), ["a" * 300_000, *"bcde"])
         say(LockstepSaver(self.store, layout=1), "f")
         self.assertEqual(said(older)[1:], [*"bcdef"])
+
+    def test_release_0_5_reads_a_plain_chat(self):
+        texts = [os.urandom(size).hex() for size in (10, 5000, 300, 5000, 5000)]
+        say(LockstepSaver(self.store), *texts)
+        self.assertTrue(said(saver_of_0_5(self, self.store)) == texts)
 
     def test_a_thread_of_release_0_5_goes_on(self):
         folder = self.directory + "-released"
@@ -340,7 +345,7 @@ class Saver(StoreCase):
             other.sync(*hub, tenant="acme")
             self.assertTrue(finish(graph, thread("large")) == {"note": note, "log": ["a", "b", 1, 2]})
             other.checkpoints.delete_many({"kind": "chunk"})
-            self.fails("E_INCOMPLETE", graph.get_state, thread("large"))
+            self.fails("E_INCOMPLETE", LockstepSaver(other).get_tuple, thread("large"))
 
     def test_copy_prune_and_delete(self):
         saver = LockstepSaver(self.store)
@@ -567,7 +572,7 @@ class Devices(StoreCase):
             self.assertTrue(views[0] == views[1] == views[2] and set(sum(views[0], [])) == texts, seed)
 
     def test_release_0_5_neither_misreads_nor_harms_a_newer_thread(self):
-        older, newer = saver_of_0_5(self, self.laptop, offline_grace=timedelta(microseconds=1)), LockstepSaver(self.phone)
+        older, newer = saver_of_0_5(self, self.laptop, offline_grace=timedelta(microseconds=1)), LockstepSaver(self.phone, layout=3)
         texts = [os.urandom(2000).hex() for _ in range(4)]
         chat_on(older).invoke({"messages": texts[:1]}, {**thread("t"), "metadata": {"run_id": "first"}})
         self.sync(self.laptop, self.phone)
@@ -613,10 +618,10 @@ class Devices(StoreCase):
         self.assertGreater(self.phone.patient.count_documents({"kind": "chunk"}), 0)
 
     def deleted_beside_a_turn(self, deleter):
-        say(LockstepSaver(self.laptop), "a" * 300_000, "b")
+        say(LockstepSaver(self.laptop, layout=3), "a" * 300_000, "b")
         self.sync(self.laptop, self.phone)
         deleter.delete_thread("t")
-        there = LockstepSaver(self.phone)
+        there = LockstepSaver(self.phone, layout=3)
         say(there, "c")
         return there
 

@@ -45,7 +45,7 @@ function grow(old: Buffer, next: Buffer, at: number, shift: number): { start: nu
 }
 
 /** A long range of `old` that is also in `next`. It need not be the longest. */
-function commonRange(old: Buffer, next: Buffer): ReturnType<typeof grow> {
+export function commonRange(old: Buffer, next: Buffer): ReturnType<typeof grow> {
   let best = { start: 0, end: 0, shift: 0 };
   const size = Math.min(PROBE_BYTES, old.length >>> 2);
   for (const eighths of [4, 2, 6, 1, 7]) {

@@ -163,7 +163,7 @@ test("a turn stores only what it adds in any shape", async (t) => {
   for (const [name, builder] of Object.entries(shapes)) {
     const store = await fresh(t);
     const graph = () => builder.compile({ checkpointer: new LockstepSaver(store) });
-    for (const input of [start, { messages: ["one"] }, { messages: ["two"] }]) await graph().invoke(input, chat);
+    for (const input of [start, { messages: ["one"] }, { messages: ["two"] }, { messages: ["more"] }]) await graph().invoke(input, chat);
     const before = await storedBytes(store);
     const state = await graph().invoke({ messages: ["three"] }, chat);
     const added = (await storedBytes(store)) - before;
@@ -178,7 +178,7 @@ test("damaged extents are refused and stop no other thread", async (t) => {
   for (let seed = 0; seed < 40; seed++) {
     const noise = createHash("shake256", { outputLength: 2000 }).update(`${seed}`).digest();
     const [thread, v] = [`t${seed}`, new Uint8Array(Buffer.concat(Array(noise[0] % 2 ? 1 : 40).fill(noise)))];
-    const put = (thread_id) => new LockstepSaver(store).put({ configurable: { thread_id } }, { ...lg.emptyCheckpoint(), channel_values: { v } }, {}, { v: 1 });
+    const put = (thread_id) => new LockstepSaver(store, { layout: 3 }).put({ configurable: { thread_id } }, { ...lg.emptyCheckpoint(), channel_values: { v } }, {}, { v: 1 });
     const config = await put(thread);
     const [kind, $set] = [
       ["checkpoint", { "entries.0.height": [-1, 0.5, 7, 1 << 30][noise[1] % 4] }],

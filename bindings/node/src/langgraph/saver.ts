@@ -13,6 +13,7 @@ import { BLOCKS, PIECES, Releases } from "../releases.js";
 import type { Store } from "../store.js";
 import { forksAmong, writerOf } from "./forks.js";
 import { Heads } from "./heads.js";
+import { layoutOf, repeatsBase } from "./layouts.js";
 
 type Config = graph.CheckpointTuple["config"];
 
@@ -21,7 +22,7 @@ export interface LockstepSaverOptions {
   serde?: graph.SerializerProtocol;
   /** In a synced store, how long the values of deleted checkpoints stay for stores that have not seen the deletion. 30 days by default. */
   offlineGraceMs?: number;
-  /** Release 0.5.0 can read what is written with 2, and earlier ones with 1. Both share less than 3, the default. */
+  /** Release 0.5.0 can read what is written with 2, and earlier ones with 1. By default a thread has 2 until its writes repeat its history. */
   layout?: 1 | 2 | 3;
 }
 
@@ -35,6 +36,7 @@ interface Put {
   records: Document[];
   /** The entries whose data goes into blocks. */
   large: Document[];
+  layout: number | Promise<number>;
 }
 
 const THREADS_MAX = 100_000;
@@ -74,11 +76,11 @@ export class LockstepSaver extends BaseCheckpointSaver {
   private readonly blocks: Blocks;
   private readonly releases: Releases;
   private readonly heads: Heads;
-  private readonly layout: number;
+  private readonly layout?: number;
 
-  constructor(store: Store, { collection = "checkpoints", serde, offlineGraceMs = 30 * 86_400_000, layout = 3 }: LockstepSaverOptions = {}) {
+  constructor(store: Store, { collection = "checkpoints", serde, offlineGraceMs = 30 * 86_400_000, layout }: LockstepSaverOptions = {}) {
     super(serde);
-    if (![1, 2, 3].includes(layout)) throw new TypeError(`layout must be 1, 2 or 3, not ${String(layout)}`);
+    if (![undefined, 1, 2, 3].includes(layout)) throw new TypeError(`layout must be 1, 2 or 3, not ${String(layout)}`);
     if (!Number.isFinite(offlineGraceMs) || offlineGraceMs < 0) throw new TypeError("offlineGraceMs must be a number that is not negative");
     this.layout = layout;
     this.records = new Records(store, collection);
@@ -97,13 +99,14 @@ export class LockstepSaver extends BaseCheckpointSaver {
     const { thread, ns, id: parent } = placeOf(config);
     const position = checkpoint.id;
     const key = digest("checkpoint", ns, position);
-    const put: Put = { thread, ns, parent, checkpoint, newVersions, records: [], large: [] };
+    const put: Put = { thread, ns, parent, checkpoint, newVersions, records: [], large: [], layout: this.layout ?? this.layoutAfter(thread, ns, parent) };
     const isAfterLatest = !ns && this.heads.isAfterLatest(thread, parent);
     // Serializing starts before the first await, because the next step may already be running.
-    const [state, about, values] = await Promise.all([
+    const [state, about, values, layout] = await Promise.all([
       this.dump(thread, key, { ...checkpoint, channel_values: {} }),
       this.dump(thread, key, metadata),
       this.layout === 1 ? this.wholeValues(put) : this.channels(put),
+      put.layout,
     ]);
     // The first checkpoint of a subgraph builds on that of the outermost graph.
     if (await (parent ? this.isGone(thread, ns, parent) : this.isGone(thread, "", metadata?.parents?.[""]))) {
@@ -115,16 +118,21 @@ export class LockstepSaver extends BaseCheckpointSaver {
       { values, payload: state, state: null, channels: [], entries: null },
       { payload: refusal(2), state, channels: values, entries: null },
       { payload: refusal(3), state: null, metadata: refusal(3), channels: ANCHOR_CHANNELS, body: state, about, entries: values },
-    ][this.layout - 1];
+    ][layout - 1];
     const record: Document = { thread, kind: "checkpoint", ns, position, key, parent, values: [], metadata: about, ...content };
     const continues = parent ? isAfterLatest || (await this.records.get(thread, digest("checkpoint", ns, parent))) : metadata?.parents?.[""];
     const order = await this.heads.nextOrder(thread, ns, position, Boolean(continues));
     // Older packages take the position for the id.
-    if (order !== position) Object.assign(record, this.layout === 3 ? { position: order, id: position } : { order });
+    if (order !== position) Object.assign(record, layout === 3 ? { position: order, id: position } : { order });
     if (isAfterLatest && metadata?.source !== "fork") record.afterLatest = true; // LangGraph's name for a deliberate branch
     await this.blocks.write(thread, put.large, [...put.records, record], [], !this.hasExpiry);
     this.heads.wrote(record, position);
     return configOf(thread, ns, position);
+  }
+
+  private async layoutAfter(thread: string, ns: string, parent: string | null): Promise<number> {
+    const earlier = await this.records.get(thread, digest("checkpoint", ns, parent));
+    return earlier?.entries || earlier?.channels?.some((entry: Document) => entry.repeats) ? 3 : layoutOf(this.records, thread, ns);
   }
 
   /** Whether a run that builds on this checkpoint would bring a deleted thread back. */
@@ -161,29 +169,31 @@ export class LockstepSaver extends BaseCheckpointSaver {
   }
 
   /** An entry for each channel. They build on the entries and pieces of the parent. */
-  private async channels({ thread, ns, parent, checkpoint, newVersions, records, large }: Put): Promise<Document[]> {
+  private async channels({ thread, ns, parent, checkpoint, newVersions, records, large, layout: chosen }: Put): Promise<Document[]> {
     const parentKey = digest("checkpoint", ns, parent);
     const values = Object.entries(checkpoint.channel_values);
     const isNew = (name: string) => !newVersions || Object.hasOwn(newVersions, name);
-    const [parentRecord, ...changed] = await Promise.all([
+    const [layout, parentRecord, ...changed] = await Promise.all([
+      chosen,
       // With an expiry, an older record would expire before this checkpoint does.
       this.maintain().then(() => (this.hasExpiry ? null : this.records.get(thread, parentKey))),
       ...values.map(([name, value]) => (isNew(name) ? this.serde.dumpsTyped(value) : undefined)),
     ]);
-    const earlier = new Map<string, Document>(parentRecord?.[this.layout === 2 ? "channels" : "entries"]?.map((entry: Document) => [entry.name, entry]));
+    const earlier = new Map<string, Document>(parentRecord?.[layout === 2 ? "channels" : "entries"]?.map((entry: Document) => [entry.name, entry]));
     const entries = await Promise.all(values.map(async ([name, value], at) => {
       const [entry, version] = [earlier.get(name), digest(checkpoint.channel_versions[name] ?? checkpoint.id).slice(0, 16)];
       if (!isNew(name) && entry?.version === version) return [entry];
       if (!isNew(name) && !parent) return []; // LangGraph's contract: a first checkpoint has only the channels of newVersions
       const [type, data] = changed[at] ?? (await this.serde.dumpsTyped(value));
       if (data.length <= Math.min(INLINE_VALUE_BYTES, INLINE_TOTAL_BYTES / values.length)) return [{ type, data, name, version }];
-      if (this.layout === 3) {
+      if (layout === 3) {
         large.push({ type, data: Buffer.from(data), name, version });
         return large.slice(-1);
       }
       // Without its base, the value is stored whole.
       const base = entry?.piece && (await this.pieces.cached(thread, parentKey, entry).catch(ignoreUnreadable));
-      return [{ ...(await this.pieces.make(thread, [type, data], base, records)), name, version }];
+      const mark = base && !this.layout && repeatsBase(base.data, data) ? { repeats: true } : {};
+      return [{ ...(await this.pieces.make(thread, [type, data], base, records)), ...mark, name, version }];
     }));
     return entries.flat();
   }
@@ -195,7 +205,7 @@ export class LockstepSaver extends BaseCheckpointSaver {
     const records = await Promise.all([...byIndex].map(async ([index, [channel, value]]) => {
       const key = digest("write", ns, position, task, index);
       const [type, data] = await this.serde.dumpsTyped(value);
-      const content = this.layout === 3 && data.length > INLINE_WRITE_BYTES
+      const content = data.length > INLINE_WRITE_BYTES && (this.layout ?? (await layoutOf(this.records, thread, ns, data))) === 3
         ? { payload: refusal(3), channels: ANCHOR_CHANNELS, entries: [{ type, data: Buffer.from(data) }] }
         : { payload: await this.records.pack(thread, key, [type, data]), entries: null };
       return { thread, kind: "write", ns, position, key, task, path, index, count: byIndex.size, channel, ...content };

@@ -21,6 +21,7 @@ from .._blocks import ANCHOR_CHANNELS, Blocks
 from .._connection import Document
 from .._forks import forks_among, writer_of
 from .._heads import Heads
+from .._layouts import layout_of, repeats_base
 from .._order import id_of
 from .._pieces import Pieces, pieces_of, with_bases
 from .._records import Pruned, Records, blocking, digest, incomplete
@@ -63,13 +64,14 @@ class LockstepSaver(BaseCheckpointSaver[str]):
     """Keeps the checkpoints of blocking and async graphs in one collection. The caller closes the store.
 
     In a synced store, `offline_grace` is how long the values of deleted checkpoints stay for stores that have not seen the deletion.
-    Release 0.5.0 can read what is written with layout=2, and earlier ones with layout=1. Both share less.
+    Release 0.5.0 can read what is written with layout=2, and earlier ones with layout=1. Both share less than layout=3.
+    By default a thread has layout 2 until its writes repeat its history.
     """
 
     def __init__(self, store: Store | AsyncStore, collection: str = "checkpoints", *, serde: SerializerProtocol | None = None,
-                 offline_grace: timedelta = timedelta(days=30), layout: int = 3) -> None:
+                 offline_grace: timedelta = timedelta(days=30), layout: int | None = None) -> None:
         super().__init__(serde=serde)
-        if layout not in (1, 2, 3):
+        if layout not in (None, 1, 2, 3):
             raise ValueError(f"layout must be 1, 2 or 3, not {layout!r}")
         if not isinstance(offline_grace, timedelta) or offline_grace < timedelta(0):
             raise ValueError(f"offline_grace must be a timedelta that is not negative, not {offline_grace!r}")
@@ -132,21 +134,23 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         return keys
 
     def _entries(self, thread: str, parent: Document, checkpoint: Checkpoint, new_versions: ChannelVersions,
-                 records: List[Document]) -> List[Document]:
+                 records: List[Document], layout: int) -> List[Document]:
         """An entry for each channel. They build on those of the record `parent`, which may be empty."""
-        earlier = {entry["name"]: entry for entry in parent.get("channels" if self._layout == 2 else "entries") or ()}
+        earlier = {entry["name"]: entry for entry in parent.get("channels" if layout == 2 else "entries") or ()}
         entries = []
         for name, value in checkpoint["channel_values"].items():
             entry, version = earlier.get(name, {}), digest(checkpoint["channel_versions"].get(name, checkpoint["id"]))[:16]
             if name in new_versions or entry.get("version") != version:
                 type, data = self.serde.dumps_typed(value)
-                if self._layout == 3 or len(data) <= _inline_bytes(checkpoint):
+                if layout == 3 or len(data) <= _inline_bytes(checkpoint):
                     entry = {"type": type, "data": bytes(data)}
                 else:
                     base = None
                     with suppress(Pruned, LockstepError):  # the value is then stored whole
                         base = self._pieces.cached(thread, parent["key"], entry) if "piece" in entry else None
                     entry = self._pieces.make(thread, (type, bytes(data)), base, records)
+                    if base and not self._layout and repeats_base(base.data, bytes(data)):
+                        entry["repeats"] = True
             entries.append({**entry, "name": name, "version": version})
         return entries
 
@@ -169,17 +173,19 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         state, about = self._dump(thread, key, {**checkpoint, "channel_values": {}}), self._dump(thread, key, metadata)
         record: Document = {"thread": thread, "kind": "checkpoint", "ns": ns, "position": id, "key": key, "parent": parent, "values": [],
                             "run": str(metadata["run_id"]) if metadata.get("run_id") else None, "metadata": about}
-        if self._layout == 1:
+        needs_blocks = earlier.get("body") or any("repeats" in entry for entry in earlier.get("channels", ()))
+        layout = self._layout or (3 if needs_blocks else layout_of(self._records, thread, ns))
+        if layout == 1:
             record.update(values=self._whole_values(thread, ns, checkpoint, new_versions, records), payload=state)
         else:
             # With an expiry, an older record would expire before this checkpoint does.
-            entries = self._entries(thread, {} if self._has_expiry else earlier, checkpoint, new_versions, records)
-            if self._layout == 2:
+            entries = self._entries(thread, {} if self._has_expiry else earlier, checkpoint, new_versions, records, layout)
+            if layout == 2:
                 record.update(payload=_refusal(2), state=state, channels=entries)
             else:
                 record.update(payload=_refusal(3), metadata=_refusal(3), channels=ANCHOR_CHANNELS, body=state, about=about, entries=entries)
         if order != id:  # older packages take the position for the id
-            record.update({"position": order, "id": id} if self._layout == 3 else {"order": order})
+            record.update({"position": order, "id": id} if layout == 3 else {"order": order})
         if is_after_latest and metadata.get("source") != "fork":  # LangGraph's name for a deliberate branch
             record["afterLatest"] = True
         large = [entry for entry in record.get("entries", ()) if len(entry.get("data", b"")) > _inline_bytes(checkpoint)]
@@ -199,7 +205,7 @@ class LockstepSaver(BaseCheckpointSaver[str]):
             key = digest("write", ns, id, task_id, index)
             type, data = self.serde.dumps_typed(value)
             content: Document
-            if self._layout == 3 and len(data) > _INLINE_WRITE_BYTES:
+            if len(data) > _INLINE_WRITE_BYTES and (self._layout or layout_of(self._records, thread, ns, data)) == 3:
                 content = {"payload": _refusal(3), "channels": ANCHOR_CHANNELS, "entries": [{"type": type, "data": bytes(data)}]}
             else:
                 content = {"payload": self._records.pack(thread, key, (type, data))}

@@ -1,0 +1,38 @@
+// Chooses the layout of a thread's checkpoints. python/lockstep_docs/_layouts.py does the same, and says why.
+import { ANCHOR_CHANNELS } from "../blocks.js";
+import { commonRange } from "../pieces.js";
+import { ignoreUnreadable, type Records } from "../records.js";
+
+const COMPARED_BYTES_MIN = 4096;
+const RECENT_WRITES = 32;
+const SAMPLES = 8;
+const SAMPLE_BYTES = 64;
+
+function hasHalf(earlier: Buffer, data: Uint8Array): boolean {
+  const starts = Array.from({ length: SAMPLES }, (_, n) => Math.floor((data.length * (2 * n + 1)) / (2 * SAMPLES)));
+  return 2 * starts.filter((start) => earlier.indexOf(data.subarray(start, start + SAMPLE_BYTES)) >= 0).length >= SAMPLES;
+}
+
+/** Whether a piece stores much of its base again, as after an edit in the middle. */
+export function repeatsBase(base: Buffer, data: Uint8Array): boolean {
+  if (base.length < COMPARED_BYTES_MIN) return false;
+  const { start, end, shift } = commonRange(base, Buffer.from(data.buffer, data.byteOffset, data.length));
+  const left = Buffer.concat([base.subarray(0, start), base.subarray(end)]);
+  const added = Buffer.concat([data.subarray(0, start + shift), data.subarray(end + shift)]);
+  return Math.min(left.length, added.length) >= COMPARED_BYTES_MIN && hasHalf(left, added);
+}
+
+/** Whether two recent writes each have half of the data. */
+async function repeatsWrites(records: Records, thread: string, ns: string, data: Uint8Array): Promise<boolean> {
+  let copies = 0;
+  for (const { payload } of await records.newest({ thread, kind: "write", ...(ns ? {} : { ns }) }, RECENT_WRITES, { payload: 1 })) {
+    const earlier = await records.unpack(thread, payload).then(([, bytes]) => Buffer.from(bytes), ignoreUnreadable);
+    if (earlier && hasHalf(earlier, data)) copies++;
+  }
+  return copies >= 2;
+}
+
+export async function layoutOf(records: Records, thread: string, ns: string, write?: Uint8Array): Promise<number> {
+  if (await records.get(thread, ANCHOR_CHANNELS[0].piece)) return 3;
+  return write && write.length >= COMPARED_BYTES_MIN && (await repeatsWrites(records, thread, ns, write)) ? 3 : 2;
+}

@@ -1,0 +1,46 @@
+"""Chooses the layout of a thread's checkpoints. node/src/langgraph/layouts.ts does the same.
+
+Layout 2 takes less CPU time, and release 0.5.0 reads it. But it stores each write whole, and shares only one range of a value.
+So a thread whose records repeat its history moves to layout 3, and stays there.
+"""
+
+from contextlib import suppress
+
+from ._blocks import ANCHOR
+from ._pieces import common_range
+from ._records import Pruned, Records
+from .errors import LockstepError
+
+_COMPARED_BYTES_MIN = 4096
+_RECENT_WRITES = 32
+_SAMPLES = 8
+_SAMPLE_BYTES = 64
+
+
+def _has_half(earlier: bytes, data: bytes) -> bool:
+    starts = [len(data) * (2 * n + 1) // (2 * _SAMPLES) for n in range(_SAMPLES)]
+    return 2 * sum(data[start:start + _SAMPLE_BYTES] in earlier for start in starts) >= _SAMPLES
+
+
+def repeats_base(base: bytes, data: bytes) -> bool:
+    """Whether a piece stores much of its base again, as after an edit in the middle."""
+    if len(base) < _COMPARED_BYTES_MIN:
+        return False
+    start, end, shift = common_range(base, data)
+    left, added = base[:start] + base[end:], data[:start + shift] + data[end + shift:]
+    return min(len(left), len(added)) >= _COMPARED_BYTES_MIN and _has_half(left, added)
+
+
+def _repeats_writes(records: Records, thread: str, ns: str, data: bytes) -> bool:
+    """Whether two recent writes each have half of the data."""
+    # Each run of a subgraph has a new namespace, so only the outermost graph can keep to its own, which the index orders.
+    query = {"thread": thread, "kind": "write", **({} if ns else {"ns": ""})}
+    recent, copies = records.collection.find(query, ["payload"], sort={"position": -1}, limit=_RECENT_WRITES), 0
+    for write in recent.to_list():
+        with suppress(Pruned, LockstepError):
+            copies += _has_half(records.unpack(thread, write["payload"])[1], data)
+    return copies >= 2
+
+
+def layout_of(records: Records, thread: str, ns: str, write: bytes = b"") -> int:
+    return 3 if records.has(thread, ANCHOR) or (len(write) >= _COMPARED_BYTES_MIN and _repeats_writes(records, thread, ns, write)) else 2
