@@ -14,7 +14,8 @@ void PublishedState::AddTouched(uint64_t applied, std::vector<std::string> keys)
 void PublishedState::Publish(const ReadStateRef& state) {
   // (An asynchronous write shows its state at once, and with it those of writes before it, which
   // still wait for the disk.)
-  if (state_ != nullptr && state->state.sequence <= state_->state.sequence) return;
+  if (state == state_ || (state_ != nullptr && state->state.applied < state_->state.applied))
+    return;
   state_ = state;
   std::vector<std::string> touched;
   while (!touched_.empty() && touched_.front().applied <= state->state.applied) {

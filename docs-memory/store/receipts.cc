@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "docs-memory/bson/error.h"
+#include "docs-memory/store/derived_rows.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
@@ -119,6 +120,18 @@ void Receipts::Set(const std::string& key, std::string row) {
 
 void Receipts::MoveTo(std::vector<Mutation>& entry) {
   for (Mutation& mutation : std::exchange(mutations_, {})) entry.push_back(std::move(mutation));
+}
+
+std::string DerivedSecretKey() { return ReceiptKey({.slot = UINT32_MAX}); }
+
+std::string DerivedSecretIn(const std::optional<std::string>& row) {
+  return row ? row->substr(std::min(row->size(), kReceiptHeaderBytes)) : "";
+}
+
+std::vector<Change::Write> RowsOfDerivedSecret(std::string_view secret) {
+  const std::string header = BigEndian64(0) + BigEndian64(INT64_MAX);  // it never expires
+  return {{machine::Column::kSystem, DerivedSecretKey(), header + std::string(secret)},
+          {machine::Column::kSystem, DerivedSecretKey() + kDocumentMark, header}};
 }
 
 void ApplyReceipt(const Mutation& mutation, machine::StoreTransaction& transaction) {

@@ -7,6 +7,7 @@
 
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/bson/error.h"
+#include "docs-memory/store/derived_rows.h"
 #include "docs-memory/store/mutants.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
@@ -102,8 +103,9 @@ absl::Status Retention::Trim(Fiber& fiber, WriteResult& result) {
 
 absl::Status Retention::TrimOplog(Fiber& fiber, int64_t until_ms, WriteResult& result) {
   const StoreState& state = work_.state();
-  const Sequence end =
-      std::min({state.sequence, state.history_from + kTrimMax, work_.catalog()->KeptFrom()});
+  const Sequence needed = progress_.try_emplace(kOplogKeptFrom, UINT64_MAX).first->second;
+  const Sequence end = std::min(
+      {state.sequence, state.history_from + kTrimMax, needed, work_.catalog()->KeptFrom()});
   Sequence before = state.history_from;
   for (; before < end; ++before) {
     ASSIGN_OR_RETURN(const auto row, work_.rows().Get(fiber, Column::kHistory, OplogKey(before)));

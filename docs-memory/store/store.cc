@@ -1,11 +1,13 @@
 #include "docs-memory/store/store.h"
 
 #include <algorithm>
+#include <iterator>
 #include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "docs-memory/bson/error.h"
+#include "docs-memory/store/derived_rows.h"
 #include "docs-memory/store/executor.h"
 #include "docs-memory/store/group_commit.h"
 #include "docs-memory/store/index_builder.h"
@@ -84,6 +86,8 @@ class Store::Core final {
   absl::StatusOr<ReadStateRef> DurableState(Fiber& fiber);
   absl::Status RenewLog(Fiber& fiber);
   absl::Status Close(Fiber& fiber);
+  absl::Status WriteDerived(Fiber& fiber, std::vector<Change::Write> rows);
+  void KeepOplogFrom(Sequence sequence) { trimmed_[kOplogKeptFrom] = sequence; }
 
   PublishedState& published() { return published_; }
   runtime::Environment& environment() { return environment_; }
@@ -103,6 +107,7 @@ class Store::Core final {
                             WriteRequest& request);
   absl::Status Commit(Fiber& fiber, const std::vector<Mutation>& mutations,
                       std::unique_ptr<machine::StoreTransaction> transaction);
+  void CommitDerived(Fiber& fiber, WriteGroup& group);
   void ReleaseEarly(const WriteGroup& group);
   void Release(const WriteGroup& group);
   void Answer(WriteRequest& request);
@@ -127,6 +132,7 @@ class Store::Core final {
   std::string sweep_position_;
   int64_t deletion_horizon_ms_ = INT64_MAX;  // during maintenance
   GroupCommit writes_;
+  std::vector<Change::Write> derived_;  // they wait for the writer
   PublishedState published_;
   IndexBuilder builder_;
   StoreCounters counters_;
@@ -249,9 +255,25 @@ absl::StatusOr<WriteResult> Store::Core::Write(Fiber& fiber, const WriteRequestR
 void Store::Core::RunWriter(Fiber& fiber) {
   while (writes_.AwaitWork(fiber)) {
     WriteGroup group = RunGroup(fiber);
+    if (!derived_.empty() && writes_.failure().ok()) CommitDerived(fiber, group);
     if (rows_.needs_rewrite()) RewriteFor(fiber, group);
     writes_.Launch(std::move(group));
   }
+}
+
+absl::Status Store::Core::WriteDerived(Fiber& fiber, std::vector<Change::Write> rows) {
+  RETURN_IF_ERROR(CheckMayWrite());
+  std::ranges::move(rows, std::back_inserter(derived_));
+  return Write(fiber, Operation()).status();
+}
+
+void Store::Core::CommitDerived(Fiber& fiber, WriteGroup& group) {
+  std::unique_ptr<machine::StoreTransaction> transaction = rows_.Begin();
+  for (const auto& [column, key, value] : std::exchange(derived_, {}))
+    value ? transaction->Put(column, key, *value) : transaction->Delete(column, key);
+  const absl::Status status = rows_.Commit(fiber, std::move(transaction));
+  if (!status.ok()) return Fail(status);
+  group.state = rows_.Snapshot();
 }
 
 // Asynchronous purges share the rewrite of the next durable write, or of the next maintenance.
@@ -518,7 +540,7 @@ StoreStatus Store::Core::status() const {
 }
 
 // The store whose files this process has open.
-class Store::Local final : public Store {
+class Store::Local final : public Store, public DerivedRows {
  public:
   explicit Local(std::unique_ptr<Core> core) : core_(std::move(core)) {}
 
@@ -537,6 +559,10 @@ class Store::Local final : public Store {
   int64_t now_ms() const override;
   StoreStatus status() const override;
   runtime::Environment& environment() override;
+  absl::Status WriteDerived(Fiber& fiber, std::vector<Change::Write> rows) override {
+    return core_->WriteDerived(fiber, std::move(rows));
+  }
+  void KeepOplogFrom(Sequence sequence) override { core_->KeepOplogFrom(sequence); }
 
  private:
   const std::unique_ptr<Core> core_;
