@@ -18,6 +18,7 @@
 #include "docs-memory/blocking/store_directory.h"
 #include "docs-memory/blocking/sync_conflicts.h"
 #include "docs-memory/bson/error.h"
+#include "docs-memory/memory/index_saver.h"
 #include "docs-memory/share/guest_store.h"
 #include "docs-memory/vector/vector_indexes.h"
 #include "framework/base/check.h"
@@ -26,6 +27,8 @@
 
 namespace lockstep::docs {
 namespace {
+
+using Occasion = memory::IndexSaver::Occasion;
 
 constexpr size_t kReaderStackBytes = 256 * 1024;
 
@@ -122,6 +125,7 @@ class BlockingStore::Core final : public StoreCore, public StateObserver {
   share::SharedStore& shared_store() override { return *shared_; }
   absl::Status OpenStore(Fiber& fiber, runtime::Environment& environment);
   void RunShard(net::ShardRuntime& shard, std::promise<absl::Status>& opened);
+  void SaveRecallIndexes(Fiber& fiber, Occasion occasion);
 
   const BlockingOptions options_;
   RowCache row_cache_;  // outlives all states
@@ -132,6 +136,8 @@ class BlockingStore::Core final : public StoreCore, public StateObserver {
   // The store's thread alone.
   std::unique_ptr<StoreDirectory> directory_;
   std::unique_ptr<share::SharedStore> shared_;
+  std::optional<memory::IndexSaver> index_saver_;  // of the host
+  bool saves_indexes_ = true;
   fiber::Scope* calls_ = nullptr;
 
   mutable std::mutex mutex_;  // guards what follows
@@ -180,6 +186,12 @@ void BlockingStore::Core::RunShard(net::ShardRuntime& shard, std::promise<absl::
     calls_ = &calls;
     calls.Spawn("docs.open",
                 [&](Fiber& fiber) { opened.set_value(OpenStore(fiber, shard.environment())); });
+    calls.Spawn("docs.recall_index", [this](Fiber& fiber) {
+      while (saves_indexes_) {
+        fiber.SleepFor(options_.store.maintenance_interval / 2);
+        SaveRecallIndexes(fiber, Occasion::kMaintenance);
+      }
+    });
     shard.Run();
     calls_ = nullptr;
   }
@@ -188,7 +200,17 @@ void BlockingStore::Core::RunShard(net::ShardRuntime& shard, std::promise<absl::
     const std::lock_guard<std::mutex> lock(mutex_);
     state_.reset();
   }
+  index_saver_.reset();
   shared_.reset();
+}
+
+void BlockingStore::Core::SaveRecallIndexes(Fiber& fiber, Occasion occasion) {
+  if (!saves_indexes_) return;
+  saves_indexes_ = occasion != Occasion::kClosing;
+  if (shared_->hosted() == nullptr) return;
+  if (!index_saver_) index_saver_.emplace(*shared_->hosted(), options_.store);
+  // Without them, a first recall is only slower.
+  index_saver_->Save(fiber, occasion).IgnoreError();
 }
 
 void BlockingStore::Core::OnLoop(absl::FunctionRef<void(Fiber&)> call) {
@@ -254,8 +276,11 @@ absl::Status BlockingStore::Core::Close() {
     const std::lock_guard<std::mutex> lock(mutex_);
     if (std::exchange(closed_, true)) return absl::OkStatus();
   }
-  absl::Status status =
-      OnShared([](Fiber& fiber, share::SharedStore& shared) { return shared.Close(fiber); });
+  absl::Status status = OnShared([this](Fiber& fiber, share::SharedStore& shared) {
+    // Guests are still served meanwhile.
+    SaveRecallIndexes(fiber, Occasion::kClosing);
+    return shared.Close(fiber);
+  });
   if (state() != nullptr) vectors_->Stop();
   return status;
 }

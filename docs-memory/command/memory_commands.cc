@@ -8,6 +8,8 @@
 #include "docs-memory/bson/error.h"
 #include "docs-memory/command/machine_zone.h"
 #include "docs-memory/memory/browse.h"
+#include "docs-memory/memory/index_reader.h"
+#include "docs-memory/memory/index_saver.h"
 #include "docs-memory/memory/indexes.h"
 #include "docs-memory/memory/memory_writer.h"
 #include "docs-memory/memory/recall_as_of.h"
@@ -80,6 +82,8 @@ absl::Status WithView(CommandContext& context, const CommandCall& call, Writer& 
   }
   Reply fields;
   context.store.Read([&](Fiber& fiber) { fields = read(fiber, view); });
+  if (memory::TakeCorruption(*view.cache))
+    OnStoreThread(context, memory::DiscardSavedIndexes).IgnoreError();
   if (Is(fields.status(), ErrorCode::kNoIndex)) RETURN_IF_ERROR(indexed);
   return AppendReply(fields, reply);
 }

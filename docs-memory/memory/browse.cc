@@ -9,7 +9,7 @@
 #include "docs-memory/bson/document_builder.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/memory/caller_filter.h"
-#include "docs-memory/memory/index_cache.h"
+#include "docs-memory/memory/index_reader.h"
 #include "docs-memory/memory/shortlist.h"
 #include "docs-memory/memory/tiers.h"
 #include "docs-memory/memory/wording.h"
@@ -131,7 +131,7 @@ absl::StatusOr<std::vector<Memory>> FindPage(Fiber& fiber, const MemoryView& vie
     if (request.search.empty() && !request.filter.empty()) {
       ASSIGN_OR_RETURN(ids, ListNewestMatching(fiber, view, filter));
     } else {
-      RETURN_IF_ERROR(ReadScopeIndex(fiber, view, [&](const IndexSnapshot& index) {
+      RETURN_IF_ERROR(ReadIndex(fiber, view, [&](const IndexReader& index) {
         ids = ListIds(index, filter.text(), count);
       }));
     }

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "docs-memory/bson/compare.h"
+#include "docs-memory/memory/segment_cache.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 
@@ -68,8 +69,9 @@ absl::StatusOr<FollowedChange> ReadFollowedChange(Fiber& fiber, const ReadState&
   if (!mutation.of_document() && mutation.op != MutationOp::kTrimmed) return change;
   change.id = KeyOf(mutation.id);
   if (mutation.op == MutationOp::kPut) {
-    change.memory.stored = {Document::FromBytes(std::move(mutation.document)),
-                            {.rev = mutation.rev, .expires_ms = mutation.expires_ms}};
+    change.memory.stored = {
+        Document::FromBytes(std::move(mutation.document)),
+        {.rev = mutation.rev, .updated_ms = mutation.time_ms, .expires_ms = mutation.expires_ms}};
   } else if (mutation.op == MutationOp::kTrimmed || mutation.op == MutationOp::kPurge) {
     // The oplog has lost this version, so the current one stands in for it.
     const CollectionInfo* const info = state.catalog->Find(mutation.collection);
@@ -102,7 +104,9 @@ uint64_t HashOfId(std::string_view id) { return std::hash<std::string_view>()(id
 // Invariant: every index in the cache has all changes up to `followed_`.
 class IndexCache final {
  public:
-  explicit IndexCache(size_t bytes_max) : bytes_max_(bytes_max) {}
+  explicit IndexCache(size_t bytes_max) : bytes_max_(bytes_max), segments_(bytes_max) {}
+
+  SegmentCache& segments() { return segments_; }
 
   // Returns an index that has all changes up to `state`, or null.
   absl::StatusOr<CachedIndexRef> Find(Fiber& fiber, const ReadState& state, const ScopeKey& key) {
@@ -240,6 +244,7 @@ class IndexCache final {
   }
 
   const size_t bytes_max_;
+  SegmentCache segments_;
   CacheMutex mutex_;  // guards what follows
   Sequence followed_ = 0;
   uint64_t uses_ = 0;
@@ -255,14 +260,23 @@ std::shared_ptr<IndexCache> NewIndexCache(size_t bytes_max) {
   return std::make_shared<IndexCache>(bytes_max);
 }
 
-absl::Status ReadScopeIndex(Fiber& fiber, const MemoryView& view,
-                            absl::FunctionRef<void(const IndexSnapshot&)> read, Owners owners) {
+namespace {
+
+// `read_stored` gets its turn before the scope is read, and returns whether it has served the call.
+absl::Status ReadRamIndex(
+    Fiber& fiber, const MemoryView& view, Owners owners,
+    absl::FunctionRef<absl::StatusOr<bool>(const CollectionInfo&)> read_stored,
+    absl::FunctionRef<void(const IndexSnapshot&)> read) {
   const CollectionInfo* const info = view.state->catalog->Find(view.collection);
   if (info == nullptr) return absl::OkStatus();
   const ScopeKey key{info->id, view.scope.user, view.scope.agent, owners};
   CachedIndexRef cached;
   if (view.cache != nullptr) {
     ASSIGN_OR_RETURN(cached, view.cache->Find(fiber, *view.state, key));
+    if (cached == nullptr) {
+      ASSIGN_OR_RETURN(const bool is_served, read_stored(*info));
+      if (is_served) return absl::OkStatus();
+    }
   }
   if (cached == nullptr) {
     ASSIGN_OR_RETURN(cached, BuildScopeIndex(fiber, view, key));
@@ -272,5 +286,24 @@ absl::Status ReadScopeIndex(Fiber& fiber, const MemoryView& view,
   read({cached->index, view.state->state.sequence, view.now_ms});
   return absl::OkStatus();
 }
+
+}  // namespace
+
+absl::Status ReadScopeIndex(Fiber& fiber, const MemoryView& view,
+                            absl::FunctionRef<void(const IndexSnapshot&)> read, Owners owners) {
+  return ReadRamIndex(
+      fiber, view, owners, [](const CollectionInfo&) { return false; }, read);
+}
+
+absl::Status ReadIndex(Fiber& fiber, const MemoryView& view,
+                       absl::FunctionRef<void(const IndexReader&)> read, Owners owners) {
+  const auto read_stored = [&](const CollectionInfo& collection) {
+    return view.cache->segments().Read(fiber, view, collection, owners, read);
+  };
+  return ReadRamIndex(fiber, view, owners, read_stored,
+                      [&](const IndexSnapshot& snapshot) { read(IndexReader(snapshot)); });
+}
+
+bool TakeCorruption(IndexCache& cache) { return cache.segments().TakeCorruption(); }
 
 }  // namespace lockstep::docs::memory

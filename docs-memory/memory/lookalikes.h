@@ -8,13 +8,13 @@
 #include <vector>
 
 #include "docs-memory/memory/fraction.h"
-#include "docs-memory/memory/scope_index.h"
+#include "docs-memory/memory/index_reader.h"
 
 namespace lockstep::docs::memory {
 
 // The ids, as keys, of memories that share about `overlap_min` of their words with the text, or
 // that have all words of one of the probes.
-std::vector<std::string> FindLookalikes(const IndexSnapshot& snapshot, std::string_view text,
+std::vector<std::string> FindLookalikes(const IndexReader& index, std::string_view text,
                                         Fraction overlap_min,
                                         const std::vector<std::string>& probes);
 

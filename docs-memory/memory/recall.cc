@@ -9,7 +9,7 @@
 #include "docs-memory/bson/error.h"
 #include "docs-memory/memory/explanation.h"
 #include "docs-memory/memory/fusion.h"
-#include "docs-memory/memory/index_cache.h"
+#include "docs-memory/memory/index_reader.h"
 #include "docs-memory/memory/indexes.h"
 #include "docs-memory/memory/ranking.h"
 #include "docs-memory/memory/recall_as_of.h"
@@ -113,8 +113,8 @@ class Recaller final {
 
   absl::StatusOr<Shortlist> AskIndex(Fiber& fiber, const ShortlistRequest& wanted) const {
     Shortlist list{{}, wanted.weights};
-    RETURN_IF_ERROR(ReadScopeIndex(
-        fiber, view_, [&](const IndexSnapshot& index) { list = MakeShortlist(index, wanted); }));
+    RETURN_IF_ERROR(ReadIndex(
+        fiber, view_, [&](const IndexReader& index) { list = MakeShortlist(index, wanted); }));
     return list;
   }
 

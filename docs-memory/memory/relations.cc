@@ -6,7 +6,7 @@
 
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/memory/dates.h"
-#include "docs-memory/memory/index_cache.h"
+#include "docs-memory/memory/index_reader.h"
 #include "docs-memory/memory/lookalikes.h"
 #include "docs-memory/memory/statement.h"
 #include "docs-memory/query/text.h"
@@ -34,14 +34,14 @@ bool HaveNearVectors(const Memory& a, const Memory& b) {
 
 // Reads the index of the memories that belong to `user`, or to nobody if that is empty.
 absl::Status ReadIndexOfUser(Fiber& fiber, MemoryView view, std::string_view user,
-                             absl::FunctionRef<void(const IndexSnapshot&)> read) {
+                             absl::FunctionRef<void(const IndexReader&)> read) {
   view.scope.user = user;
-  if (!user.empty()) return ReadScopeIndex(fiber, view, read);
+  if (!user.empty()) return ReadIndex(fiber, view, read);
   // In a collection without users, the index that recall uses serves here too.
   const MemoryView everybody{view.state, view.collection, {}, view.now_ms};
   ASSIGN_OR_RETURN(const auto owned,
                    everybody.Find(fiber, {{"user", Document{{"$gt", ""}}}}, "", {.limit = 1}));
-  return ReadScopeIndex(fiber, view, read, owned.empty() ? Owners::kOfScope : Owners::kWithoutUser);
+  return ReadIndex(fiber, view, read, owned.empty() ? Owners::kOfScope : Owners::kWithoutUser);
 }
 
 absl::StatusOr<std::vector<Memory>> FindComparable(Fiber& fiber, const MemoryView& view,
@@ -53,7 +53,7 @@ absl::StatusOr<std::vector<Memory>> FindComparable(Fiber& fiber, const MemoryVie
                                                                              : kOverlapToCompare;
   std::vector<std::string> ids;
   RETURN_IF_ERROR(
-      ReadIndexOfUser(fiber, view, memory.String("user"), [&](const IndexSnapshot& index) {
+      ReadIndexOfUser(fiber, view, memory.String("user"), [&](const IndexReader& index) {
         ids = FindLookalikes(index, memory.text(), overlap_min, statement.Probes());
       }));
   std::erase(ids, KeyOf(memory.id()));
@@ -106,7 +106,7 @@ std::optional<Relation> RelationOf(const Memory& a, const Memory& b) {
 }
 
 absl::Status PrepareToFindRelated(Fiber& fiber, const MemoryView& view) {
-  return ReadIndexOfUser(fiber, view, view.scope.user, [](const IndexSnapshot&) {});
+  return ReadIndexOfUser(fiber, view, view.scope.user, [](const IndexReader&) {});
 }
 
 absl::StatusOr<std::vector<Related>> FindRelated(Fiber& fiber, const MemoryView& view,

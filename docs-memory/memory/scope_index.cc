@@ -9,6 +9,7 @@
 #include "docs-memory/bson/date_text.h"
 #include "docs-memory/memory/calendar.h"
 #include "docs-memory/memory/dates.h"
+#include "docs-memory/memory/index_reader.h"
 #include "docs-memory/memory/wording.h"
 #include "docs-memory/query/text.h"
 #include "docs-memory/store/walk.h"
@@ -178,9 +179,7 @@ void ScopeIndex::JoinThread(const Memory& memory) {
 }
 
 std::vector<std::string> ScopeIndex::TermsIn(std::string_view text) const {
-  std::vector<std::string> terms = WordsOf(text, form_);
-  std::ranges::move(SymbolWords(text), std::back_inserter(terms));
-  return terms;
+  return IndexReader::IndexedTerms(text, form_);
 }
 
 const ScopeIndex::Postings* ScopeIndex::Find(std::string_view term) const {

@@ -98,6 +98,8 @@ class ScopeIndex final {
   size_t bytes() const;
 
  private:
+  friend class SegmentBuilder;
+
   struct Identity final {
     std::string id;
     Moment moment;

@@ -13,6 +13,7 @@ namespace lockstep::docs::memory {
 namespace {
 
 using Postings = ScopeIndex::Postings;
+using PostingSpan = IndexReader::PostingSpan;
 
 // The percentage of a word's score that the following and the preceding turns of a thread get, by
 // distance. bench/README.md says on which data these constants and the weights were tuned.
@@ -47,12 +48,11 @@ constexpr std::string_view kCountWords = "|eight|five|four|nine|one|seven|six|te
 constexpr std::string_view kOrderWords = "|earliest|first|last|latest|recent|recently|time|";
 
 // The visible postings of several terms, as if they were one term.
-Postings UnitePostings(const IndexSnapshot& snapshot, const std::vector<const Postings*>& lists) {
+Postings UnitePostings(const IndexReader& index, const std::vector<PostingSpan>& lists) {
   Postings all;
-  for (const Postings* list : lists) {
-    if (list == nullptr) continue;
-    std::ranges::copy_if(*list, std::back_inserter(all),
-                         [&](const auto& one) { return snapshot.Has(one.slot); });
+  for (const PostingSpan list : lists) {
+    std::ranges::copy_if(list, std::back_inserter(all),
+                         [&](const auto& one) { return index.Has(one.slot); });
   }
   if (lists.size() == 1) return all;
   std::ranges::stable_sort(all, {}, &ScopeIndex::Posting::slot);
@@ -67,12 +67,12 @@ Postings UnitePostings(const IndexSnapshot& snapshot, const std::vector<const Po
 }
 
 // In 1/256 words.
-int64_t MeanLength(const ScopeIndex& index) {
+int64_t MeanLength(const IndexReader& index) {
   return static_cast<int64_t>(1 + index.words() * 256 / std::max<uint64_t>(index.memories(), 1));
 }
 
 // The inverse document frequency of a term that `found` memories have, if any.
-int64_t Rarity(const ScopeIndex& index, size_t found) {
+int64_t Rarity(const IndexReader& index, size_t found) {
   // Counting halves gives Bm25 a frequency above 0.
   const uint64_t all = 2 * (std::max<uint64_t>(index.memories(), found) + kUnseenMemories);
   return 1 + static_cast<int64_t>(Bm25({all, all}, std::max<uint64_t>(2 * found, 1), 1, 1));
@@ -81,7 +81,7 @@ int64_t Rarity(const ScopeIndex& index, size_t found) {
 // Bm25 for one term, with the logarithm taken once.
 class TermScorer final {
  public:
-  TermScorer(const ScopeIndex& index, size_t found) : index_(index), mean_(MeanLength(index)) {
+  TermScorer(const IndexReader& index, size_t found) : index_(index), mean_(MeanLength(index)) {
     const uint64_t all = std::max<uint64_t>(index.memories(), found);
     if (found > 0) idf_ = static_cast<int64_t>(Bm25({all, all}, found, 1, 1));
   }
@@ -93,7 +93,7 @@ class TermScorer final {
   }
 
  private:
-  const ScopeIndex& index_;
+  const IndexReader& index_;
   const int64_t mean_;
   int64_t idf_ = 0;
 };
@@ -101,7 +101,7 @@ class TermScorer final {
 // Keeps the `count` slots with the highest scores. Ties go by date, then to the smaller id.
 class BestSlots final {
  public:
-  BestSlots(const ScopeIndex& index, size_t count, bool oldest_first = false)
+  BestSlots(const IndexReader& index, size_t count, bool oldest_first = false)
       : before_{index, oldest_first}, count_(count) {}
 
   void Offer(Slot slot, int64_t score) {
@@ -122,7 +122,7 @@ class BestSlots final {
  private:
   using Scored = std::pair<int64_t, Slot>;
   struct Before final {
-    const ScopeIndex& index;
+    const IndexReader& index;
     bool oldest_first;
     bool operator()(const Scored& a, const Scored& b) const {
       if (a.first != b.first) return a.first > b.first;
@@ -171,8 +171,8 @@ struct Evidence final {
 // One run of MakeShortlist.
 class Shortlister final {
  public:
-  Shortlister(const IndexSnapshot& snapshot, const ShortlistRequest& request)
-      : snapshot_(snapshot), index_(snapshot.index), request_(request) {}
+  Shortlister(const IndexReader& index, const ShortlistRequest& request)
+      : index_(index), request_(request) {}
 
   Shortlist Run() {
     if (request_.question != nullptr) Match(*request_.question);
@@ -207,29 +207,24 @@ class Shortlister final {
       MatchKeyword(keyword, PostingsOf(terms));
     }
     if (!HasDate()) return;
-    for (Slot slot = 0; slot < index_.slots(); ++slot) {
-      if (Closeness(index_.entry(slot)) == kOne && snapshot_.Has(slot)) Reach(slot);
-    }
+    index_.ForEachSlot([&](Slot slot) {
+      if (Closeness(index_.entry(slot)) == kOne) Reach(slot);
+    });
   }
 
   Postings PostingsOf(const std::vector<std::string>& terms) const {
-    std::vector<const Postings*> lists;
+    std::vector<PostingSpan> lists;
     lists.reserve(terms.size());
     for (const std::string& term : terms) lists.push_back(index_.Find(term));
-    return UnitePostings(snapshot_, lists);
+    return UnitePostings(index_, lists);
   }
 
   // In the memories that do not look English.
   Postings ForeignPostingsOf(const std::vector<std::string>& terms) const {
     Postings postings = PostingsOf(terms);
     if (postings.empty()) return postings;
-    for (const std::string& marker : index_.TermsIn(kEnglishMarkers)) {
-      const Postings* const english = index_.Find(marker);
-      if (english == nullptr) continue;
-      std::erase_if(postings, [&](const ScopeIndex::Posting& one) {
-        return std::ranges::binary_search(*english, one.slot, {}, &ScopeIndex::Posting::slot);
-      });
-    }
+    for (const std::string& marker : index_.TermsIn(kEnglishMarkers))
+      index_.Subtract(marker, postings);
     return postings;
   }
 
@@ -302,10 +297,8 @@ class Shortlister final {
   void Share(Slot slot, int64_t score, Slot ScopeIndex::Entry::*direction,
              const TurnShares& shares) {
     for (const int64_t percent : shares) {
-      do {
-        slot = index_.entry(slot).*direction;
-        if (slot == kNoSlot) return;
-      } while (!snapshot_.Has(slot));
+      slot = index_.Neighbour(slot, direction);
+      if (slot == kNoSlot) return;
       Evidence& neighbour = Reach(slot);
       neighbour.words.Offer(score * percent / 100);
       neighbour.passage.Offer(score);
@@ -330,8 +323,8 @@ class Shortlister final {
   std::vector<Slot> SlotsOf(const std::vector<std::string>& ids) const {
     std::vector<Slot> slots;
     for (const std::string& id : ids) {
-      const Slot slot = index_.SlotOf(id, snapshot_.sequence);
-      if (slot != kNoSlot && snapshot_.Has(slot)) slots.push_back(slot);
+      const Slot slot = index_.SlotOf(id);
+      if (slot != kNoSlot) slots.push_back(slot);
     }
     return slots;
   }
@@ -352,9 +345,7 @@ class Shortlister final {
     } else if (request_.question != nullptr) {
       for (const auto& [slot, evidence] : reached_) visit(slot, evidence);
     } else {
-      for (Slot slot = index_.slots(); slot-- > 0;) {
-        if (snapshot_.Has(slot)) visit(slot, Evidence());
-      }
+      index_.ForEachSlot([&](Slot slot) { visit(slot, Evidence()); });
     }
   }
 
@@ -463,8 +454,7 @@ class Shortlister final {
     return Closeness(entry) / (evidence.passage.sum > 0 ? 1 : 2);
   }
 
-  const IndexSnapshot& snapshot_;
-  const ScopeIndex& index_;
+  const IndexReader& index_;
   const ShortlistRequest& request_;
   const int64_t date_rarity_ = Rarity(index_, 1);
   std::vector<Slot> only_;
@@ -478,16 +468,16 @@ class Shortlister final {
   uint8_t best_author_terms_ = 0;
 };
 
-void OfferMatches(const IndexSnapshot& snapshot, const TextSearch& search, BestSlots& best) {
+void OfferMatches(const IndexReader& index, const TextSearch& search, BestSlots& best) {
   ProbeMap<Slot, int64_t> scores;
-  const auto add = [&](const std::vector<const Postings*>& lists) {
-    const Postings postings = UnitePostings(snapshot, lists);
-    const TermScorer scorer(snapshot.index, postings.size());
+  const auto add = [&](const std::vector<PostingSpan>& lists) {
+    const Postings postings = UnitePostings(index, lists);
+    const TermScorer scorer(index, postings.size());
     for (const ScopeIndex::Posting& posting : postings) scores[posting.slot] += scorer.Of(posting);
   };
-  for (const std::string& prefix : search.prefixes) add(snapshot.index.FindPrefix(prefix));
+  for (const std::string& prefix : search.prefixes) add(index.FindPrefix(prefix));
   for (const std::string& word : search.words) {
-    if (!StartsWithAny(word, search.prefixes)) add({snapshot.index.Find(word)});
+    if (!StartsWithAny(word, search.prefixes)) add({index.Find(word)});
   }
   for (const auto& [slot, score] : scores) best.Offer(slot, score);
 }
@@ -500,22 +490,19 @@ Signals IfHolding(Signals match) {
   return match;
 }
 
-Shortlist MakeShortlist(const IndexSnapshot& snapshot, const ShortlistRequest& request) {
-  return Shortlister(snapshot, request).Run();
+Shortlist MakeShortlist(const IndexReader& index, const ShortlistRequest& request) {
+  return Shortlister(index, request).Run();
 }
 
-std::vector<std::string> ListIds(const IndexSnapshot& snapshot, const TextSearch* search,
-                                 size_t count) {
-  BestSlots best(snapshot.index, count);
+std::vector<std::string> ListIds(const IndexReader& index, const TextSearch* search, size_t count) {
+  BestSlots best(index, count);
   if (search != nullptr) {
-    OfferMatches(snapshot, *search, best);
+    OfferMatches(index, *search, best);
   } else {
-    for (Slot slot = snapshot.index.slots(); slot-- > 0;) {
-      if (snapshot.Has(slot)) best.Offer(slot, 0);
-    }
+    index.ForEachSlot([&](Slot slot) { best.Offer(slot, 0); });
   }
   std::vector<std::string> ids;
-  for (const Slot slot : best.Finish()) ids.push_back(snapshot.index.id(slot));
+  for (const Slot slot : best.Finish()) ids.emplace_back(index.id(slot));
   return ids;
 }
 

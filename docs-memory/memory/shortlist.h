@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "docs-memory/memory/asked_time.h"
+#include "docs-memory/memory/index_reader.h"
 #include "docs-memory/memory/question.h"
-#include "docs-memory/memory/scope_index.h"
 #include "docs-memory/memory/score.h"
 #include "docs-memory/query/text.h"
 
@@ -54,12 +54,11 @@ constexpr Fraction ScaleUp(Fraction value, Fraction factor) {
 // and stays below that of an event on that date: "What did Ann do in May?" is not about her name.
 Signals IfHolding(Signals match);
 
-Shortlist MakeShortlist(const IndexSnapshot& snapshot, const ShortlistRequest& request);
+Shortlist MakeShortlist(const IndexReader& index, const ShortlistRequest& request);
 
 // The ids of the `count` best matches of the search's words and prefixes by BM25. The caller checks
 // phrases and exclusions. Without a search, the ids of the newest memories.
-std::vector<std::string> ListIds(const IndexSnapshot& snapshot, const TextSearch* search,
-                                 size_t count);
+std::vector<std::string> ListIds(const IndexReader& index, const TextSearch* search, size_t count);
 
 }  // namespace lockstep::docs::memory
 
