@@ -1,8 +1,8 @@
 lockstep_library(docs_c
-  SOURCES docs.cc open_stores.cc
-  HEADERS host_signals.h lockstep/docs.h open_stores.h
-  DEPS lockstep_base lockstep_docs_bson lockstep_docs_blocking lockstep_docs_command
-  LIBS absl::status absl::statusor absl::strings)
+  SOURCES docs.cc open_stores.cc store_handle.cc
+  HEADERS host_signals.h lockstep/docs.h open_stores.h store_handle.h
+  DEPS lockstep_base lockstep_disk lockstep_docs_bson lockstep_docs_blocking lockstep_docs_command
+  LIBS absl::cleanup absl::status absl::statusor absl::strings)
 
 # A shared library takes position-independent objects only. Programs get the same ones: the linker makes plain accesses
 # of what goes through tables, and nothing is compiled twice. (Without -fno-semantic-interposition a function might be

@@ -8,9 +8,9 @@
 #include <utility>
 #include <vector>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "docs-memory/bson/error.h"
-#include "docs-memory/c/host_signals.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 
@@ -19,6 +19,10 @@ namespace {
 
 // How long a process that ends waits for the calls of its other threads.
 constexpr std::chrono::seconds kExitPatience(5);
+// A program with so few stores is short of descriptors for another reason.
+constexpr size_t kAwakeStoresMin = 4;
+// Stores open more files as they grow.
+constexpr uint64_t kUsesPerLook = 256;
 
 void RegisterExitHandler() {
   const int failed =
@@ -50,24 +54,22 @@ OpenStores& OpenStores::Instance() {
 void OpenStores::ForgetParentsStores() {
   std::construct_at(&entries_);
   std::construct_at(&ended_);
+  opening_ = 0;
   first_after_fork_ = next_;
   mutex_.unlock();
 }
 
 absl::StatusOr<uint64_t> OpenStores::Open(const std::string& directory,
                                           const OpenRequest& request) {
-  auto entry = std::make_unique<Entry>();
-  {
-    const HostSignals signals;
-    BlockingOptions options = request.store;
-    options.on_rows_opened = [] { std::call_once(after_first_rows, RegisterExitHandler); };
-    auto store = BlockingStore::Open(directory, options);
-    std::call_once(after_first_open, RegisterExitHandler);
-    if (!store.ok()) return store.status();
-    entry->store = *std::move(store);
-  }
-  entry->commands = std::make_unique<CommandRunner>(*entry->store, request.commands);
-  const std::lock_guard<std::mutex> lock(mutex_);
+  OpenRequest watched = request;
+  watched.store.on_rows_opened = [] { std::call_once(after_first_rows, RegisterExitHandler); };
+  auto entry = std::make_unique<Entry>(directory, watched);
+  std::unique_lock<std::mutex> lock(mutex_);
+  FreeDescriptors(lock);
+  const absl::Status opened = Wake(lock, *entry);
+  std::call_once(after_first_open, RegisterExitHandler);
+  RETURN_IF_ERROR(opened);
+  entry->last_use = ++uses_;
   entries_[next_] = std::move(entry);
   return next_++;
 }
@@ -75,7 +77,8 @@ absl::StatusOr<uint64_t> OpenStores::Open(const std::string& directory,
 // REQUIRES: the lock.
 absl::StatusOr<OpenStores::Entry*> OpenStores::Find(uint64_t number) const {
   const auto it = entries_.find(number);
-  if (it != entries_.end() && !it->second->is_closing) return it->second.get();
+  if (it != entries_.end() && it->second != nullptr && !it->second->is_closing)
+    return it->second.get();
   if (number != 0 && number < first_after_fork_) {
     return Error(ErrorCode::kClosed, "", absl::StrCat(number),
                  "was opened before this process was forked: open the store again");
@@ -85,10 +88,61 @@ absl::StatusOr<OpenStores::Entry*> OpenStores::Find(uint64_t number) const {
 }
 
 absl::StatusOr<OpenStores::Call> OpenStores::Use(uint64_t number) {
-  const std::lock_guard<std::mutex> lock(mutex_);
-  ASSIGN_OR_RETURN(Entry* const entry, Find(number));
-  ++entry->calls;
-  return Call(*this, *entry);
+  std::unique_lock<std::mutex> lock(mutex_);
+  // The lock is released on the way, so the store may have been closed.
+  for (bool has_room = false;;) {
+    ASSIGN_OR_RETURN(Entry* const entry, Find(number));
+    entry->last_use = ++uses_;
+    if (entry->is_switching) {
+      ended_.wait(lock);
+    } else if (!has_room && (!entry->is_awake() || uses_ % kUsesPerLook == 0)) {
+      FreeDescriptors(lock);
+      has_room = true;
+    } else if (entry->is_awake()) {
+      ++entry->calls;
+      return Call(*this, *entry);
+    } else {
+      RETURN_IF_ERROR(Wake(lock, *entry));
+    }
+  }
+}
+
+void OpenStores::Switch(std::unique_lock<std::mutex>& lock, Entry& entry,
+                        absl::FunctionRef<void()> change) {
+  CHECK_EQ(entry.calls, 0);
+  entry.calls = 1;
+  entry.is_switching = true;
+  lock.unlock();
+  const absl::Cleanup end = [&] {
+    lock.lock();
+    entry.calls = 0;
+    entry.is_switching = false;
+    ended_.notify_all();
+  };
+  change();
+}
+
+absl::Status OpenStores::Wake(std::unique_lock<std::mutex>& lock, Entry& entry) {
+  ++opening_;
+  const absl::Cleanup end = [this] { --opening_; };
+  absl::Status woken;
+  Switch(lock, entry, [&] { woken = entry.handle.Wake(); });
+  return woken;
+}
+
+// Parks the least recently used stores.
+void OpenStores::FreeDescriptors(std::unique_lock<std::mutex>& lock) {
+  if (entries_.size() <= kAwakeStoresMin || !AreDescriptorsScarce(opening_)) return;
+  std::map<uint64_t, uint64_t> by_use;
+  for (const auto& [number, entry] : entries_) {
+    if (entry != nullptr && entry->is_awake()) by_use.emplace(entry->last_use, number);
+  }
+  for (; by_use.size() > kAwakeStoresMin; by_use.erase(by_use.begin())) {
+    Entry* const entry = Find(by_use.begin()->second).value_or(nullptr);
+    if (entry == nullptr || entry->calls > 0 || !entry->is_awake()) continue;
+    Switch(lock, *entry, [&] { entry->handle.Park(); });
+    if (!entry->is_awake() && !AreDescriptorsScarce(opening_)) return;
+  }
 }
 
 void OpenStores::End(Entry& entry) {
@@ -102,13 +156,12 @@ absl::Status OpenStores::Close(uint64_t number) {
     std::unique_lock<std::mutex> lock(mutex_);
     ASSIGN_OR_RETURN(Entry* const entry, Find(number));
     entry->is_closing = true;
-    entry->store->EndWaits();
+    if (entry->is_awake()) entry->handle.store()->EndWaits();
     ended_.wait(lock, [&] { return entry->calls == 0; });
     closed = std::move(entries_[number]);
     entries_.erase(number);
   }
-  closed->commands.reset();
-  return closed->store->Close();
+  return closed->handle.Close();
 }
 
 // What was acknowledged is on the disk anyway; this ends the stores' threads before what they use
@@ -119,7 +172,7 @@ void OpenStores::EndWithProcess(int status) {
   for (auto& [number, entry] : entries_) {
     if (entry->is_closing) continue;  // by another thread
     entry->is_closing = true;
-    entry->store->EndWaits();
+    if (entry->is_awake()) entry->handle.store()->EndWaits();
     if (ended_.wait_for(lock, kExitPatience, [&, &entry = entry] { return entry->calls == 0; }))
       idle.push_back(std::move(entry));
   }

@@ -12,8 +12,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "docs-memory/blocking/blocking_store.h"
-#include "docs-memory/command/command_runner.h"
+#include "docs-memory/c/store_handle.h"
 
 namespace lockstep::docs {
 
@@ -21,12 +20,17 @@ namespace lockstep::docs {
 //   1. A number stands for one store, for ever.
 //   2. A store is destroyed when no call uses it any more.
 //   3. A forked child neither uses nor destroys its parent's stores, whose threads it lacks.
+//   4. A store is parked only while no call uses it, and only if file descriptors are scarce.
 // Any thread may use it. There is one, which is never destroyed.
 class OpenStores final {
  private:
   struct Entry final {
-    std::unique_ptr<BlockingStore> store;
-    std::unique_ptr<CommandRunner> commands;  // goes first
+    Entry(const std::string& directory, const OpenRequest& request) : handle(directory, request) {}
+    bool is_awake() const { return !is_switching && handle.store() != nullptr; }
+
+    StoreHandle handle;
+    uint64_t last_use = 0;
+    bool is_switching = false;  // one of the calls parks or wakes it
     int calls = 0;
     bool is_closing = false;
   };
@@ -46,8 +50,8 @@ class OpenStores final {
     ~Call() {
       if (entry_ != nullptr) stores_->End(*entry_);
     }
-    BlockingStore& store() const { return *entry_->store; }
-    CommandRunner& commands() const { return *entry_->commands; }
+    BlockingStore& store() const { return *entry_->handle.store(); }
+    CommandRunner& commands() const { return *entry_->handle.commands(); }
 
    private:
     OpenStores* stores_;
@@ -57,6 +61,7 @@ class OpenStores final {
   // Fails as BlockingStore::Open does. Blocks.
   absl::StatusOr<uint64_t> Open(const std::string& directory, const OpenRequest& request);
   // E_CLOSED: it is not open, or not in this process. A store that is being closed is not open.
+  // Wakes a parked store, which may fail.
   absl::StatusOr<Call> Use(uint64_t number);
   // E_CLOSED; what BlockingStore::Close says. Blocks until all calls have ended.
   absl::Status Close(uint64_t number);
@@ -69,11 +74,17 @@ class OpenStores final {
   void ForgetParentsStores();
   absl::StatusOr<Entry*> Find(uint64_t number) const;
   void End(Entry& entry);
+  // These three release the lock meanwhile.
+  void Switch(std::unique_lock<std::mutex>& lock, Entry& entry, absl::FunctionRef<void()> change);
+  absl::Status Wake(std::unique_lock<std::mutex>& lock, Entry& entry);
+  void FreeDescriptors(std::unique_lock<std::mutex>& lock);
 
   std::mutex mutex_;  // guards what follows
   std::condition_variable ended_;
   std::map<uint64_t, std::unique_ptr<Entry>> entries_;
   uint64_t next_ = 1;
+  uint64_t uses_ = 0;
+  int opening_ = 0;                // stores that are being opened or woken
   uint64_t first_after_fork_ = 0;  // lower numbers belong to the parent; 0: not forked
 };
 

@@ -46,6 +46,7 @@ class CommandRunner final {
   // Always a reply, also for what is no BSON, or too large (kCommandBytesMax). The documents in it
   // have at most 16 MiB; what does not fit comes by getMore.
   Document Run(std::string_view command);
+  CursorTable& cursors() { return cursors_; }
 
  private:
   CursorTable cursors_;

@@ -142,6 +142,12 @@ void CursorTable::EndIdle() {
   }
 }
 
+int64_t CursorTable::RaiseNextNumber(int64_t least) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  if (next_ < least) next_ = least;
+  return next_;
+}
+
 size_t CursorTable::count() const {
   const std::lock_guard<std::mutex> lock(mutex_);
   return entries_.size();

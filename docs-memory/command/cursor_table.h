@@ -64,6 +64,8 @@ class CursorTable final {
   // Those that were not used for too long end.
   void EndIdle();
   size_t count() const;
+  // Returns the number of the next cursor, after raising it to at least `least`.
+  int64_t RaiseNextNumber(int64_t least);
 
  private:
   using Clock = std::chrono::steady_clock;

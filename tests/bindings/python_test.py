@@ -5,6 +5,8 @@ import asyncio
 import enum
 import pickle
 import re
+import resource
+import shutil
 import signal
 import socket
 import subprocess
@@ -283,6 +285,24 @@ class Collections(StoreCase):
                 memory.remember(name + " called", at=datetime(2024, 6, day))
             self.assertEqual(memory.recall("Who called on 2 June 2024?")[0]["text"], "Bob called")
             self.assertEqual(len(memory.recall("called", as_of=datetime(2024, 6, 2))), 2)
+
+    def test_more_stores_are_open_than_the_descriptors_allow(self):
+        limits = resource.getrlimit(resource.RLIMIT_NOFILE)
+        self.addCleanup(resource.setrlimit, resource.RLIMIT_NOFILE, limits)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (300, limits[1]))
+        self.store.c.insert_many([{"n": n} for n in range(5)])
+        cursor, stores = self.store.c.find(batch_size=1), []
+        next(cursor)
+        for n in range(24):
+            stores.append(docs.Store(f"{self.directory}{n}", durability="async"))
+            self.addCleanup(stores[n].close)
+            stores[n].c.insert_one({"n": n})
+        shutil.rmtree(self.directory + "0")
+        shutil.move(self.directory + "1", self.directory + "0")
+        self.assertRaisesRegex(docs.LockstepError, "was removed", stores[0].c.find_one)
+        with ThreadPoolExecutor(3) as pool:
+            self.assertEqual(list(pool.map(lambda n: stores[n // 2].c.find_one()["n"], range(2, 48))), [n // 2 for n in range(2, 48)])
+        self.assertEqual(len(list(cursor)), 4)
 
     def test_a_local_model_finds_the_meaning(self):
         for text in "I am a vet", "I have a cat":
