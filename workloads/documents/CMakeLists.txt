@@ -9,6 +9,7 @@ lockstep_library(docs_testing
   SOURCES edge_disks.cc event_listener.cc hub_operator.cc hub_watch.cc model.cc sealed_disk.cc sync_edge.cc sync_oracle.cc sync_universe.cc universe.cc
           share_process.cc share_universe.cc share_workload.cc hub_writer.cc sync_indexer.cc
           transaction_universe.cc vector_universe.cc workload_universe.cc memory_agent.cc memory_universe.cc
+          memory_index_oracle.cc memory_index_universe.cc
           names_universe.cc devices_universe.cc fleet.cc users_universe.cc clock_jump_universe.cc repeated_requests.cc restored_hubs.cc
           hub_clocks_universe.cc merge_universe.cc
   DEPS lockstep_access lockstep_base lockstep_machine lockstep_runtime lockstep_edge lockstep_sim lockstep_sim_cluster lockstep_sim_scenario

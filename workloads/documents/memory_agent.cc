@@ -14,6 +14,7 @@
 #include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
 #include "framework/fiber/sync.h"
+#include "workloads/documents/memory_index_oracle.h"
 
 namespace lockstep::docs {
 namespace {
@@ -77,7 +78,8 @@ absl::StatusOr<std::string> AskInScope(Fiber& fiber, const memory::MemoryView& v
 absl::Status CheckCachedIndex(Fiber& fiber, memory::MemoryView view) {
   const memory::RecallRequest request{.query = "Does Eve like tea in Bern?"};
   ASSIGN_OR_RETURN(const std::string cached, AskInScope(fiber, view, request));
-  view.cache = nullptr;
+  RETURN_IF_ERROR(CheckStoredIndex(fiber, view, memory::Owners::kOfScope));
+  ASSIGN_OR_RETURN(view, WithFreshIndex(fiber, view));
   ASSIGN_OR_RETURN(const std::string fresh, AskInScope(fiber, view, request));
   return cached == fresh ? absl::OkStatus()
                          : absl::InternalError("a cached index is stale: " + cached + fresh);

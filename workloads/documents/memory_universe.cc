@@ -5,6 +5,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "docs-memory/memory/index_saver.h"
 #include "docs-memory/sync/syncer.h"
 #include "framework/base/checksum.h"
 #include "framework/base/status_macros.h"
@@ -47,7 +48,9 @@ class MemoryUniverse final {
     options.pull_count = 7;  // pages end between a memory and its links
     Syncer syncer(store, store.environment(), store.environment().network, options);
     const auto turn = [&](Fiber& on) { return writes ? agent.Step(on, store) : absl::OkStatus(); };
-    const auto sync = [&](Fiber& on) {
+    memory::IndexSaver saver(store, StoreOptions());
+    const auto sync = [&](Fiber& on) -> absl::Status {
+      RETURN_IF_ERROR(saver.Save(on, memory::IndexSaver::Occasion::kClosing));
       const bool may_fail = !stage_.is_healed();
       const absl::Status status = syncer.Once(on);
       return may_fail ? absl::OkStatus() : status;

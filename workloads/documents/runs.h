@@ -39,6 +39,11 @@ sim::RunOptions ShareRun();
 // is lost, no result is out of scope, and all stores have the same ranking inputs and results.
 sim::RunOptions MemoryRun();
 
+// The stored recall index under power losses, purges, corruption, failed reads and lives without a
+// saver. In any scope and snapshot it must equal an index that is built from the documents, and no
+// word of a purged or long forgotten memory may be readable in it.
+sim::RunOptions MemoryIndexRun(bool operator_mistakes = false);
+
 // A store's clock jumps beyond its document's expiry and history, with or without a restart, and is
 // then corrected. The document and all its versions must still be there.
 sim::RunOptions ClockJumpRun();

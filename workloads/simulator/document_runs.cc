@@ -39,6 +39,10 @@ sim::RunOptions ChooseSharingRun(uint64_t seed) {
   return docs::ShareRun();
 }
 
+sim::RunOptions ChooseRecallRun(uint64_t seed) {
+  return docs::MemoryIndexRun(HasOperatorMistakes(seed));
+}
+
 sim::RunOptions ChooseSyncRun(uint64_t seed) {
   sim::RunOptions run = ChooseSyncScenario(seed);
   run.profile.repeat_percent.on_ppm = sim::kMillion / 2;

@@ -15,6 +15,7 @@ sim::RunOptions ChooseDocumentsRun(uint64_t seed);
 sim::RunOptions ChooseQueriesRun(uint64_t seed);
 sim::RunOptions ChooseCommandsRun(uint64_t seed);
 sim::RunOptions ChooseSharingRun(uint64_t seed);
+sim::RunOptions ChooseRecallRun(uint64_t seed);
 sim::RunOptions ChooseSyncRun(uint64_t seed);
 sim::RunOptions ChooseClocksRun(uint64_t seed);
 

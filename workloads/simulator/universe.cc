@@ -203,6 +203,7 @@ constexpr WorkloadInfo kWorkloads[] = {
     {"operations", nullptr, {}, RunDirected<ChooseOperationsRun>},
     {"partitions", MakeRangesWorkload, ranges::kStateMarks},
     {"queries", nullptr, {}, RunDirected<ChooseQueriesRun>},
+    {"recall", nullptr, {}, RunDirected<ChooseRecallRun>},
     {"scaling", nullptr, ranges::kStateMarks, nullptr, ConfigureScaling},
     {"serial", nullptr, {}, nullptr, ConfigureSerial},
     {"service", MakeServiceWorkload, {}},

@@ -11,7 +11,9 @@
 #include "docs-memory/memory/memory_view.h"
 #include "docs-memory/memory/periods.h"
 #include "docs-memory/memory/recall.h"
+#include "docs-memory/memory/segment.h"
 #include "docs-memory/memory/wording.h"
+#include "docs-memory/store/derived_rows.h"
 
 namespace lockstep::docs {
 namespace {
@@ -614,6 +616,63 @@ TEST_F(MemoryTest, ReadsItsScopeOnceAndThenOnlyTheResults) {
   EXPECT_EQ(documents_read({.agent = "x"}), 2);
   EXPECT_EQ(documents_read({.user = "ann"}), 23);
   EXPECT_EQ(documents_read({.agent = "x"}), 12);
+}
+
+class StoredIndexTest : public MemoryTest {
+ protected:
+  void Fill() {
+    Put("a", "chess");
+    ASSERT_TRUE(c().InsertMany(std::vector<Document>(600, {{"text", "tea"}})).ok());
+    Restart();
+  }
+  void Restart() {
+    commands_.reset();
+    store_.reset();
+    store_ = BlockingStore::Open(directory_).value();
+    commands_ = std::make_unique<CommandRunner>(*store_, CommandOptions());
+  }
+  // By a reader without a cache, which must find `count` memories.
+  int DocumentsRead(size_t count) {
+    const auto state = std::make_shared<ReadState>(*store_->state());
+    const auto rows = std::make_shared<CountingRows>(std::make_shared<ReadState>(*state));
+    state->view = rows;
+    store_->Read([&](Fiber& fiber) {
+      EXPECT_EQ(
+          memory::Recall(fiber, {state, "c", {}, store_->now_ms()}, {"chess"})->memories.size(),
+          count);
+    });
+    return rows->documents;
+  }
+};
+
+TEST_F(StoredIndexTest, ANewProcessReadsOnlyChangesAndResults) {
+  Fill();
+  EXPECT_EQ(DocumentsRead(1), 1);
+  Put("b", "Bob plays chess on Sundays");
+  EXPECT_EQ(DocumentsRead(2), 3);
+  Do("forget", {{"id", "a"}, {"purge", true}});
+  EXPECT_EQ(Ids({{"query", "chess"}}), "b");
+  Restart();
+  EXPECT_EQ(DocumentsRead(1), 1);
+}
+
+TEST_F(StoredIndexTest, ACorruptPageIsNotBelievedAndIsReplaced) {
+  Fill();
+  const auto corrupt = [](Fiber& fiber, Store& store) {
+    const ReadStateRef state = store.state();
+    machine::Row row =
+        state->view->ReadRows(fiber, machine::Column::kIndex, memory::SegmentRows::Prefix(), 1)
+            ->front();
+    row.value[1] ^= 1;
+    EXPECT_TRUE(dynamic_cast<DerivedRows&>(store)
+                    .WriteDerived(fiber, {{machine::Column::kIndex, row.key, row.value}})
+                    .ok());
+    return WriteResult();
+  };
+  ASSERT_TRUE(store_->OnStore(corrupt).ok());
+  EXPECT_EQ(Ids({{"query", "chess"}}), "a");
+  Restart();
+  EXPECT_EQ(DocumentsRead(1), 1);
 }
 
 TEST_F(MemoryTest, TheIndexFollowsPlainWritesAndServesOlderSnapshots) {

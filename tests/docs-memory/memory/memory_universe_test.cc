@@ -20,6 +20,13 @@ TEST(MemoryUniverse, StoresAgreeAndLinksStayWhole) {
   }
 }
 
+TEST(MemoryUniverse, TheStoredIndexEqualsAFreshOne) {
+  uint64_t compared = 0;
+  for (uint64_t seed = 1; seed <= 4; ++seed)
+    compared += ExpectSeedsPass(MemoryIndexRun(), seed)["memory.stored_index_compared"];
+  EXPECT_GT(compared, 20U);
+}
+
 TEST(MemoryUniverse, ReplaysItsTape) { ExpectReplays(MemoryRun(), 4); }
 
 TEST(MemoryUniverse, FindsEveryPlantedBug) {
