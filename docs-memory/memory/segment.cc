@@ -34,14 +34,11 @@ Segment::Segment(const Segment* before, SegmentHeader header, SegmentRows rows,
   CHECK_EQ(header_.first, before == nullptr ? 0 : before->header_.end);
   CHECK_EQ(unsaved_.size(), is_saved() ? 0 : pages_.size());
   if (before == nullptr) return;
-  for (const auto bits : {&Segment::removed_, &Segment::relinked_}) {
-    (this->*bits).reserve(header_.first);
-    this->*bits = before->*bits;
-    (this->*bits).resize(header_.first);
-  }
-  for (const auto& [slot, words] : header_.removed) removed_[slot] = true;
-  for (const auto& [slot, other] : header_.previous) relinked_[slot] = true;
-  for (const auto& [slot, other] : header_.next) relinked_[slot] = true;
+  removed_ = before->removed_;
+  relinked_ = before->relinked_;
+  for (const auto& [slot, words] : header_.removed) removed_.Insert(slot);
+  for (const auto& [slot, other] : header_.previous) relinked_.Insert(slot);
+  for (const auto& [slot, other] : header_.next) relinked_.Insert(slot);
 }
 
 size_t Segment::loaded_bytes() const {
@@ -194,8 +191,9 @@ ScopeSlots SegmentReader::ReadScope(const std::string& term,
   ScopeSlots scope;
   for (const std::string_view chunk : ChunksOf(segment, term, header.first, header.end)) {
     ForEachPosting(segment, chunk, [&](const StoredPosting& one) {
-      if (scope.memories++ == 0) scope.first = scope.end = one.slot;
-      for (; scope.end <= one.slot; ++scope.end) scope.bits.push_back(scope.end == one.slot);
+      if (scope.memories++ == 0) scope.first = one.slot;
+      scope.end = one.slot + 1;
+      scope.bits.Insert(one.slot - scope.first);
       scope.words += one.count;
     });
   }
@@ -223,7 +221,7 @@ std::vector<const ScopeSlots*> SegmentReader::SlotsOfScope(const std::string& te
     ScopeSlots scope = ReadScope(term, all);
     if (!status_.ok()) break;
     const SegmentLock lock(segment->mutex_);
-    segment->loaded_bytes_ += 2 * sizeof(scope) + term.size() + scope.bits.size() / 8;
+    segment->loaded_bytes_ += 2 * sizeof(scope) + term.size() + (scope.end - scope.first) / 8;
     all.push_back(&segment->scopes_.try_emplace(term, std::move(scope)).first->second);
   }
   all.resize(segments_.size(), &blank_scope_);

@@ -40,13 +40,28 @@ struct SegmentRows final {
 
 absl::Status CorruptIndex();
 
+// A set of small numbers. It grows with the largest.
+class BitSet final {
+ public:
+  bool Contains(uint32_t number) const {
+    return number / 64 < words_.size() && (words_[number / 64] >> number % 64 & 1) != 0;
+  }
+  void Insert(uint32_t number) {
+    if (number / 64 >= words_.size()) words_.resize(number / 64 + 1);
+    words_[number / 64] |= uint64_t{1} << number % 64;
+  }
+
+ private:
+  std::vector<uint64_t> words_;
+};
+
 // The slots of one segment that belong to a scope.
 struct ScopeSlots final {
-  bool Contains(Slot slot) const { return slot >= first && slot < end && bits[slot - first]; }
+  bool Contains(Slot slot) const { return bits.Contains(slot - first); }
 
   Slot first = 0;
   Slot end = 0;
-  std::vector<bool> bits;
+  BitSet bits;
   // Of this segment and all before it, without what they remove.
   uint64_t memories = 0;
   uint64_t words = 0;
@@ -65,8 +80,8 @@ class Segment final {
   uint64_t id() const { return rows_.id; }
   const std::vector<std::string>& unsaved_pages() const { return unsaved_; }
   // By this segment or one before it.
-  bool IsRemoved(Slot slot) const { return slot < header_.first && removed_[slot]; }
-  bool IsRelinked(Slot slot) const { return slot < header_.first && relinked_[slot]; }
+  bool IsRemoved(Slot slot) const { return removed_.Contains(slot); }
+  bool IsRelinked(Slot slot) const { return relinked_.Contains(slot); }
   // An estimate of the RAM that readers have filled.
   size_t loaded_bytes() const;
 
@@ -88,8 +103,8 @@ class Segment final {
   const SegmentHeader header_;
   const SegmentRows rows_;
   const std::vector<std::string> unsaved_;
-  std::vector<bool> removed_;
-  std::vector<bool> relinked_;
+  BitSet removed_;
+  BitSet relinked_;
   mutable std::vector<std::atomic<const Page*>> pages_;  // lint: allow(atomic) set once
   mutable SegmentMutex mutex_;                           // guards what follows
   mutable std::vector<std::unique_ptr<Page>> loaded_;

@@ -36,9 +36,9 @@ class VarintReader final {
   explicit VarintReader(std::string_view bytes) : rest_(bytes) {}
 
   template <typename T = uint64_t>
-  T Number(uint64_t max = UINT64_MAX) {
-    const auto number = base::TakeVarint(rest_);
-    return Require(number && *number <= max) ? static_cast<T>(*number) : T{0};
+  [[gnu::always_inline]] T Number(uint64_t max = UINT64_MAX) {
+    uint64_t number = 0;
+    return Require(TakeNumber(rest_, number) && number <= max) ? static_cast<T>(number) : T{0};
   }
   // The inverse of AppendDifference.
   uint64_t After(uint64_t before) {

@@ -91,6 +91,19 @@ std::string EncodeEntries(std::span<const ScopeIndex::Entry> entries, Slot first
 std::optional<std::vector<ScopeIndex::Entry>> DecodeEntries(std::string_view bytes, Slot first,
                                                             Slot end);
 
+// base::TakeVarint. Most numbers have one byte, and a call for each would take a tenth of a first
+// recall.
+[[gnu::always_inline]] inline bool TakeNumber(std::string_view& bytes, uint64_t& number) {
+  if (!bytes.empty() && static_cast<uint8_t>(bytes[0]) < 0x80) {
+    number = static_cast<uint8_t>(bytes[0]);
+    bytes.remove_prefix(1);
+    return true;
+  }
+  const std::optional<uint64_t> taken = base::TakeVarint(bytes);
+  number = taken.value_or(0);
+  return taken.has_value();
+}
+
 struct StoredPosting final {
   Slot slot = 0;
   uint32_t count = 0;
@@ -102,12 +115,12 @@ std::string EncodePostings(std::span<const StoredPosting> postings);
 template <typename Visit>
 bool DecodePostings(std::string_view bytes, const SegmentHeader& header, const Visit& visit) {
   for (uint64_t slot = 0; !bytes.empty(); ++slot) {
-    const auto code = base::TakeVarint(bytes);
-    if (!code) return false;
-    slot += *code >> 2;
-    const auto count = (*code & 1) != 0 ? base::TakeVarint(bytes) : 1;
-    if (!count || slot < header.first || slot >= header.end) return false;
-    visit(StoredPosting{static_cast<Slot>(slot), static_cast<uint32_t>(*count), (*code & 2) != 0});
+    uint64_t code = 0;
+    uint64_t count = 1;
+    if (!TakeNumber(bytes, code) || ((code & 1) != 0 && !TakeNumber(bytes, count))) return false;
+    slot += code >> 2;
+    if (slot < header.first || slot >= header.end) return false;
+    visit(StoredPosting{static_cast<Slot>(slot), static_cast<uint32_t>(count), (code & 2) != 0});
   }
   return true;
 }

@@ -7,6 +7,7 @@
 
 #include "docs-memory/index/text_terms.h"
 #include "docs-memory/memory/inflections.h"
+#include "docs-memory/memory/slot_map.h"
 #include "docs-memory/memory/wording.h"
 
 namespace lockstep::docs::memory {
@@ -54,7 +55,7 @@ Postings UnitePostings(const IndexReader& index, const std::vector<PostingSpan>&
     std::ranges::copy_if(list, std::back_inserter(all),
                          [&](const auto& one) { return index.Has(one.slot); });
   }
-  if (lists.size() == 1) return all;
+  if (std::ranges::count_if(lists, [](PostingSpan list) { return !list.empty(); }) <= 1) return all;
   std::ranges::stable_sort(all, {}, &ScopeIndex::Posting::slot);
   Postings united;
   for (const ScopeIndex::Posting& one : all) {
@@ -277,7 +278,6 @@ class Shortlister final {
     const bool is_shared =
         !is_name && request_.weights[kThread] > 0 && postings.size() <= kSharedPostingsMax;
     if (is_name) weight = weight * kNameOfAuthor / kOne;
-    places_.reserve(places_.size() + postings.size());
     for (const ScopeIndex::Posting& posting : postings) {
       const int64_t score = std::max<int64_t>(1, scorer.Of(posting) * weight / kOne);
       Evidence& own = Reach(posting.slot);
@@ -307,17 +307,15 @@ class Shortlister final {
 
   // Makes the memory a candidate. The reference lasts until the next call.
   Evidence& Reach(Slot slot) {
-    const auto [place, is_new] = places_.try_emplace(slot, static_cast<uint32_t>(reached_.size()));
-    if (is_new) reached_.emplace_back(slot, Evidence());
-    Evidence& evidence = reached_[place->second].second;
+    Evidence& evidence = reached_[slot];
     if (std::exchange(evidence.term, term_) != term_)
       evidence.words.of_term = evidence.passage.of_term = 0;
     return evidence;
   }
 
   Evidence EvidenceOf(Slot slot) const {
-    const auto place = places_.find(slot);
-    return place == places_.end() ? Evidence() : reached_[place->second].second;
+    const Evidence* const evidence = reached_.Find(slot);
+    return evidence == nullptr ? Evidence() : *evidence;
   }
 
   std::vector<Slot> SlotsOf(const std::vector<std::string>& ids) const {
@@ -340,10 +338,11 @@ class Shortlister final {
     };
     if (request_.only) {
       for (const Slot slot : only_) {
-        if (request_.question == nullptr || places_.contains(slot)) visit(slot, EvidenceOf(slot));
+        if (request_.question == nullptr || reached_.Find(slot) != nullptr)
+          visit(slot, EvidenceOf(slot));
       }
     } else if (request_.question != nullptr) {
-      for (const auto& [slot, evidence] : reached_) visit(slot, evidence);
+      for (const auto& [slot, evidence] : reached_.items()) visit(slot, evidence);
     } else {
       index_.ForEachSlot([&](Slot slot) { visit(slot, Evidence()); });
     }
@@ -458,8 +457,7 @@ class Shortlister final {
   const ShortlistRequest& request_;
   const int64_t date_rarity_ = Rarity(index_, 1);
   std::vector<Slot> only_;
-  std::vector<std::pair<Slot, Evidence>> reached_;
-  ProbeMap<Slot, uint32_t> places_;  // in `reached_`
+  SlotMap<Evidence> reached_;
   uint8_t term_ = 0;
   uint8_t date_terms_ = 0;
   int64_t asked_rarity_ = 0;  // of all keywords
@@ -469,7 +467,7 @@ class Shortlister final {
 };
 
 void OfferMatches(const IndexReader& index, const TextSearch& search, BestSlots& best) {
-  ProbeMap<Slot, int64_t> scores;
+  SlotMap<int64_t> scores;
   const auto add = [&](const std::vector<PostingSpan>& lists) {
     const Postings postings = UnitePostings(index, lists);
     const TermScorer scorer(index, postings.size());
@@ -479,7 +477,7 @@ void OfferMatches(const IndexReader& index, const TextSearch& search, BestSlots&
   for (const std::string& word : search.words) {
     if (!StartsWithAny(word, search.prefixes)) add({index.Find(word)});
   }
-  for (const auto& [slot, score] : scores) best.Offer(slot, score);
+  for (const auto& [slot, score] : scores.items()) best.Offer(slot, score);
 }
 
 }  // namespace
