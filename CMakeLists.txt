@@ -84,9 +84,8 @@ foreach(folder
     docs-memory/sync docs-memory/share docs-memory/hub docs-memory/blocking docs-memory/command
     cli/console compat
     sim/backups sim/campaign sim/scenario
-    workloads/raft workloads/replication
-    workloads/components
-    workloads/kv workloads/cluster workloads/cluster/conformance workloads/documents workloads/log workloads/operations workloads/services docs-memory/c
+    workloads/raft workloads/replication workloads/components workloads/services
+    workloads/kv workloads/cluster workloads/cluster/conformance workloads/documents workloads/log workloads/operations docs-memory/c
     cli cli/doctor cli/etcdctl cli/partitions workloads/simulator bindings)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)
     add_subdirectory(${folder})

@@ -7,6 +7,9 @@ set(LOCKSTEP_COLD_FLAGS
   -O1 -fno-inline-functions-called-once --param=max-inline-insns-single=10 --param=early-inlining-insns=2 -fno-tree-pta -fno-ipa-modref
   -Wno-maybe-uninitialized)  # false alarms about std::optional
 
+# The runs of these workloads are brief, so compiling them takes longer than all their seeds in CI.
+set(model_folders "components|replication|services|cluster/conformance|documents/(alone|language|queries|commands)")
+
 set(hot_libraries)
 lockstep_compiled_targets(targets)
 foreach(target ${targets})
@@ -15,7 +18,7 @@ foreach(target ${targets})
   file(RELATIVE_PATH folder ${PROJECT_SOURCE_DIR} ${folder})
   if(NOT type STREQUAL STATIC_LIBRARY OR target MATCHES mutants)
     continue()
-  elseif(folder MATCHES "^cli(/|$)")
+  elseif(folder MATCHES "^cli(/|$)" OR folder MATCHES "^workloads/(${model_folders})$")
     target_compile_options(${target} PRIVATE ${LOCKSTEP_COLD_FLAGS})
   else()
     list(APPEND hot_libraries ${target})
@@ -42,3 +45,4 @@ function(lockstep_link_hot_code_first program)
 endfunction()
 lockstep_link_hot_code_first(lockstep)
 lockstep_link_hot_code_first(lockstep_early)
+lockstep_link_hot_code_first(lockstep-sim)

@@ -11,7 +11,7 @@ lockstep_library(sim
     sim_disk.h sim_disk_core.h sim_mailbox.h sim_network.h sim_node.h sim_offload.h sim_random.h
     sim_shard.h sim_stream.h sim_trace.h stream_class.h tape.h virtual_time.h world.h
     small_limits.h small_limits_scope.h
-  DEPS lockstep_base lockstep_fiber lockstep_runtime
+  DEPS lockstep_base lockstep_fiber lockstep_machine lockstep_runtime
   LIBS absl::btree absl::flat_hash_map absl::str_format)
 
 find_package(RocksDB CONFIG REQUIRED)

@@ -5,10 +5,12 @@
 #include <functional>
 #include <iterator>
 #include <memory>
+#include <set>
 #include <span>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "framework/base/random.h"
 #include "framework/base/status_macros.h"
 #include "framework/log/marks.h"
@@ -215,12 +217,10 @@ constexpr WorkloadInfo kWorkloads[] = {
 };
 
 absl::StatusOr<const WorkloadInfo*> FindWorkload(const std::string& name) {
-  std::string known;
   for (const WorkloadInfo& info : kWorkloads) {
     if (info.name == name) return &info;
-    absl::StrAppend(&known, known.empty() ? "" : ", ", info.name);
   }
-  return absl::InvalidArgumentError(absl::StrCat("--workload ", name, ": known are ", known));
+  return absl::InvalidArgumentError(absl::StrCat("--workload ", name, ": known are ", WorkloadNames()));
 }
 
 std::vector<std::string> KnownMarks(const WorkloadInfo& workload) {
@@ -284,6 +284,12 @@ sim::RunResult RunChosen(const campaign::UniverseOptions& options, uint64_t seed
 }
 
 }  // namespace
+
+std::string WorkloadNames() {
+  std::set<std::string> names;
+  for (const WorkloadInfo& info : kWorkloads) names.insert(info.name);
+  return absl::StrJoin(names, ", ");
+}
 
 bool IsRareMark(std::string_view mark) {
   static constexpr std::string_view kRare[] = {

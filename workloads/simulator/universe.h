@@ -9,6 +9,9 @@
 
 namespace lockstep::cli {
 
+// Separated by commas.
+std::string WorkloadNames();
+
 // Whether a mark takes many hundreds of universes to be reached, so that nobody can insist on it.
 bool IsRareMark(std::string_view mark);
 

@@ -1,8 +1,5 @@
 #!/usr/bin/env bash
-# conformance.sh LOCKSTEP_SIM: kv-machine and kv-api pass, are deterministic, and find planted bugs.
-# replication passes and is deterministic.
-# conformance.sh LOCKSTEP_SIM: the scripted workloads pass and are deterministic, and those of the KV find planted bugs.
-# conformance.sh LOCKSTEP_SIM: the scripted KV workloads pass, are deterministic, and find planted bugs.
+# conformance.sh LOCKSTEP_SIM: the workloads without a nemesis pass and are deterministic, and those of the KV find planted bugs.
 set -euo pipefail
 sim=$1
 run() { "$sim" --seed 1 --jobs 1 --shrink-for 0 --workload "$@"; }
@@ -22,6 +19,8 @@ run service-machine --seeds 3 --double 100
 run service-api --seeds 6 --double 100
 run kv-models --seeds 24 --double 100
 run kv-methods --seeds 12 --double 100
+run components --seeds 25 --double 100
+for workload in commands hub-machine queries recall; do run "$workload" --seeds 6 --double 100; done
 for mutant in M530 M535 M540; do finds kv-models "$mutant" 24; done
 for mutant in M74 M78 M303 M320 M324 M325 M360 M424; do finds kv-machine "$mutant"; done
 finds kv-machine M313 8  # about two of three seeds find it
