@@ -12,7 +12,7 @@
 #include "docs-memory/sync/syncer.h"
 #include "framework/base/checksum.h"
 #include "framework/base/status_macros.h"
-#include "workloads/documents/exemption.h"
+#include "sim/cluster/exemptions.h"
 #include "workloads/documents/fleet.h"
 #include "workloads/documents/hub_operator.h"
 #include "workloads/documents/runs.h"
@@ -75,8 +75,8 @@ class MergeUniverse final {
       const absl::Status status = writes ? Step(on, store, writer) : absl::OkStatus();
       const bool met_pull = absl::IsNotFound(status) || Is(status, ErrorCode::kRevMismatch);
       const bool has_changed = store.status().state.sequence != before;
-      return IsExempt(met_pull && has_changed, {"exemption.merge_met_pull"}) ? absl::OkStatus()
-                                                                             : status;
+      return sim::Exempts(met_pull && has_changed, {"exemption.merge_met_pull"}) ? absl::OkStatus()
+                                                                                 : status;
     };
     const auto sync = [&](Fiber& on) {
       absl::Status status = syncer.Once(on);

@@ -8,7 +8,7 @@
 #include "docs-memory/store/collection.h"
 #include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
-#include "workloads/documents/exemption.h"
+#include "sim/cluster/exemptions.h"
 
 namespace lockstep::docs {
 namespace {
@@ -39,7 +39,7 @@ void ShareWorkload::Pause(Fiber& fiber, Duration longest) {
 absl::Status ShareWorkload::Excuse(Fiber& fiber, const absl::Status& status, MonoTime began) const {
   const bool is_timeout =
       Is(status, ErrorCode::kStoreInUse) || Is(status, ErrorCode::kOutcomeUnknown);
-  return IsExempt(is_timeout && fiber.now() - began >= patience_, {"exemption.share_timeout"})
+  return sim::Exempts(is_timeout && fiber.now() - began >= patience_, {"exemption.share_timeout"})
              ? absl::OkStatus()
              : status;
 }

@@ -10,8 +10,8 @@
 #include "docs-memory/store/sync_reader.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "sim/cluster/exemptions.h"
 #include "sim/cluster/log_damage.h"
-#include "workloads/documents/exemption.h"
 #include "workloads/documents/simulated_rows.h"
 
 namespace lockstep::docs {
@@ -127,7 +127,7 @@ void SyncEdge::WentBack(uint64_t writes) {
 // What a dead process says does not count.
 void SyncEdge::Fail(const std::string& text) {
   if (node_.state() != sim::SimNode::State::kOff && !node_.process().alive()) return;
-  if (IsExempt(media_ != Media::kWell && SaysDamaged(text), {"exemption.edge_disk_damaged"})) {
+  if (sim::Exempts(media_ != Media::kWell && SaysDamaged(text), {"exemption.edge_disk_damaged"})) {
     media_ = Media::kBroken;
     return;
   }
@@ -137,7 +137,8 @@ void SyncEdge::Fail(const std::string& text) {
 // (What is damaged says so, also on a full disk.)
 void SyncEdge::FailUnlessInTrouble(const std::string& text) {
   const bool is_full = absl::StrContains(text, "space") || absl::StrContains(text, "full");
-  if (!IsExempt(has_trouble_ && (media_ == Media::kWell || is_full), {"exemption.edge_disk_full"}))
+  if (!sim::Exempts(has_trouble_ && (media_ == Media::kWell || is_full),
+                    {"exemption.edge_disk_full"}))
     Fail(text);
 }
 
@@ -305,7 +306,8 @@ absl::Status SyncEdge::SetRules(Fiber& fiber, Store& store) const {
 }
 
 bool SyncEdge::Excuses(const absl::Status& status) const {
-  return IsExempt(Is(status, ErrorCode::kReadOnly) && has_trouble_, {"exemption.edge_disk_full"}) ||
+  return sim::Exempts(Is(status, ErrorCode::kReadOnly) && has_trouble_,
+                      {"exemption.edge_disk_full"}) ||
          (Is(status, ErrorCode::kSchema) && plan_.n_max != 0);
 }
 

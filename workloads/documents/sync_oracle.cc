@@ -13,7 +13,7 @@
 #include "docs-memory/store/violations.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
-#include "workloads/documents/exemption.h"
+#include "sim/cluster/exemptions.h"
 
 namespace lockstep::docs {
 
@@ -223,8 +223,8 @@ std::string SyncOracle::CheckStore(Fiber& fiber, const ReadState& state,
     const bool left = is_filtered && mutation->is_remote;
     // An expiry is undone if the hub does not take it.
     if (mutation->rev < last && last != ExpiryRevision(mutation->rev) && refused.count(last) == 0 &&
-        !IsExempt(may_begin_anew || may_differ, {"exemption.sync_tombstone_dropped"}) &&
-        !IsExempt(left, {"exemption.sync_left_filter"})) {
+        !sim::Exempts(may_begin_anew || may_differ, {"exemption.sync_tombstone_dropped"}) &&
+        !sim::Exempts(left, {"exemption.sync_left_filter"})) {
       return absl::StrCat(
           "at sequence ", sequence, " ", docs::ToText(mutation->id), " went back from ",
           last.ToText(), is_deleted ? " (deleted)" : "", " to ", mutation->rev.ToText(),
@@ -270,16 +270,16 @@ std::string SyncOracle::CheckHeads(const std::string& id, const Heads& heads,
     if (replaced.count(version->first) == 0) wanted.all.push_back(version->second.head);
   }
   if (SameHeads(wanted, heads)) return {};
-  if (IsExempt(heads.evicted > 0 || wanted.all.size() > kHeadsMax,
-               {"exemption.sync_heads_evicted"}))
+  if (sim::Exempts(heads.evicted > 0 || wanted.all.size() > kHeadsMax,
+                   {"exemption.sync_heads_evicted"}))
     return {};
   // (The hub itself has deleted it, since it was asked.)
   const Head* const last = wanted.winner();
-  if (IsExempt(last != nullptr && last->rev.node == 0 && !ever.versions.at(last->rev).erases,
-               {"exemption.sync_expired_meanwhile"}))
+  if (sim::Exempts(last != nullptr && last->rev.node == 0 && !ever.versions.at(last->rev).erases,
+                   {"exemption.sync_expired_meanwhile"}))
     return {};
-  if (IsExempt(IsExpiryOf(last, heads.winner()) && !ever.versions.at(last->rev).erases,
-               {"exemption.sync_expired_meanwhile"}))
+  if (sim::Exempts(IsExpiryOf(last, heads.winner()) && !ever.versions.at(last->rev).erases,
+                   {"exemption.sync_expired_meanwhile"}))
     return {};
   const std::string wrong = absl::StrCat("the heads of ", id, " are ", ToText(heads),
                                          ", should be ", ToText(wanted), ToText(ever));
@@ -353,14 +353,14 @@ std::string SyncOracle::CheckArrival(const HubTruth::Version& version) {
   // the first version uploads it.
   if (const auto write = hub_writes_.find(first->first); write != hub_writes_.end()) {
     write->second = write->second || version.is_returned;
-    if (IsExempt(write->second, {"exemption.sync_receipt_restored"})) return {};
+    if (sim::Exempts(write->second, {"exemption.sync_receipt_restored"})) return {};
   }
   // Of what was copied while it was queued, each copy may have to give it another revision.
   if (is_new ||
-      IsExempt(copied_while_queued_.contains(first->first), {"exemption.sync_queue_copied"}))
+      sim::Exempts(copied_while_queued_.contains(first->first), {"exemption.sync_queue_copied"}))
     return {};
   // MissingAtHub::kUpload gives new revisions to versions that the hub may have forgotten.
-  if (IsExempt(has_restores_ && has_purges_, {"exemption.sync_version_reissued"})) return {};
+  if (sim::Exempts(has_restores_ && has_purges_, {"exemption.sync_version_reissued"})) return {};
   return absl::StrCat("applied twice: ", first->first, ", as ", first->second.ToText(), " and ",
                       head.rev.ToText());
 }
@@ -403,13 +403,13 @@ std::string SyncOracle::CheckConverged(Fiber& fiber, const ReadState& state, con
     if (!heads.ok()) return heads.status().ToString();
     const Head& winner = one.heads.all[0];
     // (The hub has deleted it meanwhile: it was its time.)
-    if (IsExempt(IsExpiryOf(heads->winner(), &winner), {"exemption.sync_expired_meanwhile"}))
+    if (sim::Exempts(IsExpiryOf(heads->winner(), &winner), {"exemption.sync_expired_meanwhile"}))
       continue;
     // A store that began anew after the purge hears nothing of the document. It may keep a
     // tombstone from before the hub was restored.
     const bool is_deleted = heads->all.size() == 1 && heads->all[0].deleted;
     if ((heads->all.empty() || is_deleted) &&
-        IsExempt(is_gone(id), {"exemption.sync_tombstone_dropped"}))
+        sim::Exempts(is_gone(id), {"exemption.sync_tombstone_dropped"}))
       continue;
     const bool is_seen = winner.deleted || fits->Matches(std::string_view(winner.document));
     if (!is_seen && heads->all.empty()) continue;
@@ -456,12 +456,13 @@ std::string SyncOracle::CheckNothingLost() const {
   std::map<std::string, size_t> excused;
   for (const std::string& mark : acknowledged_) {
     if (!arrived_.contains(mark) && !rejected_.contains(mark) &&
-        !IsExempt(forgiven_.contains(mark), {"exemption.sync_disk_replaced"}) &&
-        !IsExempt(lost_.contains(mark), {"exemption.sync_lost_in_restore"})) {
+        !sim::Exempts(forgiven_.contains(mark), {"exemption.sync_disk_replaced"}) &&
+        !sim::Exempts(lost_.contains(mark), {"exemption.sync_lost_in_restore"})) {
       const auto& [tenant, body] = written_.at(mark);
       const auto letters = emptied_.find(absl::StrCat(tenant, "/", KeyOf(*FindField(body, "_id"))));
-      if (letters != emptied_.end() && IsExempt(++excused[letters->first] <= letters->second.size(),
-                                                {"exemption.sync_dead_letter_erased"}))
+      if (letters != emptied_.end() &&
+          sim::Exempts(++excused[letters->first] <= letters->second.size(),
+                       {"exemption.sync_dead_letter_erased"}))
         continue;
       return absl::StrCat("an acknowledged write is lost: ", mark);
     }

@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "framework/base/marks.h"
+#include "sim/cluster/exemptions.h"
 
 namespace lockstep::kv {
 
@@ -16,18 +17,12 @@ inline uint64_t TimesReached(std::string_view mark) {
   return counts != nullptr && counts->contains(mark) ? counts->at(mark) : 0;
 }
 
-// Returns `has_cause`, and counts the use. `mark` is a literal that begins with "exemption.".
-inline bool IsExempt(bool has_cause, std::string_view mark) {
-  marks::Sometimes(has_cause, {mark});
-  return has_cause;
-}
-
 inline bool IsExemptByFullDisk() {
-  return IsExempt(TimesReached("disk.was_filled") > 0, "exemption.kv_disk_was_filled");
+  return sim::Exempts(TimesReached("disk.was_filled") > 0, {"exemption.kv_disk_was_filled"});
 }
 
 inline bool IsExemptByFrozenClock() {
-  return IsExempt(TimesReached("clock.stood_still") > 0, "exemption.kv_clock_stood_still");
+  return sim::Exempts(TimesReached("clock.stood_still") > 0, {"exemption.kv_clock_stood_still"});
 }
 
 }  // namespace lockstep::kv

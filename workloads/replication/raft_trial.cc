@@ -5,9 +5,9 @@
 
 #include "framework/raft/conflict.h"
 #include "sim/cluster/exemptions.h"
+#include "workloads/raft/schedule.h"
 #include "workloads/replication/trial.h"
 #include "workloads/replication/trials.h"
-#include "workloads/raft/schedule.h"
 
 namespace lockstep::replication {
 namespace {

@@ -10,7 +10,9 @@ int main(int argc, char** argv) {
       "Runs Lockstep in a deterministic simulator, once per seed, and checks every history.\n"
       "The same seed gives the same run, event by event. Exit code: 0 all passed, 1 a\n"
       "violation (or, with --mutants, a bug that was not found), 2 wrong usage.";
-  simulator.workload_help = lockstep::cli::WorkloadNames() + " (default: all; kv with --profile, --store, --nodes, --shards, --clients or --rate)";
+  simulator.workload_help =
+      lockstep::cli::WorkloadNames() +
+      " (default: all; kv with --profile, --store, --nodes, --shards, --clients or --rate)";
   simulator.plain_workload = "all";
   simulator.make_run = lockstep::cli::MakeRunOptions;
   simulator.is_rare_mark = lockstep::cli::IsRareMark;

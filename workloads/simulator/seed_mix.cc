@@ -14,13 +14,18 @@ struct Share final {
   uint64_t weight;
 };
 
-// Cheap workloads get more seeds. The presets of `mixed` turn on further oracles, such as those for limits.
+// Cheap workloads get more seeds. The presets of `mixed` turn on further oracles, such as those for
+// limits.
 constexpr Share kWorkloadShares[] = {
-    {"mixed", 12},  {"clocks", 3},    {"log", 2},        {"serial", 3},    {"operations", 10},
-    {"on-call", 3}, {"kv-api", 2},    {"kv-machine", 4}, {"kv", 7},        {"partitions", 1},
-    {"scaling", 7}, {"lifecycle", 3}, {"service", 6},    {"leases", 2},    {"users", 2},
-    {"watches", 2}, {"keyspaces", 1}, {"kubernetes", 1}, {"documents", 9}, {"sharing", 3},
-    {"sync", 10},   {"slots", 7},     {"replication", 18}, {"components", 35}, {"kv-models", 18}, {"kv-methods", 9}, {"kv-tools", 7}, {"service-machine", 12}, {"service-api", 12}, {"queries", 6}, {"commands", 8}, {"hub-machine", 18}, {"recall", 5}};
+    {"mixed", 12},       {"clocks", 3},     {"log", 2},          {"serial", 3},
+    {"operations", 10},  {"on-call", 3},    {"kv-api", 2},       {"kv-machine", 4},
+    {"kv", 7},           {"partitions", 1}, {"scaling", 7},      {"lifecycle", 3},
+    {"service", 6},      {"leases", 2},     {"users", 2},        {"watches", 2},
+    {"keyspaces", 1},    {"kubernetes", 1}, {"documents", 9},    {"sharing", 3},
+    {"sync", 10},        {"slots", 7},      {"replication", 18}, {"components", 35},
+    {"kv-models", 18},   {"kv-methods", 9}, {"kv-tools", 7},     {"service-machine", 12},
+    {"service-api", 12}, {"queries", 6},    {"commands", 8},     {"hub-machine", 18},
+    {"recall", 5}};
 
 // Bugs of services need many answered calls, restarts and snapshots.
 constexpr Share kServiceProfileShares[] = {{"default", 18},    {"jitter", 14},     {"upgrade", 14},

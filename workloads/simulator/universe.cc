@@ -27,18 +27,18 @@
 #include "sim/report/promises.h"
 #include "sim/small_limits_scope.h"
 #include "workloads/cluster/conformance/conformance.h"
-#include "workloads/cluster/conformance/tools/episodes.h"
 #include "workloads/cluster/conformance/methods/methods.h"
 #include "workloads/cluster/conformance/models/models.h"
+#include "workloads/cluster/conformance/tools/episodes.h"
 #include "workloads/cluster/keyspaces_sim_workload.h"
 #include "workloads/cluster/mixed/mixed_workload.h"
 #include "workloads/cluster/ranges_sim_workload.h"
 #include "workloads/cluster/serial/serial_workload.h"
-#include "workloads/replication/replication_run.h"
 #include "workloads/components/run.h"
 #include "workloads/documents/alone/runs.h"
 #include "workloads/kv/kv_sim_workload.h"
 #include "workloads/operations/runs.h"
+#include "workloads/replication/replication_run.h"
 #include "workloads/services/runs.h"
 #include "workloads/simulator/document_runs.h"
 #include "workloads/simulator/log_run.h"
@@ -220,7 +220,8 @@ absl::StatusOr<const WorkloadInfo*> FindWorkload(const std::string& name) {
   for (const WorkloadInfo& info : kWorkloads) {
     if (info.name == name) return &info;
   }
-  return absl::InvalidArgumentError(absl::StrCat("--workload ", name, ": known are ", WorkloadNames()));
+  return absl::InvalidArgumentError(
+      absl::StrCat("--workload ", name, ": known are ", WorkloadNames()));
 }
 
 std::vector<std::string> KnownMarks(const WorkloadInfo& workload) {

@@ -54,7 +54,7 @@ void ListAlarms(Turn& turn) {
     for (const pb::AlarmMember& alarm : response.alarms()) {
       if (alarm.memberid() != turn.node + 1) continue;
       if (alarm.alarm() == pb::NOSPACE ? kv::IsExemptByFullDisk()
-                                       : kv::IsExempt(true, "exemption.kv_state_was_lost"))
+                                       : sim::Exempts(true, {"exemption.kv_state_was_lost"}))
         return;
     }
   }
@@ -77,7 +77,7 @@ void Status(Turn& turn) {
   if (!turn.JudgeAccess(reply, reply.local, /*needs_root=*/false)) return;
   if (!reply.ok()) return turn.Require(false, reply, "was refused");
   const auto status = Parse<pb::StatusResponse>(reply.answer.body);
-  if (kv::IsExempt(!status.errors().empty(), "exemption.kv_status_has_errors")) return;
+  if (sim::Exempts(!status.errors().empty(), {"exemption.kv_status_has_errors"})) return;
   const int64_t revision = status.header().revision();
   const auto has_revision = [&](const State& state) {
     return revision == 0 || revision == state.model.keys().revision();

@@ -202,7 +202,7 @@ bool Ledger::OnPromised(int64_t id, int64_t ttl, int64_t called_ns, size_t oldes
 }
 
 void Ledger::OnLeaderWrote(int64_t called_ns, uint64_t term) {
-  if (kv::IsExempt(was_corrupt_, "exemption.kv_alarm_stopped_leases")) return;
+  if (sim::Exempts(was_corrupt_, {"exemption.kv_alarm_stopped_leases"})) return;
   lost_.OnWritten(called_ns, referee_.now_ns(), term);
   const int64_t drift_ns = 1000 * referee_.clocks.drift_ppm;  // in a second
   for (const auto& [id, ttl] : model().keys().LeaseTtls()) {

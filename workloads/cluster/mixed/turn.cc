@@ -31,14 +31,14 @@ Answer Lost(absl::string_view why) {
 
 void JudgeOverload(Turn& turn, const Reply& reply, const OverloadWitness& overload) {
   Referee& referee = turn.stage.referee;
-  if (kv::IsExempt(!referee.is_calm, "exemption.kv_overload_under_faults")) return;
+  if (sim::Exempts(!referee.is_calm, {"exemption.kv_overload_under_faults"})) return;
   // Only a short deadline passes while a write waits behind its client's other writes.
   const bool has_room = turn.host.plan.has_room;
-  if (kv::IsExempt(has_room && turn.timeout < kCalmTimeout && overload.WasWindowFull(),
-                   "exemption.kv_window_was_full"))
+  if (sim::Exempts(has_room && turn.timeout < kCalmTimeout && overload.WasWindowFull(),
+                   {"exemption.kv_window_was_full"}))
     return;
   // Some runs have tiny limits under every profile.
-  turn.Require(kv::IsExempt(!has_room && overload.HasMetAnyLimit(), "exemption.kv_limit_was_met"),
+  turn.Require(sim::Exempts(!has_room && overload.HasMetAnyLimit(), {"exemption.kv_limit_was_met"}),
                reply, "was refused without overload");
   referee.is_calm = false;
 }
@@ -200,7 +200,7 @@ Reply Turn::Exchange(const std::string& method, const std::string& request,
   reply.during = {called, ledger.position()};
   reply.local = {ledger.OldestAt(node, progress), ledger.position()};
   const bool may_be_stale =
-      kv::IsExempt(!stage.referee.clocks.leases_hold, "exemption.kv_drift_beyond_lease");
+      sim::Exempts(!stage.referee.clocks.leases_hold, {"exemption.kv_drift_beyond_lease"});
   reply.fresh = may_be_stale ? reply.local : reply.during;
   if (recorder != nullptr)
     recorder->OnReturned({stage.referee.now_ns()}, id,
@@ -302,14 +302,14 @@ bool Turn::ExplainsRefusal(const Answer& refusal, Window local, Expected expecte
 }
 
 void Turn::Judge(const Reply& reply, Window window, Expected expected) {
-  if (kv::IsExempt(!reply.is_definite, "exemption.kv_outcome_unknown")) return;
+  if (sim::Exempts(!reply.is_definite, {"exemption.kv_outcome_unknown"})) return;
   const auto fits = [&](const State& state) { return Matches(expected(state), reply.answer); };
   if (ledger.Any(window, fits)) return;
   const bool must_be_fresh = stage.features.Has(Feature::kFreshDenials) &&
                              reply.method.starts_with("/etcdserverpb.KV/") &&
                              reply.answer == Refuse(kv::kPermissionDenied);
-  if (kv::IsExempt(!must_be_fresh && ExplainsRefusal(reply.answer, reply.local, expected),
-                   "exemption.kv_node_lagged_in_auth"))
+  if (sim::Exempts(!must_be_fresh && ExplainsRefusal(reply.answer, reply.local, expected),
+                   {"exemption.kv_node_lagged_in_auth"}))
     return;
   Require(false, reply,
           "fits no state of the model; against the newest: " +

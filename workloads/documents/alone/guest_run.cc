@@ -5,9 +5,9 @@
 #include "docs-memory/crypto/keyring.h"
 #include "docs-memory/share/guest_store.h"
 #include "docs-memory/share/resuming_cursor.h"
+#include "sim/cluster/exemptions.h"
 #include "workloads/documents/alone/device.h"
 #include "workloads/documents/alone/runs.h"
-#include "workloads/documents/exemption.h"
 #include "workloads/documents/share_process.h"
 
 namespace lockstep::docs::alone {
@@ -168,8 +168,8 @@ class GuestRun final {
                                               : InsertOp("d", {Document()})));
       }
       const auto next = cursor->Next(fiber_);
-      if (IsExempt(changes && options.skip != 0 && Is(next.status(), ErrorCode::kHostChanged),
-                   {"exemption.share_cursor_skips"}))
+      if (sim::Exempts(changes && options.skip != 0 && Is(next.status(), ErrorCode::kHostChanged),
+                       {"exemption.share_cursor_skips"}))
         break;
       if (!turns_.Must(next)) {
         turns_.Same(Show(found), Show(expected), "documents of a resumed cursor");
