@@ -33,10 +33,10 @@ lockstep_check(check_unwinding e2e 120 ci/check_unwinding.sh
 set(sim $<TARGET_FILE:lockstep-sim>)
 lockstep_check(sim_fixed_seeds sim 1200
   ${sim} --short --workload kv --seed 1 --seeds ${LOCKSTEP_SEEDS_FIXED} --require-marks)
-lockstep_check(sim_default_seeds sim 1200 ${sim} --short --seed 7000101 --seeds 300 --require-marks)
+lockstep_check(sim_default_seeds sim 1200 ${sim} --short --require-marks)
 lockstep_check(sim_found_seeds sim 1200 ci/found_seeds.sh ${sim})
 lockstep_check(sim_fresh_seeds sim 1200 ci/fresh_seeds.sh ${sim} ${LOCKSTEP_SEEDS_FRESH} --workload kv)
-lockstep_check(sim_fresh_default_seeds sim 1200 ci/fresh_seeds.sh ${sim} 50)
+lockstep_check(sim_fresh_default_seeds sim 1200 ci/fresh_seeds.sh ${sim} 100)
 lockstep_check(sim_same_hash sim 600 ci/same_hash.sh ${sim})
 lockstep_check(sim_planted_bugs sim 1200 ci/planted_bugs.sh ${sim})
 lockstep_check(generated_bugs sim 1500
