@@ -123,7 +123,8 @@ def run(data: Path, size: int, directory: Path) -> dict[str, float]:
     fts5 = Fts5(str(directory / "fts5.db"))
     if not (directory / "store").exists():
         fill(directory, fts5, corpus, size)
-    with Store(directory / "store"):
+    with Store(directory / "store") as store:
+        store.memories.delete_many({"user": {"$in": [USER, "other"]}, "text": {"$in": texts}})  # of an earlier run
         wait_for_compactions()
     costs = measure_processes(directory, fts5, corpus.questions[:PROCESSES])
     with Store(directory / "store") as store:
