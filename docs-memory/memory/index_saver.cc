@@ -37,6 +37,15 @@ bool HoldsMemories(const CollectionInfo* collection) {
   return collection != nullptr && collection->Index(kMemoryScopeIndex) != nullptr;
 }
 
+// A flush that fails would stop all writes, and fail the Close of a caller that has only read. A
+// compaction needs the space twice.
+absl::Status CheckRoomForIndex(Fiber& fiber, Store& store, uint64_t bytes = 0) {
+  const auto space = store.environment().disk.FreeSpace(fiber);
+  if (space.ok() && space->free_bytes < (uint64_t{1} << 20) + 2 * bytes)
+    return absl::ResourceExhaustedError("the disk has no room for the recall index");
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 absl::Status IndexSaver::Save(Fiber& fiber, Occasion occasion) {
@@ -74,6 +83,7 @@ absl::Status IndexSaver::SaveAll(Fiber& fiber, Sequence lag_max) {
     return !HoldsMemories(state->catalog->Find(one.first));
   });
   if (dropped > 0 || saved.is_unreadable) {
+    RETURN_IF_ERROR(CheckRoomForIndex(fiber, store_));
     may_have_unused_rows_ = true;
     RETURN_IF_ERROR(rows_->WriteDerived(fiber, {saved.ManifestRow(Draw())}));
   }
@@ -87,6 +97,7 @@ absl::Status IndexSaver::SaveAll(Fiber& fiber, Sequence lag_max) {
     if (is_due || index != nullptr)
       needed_from = std::min(needed_from, (is_due ? state->state.sequence : index->sequence) + 1);
   }
+  if (!due.empty()) RETURN_IF_ERROR(CheckRoomForIndex(fiber, store_));
   if (!due.empty() && saved.cipher == nullptr) {
     std::string secret;
     while (secret.size() < crypto::kKeyBytes) secret += BigEndian64(Draw());
@@ -176,12 +187,9 @@ absl::StatusOr<CollectionIndex> IndexSaver::Update(Fiber& fiber, const ReadState
 absl::StatusOr<uint64_t> IndexSaver::WriteSegment(Fiber& fiber, const SavedIndexes& saved,
                                                   const Segment& segment) {
   const std::vector<std::string>& pages = segment.unsaved_pages();
-  // A flush that fails would stop all writes. A compaction needs the space twice.
-  uint64_t needed = uint64_t{1} << 20;
-  for (const std::string& page : pages) needed += 2 * page.size();
-  const auto space = store_.environment().disk.FreeSpace(fiber);
-  if (space.ok() && space->free_bytes < needed)
-    return absl::ResourceExhaustedError("the disk has no room for the recall index");
+  uint64_t size = 0;
+  for (const std::string& page : pages) size += page.size();
+  RETURN_IF_ERROR(CheckRoomForIndex(fiber, store_, size));
   const SegmentRows rows{Draw(), saved.cipher};
   std::vector<Change::Write> writes;
   const auto add = [&](uint32_t page, std::string_view bytes) {
@@ -213,6 +221,7 @@ absl::Status IndexSaver::DeleteUnusedRows(Fiber& fiber) {
       row->Seek(fiber, KeyAfterPrefix(segment));
       continue;
     }
+    if (writes.empty()) RETURN_IF_ERROR(CheckRoomForIndex(fiber, store_));
     writes.push_back({machine::Column::kIndex, std::string(row->key()), std::nullopt});
     if (writes.size() == kPagesPerCommit())
       RETURN_IF_ERROR(rows_->WriteDerived(fiber, std::exchange(writes, {})));
