@@ -32,6 +32,8 @@ def _in_zone(date: object, zone: str | tzinfo | None) -> object:
     """A date without a zone is in the named one. Midnight is a bare day, which begins no earlier than in UTC."""
     if not zone or not isinstance(date, datetime) or not _is_local(date):
         return date
+    if date.year in (datetime.min.year, datetime.max.year):  # an offset could move it out of datetime's range
+        return date
     name = str(_zone_name(zone, date.replace(tzinfo=timezone.utc)))
     try:
         local = datetime.strptime(name.ljust(5, "0"), "%z").tzinfo if name[0] in "+-" else ZoneInfo(name)
