@@ -69,12 +69,15 @@ absl::StatusOr<bool> TokenFilters::AllowsAllVersions(Fiber& fiber, const machine
   if (ids_.empty()) return true;
   const std::string prefix = HubVersionPrefix(document_key);
   const auto row = view.NewIterator(machine::Column::kHistory);
+  // Deletions alone do not show whose document it was.
+  bool has_own_version = false;
   for (row->Seek(fiber, prefix); row->Valid() && row->key().starts_with(prefix); row->Next(fiber)) {
     ASSIGN_OR_RETURN(const HubVersion version, DecodeHubVersion(row->value()));
     if (!Allows(version.head)) return false;
+    has_own_version |= !version.head.deleted;
   }
   RETURN_IF_ERROR(row->status());
-  return true;
+  return has_own_version;
 }
 
 void TokenFilters::HideOthers(PullAnswer& answer) const {

@@ -85,6 +85,7 @@ TEST_F(HubQuotaTest, AFilteredTokenPurgesOnlyItsOwnDocuments) {
     SetClaims({"t", {"n"}, kMayPush, 0, 0, 0, {*FromHex("id", filter.body.Find("id")->string())}});
     EXPECT_EQ(Send(Delete(1, 600, {kPurgeMark})).detail, kPurgedDetail);
     EXPECT_EQ(Send(Delete(2, 700, {kPurgeMark})).code, "E_FORBIDDEN");
+    EXPECT_NE(Send(Delete(3, 800, {kPurgeMark})).detail, kPurgedDetail);
   });
 }
 

@@ -149,7 +149,9 @@ ChangeVerdict SpaceModel::Decide(const HubRules& rules, const Pushed& pushed) {
                ? VerdictOf(Verdict::kDuplicate, known->second.sequence)
                : reject("E_REV_TAKEN");
   }
+  const auto has_content = [](const auto& one) { return !one.second.edit.head.deleted; };
   edit.erases = rules.version >= 5 && IsPurge(edit) &&
+                (!pushed.is_filtered || std::ranges::any_of(document.versions, has_content)) &&
                 std::ranges::all_of(document.versions, [&](const auto& one) {
                   return !pushed.is_filtered || IsMine(one.second.edit.head);
                 });
