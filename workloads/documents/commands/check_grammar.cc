@@ -46,7 +46,7 @@ selection: 'limit': <positive> | 'limit': 20 | 'maxChars': <day-digit><digit> | 
 period: in 202<digit> | in March` 202<digit>` | on 15 July 202<digit> | on July 15 | on <day> | yesterday | today | last Friday | last month | next week | this year | last weekend
 period: three months ago | <digit> years ago | before 2023 | after May 2021 | since 2022 | until 2024 | between 2021 and 2023 | in the last <digit> days | last summer
 question: 'Where does Ann live?' | 'Where did Ann live <period>?' | 'What happened <period>?' | 'Where will Ann live?' | 'What is my dose?' | 'What do you know about me?' | ''
-recall-option: 'asOf': <past> | 'now': <past> | 'minScore': 0.<digit> | 'tiers': 'archive' | 'tiers': 'working' | 'weights': {'recency': 100, 'thread': 0} | 'vector': [<digit>, 1]
+recall-option: 'asOf': <past> | 'now': <past> | 'minScore': 0.<digit> | 'threshold': 0.<digit> | 'tiers': 'archive' | 'tiers': 'working' | 'weights': {'recency': 100, 'thread': 0} | 'vector': [<digit>, 1]
 
 tool-string: <statement>
 tool-number: 0.<digit>

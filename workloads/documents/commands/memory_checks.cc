@@ -184,7 +184,7 @@ void CheckRecall(Session& session) {
   CheckResults(session, command, reply);
   for (const Term& result : reply["results"].items()) {
     trial.Expect(Order(result["at"], command["asOf"].Or(result["at"])) <= 0 &&
-                     result["score"].real() + 0.001 >= command["minScore"].real() &&
+                     result["score"].real() + 0.001 >= command["threshold"].real() &&
                      result["tier"] == command["tiers"].Or(result["tier"]),
                  "a result breaks a condition of its recall");
   }
