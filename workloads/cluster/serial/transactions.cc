@@ -24,8 +24,21 @@ std::optional<Span> Clip(Span span, const Span& partition) {
   return span;
 }
 
-// Its share of the request.
-ranges::internal::Part PartIn(const Span& partition, const v1::CommitRequest& request) {
+// The span from its first key that exists or that `part` writes.
+std::optional<Span> FromFirstKey(const Span& span, const system::PartitionModel& model,
+                                 const ranges::internal::Part& part) {
+  std::set<std::string> keys;
+  for (const ranges::Row& row : PlainRows(model.Rows(span, ranges::kNewest))) keys.insert(row.key);
+  for (const v1::Write& write : part.writes()) {
+    if (SpanHas(span, write.key())) keys.insert(write.key());
+  }
+  if (keys.empty()) return std::nullopt;
+  return Span{*keys.begin(), span.end};
+}
+
+// Its share of the request. `merged` is its model if it was merged into the partition before it.
+ranges::internal::Part PartIn(const Span& partition, const v1::CommitRequest& request,
+                              const system::PartitionModel* merged) {
   ranges::internal::Part part;
   part.set_read_stamp(request.read_stamp());
   for (const std::string& key : request.read_keys()) {
@@ -36,8 +49,11 @@ ranges::internal::Part PartIn(const Span& partition, const v1::CommitRequest& re
   }
   for (const v1::Write& write : request.writes()) {
     const bool is_range = write.op() == v1::Write::DELETE_RANGE;
-    const auto piece =
-        Clip({write.key(), is_range ? write.value() : write.key() + '\0'}, partition);
+    auto piece = Clip({write.key(), is_range ? write.value() : write.key() + '\0'}, partition);
+    // A range deletion writes the first key of each piece, even if that is absent. The cluster
+    // begins no piece at a bound that is gone.
+    if (piece && merged != nullptr && piece->begin != write.key())
+      piece = FromFirstKey(*piece, *merged, part);
     if (!piece) continue;
     v1::Write& own = *part.add_writes() = write;
     own.set_key(piece->begin);
@@ -70,7 +86,10 @@ std::vector<ranges::Row> Transactions::RowsOf(const Models& models, const Span& 
 void Transactions::NoteBound(const std::string& key) {
   const auto parent =
       std::ranges::find_if(partitions_, [&](const Span& one) { return SpanHas(one, key); });
-  if (parent->begin == key) return;
+  if (parent->begin == key) {
+    if (merged_bounds_.erase(key) == 0) merged_bounds_.insert(key);
+    return;
+  }
   const ptrdiff_t at = parent - partitions_.begin();
   const Span child{key, std::exchange(parent->end, key)};
   partitions_.insert(parent + 1, child);
@@ -92,7 +111,8 @@ Transactions::Prediction Transactions::Apply(Models& models, const v1::CommitReq
   prediction.response.set_stamp(stamp);
   for (size_t i = 0; i < models.size(); ++i) {
     ranges::internal::Command prepare;
-    *prepare.mutable_part() = PartIn(partitions_[i], request);
+    const bool is_merged = merged_bounds_.contains(partitions_[i].begin);
+    *prepare.mutable_part() = PartIn(partitions_[i], request, is_merged ? &models[i] : nullptr);
     prepare.mutable_part()->set_id(id);
     prepare.mutable_part()->add_anchors("");
     const Result result = models[i].Apply(prepare, stamp);

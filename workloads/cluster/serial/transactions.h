@@ -41,7 +41,7 @@ class Transactions final {
   std::vector<ranges::Row> Rows(const ranges::Span& span, ranges::Stamp at) const {
     return RowsOf(models_, span, at);
   }
-  // Tells the model that a partition begins at this key. After a merge it keeps the bound, and so
+  // Tells the model of a split or merge at this key. After a merge it keeps the bound, and so
   // allows either side's refusal of a commit.
   void NoteBound(const std::string& key);
 
@@ -70,6 +70,7 @@ class Transactions final {
   Rig& rig_;
   const ranges::Span keys_;
   std::vector<ranges::Span> partitions_;
+  std::set<std::string> merged_bounds_;  // those of partitions_ that the cluster no longer has
   Models models_;
   std::vector<ranges::Stamp> stamps_;  // ascending
 };
