@@ -9,7 +9,7 @@ from .points import LINE, Point
 from .simulator import OFTEN, ROOT, Run
 
 PATH = ROOT / "workloads/simulator/corpus.inc"
-SECONDS_MAX = 180
+SECONDS_MAX = 120
 # What a point is worth when so many chosen runs have reached it. One visit often does not expose a bug there.
 WORTH = numpy.array([1, 0.2, 0.05, 0])
 WORTH_OF_OFTEN = 0.1
