@@ -20,7 +20,7 @@ def main(kind: str, path: str, question: str, user: str = "") -> None:
     if kind == "lockstep":
         from lockstep_docs import Store
     before, start = megabytes("VmRSS"), time.process_time()
-    store = Store(path) if kind == "lockstep" else sqlite3.connect(path)
+    store: Store | sqlite3.Connection = Store(path) if kind == "lockstep" else sqlite3.connect(path)
     opened = time.process_time()
     if isinstance(store, sqlite3.Connection):
         store.execute(SEARCH, (question,)).fetchall()

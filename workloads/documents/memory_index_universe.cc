@@ -146,6 +146,7 @@ class MemoryIndexWorkload final : public StoreWorkload {
     const Sequence wanted = store.state()->state.sequence;
     const int purges_before = purges_ended_;
     RETURN_IF_ERROR(saver_->Save(fiber, Occasion::kClosing));
+    // NOLINTNEXTLINE(performance-unnecessary-copy-initialization): the copy pins the state
     const ReadStateRef state = store.state();
     if (purges_begun_ != purges_before) {
       marks::Reach({"exemption.purge_during_index_save"});

@@ -157,8 +157,8 @@ class LogUniverse final {
 
   void Main(Fiber& fiber, runtime::Environment& real) {
     Draws& draws = world_.draws();
-    const bool fails =
-        fails_calls_ && !is_healed_ && draws.Chance("test.call_fails", 0, kMillion / 5 * 4);
+    const bool fails = fails_calls_ && !is_healed_ &&
+                       draws.Chance("test.call_fails", 0, uint64_t{kMillion} / 5 * 4);
     disk_.FailAfter(fails ? static_cast<int64_t>(draws.Range("test.good_calls", 0, 0, 120, 0))
                           : FailingDisk::kNever);
     runtime::Environment environment{real.node,    real.shard,        real.scheduler, real.clock,

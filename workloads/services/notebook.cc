@@ -21,8 +21,8 @@ void ThrowIf(bool fails) {
 }
 
 absl::StatusOr<Note> Append(Transaction& tx, const Note& request) {
-  const Note note = MakeNote(request.book(), kHeads.Get(tx, request.book()).value_or(0) + 1,
-                             std::string(tx.principal()) + ":" + request.text());
+  Note note = MakeNote(request.book(), kHeads.Get(tx, request.book()).value_or(0) + 1,
+                       std::string(tx.principal()) + ":" + request.text());
   kHeads.Put(tx, note.book(), note.cursor());
   kNotes.Put(tx, {note.book(), note.cursor()}, note.text());
   tx.Notify(note.book());

@@ -215,7 +215,7 @@ class ArchiveTrial final : public Trial {
     const int keep = Pick({1, 7, 10'000});
     std::array<std::string, 5> parts = {
         PickText({"a", "a-9", std::string(40, 'z')}), "every=" + text,
-        offset == 86'400 * 183 ? "offset=183d" : Text("offset=", offset, "s"),
+        offset == int64_t{86'400} * 183 ? "offset=183d" : Text("offset=", offset, "s"),
         keep == 7 ? "" : Text("keep=", keep), PickText({"", "target=nas"})};
     const auto parse = [&] {
       Given(absl::StrJoin(parts, " "));

@@ -150,7 +150,7 @@ std::string MethodTable::DrawBytes(const Field& field) {
 }
 
 int64_t MethodTable::DrawNumber(const Field& field) {
-  const std::string name(field.name());
+  const auto name = absl::StrCat(field.name());
   if (field.type() == Field::TYPE_BOOL) return script_.Chance(50) ? 1 : 0;
   if (field.enum_type() != nullptr)
     return script_.Between(0, field.enum_type()->value_count() - (script_.Chance(90) ? 1 : 0));
