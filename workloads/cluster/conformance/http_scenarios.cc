@@ -101,9 +101,10 @@ void GatewayPaths(ApiScript& api) {
   api.Expect(api.Http("POST", "/v3/kv/none", "{}").status, 404);
   api.Expect(api.Http("POST", "/v3/kv/range", "{").status, 400);
   api.Expect(api.Http("GET", "/").status, 200);
-  api.Require(absl::StrContains(api.Http("GET", "/version").body,
-                                R"("etcdserver":")" + api.Status().version() + "\""),
-              "the version of Status");
+  const std::string version = api.Status().version();
+  api.Require(
+      absl::StrContains(api.Http("GET", "/version").body, R"("etcdserver":")" + version + "\""),
+      "the version of Status");
   api.settings.enable_grpc_gateway = false;
   api.Restart(1);
   api.Expect(api.Http("POST", "/v3/lease/leases", "{}").status, 405);

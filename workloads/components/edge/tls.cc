@@ -127,8 +127,10 @@ class TlsTrial final : public Trial {
           "\xEF\xBB\xBF" + absl::StrReplaceAll(client.credentials.trusted, {{"\n", "\r"}});
     const auto network = OpenServer(server);
     const auto listener = network->Listen(kAddress).value();
+    auto connection = Dial();
     edge::TlsStream dialed(
-        Dial(), Ok("a TLS context", edge::TlsContext::Make(client.credentials, client.policy)),
+        std::move(connection),
+        Ok("a TLS context", edge::TlsContext::Make(client.credentials, client.policy)),
         environment_.scheduler, environment_.clock, options);
     const auto accepted = listener->Accept(fiber_).value();
     const std::array<runtime::Stream*, 2> ends = {&dialed, accepted.get()};

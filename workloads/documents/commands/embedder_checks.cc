@@ -51,8 +51,10 @@ class EmbedderTrial final {
 
   void Check() {
     session_.Ask(trial_.Draw("{'delete': 'e', 'deletes': [{'q': {}, 'limit': 0}]}"));
-    for (int i = 0; i < 4; ++i)
-      session_.Ask(Merge(DrawMemory(), trial_.Draw("{`'vector': [1], 'vectorModel': 'old'`}")));
+    for (int i = 0; i < 4; ++i) {
+      const Term vector = trial_.Draw("{`'vector': [1], 'vectorModel': 'old'`}");
+      session_.Ask(Merge(DrawMemory(), vector));
+    }
     auto owned = std::make_unique<InlineThread>();
     thread_ = owned.get();
     thread_->meanwhile = std::bind_front(&EmbedderTrial::DuringWait, this);
