@@ -1,6 +1,7 @@
 """Finds the places in C++ sources where a bug can be put, with libclang."""
 
 import re
+import sys
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from typing import Any
@@ -214,11 +215,16 @@ class _Finder:
 
 def find_sites(unit: str, flags: list[str], sources: list[str], ignored: re.Pattern[str]) -> dict[str, list[Site]]:
     """`unit` is what the compiler is given: one of the sources, or a file that includes them. Their paths have no links."""
-    parsed = Index.create().parse(unit, [*flags, "-w"], options=TranslationUnit.PARSE_DETAILED_PROCESSING_RECORD)
-    errors = [str(one) for one in parsed.diagnostics if one.severity >= Diagnostic.Error]
+    parsed = Index.create().parse(unit, [*flags, "-w", "-ferror-limit=0"], options=TranslationUnit.PARSE_DETAILED_PROCESSING_RECORD)
+    errors = [str(one) for one in parsed.diagnostics if one.severity >= Diagnostic.Fatal]
     if errors:
         raise Refusal(f"libclang cannot read {unit}: {errors[0]}; change that line or take the source out of the plan")
     finders = {source: _Finder(source, ignored) for source in sources}
+    # libclang 14 rejects the views of libstdc++, which the compiler has accepted. It goes on with the next statement.
+    rejected = {(real_path(one.location.file.name), one.location.line) for one in parsed.diagnostics if one.location.file}
+    for source, line in sorted(rejected):
+        if source in finders:
+            print(f"mutate: libclang cannot read {source}:{line}, so that statement may get no bugs", file=sys.stderr)
     places = ((node, node.location.file) for node in parsed.cursor.get_children())
     nodes = [(finders[real_path(file.name)], node) for node, file in places if file is not None and real_path(file.name) in finders]
     for finder, node in nodes:
