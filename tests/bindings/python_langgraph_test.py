@@ -695,8 +695,10 @@ class Items(StoreCase):
     def test_items_of_release_0_4_are_ranked(self):
         older, items = released(self, "store").LockstepStore(self.store), LockstepStore(self.store)
         older.put(("u",), "old", {"text": "green tea"})
-        items.put(("u",), "changed", {"text": "black tea"})
-        older.put(("u",), "changed", {"text": "coffee"})
+        frozen = mock.Mock(**{"now.return_value": datetime.now(timezone.utc)})
+        with mock.patch(f"{older.__module__}.datetime", frozen), mock.patch(f"{items.__module__}.datetime", frozen):
+            items.put(("u",), "changed", {"text": "black tea"})
+            older.put(("u",), "changed", {"text": "coffee"})
         for query, key in ("tea", "old"), ("coffee", "changed"):
             self.assertEqual([item.key for item in items.search(("u",), query=query) if item.score], [key])
         self.assertEqual(older.get(("u",), "old").value, {"text": "green tea"})

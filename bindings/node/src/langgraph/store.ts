@@ -18,6 +18,8 @@ export interface LockstepIndexConfig extends Omit<graph.IndexConfig, "embeddings
 }
 
 const projection = { vectors: 0, texts: 0, text: 0 } as const;
+// Release 0.4.0 changes a value, but not its `text` and `at`. Within the millisecond of our put, only its array in `texts` shows that.
+const HAS_STALE_TEXT = { $or: [{ $ne: ["$at", "$updatedAt"] }, { $and: [{ $isArray: "$texts" }, { $eq: ["$putAt", "$at"] }, "$text"] }] };
 const SCORE_UNIT = 65_536;
 const RECALL_LIMIT = 1000;
 const TEXT_BYTES = 64 << 10; // of a memory
@@ -41,7 +43,7 @@ function stringsOf(value: unknown): string[] {
 /** Makes an item a memory that recall ranks. Its namespace is its scope, so that equal keys of two namespaces are unrelated. */
 function memoryFields(path: string, value: unknown, texts: string[], at: Date): Document {
   const text = new TextDecoder().decode(Buffer.from(texts.join("\n")).subarray(0, TEXT_BYTES), { stream: true });
-  return { text: text && calculateObjectSize({ value }) <= RANKED_VALUE_BYTES ? text : null, agent: digest(path), at };
+  return { text: text && calculateObjectSize({ value }) <= RANKED_VALUE_BYTES ? text : null, agent: digest(path), at, putAt: null };
 }
 
 const labelsOf = (path: string) => path.split(".").slice(0, -1);
@@ -125,7 +127,7 @@ export class LockstepStore extends BaseStore {
 
   /** For the items that an older package, or a store with a model, has written. */
   private async addTexts(items: Collection, prefix: string[]): Promise<void> {
-    const stale = items.find({ ...under(prefix), $expr: { $ne: ["$at", "$updatedAt"] } }, { projection: { path: 1, value: 1, updatedAt: 1 } });
+    const stale = items.find({ ...under(prefix), $expr: HAS_STALE_TEXT }, { projection: { path: 1, value: 1, updatedAt: 1 } });
     for await (const { _id, path, value, updatedAt } of stale) {
       const $set = memoryFields(path, value, stringsOf(value), updatedAt);
       await items.updateOne({ _id, updatedAt }, { $set }, { bookkeeping: true, durability: "async" });
@@ -181,7 +183,7 @@ export class LockstepStore extends BaseStore {
     await this.documents.withTransaction((transaction) => {
       for (const [at, [_id, { namespace, key, value }]] of puts.entries()) {
         const [path, toEmbed] = [pathOf(namespace), this.embedder ? texts[at] : []];
-        const ranked = toEmbed.length ? { text: null, at: null } : memoryFields(path, value, texts[at], now);
+        const ranked = toEmbed.length ? { text: null, at: null } : { ...memoryFields(path, value, texts[at], now), texts: null, putAt: now };
         const $set = { path, key, value, updatedAt: now, ttl: null, expires: null, texts: toEmbed, ...embedded[at], ...ranked };
         if (value === null) transaction.deleteOne(this.name, { _id });
         else transaction.updateOne(this.name, { _id }, { $set, $setOnInsert: { createdAt: now } }, { upsert: true });

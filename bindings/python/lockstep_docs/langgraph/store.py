@@ -25,6 +25,8 @@ _RECALL_LIMIT = 1000
 _TEXT_BYTES = 64 << 10  # of a memory
 _RANKED_VALUE_BYTES = 900_000  # with its text, a larger value might exceed a hub's limit
 _UPDATES_PER_COMMAND = 100
+# Release 0.4.0 changes a value, but not its `text` and `at`. Within the millisecond of our put, only its array in `texts` shows that.
+_HAS_STALE_TEXT = {"$or": [{"$ne": ["$at", "$updatedAt"]}, {"$and": [{"$isArray": "$texts"}, {"$eq": ["$putAt", "$at"]}, "$text"]}]}
 
 
 def _embedder(index: Mapping[str, Any]) -> Embedder:
@@ -53,7 +55,7 @@ def _memory_fields(path: str, value: Any, texts: Iterable[str], updated: datetim
     """Makes an item a memory that recall ranks. Its namespace is its scope, so that equal keys of two namespaces are unrelated."""
     text = "\n".join(texts).encode()[:_TEXT_BYTES].decode(errors="ignore")
     fits = text and len(encoded({"value": value}).data) <= _RANKED_VALUE_BYTES
-    return {"text": text if fits else None, "agent": digest(path), "at": updated}
+    return {"text": text if fits else None, "agent": digest(path), "at": updated, "putAt": None}
 
 
 def _item_fields(document: Document) -> Document:
@@ -156,7 +158,7 @@ class LockstepStore(BaseStore):
     @unless_read_only()
     def _add_texts(self, prefix: Sequence[str]) -> None:
         """For the items that an older package, or a store with a model, has written."""
-        stale = self._items.find({**under(prefix), "$expr": {"$ne": ["$at", "$updatedAt"]}}, ["path", "value", "updatedAt"])
+        stale = self._items.find({**under(prefix), "$expr": _HAS_STALE_TEXT}, ["path", "value", "updatedAt"])
         while items := list(itertools.islice(stale, _UPDATES_PER_COMMAND)):
             updates = [{"q": {"_id": one["_id"], "updatedAt": one["updatedAt"]}, "bookkeeping": True,
                         "u": {"$set": _memory_fields(one["path"], one["value"], _strings(one["value"]), one["updatedAt"])}}
@@ -219,8 +221,11 @@ class LockstepStore(BaseStore):
                     continue
                 path = path_of(op.namespace)
                 fields = {"path": path, "key": op.key, "value": op.value, "updatedAt": now, "ttl": op.ttl, "expires": _expiry(op.ttl),
-                          "texts": texts[id] if self._embedder else [], "vectors": None, "vectorModel": None, **embedded.get(id, {})}
-                fields |= {"text": None, "at": None} if self._embedder and texts[id] else _memory_fields(path, op.value, texts[id], now)
+                          "vectors": None, "vectorModel": None, **embedded.get(id, {})}
+                if self._embedder and texts[id]:
+                    fields |= {"texts": texts[id], "text": None, "at": None}
+                else:
+                    fields |= {**_memory_fields(path, op.value, texts[id], now), "texts": None, "putAt": now}
                 transaction.update_one(self._items.name, {"_id": id}, {"$set": fields, "$setOnInsert": {"createdAt": now}}, upsert=True)
         if failure:
             recheck_soon(self._store._connection)
