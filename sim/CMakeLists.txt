@@ -4,7 +4,7 @@ lockstep_library(sim
     profile_text.cc sector_damage.cc
     sim_disk.cc sim_disk_core.cc sim_network.cc sim_node.cc sim_offload.cc sim_random.cc sim_shard.cc
     sim_stream.cc sim_trace.cc stream_class.cc tape.cc world.cc wrong_event.cc
-    late_requests.cc small_limits.cc
+    disk_fault_watch.cc late_requests.cc small_limits.cc
   HEADERS
     connection.h draws.h event_log.h failing_disk.h failing_rows.h fault_class.h fault_profile.h file_image.h interpose.h node_clock.h process.h
     profile_text.h recorder.h sector_damage.h

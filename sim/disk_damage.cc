@@ -5,6 +5,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
+#include "sim/disk_fault_watch.h"
 #include "sim/sim_disk_core.h"
 
 namespace lockstep::sim {
@@ -81,6 +82,7 @@ void SimDiskCore::MisdirectRead(const InodeRef& file, uint64_t offset, absl::Spa
       world_.draws().Range("disk.misdirected_from", file->key, 0, end / kSectorBytes - 1, sector);
   if (from == sector) return;
   world_.CountFault(FaultClass::kMisdirectedRead);
+  DiskFaultWatch::Notify(*this, DiskFault::kCorruptRead, *file);
   file->image.Read(from * kSectorBytes, into.subspan(sector * kSectorBytes - offset, kSectorBytes));
 }
 

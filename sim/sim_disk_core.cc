@@ -9,6 +9,7 @@
 #include "framework/base/checksum.h"
 #include "framework/base/errno_status.h"
 #include "framework/base/status_macros.h"
+#include "sim/disk_fault_watch.h"
 #include "sim/recorder.h"
 
 namespace lockstep::sim {
@@ -30,6 +31,11 @@ uint64_t UsedIn(const InodeRef& directory) {
     used += inode->is_directory ? UsedIn(inode) : Allocated(inode->image.size());
   }
   return used;
+}
+
+uint64_t CorruptSectorsRead(const FaultCounters& faults) {
+  return faults.of(FaultClass::kBitRot) + faults.of(FaultClass::kLatentSector) +
+         faults.of(FaultClass::kLostWrite) + faults.of(FaultClass::kMisdirectedWrite);
 }
 
 }  // namespace
@@ -243,10 +249,17 @@ absl::StatusOr<size_t> SimDiskCore::Read(const InodeRef& file, uint64_t offset,
   const uint64_t error_ppm = world_.rates().read_error_ppm;
   if (world_.draws().Chance("disk.read_error", file->key, error_ppm) && error_ppm > 0) {
     world_.CountFault(FaultClass::kReadError);
+    DiskFaultWatch::Notify(*this, DiskFault::kFailedRead, *file);
     return absl::DataLossError(absl::StrCat("read error at ", offset));
   }
   const size_t n = file->image.Read(offset, into);
-  if (!file->damage.empty()) RETURN_IF_ERROR(file->damage.Apply(offset, into.first(n), world_));
+  if (!file->damage.empty()) {
+    const uint64_t before = CorruptSectorsRead(world_.faults());
+    const absl::Status read = file->damage.Apply(offset, into.first(n), world_);
+    if (CorruptSectorsRead(world_.faults()) > before)
+      DiskFaultWatch::Notify(*this, DiskFault::kCorruptRead, *file);
+    RETURN_IF_ERROR(read);
+  }
   if (misdirects_) MisdirectRead(file, offset, into.first(n));
   return n;
 }
@@ -271,6 +284,7 @@ absl::Status SimDiskCore::Write(const InodeRef& file, uint64_t offset, absl::str
   absl::Status full;
   if (growth > 0 && used_bytes_ + growth > capacity_bytes_ && world_.rates().full_at_sync == 0) {
     full = NoSpace(growth);
+    DiskFaultWatch::Notify(*this, DiskFault::kFailedWrite, *file);
     // What fits is there, as after pwrite(2).
     const uint64_t end = Allocated(old_size) + FreeSpace().free_bytes / kPageBytes * kPageBytes;
     data = data.substr(0, end > offset ? end - offset : 0);
@@ -280,6 +294,7 @@ absl::Status SimDiskCore::Write(const InodeRef& file, uint64_t offset, absl::str
       world_.draws().Chance("disk.write_error", file->key, world_.rates().write_error_ppm);
   if (fails) {
     world_.CountFault(FaultClass::kWriteError);
+    DiskFaultWatch::Notify(*this, DiskFault::kFailedWrite, *file);
     const uint64_t part = world_.draws().Range("disk.write_part", file->key, 0, data.size(), 0);
     data = data.substr(0, std::min<size_t>(part, data.size()));
   }
@@ -315,6 +330,7 @@ absl::Status SimDiskCore::FinishSync(const InodeRef& file, const FileImage::Sync
   const auto mode = static_cast<SyncErrorMode>(rates.sync_error_mode);
   if (rates.full_at_sync != 0 && used_bytes_ > capacity_bytes_ && file->image.has_unsynced()) {
     world_.CountFault(FaultClass::kNoSpaceAtSync);
+    DiskFaultWatch::Notify(*this, DiskFault::kFailedSync, *file);
     file->image.FailSync(point, mode, world_, file->key);
     return NoSpace(used_bytes_ - capacity_bytes_);
   }
@@ -325,6 +341,7 @@ absl::Status SimDiskCore::FinishSync(const InodeRef& file, const FileImage::Sync
   world_.CountFault(mode == SyncErrorMode::kKeepDirty   ? FaultClass::kSyncErrorKeepDirty
                     : mode == SyncErrorMode::kMarkClean ? FaultClass::kSyncErrorMarkClean
                                                         : FaultClass::kSyncErrorDropPage);
+  DiskFaultWatch::Notify(*this, DiskFault::kFailedSync, *file);
   file->image.FailSync(point, mode, world_, file->key);
   return absl::DataLossError("data sync failed");
 }

@@ -2,7 +2,7 @@ lockstep_library(sim_cluster
   SOURCES ambush.cc atlas.cc broken_rest.cc churn.cc client_turns.cc cluster.cc cluster_bounds.cc cluster_drills.cc cluster_end.cc cluster_progress.cc durable_image.cc event_pairs.cc member_operator.cc nemesis.cc oracle.cc peer_certificates.cc recording_observer.cc
     recovery_drill.cc redeploy_drill.cc rival_drill.cc rolling_upgrade.cc command_journal.cc self_command.cc twin.cc view_hash.cc
     failure_report.cc result_json.cc run.cc sim_test.cc simulated_store.cc stale_messages.cc store_ambush.cc universe_process.cc worker_death.cc
-    cluster_attrition.cc cluster_outages.cc cluster_stop_check.cc companion.cc exemptions.cc intact_copies.cc log_damage.cc loss_claims.cc operator_mistakes.cc stray_process.cc rival_drill_conflict.cc rival_drill_snapshots.cc
+    cluster_attrition.cc cluster_outages.cc cluster_rest.cc cluster_stop_check.cc companion.cc disk_history.cc exemptions.cc intact_copies.cc log_damage.cc loss_claims.cc operator_mistakes.cc stray_process.cc rival_drill_conflict.cc rival_drill_snapshots.cc
   HEADERS ambush.h atlas.h broken_rest.h churn.h client_turns.h cluster.h durable_image.h event_pairs.h failure_report.h member_operator.h mutants.h nemesis.h oracle.h peer_certificates.h recording_observer.h result_json.h rolling_upgrade.h run.h
     intact_copies.h log_damage.h operator_mistakes.h stray_process.h
     command_journal.h run_hooks.h self_command.h shard_count.h test_registry.h time_bound.h twin.h

@@ -21,6 +21,14 @@ bool IsKeptTwice(std::string_view path) {
          path.ends_with("/GROUPS");
 }
 
+bool MayHaveCorruptLog(const SimDiskCore& disk) {
+  return std::ranges::any_of(disk.Find("")->entries, [&](const auto& shard) {
+    const InodeRef log = disk.Find(shard.first + "/log");
+    // A power loss may bring a deleted segment back.
+    return log != nullptr && (HasCorruptSectors(*log) || log->entries != log->durable_entries);
+  });
+}
+
 }  // namespace
 
 Atlas::Atlas(World& world, const std::vector<SimNode*>& nodes)
@@ -85,6 +93,8 @@ bool Atlas::Damage(size_t target, uint64_t count) {
   SimDiskCore& disk = nodes_[target]->disk();
   const std::vector<SimDiskCore::DamageSite> sites = PrepareDamageSites(disk);
   if (sites.empty()) return false;
+  // The log must survive one more fault once its corrupt segment has been replaced.
+  if (!MayHaveCorruptLog(disk)) log_damages_[target] = 0;
   Draws& draws = world_.draws();
   const uint64_t key = KeyOf(target, count);
   if (draws.Chance("atlas.log_end", key, kMillion / 4) &&

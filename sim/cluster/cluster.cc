@@ -12,6 +12,7 @@
 #include "framework/node/threads/client_threads.h"
 #include "framework/raft/configuration.h"
 #include "framework/replica/replay_check.h"
+#include "sim/cluster/disk_history.h"
 #include "sim/cluster/exemptions.h"
 #include "sim/cluster/loss_claims.h"
 #include "sim/cluster/operator_mistakes.h"
@@ -42,6 +43,8 @@ std::string HostOf(uint32_t index) { return absl::StrCat("n", index + 1); }
 
 // What belongs to one node besides the machine itself: its current process.
 struct Cluster::Member final {
+  explicit Member(SimNode& node) : disk(node.disk()) {}
+
   // How long whoever starts processes waits for one that has ended itself: the longer, the more
   // often it has done so within a second.
   Duration PauseAfterFailure(VirtualTime now) {
@@ -70,15 +73,16 @@ struct Cluster::Member final {
     const auto network = peers.Watch(real.network, *options, [&](BrokenPremise broken) {
       if (!broken || Exempts(is_wiped, {"exemption.wiped_disk"})) return;
       if (broken->oracle == "handshake" &&
-          Exempts(MayHaveReadCorruption(cluster.world_, atlas, target),
-                  {"exemption.peers_forgotten"}))
+          Exempts(disk.has_ever_read_corruption(), {"exemption.peers_forgotten"}))
         return;
       cluster.oracle_.Report({{broken->oracle, node + " " + broken->verdict, node}});
     });
-    LossClaims claims(real.trace, cluster.world_, atlas, target, [&](const char* verdict) {
-      if (cluster.world_.rates().outage_checks != 0 && !Exempts(is_wiped, {"exemption.wiped_disk"}))
-        cluster.oracle_.Report({{"healthy state", verdict, node}});
-    });
+    LossClaims claims(real.trace, cluster.world_, disk, atlas.MaySpoil(target),
+                      [&](const char* verdict) {
+                        if (cluster.world_.rates().outage_checks != 0 &&
+                            !Exempts(is_wiped, {"exemption.wiped_disk"}))
+                          cluster.oracle_.Report({{"healthy state", verdict, node}});
+                      });
     runtime::Environment watched{real.node,    real.shard,        real.scheduler, real.clock,
                                  real.random,  *network,          real.disk,      real.offload,
                                  real.mailbox, real.fault_points, claims};
@@ -92,8 +96,10 @@ struct Cluster::Member final {
     const size_t target = id.value() - 1;
     // A killed process runs on until it suspends, and all its devices fail.
     if (!cluster.nodes_[target]->process().alive()) return true;
-    if (Exempts(CountDiskErrors(world) > disk_errors_at_boot, {"exemption.exit_on_disk_error"}) ||
-        Exempts(MayHaveReadCorruption(world, atlas, target), {"exemption.exit_on_corruption"}) ||
+    const bool is_corrupt =
+        atlas.Spoiled(target) ? disk.has_ever_read_corruption() : disk.bad_reads().of_corrupt_file;
+    if (Exempts(disk.has_error_since_start(), {"exemption.exit_on_disk_error"}) ||
+        Exempts(is_corrupt, {"exemption.exit_on_corruption"}) ||
         Exempts(is_wiped || cluster.nemesis_->has_swapped_disk(id),
                 {"exemption.exit_on_wrong_disk"}))
       return true;
@@ -111,6 +117,19 @@ struct Cluster::Member final {
            Exempts(is_old, {"exemption.exit_of_old_program"});
   }
 
+  void LookForRepair(Cluster& cluster, SimNode& node) {
+    // A hosted group may be dormant or not yet open, and then does not show what it has lost.
+    if (!disk.AwaitsRepair() || cluster.workloads_.front()->HostsGroups()) return;
+    const auto is_intact = [&](GroupId group) {
+      const replica::Replica* const replica = cluster.ReplicaOf(node, group);
+      return replica != nullptr && replica->CheckReadable().ok() && !replica->raft().state_lost() &&
+             !replica->raft().hard_state().abstains;
+    };
+    if (std::ranges::all_of(cluster.served_, is_intact) &&
+        std::ranges::all_of(cluster.idle_, is_intact))
+      disk.NoteRepaired();
+  }
+
   void StartClientThreads(World& world, SimNode& node) {
     const uint64_t max =
         std::min<uint64_t>(world.rates().client_threads_max, SimMailbox::kClientThreadsMax);
@@ -122,6 +141,7 @@ struct Cluster::Member final {
                             std::bind_front(&replica::ClientThreads::Run, client_threads.get()));
   }
 
+  DiskHistory disk;
   PeerPremises peers;
   bool may_boot = true;   // false: a spare that nobody has started
   bool is_wiped = false;  // its disk was, or set back: it is not what the oracles remember
@@ -129,7 +149,6 @@ struct Cluster::Member final {
   uint64_t copied_start = 0;          // the newest that the copy knows
   bool is_older = false;              // the program that runs
   VirtualTime booted;
-  uint64_t disk_errors_at_boot = 0;
   std::optional<VirtualTime> failed;  // when it last ended by itself
   int64_t failures_in_a_row = 0;
   std::unique_ptr<replica::NodeOptions> options;
@@ -175,7 +194,7 @@ Cluster::Cluster(World& world, const ClusterShape& shape, std::vector<Workload*>
                                                    .host = HostOf(i),
                                                    .shards = shape_.shards,
                                                    .stack_bytes = shape_.fiber_stack_bytes}));
-    members_.push_back(std::make_unique<Member>());
+    members_.push_back(std::make_unique<Member>(*nodes_.back()));
     members_.back()->may_boot = i < shape_.nodes;
     targets.push_back(nodes_.back().get());
   }
@@ -207,7 +226,9 @@ Cluster::Cluster(World& world, const ClusterShape& shape, std::vector<Workload*>
     });
   }
   oracle_.set_on_send([this](GroupId group, const raft::Message& message) {
-    if (shape_.spares > 0) NoteConfiguration(*nodes_[message.from.value() - 1], group);
+    const size_t sender = message.from.value() - 1;
+    members_[sender]->LookForRepair(*this, *nodes_[sender]);
+    if (shape_.spares > 0) NoteConfiguration(*nodes_[sender], group);
     nemesis_->OnSent(group, message, group == kGroup);
   });
   oracle_.set_on_command([this](GroupId group, std::string_view command, std::string_view result) {
@@ -355,7 +376,7 @@ ReplicaCopy Cluster::CopyAt(size_t target, GroupId group) {
   using Health = ReplicaCopy::Health;
   const Atlas& atlas = nemesis_->atlas();
   if (atlas.Spoiled(target) || IsWiped(target)) return {};
-  const bool is_hurt = MayHaveReadCorruption(world_, atlas, target);
+  const bool is_hurt = members_[target]->disk.has_ever_read_corruption();
   // Between two of its failures, a node that corruption keeps ending looks healthy.
   const std::optional<VirtualTime>& failed = members_[target]->failed;
   if (is_hurt && failed && world_.now() - *failed < kStableRun) return {Health::kNoVote};
@@ -549,7 +570,7 @@ void Cluster::Boot(SimNode& node) {
   member.stops = std::make_unique<std::vector<fiber::Event>>(shape_.shards);
   member.is_stopping = false;
   member.booted = world_.now();
-  member.disk_errors_at_boot = CountDiskErrors(world_);
+  member.disk.NoteStart();
   Member* borrowed = &member;
   SimNode* self = &node;
   node.Boot([this, borrowed, self](Fiber& fiber, runtime::Environment& environment) {
@@ -564,6 +585,7 @@ void Cluster::Boot(SimNode& node) {
     if (status.ok() && borrowed->is_stopping) return;
     ++process_failures_;
     borrowed->failed = world_.now();
+    borrowed->disk.NoteFailure();
     if (replica::IsRefusedReplay(status)) {
       oracle_.Report(oracle_.differing_write().value_or(checkers::Violation{
           "redeploy", std::string(status.message()), absl::StrCat("node ", self->id().value())}));

@@ -23,8 +23,14 @@ constexpr Duration kDrillLook = Milliseconds(10);
 }  // namespace
 
 bool Cluster::HasDrills() {
-  return world_.rates().drills != 0 &&
-         !Exempts(WasReached(world_, kMarkFileCorrupted) || WasMisdirected(world_),
+  if (world_.rates().drills == 0) return false;
+  // A node whose corrupt files have all been replaced is as good as any other.
+  const auto is_corrupt = [this](const auto& node) {
+    return nemesis_->atlas().Spoiled(node->id().value() - 1) ||
+           HasCorruptSectors(*node->disk().Find(""));
+  };
+  const bool was_corrupted = WasReached(world_, kMarkFileCorrupted) || WasMisdirected(world_);
+  return !Exempts(was_corrupted && std::ranges::any_of(nodes_, is_corrupt),
                   {"exemption.no_drill_on_corrupt_disk"});
 }
 

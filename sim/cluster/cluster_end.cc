@@ -251,6 +251,7 @@ std::optional<checkers::Violation> Cluster::CheckScrubbed(SimNode& node, GroupId
 absl::Status Cluster::ExamineLogOf(SimNode& node, GroupId group) {
   const runtime::Environment& environment = ShardOf(node, group)->environment();
   const std::string directory = replica::ShardPath(environment.shard) + "/log";
+  const uint64_t incarnation = node.incarnation();
   absl::Status found;
   bool is_done = false;
   fiber::Scope scope(environment.scheduler);
@@ -265,7 +266,8 @@ absl::Status Cluster::ExamineLogOf(SimNode& node, GroupId group) {
     is_done = true;
   });
   RunUntil(world_, Seconds(60), [&] { return is_done; });
-  marks::Sometimes(!is_done, {"exemption.log_not_examined"});
+  if (!is_done && !Exempts(!node.process().IsCurrent(incarnation), {"exemption.log_not_examined"}))
+    return absl::InternalError("reading the log does not end");
   return found;
 }
 

@@ -2,7 +2,6 @@
 // (broken_rest.h).
 #include <algorithm>
 #include <cstdint>
-#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -24,7 +23,6 @@ constexpr int kOutageElectionTimeouts = 8;
 constexpr int kCutLinkTimeouts = 10;
 // One election, with a promise to wait out.
 constexpr int kCutLinkOutageTimeouts = 5;
-constexpr Duration kReleaseTime = Seconds(30);
 
 }  // namespace
 
@@ -107,22 +105,6 @@ std::string Cluster::OutlastCutLink(const Leadership& before, uint64_t attempt) 
   if (outage <= kCutLinkOutageTimeouts * timeout) return "";
   return absl::StrCat("one cut link kept another node from serving: for ", outage / Milliseconds(1),
                       " ms");
-}
-
-std::optional<checkers::Violation> Cluster::CheckReleased() {
-  if (world_.rates().outage_checks == 0) return std::nullopt;
-  for (const size_t target : Core()) {
-    for (const GroupId group : GroupsInUse()) {
-      const auto is_released = [&] {
-        const replica::Replica* const replica = ReplicaOf(*nodes_[target], group);
-        return replica == nullptr || replica->held().pending + replica->held().pending_count == 0;
-      };
-      if (RunUntilTrue(kReleaseTime, is_released)) continue;
-      return checkers::Violation{"memory", "an idle node keeps requests",
-                                 absl::StrCat("node ", target + 1, ", group ", group.value())};
-    }
-  }
-  return std::nullopt;
 }
 
 }  // namespace lockstep::sim

@@ -39,7 +39,8 @@ std::function<void()> Cluster::PrepareStopCheck(NodeId node) {
   };
   return [=, this] {
     // A repair may shorten a log.
-    if (Exempts(WasCorruptionRead(world_), {"exemption.stop_check_after_corruption"})) return;
+    const bool was_cut = WasCorruptionRead(world_) && WasReached(world_, {"log.repaired"});
+    if (Exempts(was_cut, {"exemption.stop_check_after_corruption"})) return;
     for (const auto& [group, status] : before) {
       const replica::ReplicaStatus now = newest_status(group);
       // Otherwise it is not certain which configuration was in force.

@@ -5,13 +5,12 @@
 #ifndef LOCKSTEP_SIM_CLUSTER_LOSS_CLAIMS_H_
 #define LOCKSTEP_SIM_CLUSTER_LOSS_CLAIMS_H_
 
-#include <cstddef>
 #include <functional>
 #include <string_view>
 #include <utility>
 
 #include "framework/runtime/trace.h"
-#include "sim/cluster/atlas.h"
+#include "sim/cluster/disk_history.h"
 
 namespace lockstep::sim {
 
@@ -20,22 +19,26 @@ class LossClaims final : public runtime::Trace {
  public:
   using Report = std::function<void(const char* verdict)>;
 
-  LossClaims(Trace& trace, World& world, const Atlas& atlas, size_t target, Report report)
-      : trace_(trace), world_(world), atlas_(atlas), target_(target), report_(std::move(report)) {}
+  LossClaims(Trace& trace, World& world, const DiskHistory& disk, bool is_in_fault_budget,
+             Report report)
+      : trace_(trace),
+        world_(world),
+        disk_(disk),
+        is_in_fault_budget_(is_in_fault_budget),
+        report_(std::move(report)) {}
 
   bool enabled(runtime::TraceLevel level) const override { return trace_.enabled(level); }
   void Emit(runtime::TraceLevel level, std::string_view name,
             absl::Span<const runtime::TraceField> fields) override;
 
  private:
-  bool HasRead(const marks::Mark& corruption) const;
   bool MayLoseLog() const;
   bool MayLoseState() const;
 
   Trace& trace_;
   World& world_;
-  const Atlas& atlas_;
-  const size_t target_;
+  const DiskHistory& disk_;
+  const bool is_in_fault_budget_;
   const Report report_;
 };
 

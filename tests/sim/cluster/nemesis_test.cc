@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <set>
 
-#include "sim/cluster/exemptions.h"
 #include "sim/cluster/loss_claims.h"
 #include "tests/sim/support.h"
 
@@ -75,21 +74,58 @@ TEST(Nemesis, ADiskThatCouldMisdirectAndNeverDidExcusesNoNode) {
   EXPECT_EQ(arena.nemesis.core().size(), 3U);
 }
 
-TEST(LossClaims, ALogMayBeCutOnlyAfterItsCorruptionWasRead) {
-  NemesisArena arena(Only(&FaultProfile::beyond_budget, 1));
-  World& world = arena.u.world;
-  int reports = 0;
-  LossClaims claims(arena.u.node(1).environment(ShardId(0)).trace, world, arena.nemesis.atlas(), 0,
-                    [&](const char*) { ++reports; });
-  arena.nemesis.atlas().Spoil(0);
-  ++world.marks()[kMarkLogCorrupted.name];
-  claims.Emit(runtime::TraceLevel::kError, "log.repaired", {});
-  EXPECT_EQ(reports, 1);
-  world.CountFault(FaultClass::kBitRot);
-  claims.Emit(runtime::TraceLevel::kError, "log.repaired", {});
-  EXPECT_EQ(reports, 1);
-  claims.Emit(runtime::TraceLevel::kError, "store.set_aside", {});
-  EXPECT_EQ(reports, 2);
+class LossClaimsTest : public ::testing::Test {
+ protected:
+  // Reads a new file that has a flipped bit.
+  absl::Status ReadCorruptLog(uint32_t node) {
+    SimDiskCore& disk = u_.node(node).disk();
+    CHECK_OK(disk.CreateDirectory("shard-0/log"));
+    const InodeRef file = disk.Open("shard-0/log/1", runtime::OpenMode::kCreate).value();
+    CHECK_OK(disk.Write(file, 0, "x"));
+    file->damage.FlipBit(0, 0);
+    char byte = 0;
+    return disk.Read(file, 0, {&byte, 1}).status();
+  }
+  bool MayClaim(std::string_view event) {
+    bool is_reported = false;
+    LossClaims(u_.node(1).environment(ShardId(0)).trace, u_.world, history_, true,
+               [&](const char*) { is_reported = true; })
+        .Emit(runtime::TraceLevel::kError, event, {});
+    return !is_reported;
+  }
+
+  CalmUniverse u_{2, 5, /*shards=*/1, CalmProfile()};
+  DiskHistory history_{u_.node(1).disk()};
+};
+
+TEST_F(LossClaimsTest, ALogMayBeCutOnlyAfterItsOwnCorruptionWasRead) {
+  ASSERT_TRUE(ReadCorruptLog(2).ok());
+  EXPECT_FALSE(MayClaim("log.repaired"));
+  ASSERT_TRUE(ReadCorruptLog(1).ok());
+  EXPECT_TRUE(MayClaim("log.repaired"));
+  EXPECT_FALSE(MayClaim("store.set_aside"));
+}
+
+TEST_F(LossClaimsTest, CorruptionExcusesUntilTheFirstStartAfterItsRepair) {
+  ASSERT_TRUE(ReadCorruptLog(1).ok());
+  history_.NoteStart();
+  EXPECT_FALSE(history_.AwaitsRepair());
+  u_.world.RunFor(Seconds(2));
+  ASSERT_TRUE(history_.AwaitsRepair());
+  history_.NoteRepaired();
+  EXPECT_TRUE(MayClaim("log.repaired"));
+  history_.NoteStart();
+  EXPECT_FALSE(MayClaim("log.repaired"));
+}
+
+TEST_F(LossClaimsTest, ADiskErrorExcusesOnlyTheProcessThatMetIt) {
+  u_.world.rates().read_error_ppm = kMillion;
+  ASSERT_FALSE(ReadCorruptLog(2).ok());
+  EXPECT_FALSE(history_.has_error_since_start());
+  ASSERT_FALSE(ReadCorruptLog(1).ok());
+  EXPECT_TRUE(history_.has_error_since_start());
+  history_.NoteStart();
+  EXPECT_FALSE(history_.has_error_since_start());
 }
 
 TEST(Nemesis, ACalmProfileBringsNoDisaster) {
