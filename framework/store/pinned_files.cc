@@ -13,14 +13,13 @@
 #include <mutex>
 #include <optional>
 #include <utility>
-#include <vector>
 
 #include "framework/store/fork_safety.h"
+#include "framework/store/redirected_files.h"
 
 namespace lockstep::store {
 namespace {
 
-using rocksdb::FileOptions;
 using rocksdb::IODebugContext;
 using rocksdb::IOOptions;
 using rocksdb::IOStatus;
@@ -72,7 +71,8 @@ std::shared_ptr<const DirectoryPin> PinDirectory(const std::string& path) {
 class PinnedFiles final : public rocksdb::FileSystemWrapper {
  public:
   explicit PinnedFiles(const std::string& directory)
-      : FileSystemWrapper(RealEnv()->GetFileSystem()),
+      : FileSystemWrapper(RedirectFiles(RealEnv()->GetFileSystem(),
+                                        [this](const std::string& name) { return Resolve(name); })),
         directory_(directory.substr(0, directory.find_last_not_of('/') + 1)),
         pin_(PinDirectory(directory)) {}
   const char* Name() const override { return "PinnedFiles"; }
@@ -80,112 +80,19 @@ class PinnedFiles final : public rocksdb::FileSystemWrapper {
   // DB::Open calls this before it writes a file or starts a background job.
   IOStatus CreateDirIfMissing(const std::string& name, const IOOptions& options,
                               IODebugContext* debug) override {
-    IOStatus created = target()->CreateDirIfMissing(Resolve(name), options, debug);
+    IOStatus created = target()->CreateDirIfMissing(name, options, debug);
     if (!created.ok() || pin_ != nullptr) return created;
     pin_ = PinDirectory(directory_);
     return pin_ != nullptr ? created : IOStatus::IOError(directory_, std::strerror(errno));
   }
 
-  IOStatus NewSequentialFile(const std::string& name, const FileOptions& options,
-                             std::unique_ptr<rocksdb::FSSequentialFile>* result,
-                             IODebugContext* debug) override {
-    return target()->NewSequentialFile(Resolve(name), options, result, debug);
-  }
-  IOStatus NewRandomAccessFile(const std::string& name, const FileOptions& options,
-                               std::unique_ptr<rocksdb::FSRandomAccessFile>* result,
-                               IODebugContext* debug) override {
-    return target()->NewRandomAccessFile(Resolve(name), options, result, debug);
-  }
-  IOStatus NewWritableFile(const std::string& name, const FileOptions& options,
-                           std::unique_ptr<rocksdb::FSWritableFile>* result,
-                           IODebugContext* debug) override {
-    return target()->NewWritableFile(Resolve(name), options, result, debug);
-  }
-  IOStatus ReopenWritableFile(const std::string& name, const FileOptions& options,
-                              std::unique_ptr<rocksdb::FSWritableFile>* result,
-                              IODebugContext* debug) override {
-    return target()->ReopenWritableFile(Resolve(name), options, result, debug);
-  }
-  IOStatus ReuseWritableFile(const std::string& name, const std::string& other,
-                             const FileOptions& options,
-                             std::unique_ptr<rocksdb::FSWritableFile>* result,
-                             IODebugContext* debug) override {
-    return target()->ReuseWritableFile(Resolve(name), Resolve(other), options, result, debug);
-  }
-  IOStatus NewRandomRWFile(const std::string& name, const FileOptions& options,
-                           std::unique_ptr<rocksdb::FSRandomRWFile>* result,
-                           IODebugContext* debug) override {
-    return target()->NewRandomRWFile(Resolve(name), options, result, debug);
-  }
-  IOStatus NewDirectory(const std::string& name, const IOOptions& options,
-                        std::unique_ptr<rocksdb::FSDirectory>* result,
-                        IODebugContext* debug) override {
-    return target()->NewDirectory(Resolve(name), options, result, debug);
-  }
-  IOStatus FileExists(const std::string& name, const IOOptions& options,
-                      IODebugContext* debug) override {
-    return target()->FileExists(Resolve(name), options, debug);
-  }
-  IOStatus GetChildren(const std::string& name, const IOOptions& options,
-                       std::vector<std::string>* result, IODebugContext* debug) override {
-    return target()->GetChildren(Resolve(name), options, result, debug);
-  }
-  IOStatus GetChildrenFileAttributes(const std::string& name, const IOOptions& options,
-                                     std::vector<rocksdb::FileAttributes>* result,
-                                     IODebugContext* debug) override {
-    return target()->GetChildrenFileAttributes(Resolve(name), options, result, debug);
-  }
-  IOStatus DeleteFile(const std::string& name, const IOOptions& options,
-                      IODebugContext* debug) override {
-    return target()->DeleteFile(Resolve(name), options, debug);
-  }
-  IOStatus Truncate(const std::string& name, size_t size, const IOOptions& options,
-                    IODebugContext* debug) override {
-    return target()->Truncate(Resolve(name), size, options, debug);
-  }
-  IOStatus CreateDir(const std::string& name, const IOOptions& options,
-                     IODebugContext* debug) override {
-    return target()->CreateDir(Resolve(name), options, debug);
-  }
-  IOStatus DeleteDir(const std::string& name, const IOOptions& options,
-                     IODebugContext* debug) override {
-    return target()->DeleteDir(Resolve(name), options, debug);
-  }
-  IOStatus GetFileSize(const std::string& name, const IOOptions& options, uint64_t* result,
-                       IODebugContext* debug) override {
-    return target()->GetFileSize(Resolve(name), options, result, debug);
-  }
-  IOStatus GetFileModificationTime(const std::string& name, const IOOptions& options,
-                                   uint64_t* result, IODebugContext* debug) override {
-    return target()->GetFileModificationTime(Resolve(name), options, result, debug);
-  }
-  IOStatus NumFileLinks(const std::string& name, const IOOptions& options, uint64_t* result,
-                        IODebugContext* debug) override {
-    return target()->NumFileLinks(Resolve(name), options, result, debug);
-  }
-  IOStatus GetFreeSpace(const std::string& name, const IOOptions& options, uint64_t* result,
-                        IODebugContext* debug) override {
-    return target()->GetFreeSpace(Resolve(name), options, result, debug);
-  }
-  IOStatus IsDirectory(const std::string& name, const IOOptions& options, bool* result,
-                       IODebugContext* debug) override {
-    return target()->IsDirectory(Resolve(name), options, result, debug);
-  }
-  IOStatus RenameFile(const std::string& name, const std::string& other, const IOOptions& options,
-                      IODebugContext* debug) override {
-    return target()->RenameFile(Resolve(name), Resolve(other), options, debug);
-  }
-  IOStatus LinkFile(const std::string& name, const std::string& other, const IOOptions& options,
-                    IODebugContext* debug) override {
-    return target()->LinkFile(Resolve(name), Resolve(other), options, debug);
-  }
   IOStatus LockFile(const std::string& name, const IOOptions& options, rocksdb::FileLock** result,
                     IODebugContext* debug) override {
     // A forked child inherits RocksDB's list of locked paths but no lock, so it spells them anew.
     std::string path = Resolve(name);
     if (path.starts_with('/')) path.insert(0, ForkDepth(), '/');
     const ForkGuard no_fork;
-    return target()->LockFile(path, options, result, debug);
+    return RealEnv()->GetFileSystem()->LockFile(path, options, result, debug);
   }
   IOStatus UnlockFile(rocksdb::FileLock* lock, const IOOptions& options,
                       IODebugContext* debug) override {
