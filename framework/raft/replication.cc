@@ -159,6 +159,8 @@ void Raft::Core::AppendAsLeader(Leader& leader, std::vector<Entry> entries, bool
     entry.timestamp_ns = timestamp_ns;
     leader.uncommitted_bytes += entry.bytes();
   }
+  CHECK(may_go_back || entries.front().timestamp_ns >= log_.last_timestamp_ns())
+      << "the group's time goes back";
   log_.AppendOwn(std::move(entries));
 }
 

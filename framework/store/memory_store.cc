@@ -3,12 +3,16 @@
 #include <utility>
 
 #include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 
 namespace lockstep::store {
 namespace {
 
 using machine::Column;
 using GroupState = MemoryStore::GroupState;
+
+// The check of a commit walks the whole column.
+constexpr uint64_t kCheckedColumnBytes = 1024;
 
 size_t Slot(Column column) {
   const auto slot = static_cast<size_t>(column);
@@ -150,6 +154,8 @@ class MemoryGroup final : public machine::GroupStore {
   void Set(MemoryStore::Columns columns) {
     for (size_t slot = 0; slot < columns.size(); ++slot) {
       GroupState& owner = slot == Slot(Column::kSystem) ? group_ : *rows_;
+      if (base::AreCostlyChecksOn() && columns[slot].bytes() < kCheckedColumnBytes)
+        columns[slot].CheckInvariants();
       owner.committed[slot] = std::move(columns[slot]);
     }
   }
