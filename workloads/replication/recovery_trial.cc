@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "framework/base/status_macros.h"
+#include "framework/log/log_names.h"
 #include "framework/node/backup/online_backup.h"
 #include "framework/recovery/combined_backup.h"
 #include "framework/recovery/force_new_cluster.h"
@@ -58,9 +59,11 @@ class RecoveryTrial final {
     trial_.ExpectOk(Serve(), "the first start");
     while (trial_.NextStep(kRecoveries)) {
       trial_.OneIn(3) ? Force() : BackUpAndRestore();
+      has_recovered_ = true;
       host_.node().PowerLoss();
       if (!trial_.has_failed()) trial_.ExpectOk(Serve(), "a start after a recovery");
     }
+    if (has_recovered_ && trial_.NextStep(kRecoveries + 1)) ExpectRefusal();
   }
 
  private:
@@ -185,6 +188,28 @@ class RecoveryTrial final {
       await(fiber, [&] { return node.size() == 0; });
     });
     return status;
+  }
+
+  // A lone member that cannot read all of its data must not serve or back up the rest.
+  void ExpectRefusal() {
+    sim::SimDiskCore& disk = host_.node().disk();
+    const std::string shard =
+        absl::StrCat("shard-", options_.group.value() % host_.node().shard_count());
+    if (trial_.OneIn(2)) {
+      CHECK_OK(disk.RemoveDirectory(shard + "/db"));
+      trial_.ExpectCode(Serve(), StatusCode::kDataLoss, "a start without the store");
+      return;
+    }
+    const sim::InodeRef segment =
+        std::ranges::find_if(disk.Find(shard + "/log")->entries, [](const auto& entry) {
+          return replica::SequenceOf(entry.first).has_value();
+        })->second;
+    segment->damage.MakeUnreadable(0);
+    std::string bytes;
+    trial_.ExpectCode(RunTool([&](Fiber& fiber, Environment& environment) {
+                        return BackUp(fiber, environment, bytes);
+                      }),
+                      StatusCode::kDataLoss, "a backup of a corrupt log");
   }
 
   void Force() {
@@ -336,6 +361,7 @@ class RecoveryTrial final {
   Countdown calls_;
   std::map<GroupId, TallyModel> models_;
   std::string last_event_;
+  bool has_recovered_ = false;  // so the log does not start at index 1
   std::string online_backup_;
   std::string foreign_backup_;  // of an earlier cluster
   replica::NodeOptions options_;

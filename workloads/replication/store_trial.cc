@@ -14,6 +14,7 @@
 #include "framework/store/memory_store.h"
 #include "framework/store/rewritable_rocks.h"
 #include "framework/store/rocks_store.h"
+#include "framework/store/spill_files.h"
 #include "sim/cluster/exemptions.h"
 #include "sim/rocks_env.h"
 #include "workloads/replication/checksum_cipher.h"
@@ -27,6 +28,7 @@ using machine::Column;
 using store::RocksStore;
 
 constexpr uint64_t kStoreSteps = 250;
+constexpr size_t kSmallBufferBytes = 65'536;
 // Neighbours, with a carry between their prefixes.
 constexpr std::array kStoreGroups = {GroupId(0xff), GroupId(0x100)};
 constexpr char kStoreDirectory[] = "data/db/";
@@ -93,6 +95,7 @@ struct StoreModel final {
   StoreTables tables;
   std::set<uint64_t> may_survive{HashTables({})};  // the states since the last flush
   uint64_t values = 0;
+  bool has_small_buffer = false;  // in this process, and it spills nothing
 };
 
 // The steps on one open store.
@@ -117,6 +120,7 @@ class StoreUser final {
     if (dice < 90) return Scrub(fiber_, store_);
     if (dice < 92) return FlushOnFullDisk();
     if (dice < 95) return ReadFromFailingDisk();
+    if (dice < 96 && trial_.OneIn(3)) return FillMemory();
     fiber_.SleepFor(Milliseconds(20));
     return store_.health();
   }
@@ -181,6 +185,12 @@ class StoreUser final {
     return absl::OkStatus();
   }
 
+  void ExpectNoSpillFiles() {
+    for (const std::string& name :
+         host_.node().disk().List(kStoreDirectory).value_or(std::vector<std::string>()))
+      trial_.Expect(!name.starts_with(store::kSpillPrefix), "a transaction leaves ", name);
+  }
+
   absl::Status Flush() {
     RETURN_IF_ERROR(store_.Flush(fiber_));
     model_.may_survive = {HashTables(model_.tables)};
@@ -189,6 +199,7 @@ class StoreUser final {
       trial_.Expect(flushed == value, "GetFlushed misses a flushed row");
     }
     trial_.Expect(store_.LiveBytes() <= store_.DiskBytes(), "more bytes are live than stored");
+    ExpectNoSpillFiles();
     return absl::OkStatus();
   }
 
@@ -225,6 +236,30 @@ class StoreUser final {
     RETURN_IF_ERROR(status);
     RETURN_IF_ERROR(Flush());
     return store_.health();
+  }
+
+  // On a full disk, a store must refuse writes before they fill the memory. It must recover by
+  // itself.
+  absl::Status FillMemory() {
+    if (!model_.has_small_buffer || host_.world().rates().write_error_ppm > 0)
+      return absl::OkStatus();
+    host_.node().disk().set_capacity(host_.node().disk().used_bytes());
+    absl::Status status;
+    for (size_t count = 0; count < 4 * (store::kWriteBuffersMax + 1) && status.ok(); ++count) {
+      const std::string value(kSmallBufferBytes / 4 + count, '.');
+      auto transaction = groups_[group_]->Begin();
+      transaction->Put(Column::kPrimary, "a", value);
+      status = groups_[group_]->Commit(fiber_, std::move(transaction));
+      if (status.ok()) model_.tables[group_][static_cast<size_t>(Column::kPrimary)]["a"] = value;
+      model_.may_survive.insert(HashTables(model_.tables));
+      fiber_.SleepFor(Milliseconds(1));
+    }
+    FreeSpace();
+    trial_.Expect(!status.ok(), "a store takes more than its write buffers hold");
+    if (!absl::IsResourceExhausted(status)) return status;
+    RETURN_IF_ERROR(groups_[group_]->Clear(fiber_));
+    model_.tables[group_] = {};
+    return Flush();
   }
 
   absl::Status FlushOnFullDisk() {
@@ -266,6 +301,7 @@ class RocksTrial final {
 
   void Run() {
     host_.world().rates().full_by_quota = trial_.Below(2);
+    InProcess(&RocksTrial::MissStore);
     while (trial_.NextStep(kStoreSteps)) {
       InProcess(is_embedded_ && trial_.OneIn(2) ? &RocksTrial::UseAndRewrite : &RocksTrial::Use);
       if (trial_.OneIn(2)) host_.node().PowerLoss();
@@ -302,10 +338,12 @@ class RocksTrial final {
     if (trial_.OneIn(2)) options.offload = &environment.offload;
     if (trial_.OneIn(2)) options.trace = &environment.trace;
     if (trial_.OneIn(2)) options.cache_bytes = 1;
-    if (trial_.OneIn(3)) options.write_buffer_bytes = 65'536;
+    if (trial_.OneIn(3)) options.write_buffer_bytes = kSmallBufferBytes;
     if (trial_.OneIn(4)) options.spill_bytes = size_t{400} << trial_.Below(4);
     if (trial_.OneIn(2)) options.shared_cache = std::make_shared<store::BlockCache>(1 << 20);
     options.scattered = trial_.OneIn(4);
+    model_.has_small_buffer =
+        options.write_buffer_bytes > 0 && options.spill_bytes > kSmallBufferBytes;
     return options;
   }
 
@@ -313,6 +351,12 @@ class RocksTrial final {
     ASSIGN_OR_RETURN(model_.tables, ReadTables(fiber, store));
     trial_.Expect(model_.may_survive.contains(HashTables(model_.tables)),
                   "a restart finds rows that no commit since the last flush has left");
+    return absl::OkStatus();
+  }
+
+  absl::Status MissStore(Fiber&, const Options& options) {
+    for (const auto read : {RocksStore::Examine, RocksStore::VerifyFiles})
+      trial_.ExpectCode(read(options), absl::StatusCode::kNotFound, "reading a missing store");
     return absl::OkStatus();
   }
 

@@ -7,9 +7,13 @@ namespace lockstep::replication {
 class Trial;
 
 void TryApplier(Trial& trial);
+void TryCalmCluster(Trial& trial);
 void TryDivergence(Trial& trial);
 void TryEncodings(Trial& trial);
+void TryFileContents(Trial& trial);
+void TryFileErrors(Trial& trial);
 void TryMembers(Trial& trial);
+void TryPolicies(Trial& trial);
 void TryRaftCores(Trial& trial);
 void TryRecovery(Trial& trial);
 void TryStore(Trial& trial);
