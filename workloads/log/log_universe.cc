@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 #include <memory>
+#include <numeric>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -11,8 +12,10 @@
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "framework/log/log_names.h"
+#include "framework/log/log_recovery.h"
 #include "framework/log/log_repair.h"
 #include "framework/log/log_scrub.h"
+#include "framework/log/sealed_repair.h"
 #include "sim/cluster/exemptions.h"
 #include "sim/cluster/log_damage.h"
 #include "sim/failing_disk.h"
@@ -20,6 +23,7 @@
 #include "sim/sim_network.h"
 #include "sim/sim_node.h"
 #include "workloads/log/log_model.h"
+#include "workloads/replication/checksum_cipher.h"
 
 namespace lockstep::sim {
 namespace {
@@ -66,6 +70,8 @@ class LogUniverse final {
     options_.mark_sync_delay = Milliseconds(20);
     options_.no_space_pause = Milliseconds(5);
     options_.zeros_ahead_bytes_max = random_.Below(2) * 8192;
+    if (extends_retention_) options_.followers_bytes_max = 0;
+    if (world_.draws().Chance("test.encrypts", 0, kMillion / 4)) options_.cipher = &cipher_;
     for (uint64_t group = 1 + random_.Below(3); group > 0; --group) groups_[GroupId(group)];
   }
 
@@ -164,6 +170,8 @@ class LogUniverse final {
     runtime::Environment environment{real.node,    real.shard,        real.scheduler, real.clock,
                                      real.random,  real.network,      disk_,          real.offload,
                                      real.mailbox, real.fault_points, real.trace};
+    if (has_synced_batch_ && !damage_ && draws.Chance("test.errs", 0, kMillion / 4))
+      ExpectMistakeRefused(fiber);
     const uint64_t errors = DeviceErrors();
     const uint64_t failed_calls = CountDiskErrors(world_);
     const absl::StatusOr<std::unique_ptr<replica::Log>> opened = Open(fiber, environment);
@@ -188,6 +196,26 @@ class LogUniverse final {
     if (DeviceErrors() == errors) Fail("the log stopped by itself: " + ended.ToString());
   }
 
+  // Reads a copy of the intact log as another member, or after a mistake with its files.
+  void ExpectMistakeRefused(Fiber& fiber) {
+    SimDiskCore copy(world_, node_.id());
+    copy.CopyContents(node_.disk());
+    const std::vector<std::string> paths = SegmentPaths();
+    replica::LogIdentity reader = Identity();
+    const uint64_t mistake =
+        world_.draws().Range("test.mistake", 0, 0, paths.size() > 3 ? 4 : 2, 0);
+    if (mistake == 0) reader.cluster = ClusterId(8);
+    if (mistake == 1) reader.node = NodeId(2);
+    if (mistake == 2) reader.shard = ShardId(1);
+    if (mistake == 3) CHECK_OK(copy.Remove(paths[1]));
+    if (mistake == 4) copy.Find(paths[0])->image = copy.Find(paths[1])->image;
+    SimDisk disk(copy, node_.process());
+    const absl::Status found =
+        replica::ExamineLog(fiber, disk, options_.directory, reader, options_.cipher).status();
+    if (mistake < 3 ? !absl::IsFailedPrecondition(found) : !absl::IsDataLoss(found))
+      Fail(absl::StrCat("mistake ", mistake, " is not refused: ", found.ToString()));
+  }
+
   // They are DATA_LOSS too, and say nothing about what the log holds.
   uint64_t DeviceErrors() {
     const FaultCounters& faults = world_.faults();
@@ -208,14 +236,23 @@ class LogUniverse final {
       std::vector<GroupId> ids;
       ids.reserve(groups_.size());
       for (const auto& [id, group] : groups_) ids.push_back(id);
-      RETURN_IF_ERROR(
-          replica::RepairLog(fiber, environment.disk, options_.directory, Identity(), ids)
-              .status());
+      const auto repair =
+          options_.cipher != nullptr
+              ? replica::RepairLog(fiber, environment, options_, ids)
+              : replica::RepairLog(fiber, environment.disk, options_.directory, Identity(), ids);
+      RETURN_IF_ERROR(repair.status());
+      for (const std::string& name : repair->set_aside) {
+        if (!node_.disk().SyncedImage(replica::PathIn(options_.directory, name)))
+          Fail("a repair does not keep " + name);
+      }
       ++result_.repairs;
       log = replica::Log::Open(fiber, environment, options_, &found);
     }
     RETURN_IF_ERROR(log.status());
     ++result_.recoveries;
+    opened_batch_ = (*log)->last_batch();
+    appends_ = 0;
+    if (extends_retention_) (*log)->ExtendRetention(fiber, uint64_t{64} << 20);
     for (auto& [id, group] : groups_) {
       Fail(group.model.Recover(found[id], WasCorruptionRead(world_)));
       group.kept_after.reset();
@@ -226,11 +263,13 @@ class LogUniverse final {
 
   void Write(Fiber& fiber, replica::Log& log) {
     while (!is_healed_ && !is_over_) {
+      CheckStats(log);
       // The first group is busy and the last one nearly idle.
       const GroupId id(1 + random_.Below(1 + random_.Below(groups_.size())));
       Group& group = groups_.at(id);
       const uint64_t dice = random_.Below(100);
       if (dice < 80) {
+        ++appends_;
         log.Append(id, group.model.NextWrite(random_));
       } else if (dice < 95) {
         if (const auto meta = group.model.NextCompaction(random_, false)) log.Compact(id, *meta);
@@ -257,17 +296,31 @@ class LogUniverse final {
       if (const auto meta = group.model.NextCompaction(random_, true)) log.Compact(id, *meta);
     }
     log.RecordCompactions();
-    while (SegmentFiles() > kSegmentsAtRest || log.stats().segments > 1)
+    while (SegmentPaths().size() > kSegmentsAtRest || log.stats().segments > 1)
       fiber.SleepFor(Milliseconds(5));
     is_over_ = true;
   }
 
-  size_t SegmentFiles() {
-    const auto names = node_.disk().List(options_.directory);
-    CHECK_OK(names.status());
-    return static_cast<size_t>(std::count_if(
-        names->begin(), names->end(),
-        [](const std::string& name) { return replica::SequenceOf(name).has_value(); }));
+  void CheckStats(const replica::Log& log) {
+    const replica::LogStats stats = log.stats();
+    const std::vector<uint64_t>& timed = log.sync_times().counts();
+    if (stats.batches != log.last_batch() - opened_batch_ || stats.syncs != stats.batches ||
+        std::accumulate(timed.begin(), timed.end(), uint64_t{0}) != stats.batches)
+      Fail("the log miscounts its batches");
+    if (stats.writes + log.queued_writes() != appends_) Fail("the log miscounts its writes");
+    uint64_t used = 0;
+    for (const replica::SegmentExtent& segment : log.segments()) used += segment.used_bytes;
+    if (stats.bytes_retained > used || (node_.incarnation() == 1 && stats.bytes_written < used))
+      Fail("the log miscounts its bytes");
+    has_synced_batch_ |= stats.batches > 0;
+  }
+
+  std::vector<std::string> SegmentPaths() {
+    std::vector<std::string> paths;
+    for (const auto& [name, file] : node_.disk().Find(options_.directory)->entries) {
+      if (replica::SequenceOf(name)) paths.push_back(replica::PathIn(options_.directory, name));
+    }
+    return paths;
   }
 
   void ReadForFollowers(Fiber& fiber, replica::Log& log) {
@@ -314,10 +367,14 @@ class LogUniverse final {
   replica::LogIdentity Identity() const { return {options_.cluster, node_.id(), ShardId(0)}; }
 
   base::SequentialRandom random_;
+  const replication::ChecksumCipher cipher_{};
   replica::LogOptions options_;
   std::map<GroupId, Group> groups_;
   std::optional<SimDiskCore::Damage> damage_;
   LogUniverseResult result_;
+  uint64_t opened_batch_ = 0;  // the last one when this process opened the log
+  uint64_t appends_ = 0;       // by this process
+  bool has_synced_batch_ = false;
   bool is_healed_ = false;
   bool is_over_ = false;
   World world_;
@@ -325,6 +382,9 @@ class LogUniverse final {
   SimNode node_;  // Run ends its fibers
   FailingDisk disk_{node_.environment(ShardId(0)).disk};
   const bool fails_calls_ = world_.draws().Chance("test.fails_calls", 0, kMillion / 4);
+  // Followers then rely on the extension alone, which a full disk would shorten.
+  const bool extends_retention_ = world_.rates().disk_full_every_ns == 0 &&
+                                  world_.draws().Chance("test.extends", 0, kMillion / 3);
 };
 
 }  // namespace
