@@ -38,6 +38,17 @@ bool HasOtherOrigin(Fiber& fiber, runtime::Disk& disk, const std::string& path, 
   return found != 0 && found != origin;
 }
 
+// Without its mark, a log that has lost its end passes for intact. One failed call must not do
+// that.
+absl::StatusOr<SegmentBytes> ReadMarkFile(Fiber& fiber, runtime::Disk& disk,
+                                          const std::string& path) {
+  constexpr int kMarkReadAttempts = 3;
+  for (int attempt = 1;; ++attempt) {
+    absl::StatusOr<SegmentBytes> file = ReadSegmentFile(fiber, disk, path);
+    if (file.ok() || absl::IsNotFound(file.status()) || attempt == kMarkReadAttempts) return file;
+  }
+}
+
 }  // namespace
 
 bool IsSyncMarkName(std::string_view name) {
@@ -70,7 +81,7 @@ SyncMark ReadSyncMark(Fiber& fiber, runtime::Disk& disk, const std::string& dire
                       const LogIdentity& identity) {
   SyncMark newest;
   for (const char* name : kSyncMarkNames) {
-    const absl::StatusOr<SegmentBytes> file = ReadSegmentFile(fiber, disk, PathIn(directory, name));
+    const absl::StatusOr<SegmentBytes> file = ReadMarkFile(fiber, disk, PathIn(directory, name));
     if (!file.ok()) continue;
     std::optional<SyncMark> mark = DecodeSyncMark(identity, file->bytes);
     if (!mark || mark->batch <= newest.batch) continue;

@@ -4,6 +4,7 @@
 
 #include "framework/log/log_names.h"
 #include "framework/log/log_repair.h"
+#include "sim/failing_disk.h"
 #include "tests/framework/log/log_test_support.h"
 
 namespace lockstep::replica {
@@ -70,6 +71,17 @@ TEST_F(SyncMarkTest, EveryTruncationAfterAPowerLossIsRepaired) {
     SegmentAt(1).resize(size);
     ExpectRepairKeepsVote(3);
   }
+}
+
+TEST_F(SyncMarkTest, OneFailedCallDoesNotHideIt) {
+  Write(1);
+  bench_.Kill();
+  bench_.InFiber([&](Fiber& fiber) {
+    for (int64_t good_calls = 0; good_calls < 10; ++good_calls) {
+      sim::FailingDisk disk(bench_.disk, good_calls);
+      EXPECT_EQ(ReadSyncMark(fiber, disk, "wal", kOwner).batch, 1U) << disk.failed_call();
+    }
+  });
 }
 
 TEST_F(SyncMarkTest, AMissingLastSegmentIsRepaired) {
