@@ -78,6 +78,15 @@ class Measuring(unittest.TestCase):
         self.assertEqual(len(ours), 12)
         self.assertLessEqual(ours.items(), theirs.items())
 
+    def test_a_unit_that_does_not_call_an_inline_function_does_not_hide_its_runs(self) -> None:
+        (self.root / "kv/tax.h").write_text("inline void Tax(int& price) {\n  price += 1;\n}\n")
+        (self.root / "kv/idle.cc").write_text('#include "tax.h"\nvoid Idle() {}\n')
+        (self.root / "kv/busy.cc").write_text('#include "tax.h"\nvoid Busy(int price) { Tax(price); }\n')
+        self.call("clang++-22", f"--config={ROOT}/cmake/coverage.cfg", "-c", "kv/idle.cc", "kv/busy.cc")
+        for objects, runs in (["idle.o"], {}), (["idle.o", "busy.o"], {0: 1}):
+            functions = read_functions([str(self.root / name) for name in objects], str(self.root))
+            self.assertEqual([one.regions[0][0].runs for one in functions if one.path.endswith("tax.h")], [runs])
+
     def test_a_second_round_is_not_a_second_call(self) -> None:
         self.assertEqual({point.function: count > 0 for point, count in self.counts.items() if point.kind == SECOND_ROUND},
                          {"Price": False, "main": True})

@@ -124,15 +124,24 @@ def read_functions(objects: list[str], build: str) -> Iterator[Function]:
     """Yields each function of these object files once. `build` is where the compiler ran."""
     record = struct.Struct("<QIQ8s")
     seen = set()
+    # A unit that does not call an inline function has a record without counters for it, which must not hide the real one.
+    uncalled = {}
     for path in objects:
         with open(path, "rb") as file:
             elf = file.read()
         paths = dict(_paths(section, build) for section in _sections(elf, b"__llvm_covmap"))
         for section in _sections(elf, b"__llvm_covfun"):
             name, _, structure, unit = record.unpack_from(section)
-            if (name, structure) not in seen:
-                seen.add((name, structure))
-                yield _function((name, structure), _Reader(section[record.size:]), paths[unit])
+            if (name, structure) in seen:
+                continue
+            function = _function((name, structure), _Reader(section[record.size:]), paths[unit])
+            if any(region.runs for region in function.regions[0]):
+                seen.add(function.id)
+                yield function
+            else:
+                uncalled[name] = function
+    called = {name for name, _ in seen}
+    yield from (function for name, function in uncalled.items() if name not in called)
 
 
 class Profile:
