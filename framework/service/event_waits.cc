@@ -66,13 +66,19 @@ void EventWaits::StartWatcher() {
 
 absl::Status EventWaits::Refresh(Fiber& fiber, const std::vector<uint16_t>& buckets) {
   std::string query;
-  for (const uint16_t bucket : buckets) query += Pack(bucket);
+  std::vector<uint64_t> known;
+  for (const uint16_t bucket : buckets) {
+    query += Pack(bucket);
+    known.push_back(buckets_.at(bucket).notified_at);
+  }
   ASSIGN_OR_RETURN(const std::string indexes, group_.QueryStale(fiber, kEventsQuery, query,
                                                                 fiber.now() + kQuorumCheckTimeout));
   for (size_t i = 0; i < buckets.size(); ++i) {
     uint64_t index = 0;
     Unpack(indexes.substr(i * sizeof(index), sizeof(index)), index);
     Bucket& bucket = buckets_.at(buckets[i]);
+    // Another read has overtaken this one.
+    if (bucket.notified_at != known[i] && index < bucket.notified_at) continue;
     // It goes back while a reopened store replays the log.
     if (std::exchange(bucket.notified_at, index) < index) bucket.changed.WakeAll();
   }
