@@ -2,6 +2,7 @@
 
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/message.h>
+#include <google/protobuf/text_format.h>
 
 #include <algorithm>
 #include <memory>
@@ -30,6 +31,19 @@ bool CanGenerate(const internal::TypeInfo& type) {
   return type.kind != TypeKind::kCapnp && type.kind != TypeKind::kCustom &&
          std::ranges::all_of(type.elements,
                              [](const auto* element) { return CanGenerate(*element); });
+}
+
+// protobuf would log an error. REQUIRES: the map has at most two entries.
+void DropRepeatedKey(Message& message, const FieldDescriptor& map) {
+  const auto& fields = *message.GetReflection();
+  const auto key_at = [&](int at) {
+    std::string key;
+    google::protobuf::TextFormat::PrintFieldValueToString(
+        fields.GetRepeatedMessage(message, &map, at), map.message_type()->map_key(), -1, &key);
+    return key;
+  };
+  if (fields.FieldSize(message, &map) == 2 && key_at(0) == key_at(1))
+    fields.RemoveLast(&message, &map);
 }
 
 template <typename T>
@@ -79,7 +93,8 @@ class RequestGenerator::Draw final {
     return below_(kBounds[below_(std::size(kBounds))]);
   }
   int64_t Signed(std::string_view name) {
-    return static_cast<int64_t>(Number(name)) * (below_(12) == 0 ? -1 : 1);
+    const auto size = static_cast<int64_t>(Number(name));
+    return below_(12) == 0 ? -size : size;
   }
   std::string Text(std::string_view name) {
     const auto known = memory_.texts_.find(name);
@@ -123,10 +138,14 @@ class RequestGenerator::Draw final {
     if (type.file()->package() == "google.protobuf") return;
     for (int i = 0; i < type.field_count(); ++i) {
       const FieldDescriptor& field = *type.field(i);
-      if (field.message_type() != nullptr && depth >= kGeneratedDepthMax) continue;
+      // An entry of a map may not parse without its value.
+      if (field.message_type() != nullptr && depth >= kGeneratedDepthMax &&
+          &field != type.map_value())
+        continue;
       uint64_t count = field.is_repeated() ? below_(3) : 1;
       if (field.containing_oneof() != nullptr) count = below_(2);
       for (; count > 0; --count) Add(message, field, depth);
+      if (field.is_map()) DropRepeatedKey(message, field);
     }
   }
 
