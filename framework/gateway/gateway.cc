@@ -283,7 +283,10 @@ void Gateway::ServeSocket(Fiber& fiber, runtime::Stream& stream, const CallFacts
     return socket.Close(fiber, edge::WebSocketEnd::kNormal);
   }
   std::unique_ptr<CallRecord> record = Begin(fiber, method, facts.deadline);
-  if (record == nullptr) return socket.Close(fiber, edge::WebSocketEnd::kNormal);
+  if (record == nullptr) {
+    socket.Write(fiber, StreamError(TooLate()));
+    return socket.Close(fiber, edge::WebSocketEnd::kNormal);
+  }
   StreamCall call(fiber.scheduler(), server_, json(), types.response, facts);
   call.Start(method.streaming, std::move(record));
   fiber::Event over;

@@ -379,6 +379,25 @@ TEST_F(GatewayTest, OverAWebSocketAClientGoesOnAsking) {
   EXPECT_EQ(Ask().status, 501);
 }
 
+TEST_F(GatewayTest, AWebSocketThatGetsNoTurnIsToldSo) {
+  events_ = 1000;
+  gateway::Gateway gateway(GatewayApi(), server_, pages_, 1);
+  request_.headers.Add("Connection", "Upgrade");
+  request_.headers.Add("Upgrade", "websocket");
+  request_.headers.Add("Sec-WebSocket-Key", "x");
+  request_.headers.Add("Grpc-Timeout", "5S");
+  request_.target = "/v3/watch";
+  edge::MemoryNetwork network;
+  const auto pair = network.Pair();
+  std::string heard(1000, ' ');
+  InFiber([&](Fiber& fiber) {
+    const HttpResponse other = gateway.Handle(fiber, {"POST", "/v3/watch", {}, "{}"});
+    gateway.Handle(fiber, request_).take_over(fiber, *pair.second);
+    heard.resize(pair.first->Read(fiber, absl::MakeSpan(heard)).value_or(0));
+  });
+  EXPECT_NE(heard.find(R"("grpc_code":4,)"), heard.npos) << heard;
+}
+
 // What is behind a frame of which only a part went out is no frame.
 TEST_F(GatewayTest, AWebSocketEndsWithTheFirstMessageThatNobodyTakes) {
   events_ = 1000;
