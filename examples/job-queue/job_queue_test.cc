@@ -41,11 +41,14 @@ void Workers(lockstep::Scenario& run) {
   });
   run.AddHttpHost("hooks:80", [&, calls = 0](const lockstep::edge::HttpRequest& request) mutable {
     if (++calls % 4 == 0 && !run.is_healed()) return 503;
+    if (!completed.contains(request.body)) run.Fail("never completed: " + request.body);
     reported.insert(request.body);
     return 200;
   });
   run.Eventually([&] {
-    return reported == completed ? absl::OkStatus() : absl::InternalError("the reports differ");
+    for (const std::string& body : completed)
+      if (!reported.contains(body)) return absl::InternalError("never reported: " + body);
+    return absl::OkStatus();
   });
 }
 
