@@ -14,6 +14,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/edge/http/http_client.h"
 #include "framework/node/admin_service.h"
+#include "sim/cluster/exemptions.h"
 #include "sim/scenario/scenario_workload.h"
 #include "workloads/simulator/troubled_receivers.h"
 
@@ -156,6 +157,13 @@ class QueueModel final {
            delivered_.emplace(request.body, key).first->second == key;
   }
   bool has_delivered_all() const { return delivered_.size() == due_.size(); }
+  absl::Status CheckDelivered() const {
+    for (const std::string& body : due_) {
+      if (!delivered_.contains(body))
+        return absl::InternalError("a timer or a message is lost: '" + body + "'");
+    }
+    return absl::OkStatus();
+  }
 
  private:
   struct OpenJob final {
@@ -165,9 +173,10 @@ class QueueModel final {
 
   absl::Status OnKeyedCall(uint64_t key) {
     const uint64_t before = std::exchange(keyed_calls_[key], keyed_bytes_);
-    marks::Sometimes(before != 0, {"exemption.idempotency_key_evicted"});
-    return Demand(before == 0 || (forgets_keys_ && keyed_bytes_ - before > kFewKeyedBytes / 2),
-                  "an idempotency key is forgotten too early");
+    const bool may_be_evicted = forgets_keys_ && keyed_bytes_ - before > kFewKeyedBytes / 2;
+    return Demand(
+        before == 0 || sim::Exempts(may_be_evicted, {"exemption.idempotency_key_evicted"}),
+        "an idempotency key is forgotten too early");
   }
 
   // Clocks may run a tenth too fast.
@@ -348,7 +357,7 @@ void SetUpQueue(const sim::World& world, TroubledReceivers& receivers, bool forg
     if (!model.OnDelivery(request)) run.Fail("the outbox has made up a message: " + request.body);
     return 200;
   });
-  run.Eventually([&] { return Demand(model.has_delivered_all(), "a timer or a message is lost"); });
+  run.Eventually([&] { return model.CheckDelivered(); });
   receivers.SetUp(run, [&] { return model.has_delivered_all(); });
 }
 

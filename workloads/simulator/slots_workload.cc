@@ -18,7 +18,9 @@
 #include "framework/base/status_macros.h"
 #include "framework/calls/call_format.h"
 #include "framework/service/service_format.h"
+#include "sim/cluster/exemptions.h"
 #include "sim/scenario/scenario_workload.h"
+#include "workloads/simulator/bank_subscriber.h"
 #include "workloads/simulator/slotted_bank.h"
 
 namespace lockstep::slotted {
@@ -28,7 +30,6 @@ constexpr uint64_t kAccountCount = 6;
 constexpr uint64_t kTokenCount = 3;
 constexpr marks::Mark kMarkAliasRefused{"slots.unique_index_refused"};
 constexpr marks::Mark kMarkIndexBuilding{"slots.index_being_built"};
-constexpr marks::Mark kMarkStreamRead{"slots.stream_read"};
 constexpr marks::Mark kMarkRestoredSum{"slots.restored_sum_checked"};
 
 std::string AccountName(uint64_t number) { return absl::StrCat("account-", number); }
@@ -77,8 +78,8 @@ class BankModel final {
       bool& is_indexed = books_[payment->from].is_indexed;
       is_indexed |= amount.ok();
       if (amount.ok()) return Unless(*amount == -payment->amount, "an index lacks a row");
-      marks::Reach({"exemption.index_not_built"});
-      return Unless(absl::IsFailedPrecondition(amount.status()) && !is_indexed,
+      return Unless(absl::IsFailedPrecondition(amount.status()) &&
+                        sim::Exempts(!is_indexed, {"exemption.index_not_built"}),
                     "an index that was built is refused");
     }
     const auto name = kAliasNumbers.Parse(request);
@@ -195,26 +196,6 @@ class BankModel final {
   std::optional<Payment> last_payment_;
 };
 
-void ReadStream(Scenario& run, BankModel& model, Turn& turn, const std::string& name) {
-  const absl::StatusOr<Account> account = turn.Send(kAccount(name));
-  if (!account.ok() || account->entries == 0) return;
-  uint64_t cursor = account->entries - 1 - turn.Below(std::min<uint64_t>(account->entries, 12));
-  Client client(turn.environment(), {.endpoints = {absl::StrCat("n", 1 + turn.Below(3), ":2379")},
-                                     .timeout = Milliseconds(500),
-                                     .token = "0"});
-  const auto take = [&](const Entry& entry) {
-    if (entry.cursor != ++cursor || !model.OnEntry(name, entry))
-      run.Fail("a stream has skipped, repeated or changed a message: " + name);
-    marks::Reach(kMarkStreamRead);
-    return cursor < account->entries;
-  };
-  const absl::Status ended = client.Subscribe(turn.fiber(), kEntriesAfter, {name, cursor}, take);
-  marks::Sometimes(!ended.ok(), {"exemption.stream_interrupted"});
-  if (ended.ok() ? cursor < account->entries
-                 : absl::IsInvalidArgument(ended) || absl::IsInternal(ended))
-    run.Fail("a stream has ended early: " + ended.ToString());
-}
-
 Operation DrawOperation(const BankModel& model, Turn& turn, const std::string& name) {
   const Payment payment{name, AccountName(turn.Below(kAccountCount)), turn.id(),
                         1 + static_cast<int64_t>(turn.Below(100))};
@@ -231,12 +212,17 @@ Operation DrawOperation(const BankModel& model, Turn& turn, const std::string& n
                  absl::StrCat("user-", turn.Below(3))});
 }
 
-void SetUpBank(Scenario& run) {
+void SetUpBank(sim::World& world, Scenario& run) {
   auto& model = run.Make<BankModel>();
   run.AddAction([&](Turn& turn) {
     const std::string name = AccountName(turn.Below(kAccountCount));
     turn.UseToken(absl::StrCat(turn.Below(2) * turn.Below(kTokenCount)));
-    if (turn.Below(20) == 0) return ReadStream(run, model, turn, name);
+    if (turn.Below(20) == 0) {
+      const absl::Status followed = FollowAccount(
+          world, turn, name, [&](const Entry& entry) { return model.OnEntry(name, entry); });
+      if (!followed.ok()) run.Fail(std::string(OfAccount(name, followed).message()));
+      return;
+    }
     // The later ones wait for the first.
     for (uint64_t left = turn.Below(25) == 0 ? 3 : 0; left > 0; --left)
       turn.Send(kPayOut({name, name, turn.id(), static_cast<int64_t>(left)})).IgnoreError();
@@ -328,7 +314,7 @@ std::unique_ptr<sim::Workload> MakeSlotsWorkload(sim::World& world) {
       .dead_after = Seconds(4)};
   sim::ScenarioPlan plan{std::make_shared<slotted::RestorableBank>(2, slots, is_restored),
                          nullptr,
-                         {slotted::SetUpBank}};
+                         {std::bind_front(slotted::SetUpBank, std::ref(world))}};
   if (world.rates().upgrades > 0 && slots.count > 0 &&
       world.draws().Chance("shape.two_releases", 0, sim::kMillion / 2)) {
     // Shorter than many restarts, so that they make slots move.

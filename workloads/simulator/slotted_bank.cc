@@ -6,6 +6,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
+#include "workloads/services/notebook.h"
 
 namespace lockstep::slotted {
 namespace {
@@ -119,7 +120,7 @@ void Beat(Transaction& tx, const std::string& name) {
   if (Count(tx, name, &Account::beats) == kBeats) kBeat.Cancel(tx, name);
 }
 
-std::vector<Entry> EntriesAfter(View& view, const Place& place) {
+std::vector<Entry> EntriesAfter(View& view, const Place& place, Duration wait) {
   std::vector<Entry> found;
   const auto read = [&](auto table, auto convert) {
     auto range = table.Prefix(place.account);
@@ -129,8 +130,16 @@ std::vector<Entry> EntriesAfter(View& view, const Place& place) {
       found.emplace_back(convert(value)).cursor = std::get<1>(key);
   };
   view.version() < 2 ? read(kOldEntries, Convert) : read(kEntries, std::identity());
-  if (found.empty()) view.WaitFor(place.account, Milliseconds(300));
+  if (found.empty()) view.WaitFor(place.account, wait);
   return found;
+}
+
+std::vector<services::Note> EntriesAsNotes(View& view, const services::Note& place) {
+  std::vector<services::Note> notes;
+  for (const Entry& entry : EntriesAfter(view, {place.book(), place.cursor()}, Seconds(60)))
+    notes.push_back(
+        services::MakeNote("", entry.cursor, absl::StrCat(entry.id, " ", entry.amount)));
+  return notes;
 }
 
 absl::StatusOr<std::string> Identify(View& view, const Caller& caller) {
@@ -176,7 +185,10 @@ SlottedBank::SlottedBank(uint32_t version, Slots slots) : Service("slotted-bank"
       numbers.push_back(std::get<1>(row.key));
     return numbers;
   });
-  Handle(kEntriesAfter, EntriesAfter);
+  Handle(kEntriesAfter, [](View& view, const Place& place) {
+    return EntriesAfter(view, place, Milliseconds(300));
+  });
+  Handle(services::kFollow, EntriesAsNotes);
   if (version < 2) return;
   Handle(Conversion{kOldEntries, kEntries}, Convert, Since{2});
   Declare(kEntriesById, Since{2});

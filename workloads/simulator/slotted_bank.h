@@ -67,6 +67,7 @@ inline constexpr Query<std::string, Account> kAccount{"account", Itself};
 inline constexpr Query<std::string, std::vector<uint64_t>> kAliasNumbers{"aliases", Itself};
 // From version 2 on: the amount of the payer's entry, by an index; 0 if there is none.
 inline constexpr Query<Payment, int64_t> kIndexedAmount{"indexed-amount", PayerOf};
+// The rpc services::kFollow streams them too, as notes with the text "ID AMOUNT".
 inline constexpr ServerStream<Place, Entry> kEntriesAfter{"entries", AccountOf<Place>};
 
 inline constexpr char kAdminToken[] = "admin-token";

@@ -6,7 +6,6 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "framework/base/marks.h"
 #include "framework/edge/http/http_types.h"
 
 namespace lockstep::cli {
@@ -21,6 +20,11 @@ constexpr uint64_t kNoticeBatchesMax = 10;
 constexpr uint64_t kSilentFailuresMax = 3;
 
 bool IsForSilentReceiver(uint64_t notice) { return notice % kNoticesPerBatch < kThrottledNotice; }
+
+absl::Status FailureOf(uint64_t notice, const char* problem) {
+  return absl::InternalError(absl::StrCat(problem, ": notice ", notice, " of the batch '",
+                                          notice / kNoticesPerBatch, "'"));
+}
 
 }  // namespace
 
@@ -39,7 +43,8 @@ absl::Status TroubledReceivers::Deliver(Delivery& delivery, uint64_t notice) {
   absl::Status status = delivery.Post(absl::StrCat("http://troubled/", path), absl::StrCat(notice));
   // Only the sender knows whether a 429 has arrived. One leadership has one monotonic clock.
   const std::pair attempt(notice, delivery.fencing_token);
-  if (const auto asked = not_before_.extract(attempt)) was_early_ |= began < asked.mapped();
+  if (const auto asked = not_before_.extract(attempt); asked && began < asked.mapped())
+    verdict_ = FailureOf(notice, "a message is repeated within its Retry-After");
   if (absl::StrContains(status.message(), "HTTP 429"))
     not_before_[attempt] = delivery.fiber.now() + Seconds(1);
   if (IsForSilentReceiver(notice) && delivery.failures >= kSilentFailuresMax)
@@ -79,17 +84,13 @@ void TroubledReceivers::SetUp(Scenario& run, std::function<bool()> are_others_de
       sent_.insert(*batch * kNoticesPerBatch + i);
     return absl::OkStatus();
   });
-  run.Always([this, &run] {
-    marks::Sometimes(was_early_, {"exemption.retry_after_in_drill"});
-    // A recovery drill comes after the healing, and may repeat a fencing token on another clock.
-    return was_early_ && !run.is_healed()
-               ? absl::InternalError("a message is repeated within its Retry-After")
-               : absl::OkStatus();
-  });
+  run.Always([this] { return verdict_; });
   run.Eventually([this] {
-    return std::ranges::includes(delivered_, sent_)
-               ? absl::OkStatus()
-               : absl::InternalError("a troubled receiver holds up messages");
+    for (const uint64_t notice : sent_) {
+      if (!delivered_.contains(notice))
+        return FailureOf(notice, "a troubled receiver holds up messages");
+    }
+    return absl::OkStatus();
   });
 }
 

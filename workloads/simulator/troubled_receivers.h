@@ -38,7 +38,7 @@ class TroubledReceivers final {
   std::set<uint64_t> delivered_;  // as the handler saw it
   std::set<uint64_t> throttled_;
   std::map<std::pair<uint64_t, uint64_t>, MonoTime> not_before_;  // by notice and fencing token
-  bool was_early_ = false;
+  absl::Status verdict_;
 };
 
 }  // namespace lockstep::cli
