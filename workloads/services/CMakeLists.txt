@@ -6,12 +6,15 @@ lockstep_library(service_formats_sim
   SOURCES codec_steps.cc json_steps.cc
   DEPS lockstep_calls lockstep_gateway lockstep_service lockstep_sim simulated_samples_schema
   LIBS Boost::json)
+lockstep_library(service_parts_sim
+  SOURCES gateway_steps.cc test_kit_steps.cc wait_steps.cc
+  DEPS lockstep_gateway lockstep_service lockstep_sim_scenario simulated_samples_schema)
 lockstep_library(service_model_sim
   SOURCES group_model.cc plan.cc planned_service.cc tables_model.cc
   DEPS lockstep_service lockstep_sim)
 lockstep_library(service_machine_sim
   SOURCES lone_machine.cc machine_steps.cc mistake_steps.cc runs.cc schema_steps.cc slot_steps.cc state_check.cc
-  DEPS lockstep_service_formats_sim lockstep_service_model_sim lockstep_sim_cluster lockstep_store)
+  DEPS lockstep_service_formats_sim lockstep_service_model_sim lockstep_service_parts_sim lockstep_sim_cluster lockstep_store)
 lockstep_library(service_api_sim
   SOURCES api_calls.cc api_cluster.cc api_operator.cc api_outages.cc api_run.cc duties_run.cc notebook.cc plain_run.cc transports.cc
   DEPS lockstep_client lockstep_diagnostics lockstep_service lockstep_sim_scenario lockstep_store simulated_samples_schema

@@ -8,6 +8,7 @@
 #include "framework/calls/routes.h"
 #include "framework/edge/group_protocol.h"
 #include "framework/fiber/parallel.h"
+#include "framework/node/admin_service.h"
 #include "framework/service/proto_schema.h"
 #include "framework/service/service_format.h"
 
@@ -188,6 +189,34 @@ absl::Status ApiCalls::FollowBook(Fiber& fiber) {
   return Compare(call, reply, {expected.notes, absl::UnauthenticatedError("")});
 }
 
+absl::Status ApiCalls::StallSubscriber(Fiber& fiber) {
+  const NoteCall call{kFollow.name, MakeNote("stalled", 0, "exempt")};
+  for (int left = 8; left > 0; --left)
+    RETURN_IF_ERROR(Check(fiber, Routed({kAppend.name, call.note})));
+  edge::Metadata metadata;
+  metadata.Add("authorization", "Bearer ann");
+  edge::GrpcChannel channel(fiber.scheduler(), cluster_.environment().network,
+                            cluster_.AnyAddress(),
+                            {.limits = {.stream_window_bytes = dice_.Pick({16, 48})}});
+  ASSIGN_OR_RETURN(const auto stream, channel.OpenStream(fiber, "/" + std::string(call.method),
+                                                         {kNoDeadline, &metadata}));
+  stream->Write(fiber, call.note.SerializeAsString());
+  stream->EndWrites();
+  // The member looks for progress every 30 s.
+  const bool is_dropped = dice_.OneIn(2);
+  fiber.SleepFor(Seconds(is_dropped ? 61 : 29));
+  Reply reply;
+  for (std::string bytes; stream->Read(fiber, &bytes);)
+    reply.notes.push_back(Codec<Note>::Decode(bytes).value());
+  reply.status = {static_cast<absl::StatusCode>(stream->status().code), stream->status().message};
+  Reply expected = Expect(call);
+  if (is_dropped) {
+    expected.notes.resize(reply.notes.size());
+    expected.status = absl::ResourceExhaustedError("resume with the last cursor");
+  }
+  return Compare(call, reply, expected);
+}
+
 absl::Status ApiCalls::SendMalformed(Fiber& fiber) {
   const std::string address = cluster_.AnyAddress();
   const std::string method = dice_.From(cluster_.registered);
@@ -327,6 +356,13 @@ absl::Status ApiCalls::ExceedRate(Fiber& fiber) {
       Require(served >= limits_.user_rate &&
                   served <= (fiber.now() - start + Seconds(1)) * limits_.user_rate / Seconds(1) + 1,
               absl::StrCat("wrong rate limit: ", served, " calls were served")));
+  // No limit locks out monitors or the operator.
+  const char* const method =
+      dice_.Pick<const char*>({"/grpc.health.v1.Health/Check", replica::kStatusMethod,
+                               replica::kMemberListMethod, replica::kInspectMethod});
+  for (int left = 3; left > 0; --left)
+    RETURN_IF_ERROR(
+        ResponseOf(channel.Call(fiber, method, "", {start + kApiTimeout, &metadata})).status());
   return Check(fiber, call);
 }
 

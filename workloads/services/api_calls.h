@@ -35,6 +35,7 @@ class ApiCalls final {
   absl::Status RepeatCommand(Fiber& fiber);
   absl::Status WaitForNote(Fiber& fiber);
   absl::Status FollowBook(Fiber& fiber);
+  absl::Status StallSubscriber(Fiber& fiber);
   absl::Status SendMalformed(Fiber& fiber);
   absl::Status SendInvalidCall(Fiber& fiber);
   absl::Status SendFromPage(Fiber& fiber);

@@ -65,6 +65,7 @@ ApiCluster::Member::Member(sim::Stage& stage, uint64_t id, const Service& servic
   options.tick = Milliseconds(100);
   options.raft.heartbeat_ticks = 1;
   options.raft.election_ticks = 10;
+  options.client_port.stream_queued_bytes_max = 16;
   options.log.segment_bytes = 64 << 10;
   options.open_store = sim::OpenSimulatedRocks(host);
   options.store_reader = sim::ReadSimulatedRocks(host);

@@ -9,6 +9,7 @@
 #include "framework/fiber/parallel.h"
 #include "framework/node/admin_service.h"
 #include "framework/node/peers/node_methods.h"
+#include "framework/placement/messages.h"
 #include "framework/service/channels.h"
 #include "framework/service/service_format.h"
 
@@ -165,6 +166,48 @@ absl::Status ApiOperator::ListRows(Fiber& fiber) {
   return dice_.OneIn(2) ? AwaitMetric(fiber, "notes", notes) : absl::OkStatus();
 }
 
+// A client that gets wrong routes is only slower, so no call shows them.
+absl::Status ApiOperator::AskRoutes(Fiber& fiber) {
+  // Members publish their URLs in the background, and slots may move.
+  return ApiCluster::Await(fiber, [&]() -> absl::Status {
+    service::Routes expected;
+    for (const ApiCluster::Member& member : cluster_.members)
+      expected.members.push_back({member.host.id().value(), member.options.client_urls});
+    ASSIGN_OR_RETURN(const auto slots, List(fiber, {Subject::kSlots}));
+    for (const std::string& item : slots) {
+      const std::string name = boost::json::parse(item).at("preferred_leader").as_string().c_str();
+      expected.leaders.push_back(std::stoull(name.substr(name.size() - 1)));
+    }
+    ASSIGN_OR_RETURN(const std::string routes,
+                     cluster_.Call(fiber, cluster_.AnyAddress(), service::kRoutesMethod, ""));
+    return cluster_.Same("routes", absl::CHexEscape(routes),
+                         absl::CHexEscape(service::Encoded(expected)));
+  });
+}
+
+absl::Status ApiOperator::LabelMember(Fiber& fiber) {
+  // Among several members, a zone would make slots move.
+  if (cluster_.settings.slots.count == 0 || cluster_.size > 1) return MakeMistake(fiber);
+  const auto ask = [&](const placement::OperatorRequest& request) {
+    cluster_.Pace(fiber);
+    return cluster_.Call(fiber, cluster_.AnyAddress(), replica::kPlaceMethod,
+                         service::Encoded(request));
+  };
+  const placement::LabelRequest label{"n1", dice_.Pick({"east", "west"})};
+  RETURN_IF_ERROR(ApiCluster::Await(fiber, [&] { return ask({.label = label}).status(); }));
+  RETURN_IF_ERROR(Require(!ask({.label = {{"nobody", "north"}}}).ok(), "a stranger gets a zone"));
+  RETURN_IF_ERROR(cluster_.HasCode("answer to two requests in one",
+                                   ask({placement::MoveRequest{1, "n1", "n1"}, label}).status(),
+                                   absl::StatusCode::kInvalidArgument));
+  return ApiCluster::Await(fiber, [&]() -> absl::Status {
+    ASSIGN_OR_RETURN(const std::string bytes, ask({}));
+    const auto view = service::Decoded<placement::Explanation>(bytes);
+    RETURN_IF_ERROR(cluster_.Same("replication factor", view.replication_factor,
+                                  cluster_.settings.slots.replicas));
+    return cluster_.Same("zone", view.nodes.empty() ? "" : view.nodes[0].zone, *label.zone);
+  });
+}
+
 absl::Status ApiOperator::Resolve(Fiber& fiber, const service::Resolution& resolution) {
   return cluster_
       .Call(fiber, cluster_.AnyAddress(), replica::kResolveMessageMethod,
@@ -232,8 +275,10 @@ absl::Status ApiOperator::Upgrade(Fiber& fiber) {
     return agreed;
   }));
   RETURN_IF_ERROR(calls_.Check(fiber, calls_.Routed(append)));
-  if (stops && cluster_.version == 2)
+  if (stops && cluster_.version == 2) {
     RETURN_IF_ERROR(cluster_.AwaitDoctor(fiber, "migration_failing", true));
+    RETURN_IF_ERROR(AwaitMetric(fiber, "lockstep_service_running_migrations", 1));
+  }
   RETURN_IF_ERROR(calls_.Check(
       fiber, calls_.Routed({kStrike.name, MakeNote(book, calls_.books().at(book).head - 1)})));
   if (cluster_.version == 1) return absl::OkStatus();
@@ -266,6 +311,8 @@ absl::Status ApiOperator::ResolveFailed(Fiber& fiber, size_t count) {
           ? cluster_.AwaitDoctor(fiber, attempts_max > 0 ? "dead_letters" : "outbox_stuck", true)
           : AwaitMetric(fiber, R"(lockstep_service_outbox_messages{outbox="post",state=")" + state,
                         count));
+  RETURN_IF_ERROR(
+      cluster_.AwaitDoctor(fiber, attempts_max > 0 ? "outbox_stuck" : "dead_letters", false));
   for (const std::string& item : items) {
     const boost::json::value json = boost::json::parse(item);
     Mail& mail = mail_.at(json.at("message").to_number<uint64_t>());
@@ -323,6 +370,11 @@ absl::Status ApiOperator::SendMail(Fiber& fiber) {
     return CheckRows(fiber, {Subject::kRows, "answers"}, answers);
   }));
   RETURN_IF_ERROR(CheckRows(fiber, {Subject::kMessages}, {}));
+  // An alert needs these series before the first failure, and after the last.
+  if (dice_.OneIn(4)) {
+    RETURN_IF_ERROR(AwaitMetric(fiber, "lockstep_service_outbox_messages", 0));
+    RETURN_IF_ERROR(AwaitMetric(fiber, "lockstep_service_failing_timers", has_broken_timer_));
+  }
   return ApiCluster::Await(fiber, [&] { return CheckLettersDeleted(fiber); });
 }
 

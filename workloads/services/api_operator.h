@@ -19,6 +19,8 @@ class ApiOperator final {
 
   // The steps.
   absl::Status ListRows(Fiber& fiber);
+  absl::Status AskRoutes(Fiber& fiber);
+  absl::Status LabelMember(Fiber& fiber);
   absl::Status MakeMistake(Fiber& fiber);
   absl::Status BreakTimer(Fiber& fiber);
   absl::Status Upgrade(Fiber& fiber);

@@ -13,7 +13,7 @@ class ApiRun final {
     for (ApiCluster::Member& member : cluster_.members) member.Start(cluster_.stage);
     cluster_.stage.Boot(cluster_.desk,
                         [this](Fiber& fiber, runtime::Environment&) { return Direct(fiber); });
-    cluster_.stage.Await(Seconds(200), "a step hangs", [this] { return !cluster_.desk.running(); });
+    cluster_.stage.Await(Seconds(300), "a step hangs", [this] { return !cluster_.desk.running(); });
   }
 
  private:
@@ -31,7 +31,8 @@ class ApiRun final {
       if (TakesTurn()) RETURN_IF_ERROR(Step(fiber));
     }
     if (!TakesTurn()) return absl::OkStatus();
-    if (cluster_.size == 1) return admin_.MisuseTable(fiber);
+    if (cluster_.size == 1)
+      return cluster_.dice.OneIn(3) ? calls_.StallSubscriber(fiber) : admin_.MisuseTable(fiber);
     const Slots& slots = cluster_.settings.slots;
     return slots.count == 2 && slots.replicas == 1 ? RestoreMixedBackups(fiber, cluster_, admin_)
                                                    : IsolateMember(fiber, cluster_, calls_, admin_);
@@ -48,9 +49,10 @@ class ApiRun final {
       return dice.OneIn(4) ? calls_.RepeatCommand(fiber) : calls_.CallAnyRpc(fiber);
     if (dice.OneIn(4)) {
       return (admin_.*
-              dice.Pick({&ApiOperator::ListRows, &ApiOperator::MakeMistake,
-                         &ApiOperator::MakeMistake, &ApiOperator::BreakTimer, &ApiOperator::Upgrade,
-                         &ApiOperator::SendMail, &ApiOperator::SendMail}))(fiber);
+              dice.Pick({&ApiOperator::ListRows, &ApiOperator::AskRoutes, &ApiOperator::LabelMember,
+                         &ApiOperator::MakeMistake, &ApiOperator::MakeMistake,
+                         &ApiOperator::BreakTimer, &ApiOperator::Upgrade, &ApiOperator::SendMail,
+                         &ApiOperator::SendMail}))(fiber);
     }
     return (
         calls_.*

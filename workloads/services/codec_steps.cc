@@ -32,6 +32,18 @@ struct SampleRecord final {
   bool operator==(const SampleRecord&) const = default;
 };
 
+struct SampleCustom final {};
+
+}  // namespace lockstep::services
+
+template <>
+struct lockstep::Codec<lockstep::services::SampleCustom> {
+  static constexpr std::string_view kStoredName = "OldName";
+  static std::optional<services::SampleCustom> Decode(std::string_view /*bytes*/) { return {}; }
+};
+
+namespace lockstep::services {
+
 namespace {
 
 // A value and its JSON.
@@ -101,7 +113,7 @@ bool EditPlain(Dice& dice, TypeGraph& graph) {
   const FieldLabel label =
       dice.Pick({FieldLabel::kSingular, FieldLabel::kRepeated, FieldLabel::kRequired});
   const bool is_careful = dice.OneIn(2);
-  switch (dice.Below(9)) {
+  switch (dice.Below(10)) {
     case 0:
       field.label = label;
       return label == FieldLabel::kRepeated || label == old.label;
@@ -135,6 +147,12 @@ bool EditPlain(Dice& dice, TypeGraph& graph) {
       color.name = "samples.Renamed";
       for (TypeGraph::Field& value : color.fields) value.name += "2";
       return true;
+    case 8:
+      // Its neighbour takes its number, and reserves its own.
+      field.name = std::exchange(plain.fields[at + 1].name, "");
+      plain.fields[at + 1].label = FieldLabel::kReserved;
+      plain.fields.push_back({30, old.name, old.node, old.label});
+      return false;
     default:
       color.fields.push_back({2, std::exchange(color.fields[1].name, "PINK")});
       return false;
@@ -158,6 +176,26 @@ constexpr ScalarKind kScalarKinds[] = {
     {"uint32_t", 'u', 32},    {"uint64_t", 'u', 64},   {"float32_t", 'f', 32},
     {"float64_t", 'f', 64}};
 
+// Stored schemas have these names, so they must never change.
+struct StoredKind final {
+  internal::TypeInfo (*describe)();
+  const char* name;
+  bool is_checked = false;  // a write tries to decode it
+};
+constexpr StoredKind kStoredKinds[] = {
+    {internal::MakeTypeInfo<int16_t>, "int16_t "},
+    {internal::MakeTypeInfo<uint32_t>, "uint32_t "},
+    {internal::MakeTypeInfo<Real>, "float64_t "},
+    {internal::MakeTypeInfo<Level>, "C++ enum "},
+    {internal::MakeTypeInfo<std::string>, "std::string "},
+    {internal::MakeTypeInfo<SortKey>, "tuple of 5 "},
+    {internal::MakeTypeInfo<std::vector<int64_t>>, "std::vector ", true},
+    {internal::MakeTypeInfo<std::optional<std::string>>, "std::optional ", true},
+    {internal::MakeTypeInfo<SampleRecord>, "C++ struct lockstep::services::SampleRecord", true},
+    {internal::MakeTypeInfo<SampleCustom>, "custom OldName", true},
+    {internal::MakeTypeInfo<samples::Plain>, "message samples.Plain", true},
+    {internal::MakeTypeInfo<Capnp<SampleTree>>, "struct tree.capnp:SampleTree", true}};
+
 class CodecSteps final : public Steps {
  public:
   using Steps::Steps;
@@ -167,7 +205,7 @@ class CodecSteps final : public Steps {
                                &CodecSteps::EncodeRecord, &CodecSteps::EncodeTree,
                                &CodecSteps::EncodeCall, &CodecSteps::FindKey,
                                &CodecSteps::ChangeMessage, &CodecSteps::ChangeMessage,
-                               &CodecSteps::ChangeScalar}))();
+                               &CodecSteps::ChangeScalar, &CodecSteps::NameType}))();
   }
 
  private:
@@ -319,6 +357,16 @@ class CodecSteps final : public Steps {
     edited.nodes[0].fields[0].node = edited.nodes.size();
     return Require((!read || read->Encode() == damaged) && !TypeGraph::Decode(edited.Encode()),
                    "a corrupt type decodes");
+  }
+
+  absl::Status NameType() {
+    const StoredKind& kind = dice_.From(kStoredKinds);
+    const internal::TypeInfo type = kind.describe();
+    const TypeGraph graph = TypeGraph::Of({&type, &type});
+    const TypeGraph::Node& node = graph.nodes[graph.nodes[0].fields[0].node];
+    RETURN_IF_ERROR(Same("stored name of a type", node.kind + " " + node.name, kind.name));
+    return Same("check of " + node.kind, type.decodes != nullptr && !type.decodes("\xff"),
+                kind.is_checked);
   }
 
   absl::Status ChangeScalar() {

@@ -1,13 +1,17 @@
 // DirectDuties of runs.h.
+#include <array>
 #include <map>
+#include <span>
 
 #include "framework/calls/call_format.h"
 #include "framework/fiber/sync.h"
 #include "framework/machine/history.h"
 #include "framework/service/backlog.h"
+#include "framework/service/post_gate.h"
 #include "framework/service/service_format.h"
 #include "framework/service/typed_machine.h"
 #include "framework/store/memory_store.h"
+#include "sim/cluster/exemptions.h"
 #include "sim/scenario/stage.h"
 #include "workloads/services/runs.h"
 #include "workloads/services/steps.h"
@@ -115,7 +119,7 @@ class LoneLeader final : public machine::LeaderContext, private machine::ApplyCo
   std::optional<fiber::Scope> duties_;
 };
 
-// A job is a row and a timer, which then sends a message.
+// A job is a row and a timer, which then sends a message. Some services have only one of these two.
 class Duties final : private Judge {
  public:
   Duties(sim::Stage& stage, runtime::Environment& environment)
@@ -128,11 +132,12 @@ class Duties final : private Judge {
     const Table<uint64_t, Empty> table{"jobs"};
     service_.Handle(kAddJob, [=, this](Transaction& tx, uint64_t id) {
       table.Put(tx, id);
-      timer.Set(tx, id, {.after = jobs_.at(id).delay, .counts_downtime = id % 3 == 0});
+      has_timer_ ? timer.Set(tx, id, {.after = jobs_.at(id).delay, .counts_downtime = id % 3 == 0})
+                 : Fire(tx, id);
       return Empty();
     });
-    service_.Handle(timer, [this](Transaction& tx, uint64_t id) { Fire(tx, id); });
-    for (const Outbox<uint64_t>& outbox : kBoxes)
+    if (has_timer_) service_.Handle(timer, [this](Transaction& tx, uint64_t id) { Fire(tx, id); });
+    for (const Outbox<uint64_t>& outbox : std::span(kBoxes, has_outbox_ ? 2 : 0))
       service_.Handle(outbox,
                       [this](Delivery& delivery, uint64_t id) { return Deliver(delivery, id); });
     service_.Handle(
@@ -167,6 +172,12 @@ class Duties final : private Judge {
     bool is_delivered = false;
   };
 
+  // A host, a URL or a message.
+  struct Receiver final {
+    std::shared_ptr<int> running = std::make_shared<int>();  // each handler holds a copy
+    MonoTime paused_until;
+  };
+
   void Step(Fiber& fiber) {
     fiber.SleepFor(Milliseconds(dice_.Pick({0, 0, 0, 3, 200, 2000})));
     if (dice_.OneIn(10)) return leader_.Elect();
@@ -185,13 +196,14 @@ class Duties final : private Judge {
   void AddJob(Fiber& fiber) {
     Job& job = jobs_[jobs_.size()];
     job = {fiber.now(),
-           Milliseconds(dice_.Pick({0, 0, 50, 700, 5000, 200'000})),
+           Milliseconds(has_timer_ ? dice_.Pick({0, 0, 50, 700, 5000, 200'000}) : 0),
            leader_.term(),
            leader_.faults,
            0,
            {}};
     job.failures = dice_.Pick<uint64_t>({0, 0, 0, 0, 1, 2, 12});
-    job.takes = Milliseconds(dice_.OneIn(20) ? 61'000 : dice_.Pick({0, 10, 700}));
+    job.takes =
+        Milliseconds(dice_.OneIn(20) ? 61'000 : dice_.Pick({0, 10, 700, urls_ > 0 ? 20'000 : 0}));
     leader_.Apply(fiber, kAddJob(jobs_.size() - 1).bytes);
   }
 
@@ -203,11 +215,15 @@ class Duties final : private Judge {
     // A new leader loses the time since the last tick, and so may one whose tick had no answer.
     const Duration excused =
         (elections + faults) * std::clamp(job.delay / 16, Milliseconds(250), Seconds(10));
-    if (late > Milliseconds(100)) stage_.Count({"exemption.timer_late_after_fault"});
-    if (late < Duration(0) || late > Milliseconds(100) + excused || !job.key.empty())
-      stage_.Fail(
-          absl::StrCat("a timer fires at the wrong time: ", late / Milliseconds(1), " ms late"));
-    job.key = absl::StrCat(has_history_ ? "00000000000000ab-" : "", kBoxes[id % 2].Send(tx, id));
+    const bool is_in_time =
+        late <= Milliseconds(100) ||
+        sim::Exempts(late <= Milliseconds(100) + excused, {"exemption.timer_late_after_fault"});
+    if (late < Duration(0) || !is_in_time || !job.key.empty())
+      stage_.Fail(absl::StrCat("a timer fires at the wrong time: job ", id, " is ",
+                               late / Milliseconds(1), " ms late"));
+    job.key = absl::StrCat(has_history_ ? "00000000000000ab-" : "",
+                           has_outbox_ ? kBoxes[id % 2].Send(tx, id) : 0);
+    job.is_delivered = !has_outbox_;
   }
 
   absl::Status Deliver(Delivery& delivery, uint64_t id) {
@@ -215,21 +231,52 @@ class Duties final : private Judge {
     const std::pair attempt(delivery.fencing_token, delivery.failures);
     if (delivery.key != job.key || attempt.first != leader_.term())
       stage_.Fail("wrong key or token of a delivery");
+    // Every other message of an outbox has a signed URL, which differs in each attempt.
+    const std::string url = id % 4 < 2 || urls_ == 0
+                                ? absl::StrCat("url ", id / 4 % std::max<uint64_t>(urls_, 1))
+                                : absl::StrCat("signed url ", id, "/", delivery.failures);
+    const std::string message = absl::StrCat("job ", id);
+    if (urls_ > 0) delivery.gate->Enter(delivery.fiber, "host", url);
+    const std::array places = {Occupy(id, url, deliveries_max_),
+                               Occupy(id, "host", 4 * deliveries_max_), Occupy(id, message, 1)};
     if (job.attempt == attempt) stage_.Fail("one leader has repeated an attempt");
     job.attempt = attempt;
-    const std::shared_ptr<int> running = running_[id % 2];
-    if (running.use_count() - 1 > static_cast<int64_t>(deliveries_max_))
-      stage_.Fail("too many deliveries at a time");
     const Duration takes = delivery.failures == 0 ? job.takes : Duration(1);
     delivery.fiber.SleepFor(takes);
     if (takes > Seconds(60)) stage_.Fail("a handler that hangs is not unwound");
     job.is_delivered |= delivery.failures >= job.failures;
-    return Require(job.is_delivered, "the receiver is down");
+    if (urls_ == 0) return Require(job.is_delivered, "the receiver is down");
+    // A second request must not unwind the handler, and the longest Retry-After counts.
+    const Duration pause = Milliseconds(dice_.Pick({0, 300, 3000}));
+    delivery.gate->NoteRetryAfter(url, pause);
+    delivery.gate->Enter(delivery.fiber, "host", "another url");
+    delivery.gate->NoteRetryAfter("another url", pause / 2);
+    if (job.is_delivered) return absl::OkStatus();
+    for (const std::string& name : {url, message}) {
+      MonoTime& until = ReceiverOf(id, name).paused_until;
+      until = std::max(until, delivery.fiber.now() + pause);
+    }
+    return absl::UnavailableError("the receiver is busy");
+  }
+
+  // Each leader and each outbox has its own limits.
+  Receiver& ReceiverOf(uint64_t id, const std::string& name) {
+    return receivers_[{leader_.term(), id % 2, name}];
+  }
+
+  std::shared_ptr<int> Occupy(uint64_t id, const std::string& name, uint64_t places) {
+    const Receiver& receiver = ReceiverOf(id, name);
+    if (std::cmp_greater(receiver.running.use_count(), places))
+      stage_.Fail("too many deliveries at a time: " + name);
+    if (clock_.Monotonic() < receiver.paused_until)
+      stage_.Fail("a delivery ignores a Retry-After: " + name);
+    return receiver.running;
   }
 
   absl::Status CheckRest(Fiber& fiber) {
     for (const auto& [id, job] : jobs_)
-      RETURN_IF_ERROR(Require(job.is_delivered, "a timer or a message is lost"));
+      RETURN_IF_ERROR(
+          Require(job.is_delivered, absl::StrCat("a timer or a message is lost: job ", id)));
     ASSIGN_OR_RETURN(const auto view, leader_.View());
     const service::Rows rows(fiber, *view);
     RETURN_IF_ERROR(Same("backlog at rest", service::Encoded(service::Backlog::Read(rows)), ""));
@@ -269,10 +316,12 @@ class Duties final : private Judge {
   Dice dice_{stage_.seed()};
   const size_t scan_limit_ = dice_.Pick<size_t>({(1 << 30) - 1, 1 << 30});
   const uint64_t deliveries_max_ = dice_.Between<uint64_t>(1, 3);
+  const bool has_timer_ = !dice_.OneIn(5);
+  const bool has_outbox_ = !has_timer_ || !dice_.OneIn(6);
   bool has_history_ = false;
   std::map<uint64_t, Job> jobs_;
-  // By outbox. Each running handler holds a copy.
-  const std::shared_ptr<int> running_[2] = {std::make_shared<int>(), std::make_shared<int>()};
+  const uint64_t urls_ = dice_.Pick<uint64_t>({0, 1, 3});  // 0: the handlers do not post
+  std::map<std::tuple<uint64_t, uint64_t, std::string>, Receiver> receivers_;
   Service service_{"duties", 2};
   LoneLeader leader_;
 };

@@ -260,6 +260,7 @@ class JsonSteps final : public Steps {
          {R"("mainColor":"GREEN")", false},
          {R"("main_color":"GREEN")", false},
          {R"("data":"a+/*")", false},
+         {R"("data":"Az09a")", false},
          {R"("small":")" + std::string(400, 'x') + "\"", false}});
     const auto place = dice_.Pick<std::string>(
         {field, R"("child":{)" + field + "}", R"("children":[{},{)" + field + "}]"});
@@ -268,6 +269,12 @@ class JsonSteps final : public Steps {
                             is_valid ? absl::StatusCode::kOk : absl::StatusCode::kInvalidArgument));
     RETURN_IF_ERROR(
         Require(plain.status().message().size() < 300, "an error repeats a long value"));
+    // Newer versions of protobuf have words of their own.
+    if (GOOGLE_PROTOBUF_VERSION < 4022000 && field.starts_with(R"("data")")) {
+      RETURN_IF_ERROR(
+          Same("place of bad base64", plain.status().message(),
+               absl::StrCat("illegal base64 data at input byte ", field.ends_with("*\"") ? 3 : 4)));
+    }
     const std::string newer = "{" + place + R"(,"unknown":1})";
     RETURN_IF_ERROR(Same("verdict on an unknown field",
                          Shown(json_.ToBytes("samples.Plain", newer)), "INVALID_ARGUMENT"));

@@ -5,6 +5,7 @@
 
 #include "framework/base/marks.h"
 #include "framework/calls/call_format.h"
+#include "framework/machine/forwarding.h"
 #include "framework/machine/migration.h"
 #include "framework/service/service_format.h"
 #include "framework/service/typed_machine.h"
@@ -24,7 +25,9 @@ LoneMachine::Result AsResult(const absl::Status& status) {
 }  // namespace
 
 std::unique_ptr<machine::StateMachine> LoneMachine::Make(const Service& service) const {
-  return service::MakeTypedMachine(service::Handlers(service), slot_, scan_bytes_max_);
+  // So the model also notices a call that wrappers do not pass on.
+  return std::make_unique<machine::ForwardingMachine>(
+      service::MakeTypedMachine(service::Handlers(service), slot_, scan_bytes_max_));
 }
 
 absl::Status LoneMachine::Start(std::shared_ptr<const Service> service) {

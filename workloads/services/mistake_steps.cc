@@ -3,8 +3,11 @@
 #include <system_error>
 
 #include "framework/calls/type_changes.h"
+#include "framework/service/handler_output.h"
+#include "framework/service/outbox.h"
 #include "framework/service/proto_schema.h"
 #include "framework/service/service_format.h"
+#include "framework/service/typed_machine.h"
 #include "workloads/services/lone_machine.h"
 
 namespace lockstep::services {
@@ -33,21 +36,32 @@ constexpr Table<Fragile, Fragile> kFragiles{"fragiles"};
 constexpr Inbox<Fragile> kFragileInbox{"inbox"};
 constexpr Timer<Fragile> kFragileTimer{"timer"};
 
+class MistakenService final : public Service {
+ public:
+  MistakenService() : Service("mistaken", 2) {}
+  void Migrate(Transaction& /*tx*/, uint32_t /*version*/) const override { migrate(); }
+
+  std::function<void()> migrate;
+};
+
 class MistakeSteps final : public Steps {
  public:
   using Steps::Steps;
 
   absl::Status Step() override {
-    service_ = std::make_shared<Service>("mistaken", 2);
+    service_ = std::make_shared<MistakenService>();
     service_->Handle(kAttempt, [this](Transaction& tx, Empty) { return act_(tx); });
     service_->Handle(kFragileInbox, [](Transaction&, const Fragile&) {});
     service_->Handle(kFragileTimer,
                      [](Transaction&, const Fragile& key) { Throw(key.text == "bad"); });
     RETURN_IF_ERROR(lone_.emplace(fiber_, dice_, 0).Start(service_));
+    if (dice_.OneIn(100)) return CountTooMuch();
     if (dice_.OneIn(100)) return StoreLargeRows();
     return (this->*dice_.Pick({&MistakeSteps::StoreUnreadable, &MistakeSteps::StoreUnreadable,
                                &MistakeSteps::RunOutOfResources, &MistakeSteps::BreakUnseen,
-                               &MistakeSteps::DeclareRpc, &MistakeSteps::Route}))();
+                               &MistakeSteps::DeclareRpc, &MistakeSteps::Route,
+                               &MistakeSteps::TryCostlyMigration, &MistakeSteps::BreakIndex,
+                               &MistakeSteps::SettleUnreadable}))();
   }
 
  private:
@@ -123,6 +137,73 @@ class MistakeSteps final : public Steps {
     }
   }
 
+  // A trial that has used up its time must not hold up the later attempts.
+  absl::Status TryCostlyMigration() {
+    const auto machine = service::MakeTypedMachine(service::Handlers(*service_));
+    store::MemoryStore store;
+    const auto rows = store.Group(GroupId(1));
+    bool skips = false;
+    for (int left = 5; left > 0; --left) {
+      const bool fails = dice_.OneIn(2);
+      const bool is_slow = !fails && dice_.OneIn(2);
+      service_->migrate = [fails] {
+        if (fails) throw std::bad_alloc();  // lint: allow(throw) as a library does
+      };
+      const MonoTime deadline = fiber_.now() + (is_slow ? Duration(1) : Seconds(1));
+      RETURN_IF_ERROR(Same("verdict of a trial",
+                           CodeOf(machine->TryMigration(fiber_, *rows->Snapshot(), {}, deadline)),
+                           fails && !skips ? "RESOURCE_EXHAUSTED" : "OK"));
+      skips |= is_slow;
+    }
+    return absl::OkStatus();
+  }
+
+  absl::Status BreakIndex() {
+    constexpr Table<uint64_t, bool> kFlags{"flags"};
+    Service changed("mistaken", 2);
+    changed.Declare(SecondaryIndex(kFlags, "index", [](const uint64_t&, const bool& flag) {
+      return std::tuple(Throw(flag));
+    }));
+    service_->Declare(SecondaryIndex(kFlags, "index",
+                                     [](const uint64_t&, const bool&) { return std::tuple(1); }));
+    RETURN_IF_ERROR(lone_->Start(service_));
+    const bool fails = dice_.OneIn(2);
+    Attempt([&](Transaction& tx) { kFlags.Put(tx, 1, fails); });
+    return HasCode("start with an index that throws", lone_->TryStart(changed),
+                   fails ? absl::StatusCode::kFailedPrecondition : absl::StatusCode::kOk);
+  }
+
+  // Older programs have stored such messages. They must become dead letters, and not vanish.
+  absl::Status SettleUnreadable() {
+    constexpr Outbox<Fragile> kBox{"outbox"};
+    service_->Handle(
+        kBox, [](Delivery&, const Fragile& one) { return absl::StatusOr<Fragile>(one); },
+        [](Transaction&, const Fragile&, const absl::StatusOr<Fragile>&) {});
+    RETURN_IF_ERROR(lone_->Start(service_));
+    const Fragile message{dice_.Pick({"", "x"})};
+    service::Outcome outcome{0, service::Outcome::Verdict::kDelivered, 0, dice_.Pick({"", "x"})};
+    lone_->position().protocol = service::kCheckedValuesVersion - 1;
+    Attempt([&](Transaction& tx) { outcome.position = kBox.Send(tx, message); });
+    lone_->position().protocol = service::kCheckedValuesVersion;
+    RETURN_IF_ERROR(lone_
+                        ->Apply(internal::EncodeRequest(service::kOutcomesCommand,
+                                                        service::Encoded(std::vector{outcome})))
+                        .status());
+    const std::string dead = service::kDeadLetters + service::Pack(outcome.position);
+    return Same("dead letters", lone_->Rows().contains({machine::Column::kIndex, dead}),
+                message.text.empty() || outcome.text.empty());
+  }
+
+  absl::Status CountTooMuch() {
+    service::HandlerOutput output;
+    for (int number = 0; number <= 1000; ++number) {
+      const std::string name = absl::StrCat("counter_", number);
+      output.Publish({{}, {{{name, ""}, 1}, {{"counter_0", ""}, 1}}}, /*has_succeeded=*/true, {});
+    }
+    RETURN_IF_ERROR(Same("number of counters", output.counters().size(), 1000));
+    return Same("value of a counter", output.counters().front().value, 1002);
+  }
+
   // No caller sees these failures, so a simulation must.
   absl::Status BreakUnseen() {
     const bool gauge_fails = dice_.OneIn(2);
@@ -171,7 +252,7 @@ class MistakeSteps final : public Steps {
   }
 
   std::function<Fragile(Transaction&)> act_;
-  std::shared_ptr<Service> service_;
+  std::shared_ptr<MistakenService> service_;
   std::optional<LoneMachine> lone_;  // a new one for each step
 };
 

@@ -22,6 +22,8 @@ class Tally final : public machine::StateMachine {
     return absl::StrCat(row.value_or("").size());
   }
   absl::Status Load(Fiber&, const machine::StoreView&) override { return absl::OkStatus(); }
+  // It needs no migration.
+  uint32_t HighestMachineVersion() const override { return 2; }
 };
 
 // A token names the method that it allows.
@@ -59,6 +61,12 @@ absl::Status UseTally(sim::Stage& stage, Fiber& fiber, runtime::Environment& env
       expected = absl::StrCat("OK ", stored);
     }
     RETURN_IF_ERROR(judge.Same("answer of a plain service", Shown(answer), expected));
+    if (!answer.ok() || !dice.OneIn(10)) continue;
+    edge::GrpcChannel channel(fiber.scheduler(), environment.network, "n1:2379");
+    const auto agreed =
+        channel.Call(fiber, "/lockstep.Group/Agree", absl::StrCat(wire::kProtocolVersion));
+    RETURN_IF_ERROR(
+        judge.HasCode("end of an upgrade", ResponseOf(agreed).status(), absl::StatusCode::kOk));
   }
   return absl::OkStatus();
 }
@@ -69,6 +77,7 @@ void DirectPlainService(sim::Stage& stage) {
   auto& service = stage.scenario().Make<TallyService>();
   service.SetLimits({.quota_bytes = kTallyQuota, .audit_log = stage.seed() % 2 == 0});
   auto& member = stage.scenario().Make<ApiCluster::Member>(stage, uint64_t{1}, service);
+  member.options.initial_machine_version = 1;
   member.Start(stage);
   sim::SimNode& desk = stage.AddHost({NodeId(101), "desk"});
   stage.Boot(desk, std::bind_front(UseTally, std::ref(stage)));

@@ -3,7 +3,7 @@
 #include "absl/strings/str_replace.h"
 #include "framework/base/marks.h"
 #include "framework/fiber/scheduler.h"
-#include "workloads/services/steps.h"
+#include "workloads/services/part_steps.h"
 
 namespace lockstep::services {
 namespace {
@@ -17,8 +17,10 @@ struct StepKind final {
 // A seed runs these one after the other.
 constexpr StepKind kStepKinds[] = {
     {"machine", MakeMachineSteps, 220}, {"schemas", MakeSchemaSteps, 120},
-    {"mistakes", MakeMistakeSteps, 12}, {"slots", MakeSlotSteps, 10},
-    {"codecs", MakeCodecSteps, 60},     {"JSON", MakeJsonSteps, 30}};
+    {"mistakes", MakeMistakeSteps, 16}, {"slots", MakeSlotSteps, 10},
+    {"codecs", MakeCodecSteps, 60},     {"JSON", MakeJsonSteps, 30},
+    {"gateway", MakeGatewaySteps, 30},  {"waits", MakeWaitSteps, 60},
+    {"test kit", MakeTestKitSteps, 2}};
 
 void RunSteps(Fiber& fiber, const StepKind& kind, sim::Draws& draws, sim::RunResult& result) {
   Dice dice(base::KeyedDraw(result.seed, kind.name, 0, 0));
