@@ -8,6 +8,8 @@ endif()
 
 # Inlining only small functions saves a third of the compiler's time.
 add_compile_options(-O1 "SHELL:-mllvm -inline-threshold=40" "SHELL:-mllvm -inlinehint-threshold=40")
+# CMake marks precompiled headers as system headers, whose inline functions clang does not count.
+set(CMAKE_PCH_PROLOGUE "")
 # ccache does not read the two files, so a macro tells it when they change.
 file(MD5 ${CMAKE_CURRENT_LIST_DIR}/coverage.cfg flags_hash)
 file(MD5 ${CMAKE_CURRENT_LIST_DIR}/coverage_list.txt list_hash)
