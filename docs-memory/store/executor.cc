@@ -4,6 +4,7 @@
 #include <string_view>
 #include <utility>
 
+#include "absl/functional/function_ref.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/store/audit.h"
 #include "docs-memory/store/catalog_writer.h"
@@ -63,6 +64,13 @@ std::string_view ActionOf(Kind kind) {
   }
 }
 
+absl::Status UndoOnFailure(UnitOfWork& work, absl::FunctionRef<absl::Status()> mutate) {
+  work.SetSavepoint();
+  absl::Status status = mutate();
+  status.ok() ? work.ReleaseSavepoint() : work.RollBack();
+  return status;
+}
+
 }  // namespace
 
 Executor::Outcome Executor::Run(Fiber& fiber, const std::vector<Operation>& operations,
@@ -111,13 +119,10 @@ absl::Status Executor::Dispatch(Fiber& fiber, const Operation& operation, WriteR
       return DocumentWriter(work_).Delete(fiber, operation, result);
     case Kind::kExpect:
       return DocumentWriter(work_).Expect(fiber, operation);
-    case Kind::kPurge: {
+    case Kind::kPurge:
       // In a synced store it takes two mutations.
-      work_.SetSavepoint();
-      absl::Status purged = DocumentWriter(work_).Purge(fiber, operation, result);
-      purged.ok() ? work_.ReleaseSavepoint() : work_.RollBack();
-      return purged;
-    }
+      return UndoOnFailure(work_,
+                           [&] { return DocumentWriter(work_).Purge(fiber, operation, result); });
     case Kind::kCreateIndex:
       return CatalogWriter(work_).CreateIndex(fiber, operation, result);
     case Kind::kDropIndex:
@@ -139,7 +144,9 @@ absl::Status Executor::Dispatch(Fiber& fiber, const Operation& operation, WriteR
         return ExpirySweeper(work_, sweep_position_).SweepLocal(fiber, result);
       return ExpirySweeper(work_).SweepSynced(fiber, operation.hub_ms, result);
     case Kind::kSyncEnable:
-      return SyncWriter(work_).Enable(fiber, *operation.sync_scope, result);
+      // Documents must not stay queued for a scope that did not take effect.
+      return UndoOnFailure(
+          work_, [&] { return SyncWriter(work_).Enable(fiber, *operation.sync_scope, result); });
     case Kind::kSyncEnqueue:
       return SyncWriter(work_).Enqueue(fiber, result);
     case Kind::kSyncApply:

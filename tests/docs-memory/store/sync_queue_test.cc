@@ -112,6 +112,18 @@ TEST_F(SyncQueue, ARefusedChangeGivesWayToWhatTheHubSaid) {
   });
 }
 
+TEST_F(SyncQueue, AFailedChangeOfScopeQueuesNothing) {
+  Live([&] {
+    Do(InsertOp("c", Numbered(2)));
+    MustEnable(fiber(), *store_, {"b"});
+    FailEachRead([&] {
+      EXPECT_EQ(sync().queued, 0u);
+      return Try(Enable({"b", "c"}));
+    });
+    EXPECT_EQ(sync().queued, 2u);
+  });
+}
+
 TEST_F(SyncQueue, ADocumentThatLeavesTheScopeIsToldAsDeleted) {
   device_.options.history_ms = 10;
   Live([&] {
