@@ -2,12 +2,12 @@
 
 #include <algorithm>
 #include <filesystem>
-#include <fstream>
 #include <map>
 #include <memory>
 #include <mutex>
 
 #include "absl/strings/str_cat.h"
+#include "disk/whole_files.h"
 #include "framework/base/computed_once.h"
 #include "framework/base/status_macros.h"
 #include "framework/store/fork_safety.h"
@@ -20,16 +20,14 @@ namespace fs = std::filesystem;
 constexpr uintmax_t kModelFileBytesMax = uintmax_t{1} << 30;
 
 // The one file named *PART*SUFFIX in the directory, or in its subfolder as in WordLlama's package.
-absl::StatusOr<std::string> ReadModelFile(const fs::path& directory, const char* subfolder,
-                                          const std::string& part, const std::string& suffix) {
+absl::StatusOr<std::string> ReadModelFile(runtime::WholeFiles& files, const fs::path& directory,
+                                          const char* subfolder, const std::string& part,
+                                          const std::string& suffix) {
   std::vector<fs::path> found;
-  std::error_code error;
   for (const fs::path& folder : {directory, directory / subfolder}) {
-    for (fs::directory_iterator file(folder, error); file != fs::directory_iterator();
-         file.increment(error)) {
-      const std::string name = file->path().filename();
+    for (const std::string& name : files.List(folder)) {
       if (!name.starts_with('.') && name.ends_with(suffix) && name.find(part) != std::string::npos)
-        found.push_back(file->path());
+        found.push_back(folder / name);
     }
   }
   // Hugging Face saves tokenizer_config.json beside tokenizer.json.
@@ -40,33 +38,34 @@ absl::StatusOr<std::string> ReadModelFile(const fs::path& directory, const char*
                                                    part.empty() ? "" : "*", part, "*", suffix,
                                                    " there or in ", subfolder, "/ instead of one"));
   }
-  const uintmax_t size = fs::file_size(found[0], error);
-  if (error || size > kModelFileBytesMax)
+  const auto size = files.Size(found[0]);
+  if (!size || *size > kModelFileBytesMax)
     return absl::InvalidArgumentError(found[0].string() + " is not a regular file of up to 1 GiB");
-  std::string bytes(size, '\0');
-  if (!std::ifstream(found[0], std::ios::binary).read(bytes.data(), std::ssize(bytes)))
+  std::string bytes(*size, '\0');
+  if (!files.Read(found[0], bytes))
     return absl::InvalidArgumentError("cannot read " + found[0].string());
   return bytes;
 }
 
-struct LoadedModels final {
-  std::mutex mutex;
-  std::map<std::string, StaticModel> by_directory;
-};
-
 }  // namespace
+
+absl::StatusOr<const StaticModel*> ModelCache::Load(runtime::WholeFiles& files,
+                                                    const std::string& directory) {
+  const std::lock_guard lock(mutex_);
+  if (const auto known = by_directory_.find(directory); known != by_directory_.end())
+    return &known->second;
+  ASSIGN_OR_RETURN(std::string weights,
+                   ReadModelFile(files, directory, "weights", "", ".safetensors"));
+  ASSIGN_OR_RETURN(const std::string tokenizer,
+                   ReadModelFile(files, directory, "tokenizers", "tokenizer", ".json"));
+  ASSIGN_OR_RETURN(StaticModel model, StaticModel::Parse(std::move(weights), tokenizer));
+  return &by_directory_.emplace(directory, std::move(model)).first->second;
+}
 
 absl::StatusOr<const StaticModel*> LoadStaticModel(const std::string& directory) {
   const store::ForkGuard no_fork;
-  LoadedModels& loaded = *base::ComputedOnce([] { return std::make_unique<LoadedModels>(); });
-  const std::lock_guard lock(loaded.mutex);
-  if (const auto known = loaded.by_directory.find(directory); known != loaded.by_directory.end())
-    return &known->second;
-  ASSIGN_OR_RETURN(std::string weights, ReadModelFile(directory, "weights", "", ".safetensors"));
-  ASSIGN_OR_RETURN(const std::string tokenizer,
-                   ReadModelFile(directory, "tokenizers", "tokenizer", ".json"));
-  ASSIGN_OR_RETURN(StaticModel model, StaticModel::Parse(std::move(weights), tokenizer));
-  return &loaded.by_directory.emplace(directory, std::move(model)).first->second;
+  ModelCache& cache = *base::ComputedOnce([] { return std::make_unique<ModelCache>(); });
+  return cache.Load(disk::SystemWholeFiles(), directory);
 }
 
 }  // namespace lockstep::docs

@@ -2,14 +2,27 @@
 #ifndef LOCKSTEP_DOCS_MEMORY_EMBEDDING_MODEL_FILES_H_
 #define LOCKSTEP_DOCS_MEMORY_EMBEDDING_MODEL_FILES_H_
 
+#include <map>
+#include <mutex>
 #include <string>
 
 #include "docs-memory/embedding/static_model.h"
+#include "framework/runtime/whole_files.h"
 
 namespace lockstep::docs {
 
-// Reads each directory once. The model serves all stores until the process ends, so its name and
-// its vectors agree even if the files change. Blocks; any thread may call it.
+// Reads each directory once, so a model's name and vectors agree even if the files change.
+class ModelCache final {
+ public:
+  // Blocks; any thread may call it.
+  absl::StatusOr<const StaticModel*> Load(runtime::WholeFiles& files, const std::string& directory);
+
+ private:
+  std::mutex mutex_;
+  std::map<std::string, StaticModel> by_directory_;
+};
+
+// Uses a cache that serves all stores until the process ends.
 absl::StatusOr<const StaticModel*> LoadStaticModel(const std::string& directory);
 
 }  // namespace lockstep::docs

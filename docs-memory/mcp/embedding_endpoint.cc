@@ -1,239 +1,73 @@
 #include "docs-memory/mcp/embedding_endpoint.h"
 
-#include <algorithm>
-#include <cmath>
-#include <condition_variable>
 #include <cstdlib>
 #include <future>
-#include <limits>
 #include <memory>
-#include <mutex>
-#include <optional>
-#include <thread>
-#include <utility>
 
-#include "absl/strings/ascii.h"
-#include "absl/strings/match.h"
-#include "absl/strings/str_cat.h"
-#include "absl/strings/str_replace.h"
-#include "docs-memory/bson/document_builder.h"
-#include "docs-memory/bson/json.h"
-#include "docs-memory/bson/number.h"
-#include "docs-memory/bson/utf8.h"
-#include "docs-memory/query/near.h"
+#include "docs-memory/mcp/embedding_client.h"
 #include "framework/base/status_macros.h"
-#include "framework/edge/http/http_client.h"
-#include "framework/edge/http/outside_route.h"
-#include "framework/edge/http/retry_policy.h"
 #include "net/environment.h"
 
 namespace lockstep::docs::mcp {
 namespace {
 
-constexpr size_t kRefusalBytesShown = 300;
-
-absl::StatusOr<edge::HttpUrl> ParseEmbeddingUrl(std::string_view text) {
-  std::optional<edge::HttpUrl> url = edge::ParseHttpUrl(text);
-  if (!url) {
-    return absl::InvalidArgumentError(
-        "the embedding URL must be http://HOST[:PORT]/PATH or https://..., without spaces or a "
-        "password");
-  }
-  const size_t query = std::min(url->target.find('?'), url->target.size());
-  std::string path = url->target.substr(0, query);
-  while (path.ends_with('/')) path.pop_back();
-  if (!path.ends_with("/embeddings")) path += "/embeddings";
-  url->target.replace(0, query, path);
-  return *url;
-}
-
-std::optional<Value> EmbeddingIn(ValueRef item) {
-  const std::vector<VectorComponents> found = VectorsAt(item.bytes, {"embedding"});
-  if (found.empty() || found[0].size() > NearSearch::kComponentsMax) return std::nullopt;
-  const auto fits = [](double number) {
-    return std::abs(number) <= std::numeric_limits<float>::max();
-  };
-  if (!std::ranges::all_of(found[0], fits)) return std::nullopt;
-  return VectorOf({found[0].begin(), found[0].end()});
-}
-
-// llama.cpp and Ollama refuse a long text with status 500.
-bool BlamesTextLength(const std::string& body) {
-  constexpr const char* kPhrases[] = {"too large",      "is too long",  "input too long",
-                                      "context length", "context size", "input length",
-                                      "sequence length"};
-  const std::string text = absl::AsciiStrToLower(body);
-  return std::ranges::any_of(kPhrases,
-                             [&](const char* one) { return absl::StrContains(text, one); });
-}
-
-absl::StatusCode CodeOfEmbeddingRefusal(const edge::HttpResponse& response, Duration retry_after) {
-  const int status = response.status;
-  if (status == 429 || retry_after > Duration(0)) return absl::StatusCode::kResourceExhausted;
-  if (status == 400 || status == 413 || status == 422 ||
-      (status == 500 && BlamesTextLength(response.body)))
-    return absl::StatusCode::kInvalidArgument;
-  return edge::IsTransientHttpStatus(status) ? absl::StatusCode::kUnavailable
-                                             : absl::StatusCode::kFailedPrecondition;
-}
-
-// Sends requests from a loop on a thread of its own, each over a kept connection.
-class EmbeddingClient final {
+// An EmbeddingClient whose loop has a thread of its own.
+class EmbeddingLoop final {
  public:
-  EmbeddingClient(EmbeddingOptions options, edge::HttpUrl url)
-      : options_(std::move(options)), url_(std::move(url)) {}
-
-  absl::Status Start() {
-    auto started = started_.get_future();
-    thread_ = std::jthread([this](const std::stop_token& stop) { RunLoop(stop); });
-    return started.get();
+  EmbeddingLoop(const EmbeddingOptions& options, const edge::HttpUrl& url)
+      : client_(options, url, std::bind_front(&EmbeddingLoop::Spawn, this), *thread_, clock_) {
+    thread_->Start(std::bind_front(&EmbeddingLoop::Run, this, url, options.trusted));
   }
+  ~EmbeddingLoop() { thread_->Stop(); }
 
+  absl::Status AwaitStart() { return started_.get_future().get(); }
   absl::StatusOr<std::vector<Value>> Embed(const std::vector<std::string>& texts,
                                            const std::stop_token& stop) {
-    const auto response = Exchange(RequestFor(texts), stop);
-    if (absl::IsDeadlineExceeded(response.status()))
-      return absl::DeadlineExceededError(
-          absl::StrCat(url_.address(), " did not answer within ", options_.timeout_ms, " ms"));
-    if (!response.ok()) return absl::UnavailableError(response.status().message());
-    if (response->status == 200) return ParseEmbeddings(response->body, texts.size());
-    // The message reaches the model, and some servers repeat the key in it.
-    std::string why =
-        absl::StrReplaceAll(response->body, {{options_.key, "***"}, {"\n", " "}, {"\r", ""}});
-    why.resize(Utf8PrefixBytes(std::string_view(why).substr(0, kRefusalBytesShown)));
-    const Duration pause = edge::RetryAfter(response->headers, net::SystemClock().Wall());
-    return edge::WithRetryAfter(
-        {CodeOfEmbeddingRefusal(*response, pause),
-         absl::StrCat(url_.address(), " answered HTTP ", response->status, ": ", why)},
-        pause);
+    return client_.Embed(texts, stop);
   }
 
  private:
-  using Outcome = absl::StatusOr<edge::HttpResponse>;
-
   struct Devices final {
     net::Loop loop;
     net::ThreadOffload offload{loop};
     net::TcpNetwork tcp{loop, offload};
-    net::SystemClock clock;
     net::JsonTrace trace{{.level_min = runtime::TraceLevel::kError}, NodeId(), ShardId(0)};
-    std::unique_ptr<edge::OutsideRoute> route;
-    std::vector<std::unique_ptr<edge::HttpClient>> idle;
+    EmbeddingConnections connections;
     fiber::Scope fibers{loop.scheduler()};
   };
 
-  edge::HttpRequest RequestFor(const std::vector<std::string>& texts) const {
-    edge::HttpRequest request;
-    request.method = "POST";
-    request.target = url_.target;
-    request.headers.Add("Content-Type", "application/json");
-    if (!options_.key.empty()) request.headers.Add("Authorization", "Bearer " + options_.key);
-    request.body = ToJson({{"model", options_.model}, {"input", BuildArray(texts)}});
-    return request;
-  }
-
-  void RunLoop(const std::stop_token& stop) {
+  void Run(const edge::HttpUrl& url, const std::string& trusted, const std::stop_token& stop) {
     Devices devices;
     devices_ = &devices;
     const std::stop_callback on_stop(stop, [&] { devices.loop.Stop(); });
-    devices.fibers.Spawn("mcp.embedding_route",
-                         [this](Fiber& fiber) { started_.set_value(OpenRoute(fiber)); });
+    devices.fibers.Spawn("mcp.embedding_route", [&](Fiber& fiber) {
+      const edge::TlsDevices below{devices.loop.scheduler(), devices.tcp, clock_, devices.trace};
+      started_.set_value(devices.connections.Open(fiber, below, url, proxies_, trusted));
+    });
     devices.loop.Run();
   }
 
-  absl::Status OpenRoute(Fiber& fiber) {
-    const edge::TlsDevices below{devices_->loop.scheduler(), devices_->tcp, devices_->clock,
-                                 devices_->trace};
-    ASSIGN_OR_RETURN(devices_->route,
-                     edge::OutsideRoute::Open(fiber, below, url_, proxies_, options_.trusted));
-    return absl::OkStatus();
+  void Spawn(const EmbeddingClient::Task& task) {
+    const auto bound = std::bind_front(task, std::ref(devices_->connections));
+    devices_->loop.Post([this, bound] { devices_->fibers.Spawn("mcp.embedding", bound); });
   }
 
-  Outcome Exchange(const edge::HttpRequest& request, const std::stop_token& stop) {
-    const auto outcome = std::make_shared<std::optional<Outcome>>();
-    const auto send = [this, request, outcome](Fiber& fiber) {
-      Outcome response = Send(fiber, request);
-      const std::lock_guard lock(mutex_);
-      *outcome = std::move(response);
-      answered_.notify_all();
-    };
-    devices_->loop.Post([this, send] { devices_->fibers.Spawn("mcp.embedding", send); });
-    // The caller has a timeout of its own, because resolving a name ignores the fiber's.
-    std::unique_lock lock(mutex_);
-    if (answered_.wait_for(lock, stop, std::chrono::milliseconds(options_.timeout_ms),
-                           [&] { return outcome->has_value(); }))
-      return std::move(**outcome);
-    return stop.stop_requested() ? absl::CancelledError("the server is stopping")
-                                 : absl::DeadlineExceededError("");
-  }
-
-  Outcome Send(Fiber& fiber, edge::HttpRequest request) {
-    edge::OutsideRoute& route = *devices_->route;
-    route.Prepare(request);
-    auto& idle = devices_->idle;
-    const Duration timeout = Milliseconds(options_.timeout_ms);
-    if (idle.empty()) {
-      idle.push_back(std::make_unique<edge::HttpClient>(
-          route, url_.authority(), edge::HttpClientOptions{.dial_timeout = timeout}));
-    }
-    std::unique_ptr<edge::HttpClient> client = std::move(idle.back());
-    idle.pop_back();
-    Outcome response = client->Send(fiber, request, fiber.now() + timeout);
-    idle.push_back(std::move(client));
-    if (response.ok()) RETURN_IF_ERROR(route.CheckPassed(*response));
-    return response;
-  }
-
-  const EmbeddingOptions options_;
-  const edge::HttpUrl url_;
   const edge::ProxySettings proxies_ =
       edge::ProxySettingsOf([](const char* name) { return std::getenv(name); });
+  const std::unique_ptr<BackgroundThread> thread_ = NewSystemThread();
+  net::SystemClock clock_;
   std::promise<absl::Status> started_;
-  Devices* devices_ = nullptr;  // on the stack of `thread_`
-  std::mutex mutex_;            // guards the outcomes of calls
-  std::condition_variable_any answered_;
-  std::jthread thread_;
+  Devices* devices_ = nullptr;  // on the stack of the thread
+  EmbeddingClient client_;
 };
 
 }  // namespace
 
-absl::StatusOr<std::vector<Value>> ParseEmbeddings(std::string_view body, size_t count) {
-  const auto malformed = [](const std::string& why) {
-    return absl::UnavailableError("the response " + why);
-  };
-  const auto response = FromJson(body);
-  if (!response.ok()) return malformed("is not a JSON object; check the URL");
-  const auto data = response->Find("data");
-  if (!data || !data->is(Type::kArray) || CountElements(*data) != count)
-    return malformed("does not have one item in `data` for each text");
-  std::vector<Value> vectors(count);
-  ElementReader reader(*data);
-  size_t position = 0;
-  for (Element item; reader.Next(&item); ++position) {
-    auto vector = item.value.is(Type::kDocument) ? EmbeddingIn(item.value) : std::nullopt;
-    if (!vector) return malformed("has an `embedding` that is not 1 to 65536 finite numbers");
-    const auto index = FindField(item.value, "index");
-    const size_t place = index && IsNumber(index->type)
-                             ? static_cast<size_t>(ToInteger(*index).value_or(-1))
-                             : position;
-    if (place >= count || !vectors[place].ref().is_null())
-      return malformed("has a wrong or repeated `index`");
-    vectors[place] = *std::move(vector);
-  }
-  return vectors;
-}
-
 absl::StatusOr<EmbedTexts> OpenEmbeddingEndpoint(const EmbeddingOptions& options) {
-  constexpr size_t kModelBytesMax = 256;
-  ASSIGN_OR_RETURN(edge::HttpUrl url, ParseEmbeddingUrl(options.url));
-  if (options.model.empty() || options.model.size() > kModelBytesMax || !IsUtf8(options.model))
-    return absl::InvalidArgumentError("the embedding model's name must be 1 to 256 bytes of UTF-8");
-  if (!std::ranges::all_of(options.key, absl::ascii_isgraph))
-    return absl::InvalidArgumentError(
-        "the embedding key must be ASCII without spaces or line breaks");
-  const auto client = std::make_shared<EmbeddingClient>(options, std::move(url));
-  RETURN_IF_ERROR(client->Start());
-  return std::bind_front(&EmbeddingClient::Embed, client);
+  ASSIGN_OR_RETURN(const edge::HttpUrl url, CheckEmbeddingOptions(options));
+  const auto loop = std::make_shared<EmbeddingLoop>(options, url);
+  RETURN_IF_ERROR(loop->AwaitStart());
+  return std::bind_front(&EmbeddingLoop::Embed, loop);
 }
 
 }  // namespace lockstep::docs::mcp

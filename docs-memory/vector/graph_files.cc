@@ -1,15 +1,13 @@
 #include "docs-memory/vector/graph_files.h"
 
 #include <cstdint>
-#include <filesystem>
-#include <fstream>
-#include <random>
 #include <set>
 #include <string>
 #include <string_view>
 
 #include "absl/strings/str_cat.h"
 #include "docs-memory/vector/number_reader.h"
+#include "docs-memory/vector/vector_platform.h"
 #include "framework/base/checksum.h"
 
 namespace lockstep::docs {
@@ -21,10 +19,10 @@ constexpr std::string_view kUnfinishedSuffix = ".graph-new";
 constexpr size_t kSealedPieceBytes = size_t{1} << 20;
 constexpr size_t kChecksumBytes = 8;
 
-std::string SealGraphs(const runtime::Cipher& cipher, std::string_view plain) {
-  std::random_device entropy;
-  std::uniform_int_distribution<uint64_t> draw;
-  const runtime::SealedStreamId id{cipher.current_key(), draw(entropy), draw(entropy), 0};
+std::string SealGraphs(const runtime::Cipher& cipher, VectorPlatform& platform,
+                       std::string_view plain) {
+  const runtime::SealedStreamId id{cipher.current_key(), platform.DrawEntropy(),
+                                   platform.DrawEntropy(), 0};
   const auto stream = cipher.Stream(id);
   std::string sealed =
       base::BigEndian64(id.key) + base::BigEndian64(id.high) + base::BigEndian64(id.low);
@@ -36,8 +34,8 @@ std::string SealGraphs(const runtime::Cipher& cipher, std::string_view plain) {
 
 std::string UnsealGraphs(const runtime::Cipher& cipher, std::string_view sealed) {
   NumberReader reader(sealed);
-  const runtime::SealedStreamId id{static_cast<uint32_t>(reader.Read(8)), reader.Read(8),
-                                   reader.Read(8), 0};
+  const runtime::SealedStreamId id{static_cast<uint32_t>(reader.Read(8, uint64_t{1} << 32)),
+                                   reader.Read(8), reader.Read(8), 0};
   const auto stream = reader.ok() ? cipher.Stream(id) : nullptr;
   if (stream == nullptr) return "";
   constexpr size_t kStride = kSealedPieceBytes + runtime::kSealBytes;
@@ -51,17 +49,18 @@ std::string UnsealGraphs(const runtime::Cipher& cipher, std::string_view sealed)
 
 }  // namespace
 
+GraphFiles::GraphFiles(const std::string& store_directory, const runtime::Cipher* cipher)
+    : GraphFiles(store_directory, cipher, SystemVectorPlatform()) {}
+
 std::string GraphFiles::PathOf(uint32_t index) const {
   return absl::StrCat(directory_, "/", index).append(kGraphSuffix);
 }
 
 std::string GraphFiles::Read(uint32_t index) const {
-  std::error_code error;
-  const size_t size = std::filesystem::file_size(PathOf(index), error);
-  if (error) return "";
-  std::string bytes(size, '\0');
-  std::ifstream file(PathOf(index), std::ios::binary);
-  if (!file.read(bytes.data(), std::ssize(bytes)) || !bytes.starts_with(kGraphMagic)) return "";
+  runtime::WholeFiles& files = platform_.files();
+  std::string bytes(files.Size(PathOf(index)).value_or(0), '\0');
+  if (bytes.empty() || !files.Read(PathOf(index), bytes) || !bytes.starts_with(kGraphMagic))
+    return "";
   bytes.erase(0, kGraphMagic.size());
   if (cipher_ != nullptr) bytes = UnsealGraphs(*cipher_, bytes);
   if (bytes.size() < kChecksumBytes) return "";
@@ -74,29 +73,22 @@ std::string GraphFiles::Read(uint32_t index) const {
 // There is no data sync: the checksum detects a file that a power loss has torn.
 absl::Status GraphFiles::Write(uint32_t index, std::string graphs) const {
   graphs += base::BigEndian64(base::Checksum64(graphs, index));
-  if (cipher_ != nullptr) graphs = SealGraphs(*cipher_, graphs);
-  std::error_code error;
-  if (std::filesystem::create_directory(directory_, error))
-    std::filesystem::permissions(directory_, std::filesystem::perms::owner_all, error);
-  const auto unfinished = std::filesystem::path(PathOf(index)).replace_extension(kUnfinishedSuffix);
-  std::ofstream file(unfinished, std::ios::binary);
-  file << kGraphMagic << graphs;
-  file.close();
-  if (file) std::filesystem::rename(unfinished, PathOf(index), error);
-  if (file && !error) return absl::OkStatus();
-  std::filesystem::remove(unfinished, error);
+  if (cipher_ != nullptr) graphs = SealGraphs(*cipher_, platform_, graphs);
+  runtime::WholeFiles& files = platform_.files();
+  const std::string unfinished = absl::StrCat(directory_, "/", index).append(kUnfinishedSuffix);
+  if (files.Write(unfinished, {kGraphMagic, graphs}) && files.Rename(unfinished, PathOf(index)))
+    return absl::OkStatus();
+  files.Remove(unfinished);
   return absl::UnavailableError("cannot write " + PathOf(index));
 }
 
 void GraphFiles::KeepOnly(const std::set<uint32_t>& indexes) const {
-  std::set<std::filesystem::path> kept;
+  std::set<std::string> kept;
   for (const uint32_t index : indexes) kept.insert(PathOf(index));
-  std::error_code error;
-  for (std::filesystem::directory_iterator file(directory_, error), end; file != end;
-       file.increment(error)) {
-    const std::string suffix = file->path().extension();
-    if ((suffix == kGraphSuffix || suffix == kUnfinishedSuffix) && !kept.contains(file->path()))
-      std::filesystem::remove(file->path(), error);
+  for (const std::string& name : platform_.files().List(directory_)) {
+    const std::string path = absl::StrCat(directory_, "/", name);
+    if ((name.ends_with(kGraphSuffix) || name.ends_with(kUnfinishedSuffix)) && !kept.contains(path))
+      platform_.files().Remove(path);
   }
 }
 

@@ -11,6 +11,8 @@
 
 namespace lockstep::docs {
 
+class VectorPlatform;
+
 // Below the directory of a store.
 inline constexpr char kGraphDirectoryName[] = "vectors";
 
@@ -18,8 +20,13 @@ inline constexpr char kGraphDirectoryName[] = "vectors";
 class GraphFiles final {
  public:
   // `cipher` seals the files and outlives the object; null if the store is not encrypted.
-  GraphFiles(const std::string& store_directory, const runtime::Cipher* cipher)
-      : directory_(store_directory + "/" + kGraphDirectoryName), cipher_(cipher) {}
+  GraphFiles(const std::string& store_directory, const runtime::Cipher* cipher);
+  // For simulations. The platform outlives the object.
+  GraphFiles(const std::string& store_directory, const runtime::Cipher* cipher,
+             VectorPlatform& platform)
+      : directory_(store_directory + "/" + kGraphDirectoryName),
+        cipher_(cipher),
+        platform_(platform) {}
 
   // Returns "" if the file is missing, damaged, or sealed with an unknown key.
   std::string Read(uint32_t index) const;
@@ -28,11 +35,14 @@ class GraphFiles final {
   // Removes the files of all other indexes, and unfinished ones. REQUIRES: no Write is running.
   void KeepOnly(const std::set<uint32_t>& indexes) const;
 
+  VectorPlatform& platform() const { return platform_; }
+
  private:
   std::string PathOf(uint32_t index) const;
 
   const std::string directory_;
   const runtime::Cipher* const cipher_;
+  VectorPlatform& platform_;
 };
 
 }  // namespace lockstep::docs

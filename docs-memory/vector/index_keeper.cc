@@ -1,7 +1,6 @@
 #include "docs-memory/vector/index_keeper.h"
 
 #include <algorithm>
-#include <csignal>
 #include <cstdint>
 #include <exception>
 #include <functional>
@@ -11,8 +10,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "docs-memory/bson/error.h"
+#include "docs-memory/vector/vector_platform.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/fiber/scheduler.h"
 
 namespace lockstep::docs {
@@ -21,7 +22,7 @@ namespace {
 // A graph is saved when it has grown by this part. What is not saved is added again after loading.
 constexpr size_t kSaveShareRunning = 10;
 constexpr size_t kSaveShareClosing = 1000;
-constexpr size_t kSaveNodesMin = 1000;
+constexpr limits::Tunable<size_t> kSaveNodesMin{"vector.save_nodes", 1000, 1, 8};
 
 }  // namespace
 
@@ -31,7 +32,11 @@ IndexKeeper::IndexKeeper(uint32_t collection, IndexDefinition definition,
       definition_(std::move(definition)),
       newest_(newest),
       files_(files),
-      thread_([this] { RunThread(); }) {}
+      thread_(files.platform().NewThread()) {
+  thread_->Start(std::bind_front(&IndexKeeper::RunThread, this));
+}
+
+IndexKeeper::~IndexKeeper() { Stop(); }
 
 void IndexKeeper::OnState(const ReadState& state) {
   const IndexDefinition* const current =
@@ -39,16 +44,16 @@ void IndexKeeper::OnState(const ReadState& state) {
   const std::lock_guard lock(mutex_);
   if (current == nullptr || current->id != definition_.id) stop_.request_stop();
   has_new_state_ = true;
-  changed_.notify_all();
+  thread_->Wake();
 }
 
 void IndexKeeper::Stop() {
   {
     const std::lock_guard lock(mutex_);
     stop_.request_stop();
-    changed_.notify_all();
+    thread_->Wake();
   }
-  if (thread_.joinable()) thread_.join();
+  thread_->Join();
 }
 
 std::shared_ptr<VectorIndex> IndexKeeper::index() const {
@@ -58,37 +63,26 @@ std::shared_ptr<VectorIndex> IndexKeeper::index() const {
 
 absl::StatusOr<bool> IndexKeeper::WaitFor(Sequence sequence, std::chrono::milliseconds wait) {
   std::unique_lock lock(mutex_);
-  changed_.wait_for(lock, wait, [&] { return followed_ >= sequence || !end_.ok(); });
+  thread_->Wait(lock, wait, [&] { return followed_ >= sequence || !end_.ok(); });
   RETURN_IF_ERROR(end_);
   return followed_ >= sequence;
 }
 
-void IndexKeeper::RunThread() {
-  // Signals belong to the threads of the program that embeds the store.
-  sigset_t signals;
-  sigfillset(&signals);
-  for (const int fault : {SIGSEGV, SIGBUS, SIGFPE, SIGILL}) sigdelset(&signals, fault);
-  pthread_sigmask(SIG_BLOCK, &signals, nullptr);
-
+void IndexKeeper::RunThread(Fiber& fiber) {
   absl::Status end;
-  fiber::Scheduler scheduler({}, nullptr);
-  fiber::Scope scope(scheduler);
-  scope.Spawn("docs.vectors", [&](Fiber& fiber) {
-    try {
-      end = Keep(fiber);
-    } catch (const std::exception& error) {
-      end = absl::ResourceExhaustedError(
-          absl::StrCat("vector index ", definition_.options.name, ": ", error.what()));
-    }
-  });
-  scheduler.RunReady();
-  CHECK(!end.ok()) << "a read suspended";
+  try {
+    end = Keep(fiber);
+  } catch (const std::exception& error) {
+    end = absl::ResourceExhaustedError(
+        absl::StrCat("vector index ", definition_.options.name, ": ", error.what()));
+  }
+  CHECK(!end.ok());
   // Freed after the lock is released: the store's writer waits for the lock.
   const std::shared_ptr<VectorIndex> last = index();
   const std::lock_guard lock(mutex_);
   index_.reset();
   end_ = end;
-  changed_.notify_all();
+  thread_->Wake();
 }
 
 // Never returns OK.
@@ -104,7 +98,7 @@ absl::Status IndexKeeper::Keep(Fiber& fiber) {
     }
     RETURN_IF_ERROR(followed);
     if (index()->is_worn()) RETURN_IF_ERROR(Replace(fiber, ""));
-    SaveIfGrown(*index(), std::max(kSaveNodesMin, nodes_saved_ / kSaveShareRunning));
+    SaveIfGrown(*index(), std::max(kSaveNodesMin(), nodes_saved_ / kSaveShareRunning));
   }
   SaveIfGrown(*index(), nodes_saved_ / kSaveShareClosing);
   return absl::CancelledError("the vector index was stopped");
@@ -119,14 +113,14 @@ absl::Status IndexKeeper::Replace(Fiber& fiber, std::string saved) {
   const absl::Status built = fresh->Build(fiber, *state, stop_.get_token(), [&] {
     ++documents_added_;
     // A process that is killed keeps at least half of its work.
-    SaveIfGrown(*fresh, std::max(kSaveNodesMin, nodes_saved_));
+    SaveIfGrown(*fresh, std::max(kSaveNodesMin(), nodes_saved_));
   });
   SaveIfGrown(*fresh, nodes_saved_ / kSaveShareClosing);
   RETURN_IF_ERROR(built);
   const std::lock_guard lock(mutex_);
   index_.swap(fresh);
   followed_ = state->state.sequence;
-  changed_.notify_all();
+  thread_->Wake();
   return absl::OkStatus();
 }
 
@@ -135,14 +129,14 @@ absl::Status IndexKeeper::Follow(Fiber& fiber) {
   RETURN_IF_ERROR(index()->CatchUp(fiber, *state, stop_.get_token()));
   const std::lock_guard lock(mutex_);
   followed_ = state->state.sequence;
-  changed_.notify_all();
+  thread_->Wake();
   return absl::OkStatus();
 }
 
 // False: the thread shall end.
 bool IndexKeeper::WaitForState() {
   std::unique_lock lock(mutex_);
-  changed_.wait(lock, [&] { return has_new_state_ || stop_.stop_requested(); });
+  thread_->Wait(lock, std::nullopt, [&] { return has_new_state_ || stop_.stop_requested(); });
   has_new_state_ = false;
   return !stop_.stop_requested();
 }

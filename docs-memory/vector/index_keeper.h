@@ -4,18 +4,19 @@
 
 #include <atomic>
 #include <chrono>
-#include <condition_variable>
 #include <cstdint>
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <stop_token>
 #include <string>
-#include <thread>
 
 #include "docs-memory/vector/graph_files.h"
 #include "docs-memory/vector/vector_index.h"
 
 namespace lockstep::docs {
+
+class KeeperThread;
 
 // Any thread may use it.
 class IndexKeeper final {
@@ -24,7 +25,7 @@ class IndexKeeper final {
   // until Stop has returned.
   IndexKeeper(uint32_t collection, IndexDefinition definition,
               const std::function<ReadStateRef()>& newest, const GraphFiles& files);
-  ~IndexKeeper() { Stop(); }
+  ~IndexKeeper();
 
   // Tells the thread that the store has a new state. Ends it if the index is gone from the catalog.
   void OnState(const ReadState& state);
@@ -39,7 +40,7 @@ class IndexKeeper final {
   uint64_t documents_added() const { return documents_added_; }
 
  private:
-  void RunThread();
+  void RunThread(Fiber& fiber);
   absl::Status Keep(Fiber& fiber);
   absl::Status Replace(Fiber& fiber, std::string saved);
   absl::Status Follow(Fiber& fiber);
@@ -55,13 +56,12 @@ class IndexKeeper final {
   size_t nodes_saved_ = 0;  // the thread's own
 
   mutable std::mutex mutex_;  // guards what follows
-  std::condition_variable changed_;
   std::shared_ptr<VectorIndex> index_;
   Sequence followed_ = 0;
   bool has_new_state_ = true;
   absl::Status end_;  // why the thread has ended
 
-  std::thread thread_;
+  const std::unique_ptr<KeeperThread> thread_;
 };
 
 }  // namespace lockstep::docs
