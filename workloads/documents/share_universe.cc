@@ -1,4 +1,5 @@
 // ShareRun of runs.h.
+#include <algorithm>
 #include <array>
 #include <memory>
 #include <optional>
@@ -78,6 +79,7 @@ class ShareUniverse final {
       return std::make_unique<SharingProgram>(machine, environment, SimShareOptions());
     };
     Programs programs;
+    workload_.NoteBoot();
     if (is_last) stage_.Judge(node_, workload_.Verify(fiber, start()->store));
     for (int strike = 0; strike < kStrikesPerBoot && !is_last; ++strike) {
       for (std::unique_ptr<SharingProgram>& program : programs) {
@@ -86,6 +88,8 @@ class ShareUniverse final {
         StartClients(*program);
       }
       fiber.SleepFor(UpTo(Milliseconds(120)));
+      const auto hosts = [](const auto& program) { return program->store.hosted() != nullptr; };
+      workload_.NoteHost(std::ranges::any_of(programs, hosts), fiber.now());
       if (strike + 1 < kStrikesPerBoot && stage_.Happens("nemesis.process_ends"))
         Strike(fiber, programs);
     }
@@ -107,11 +111,15 @@ class ShareUniverse final {
   // Stalls one program now and then, and ends one: mostly the host.
   void Strike(Fiber& fiber, Programs& programs) {
     std::unique_ptr<SharingProgram>* victim = &programs[random_.Below(programs.size())];
-    if (stage_.Happens("nemesis.process_stalls", random_.Below(3) == 0))
-      (*victim)->process.StallUntil(fiber.now() + UpTo(kSimBusyTimeout * 3 / 2));
+    if (stage_.Happens("nemesis.process_stalls", random_.Below(3) == 0)) {
+      const MonoTime end = fiber.now() + UpTo(kSimBusyTimeout * 3 / 2);
+      (*victim)->process.StallUntil(end);
+      workload_.NoteStall(end);
+    }
     for (std::unique_ptr<SharingProgram>& program : programs) {
       if (program->process.has_lock() && random_.Below(4) != 0) victim = &program;
     }
+    if ((*victim)->process.has_lock()) workload_.NoteHost(false, fiber.now());
     if (random_.Below(3) == 0) {
       (*victim)->clients.Cancel();
       stage_.Judge(node_, (*victim)->store.Close(fiber));

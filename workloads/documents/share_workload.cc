@@ -39,7 +39,8 @@ void ShareWorkload::Pause(Fiber& fiber, Duration longest) {
 absl::Status ShareWorkload::Excuse(Fiber& fiber, const absl::Status& status, MonoTime began) const {
   const bool is_timeout =
       Is(status, ErrorCode::kStoreInUse) || Is(status, ErrorCode::kOutcomeUnknown);
-  return sim::Exempts(is_timeout && fiber.now() - began >= patience_, {"exemption.share_timeout"})
+  return sim::Exempts(is_timeout && fiber.now() - began >= patience_ && WasDisturbed(began),
+                      {"exemption.share_timeout"})
              ? absl::OkStatus()
              : status;
 }
@@ -117,7 +118,9 @@ absl::Status ShareWorkload::Follow(Fiber& fiber, share::SharedStore& store) {
   for (;; Pause(fiber, Milliseconds(2))) {
     const MonoTime began = fiber.now();
     const absl::Status status = CatchUp(fiber, store, after, values);
-    if (!Is(status, ErrorCode::kHostChanged)) RETURN_IF_ERROR(Excuse(fiber, status, began));
+    if (!sim::Exempts(Is(status, ErrorCode::kHostChanged) && WasDisturbed(began),
+                      {"exemption.share_host_changed"}))
+      RETURN_IF_ERROR(Excuse(fiber, status, began));
   }
 }
 

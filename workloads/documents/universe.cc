@@ -12,6 +12,7 @@
 #include "docs-memory/crypto/keyring.h"
 #include "docs-memory/store/collection.h"
 #include "framework/base/status_macros.h"
+#include "sim/cluster/exemptions.h"
 #include "sim/cluster/simulated_store.h"
 #include "workloads/documents/model.h"
 #include "workloads/documents/runs.h"
@@ -57,7 +58,9 @@ class FactsWorkload final : public StoreWorkload {
     for (const std::string& passphrase : std::vector<std::string>(passphrases_)) {
       auto keys =
           Keyring::ForStore(fiber, environment, kKeys, passphrase, /*exists=*/false, kCheapScrypt);
-      if (Is(keys.status(), ErrorCode::kBadPassphrase) && passphrases_.size() > 1) continue;
+      if (sim::Exempts(Is(keys.status(), ErrorCode::kBadPassphrase) && passphrases_.size() > 1,
+                       {"exemption.passphrase_change_interrupted"}))
+        continue;
       RETURN_IF_ERROR(keys.status());
       passphrases_ = {passphrase};
       keys_ = *std::move(keys);
@@ -306,9 +309,15 @@ class FactsWorkload final : public StoreWorkload {
     const bool by_word = !by_tag && random_.Below(2) == 0;
     Document filter{{by_tag ? "tags" : "topic", Value(topic)}};
     if (by_word) filter = {{"$text", Document{{"$search", Value(absl::StrCat("topic", topic))}}}};
+    const bool lacks_index =
+        by_word &&
+        std::ranges::none_of(Collection(store, kCollection).Indexes(), [](const auto& index) {
+          return index.is_text && index.state == IndexState::kReady;
+        });
     const auto all = FindFacts(fiber, store, filter);
-    // (Until its first words are in the index, there is nothing to ask.)
-    if (by_word && Is(all.status(), ErrorCode::kNoIndex)) return absl::OkStatus();
+    if (sim::Exempts(lacks_index && Is(all.status(), ErrorCode::kNoIndex),
+                     {"exemption.text_index_not_built"}))
+      return absl::OkStatus();
     RETURN_IF_ERROR(all.status());
     const Facts& found = (*all)[static_cast<size_t>(client)];
     Facts wanted;

@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/random.h"
 #include "framework/base/status_macros.h"
+#include "sim/cluster/exemptions.h"
 #include "workloads/documents/simulated_rows.h"
 
 namespace lockstep::docs {
@@ -90,7 +91,9 @@ absl::Status StoreWorkload::OpenAndCheck(Fiber& fiber, runtime::Environment& env
   StoreOptions options = store_options_;
   options.maintenance_interval = Seconds(3600);
   const auto store = Store::Open(fiber, environment, *rows, options);
-  if (absl::IsDataLoss(store.status()) && directory != "rows") return absl::OkStatus();
+  if (sim::Exempts(absl::IsDataLoss(store.status()) && directory != "rows",
+                   {"exemption.store_rows_withheld"}))
+    return absl::OkStatus();
   RETURN_IF_ERROR(store.status());
   RETURN_IF_ERROR(Recover(fiber, **store));
   return (*store)->Sync(fiber);

@@ -7,7 +7,7 @@
 #include "docs-memory/bson/error.h"
 #include "docs-memory/store/audit.h"
 #include "docs-memory/store/collection.h"
-#include "framework/base/marks.h"
+#include "sim/cluster/exemptions.h"
 #include "workloads/documents/commands/checks.h"
 #include "workloads/documents/commands/session.h"
 #include "workloads/documents/language/query_model.h"
@@ -135,7 +135,7 @@ void SendWrite(Session& session, Term command, const reference::Request& request
   Trial& trial = session.trial;
   reference::StoreModel next = session.contents.documents;
   const reference::Prediction prediction = next.Apply(request, session.core.now_ms());
-  if (prediction.is_ambiguous) return marks::Reach({"exemption.write_depends_on_plan"});
+  if (sim::Exempts(prediction.is_ambiguous, {"exemption.write_depends_on_plan"})) return;
   command = Merge(command, trial.Draw("{'actor': 'ann'`, 'durability': <durability>`}"));
   const StoreState before = session.core.state()->state;
   const Term reply = session.Send(command);

@@ -13,7 +13,7 @@
 #include "docs-memory/index/planner.h"
 #include "docs-memory/query/filter.h"
 #include "docs-memory/query/shape.h"
-#include "framework/base/marks.h"
+#include "sim/cluster/exemptions.h"
 #include "workloads/documents/language/query_model.h"
 #include "workloads/documents/language/term.h"
 #include "workloads/documents/language/trial.h"
@@ -82,8 +82,8 @@ class IndexedRows final {
         PlanOf(Term::Object({{"filter", filter}, {"sort", index.Key()}, {"hint", "i"}}));
     // The planner need not see what a bound such as NaN or MinKey implies.
     const std::string only = ToJson(index.options.only);
-    if (!plan.ok() && (absl::StrContains(only, "NaN") || absl::StrContains(only, "Key")))
-      return marks::Reach({"exemption.partial_index_unproven"});
+    const bool has_odd_bound = absl::StrContains(only, "NaN") || absl::StrContains(only, "Key");
+    if (sim::Exempts(!plan.ok() && has_odd_bound, {"exemption.partial_index_unproven"})) return;
     if (!trial_.Expect(plan.ok() && (plan->sorted || range["$in"].exists()),
                        "an index is not used"))
       return;

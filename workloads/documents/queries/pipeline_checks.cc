@@ -13,8 +13,8 @@
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/query/filter.h"
 #include "framework/base/check.h"
-#include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
+#include "sim/cluster/exemptions.h"
 #include "workloads/documents/language/query_model.h"
 #include "workloads/documents/language/term.h"
 #include "workloads/documents/language/trial.h"
@@ -153,6 +153,20 @@ void CheckInterruptions(Fiber& fiber, Trial& trial, ModelSource& source, const P
   if (tight != exceeded) trial.Same("result with little memory", tight, result);
 }
 
+// The product need not evaluate a row that a later $limit cuts off, or that its scan leaves out.
+bool MaySkipFailingRow(const Term& collections, const Term& stages) {
+  const Terms all = stages.items();
+  int64_t passed = 0;
+  for (; passed + 1 < std::ssize(all); ++passed) {
+    QueryModel model(collections);
+    const Terms rows =
+        model.Aggregate(Term::Array(Take(all, passed + 1)), collections["c"].items());
+    if (model.Outcome(Term::Array(rows)).is_refusal()) break;
+  }
+  const std::string rest = Term::Array(Slice(all, passed)).Show();
+  return absl::StrContains(rest, "$limit") || absl::StrContains(rest, "$expr");
+}
+
 }  // namespace
 
 void CheckPipeline(Fiber& fiber, Trial& trial) {
@@ -170,10 +184,8 @@ void CheckPipeline(Fiber& fiber, Trial& trial) {
   if (!expected.is_refusal()) {
     trial.Same("results", found, expected);
   } else if (!found.is_refusal()) {
-    // The product need not evaluate a row after a $limit, or one that its scan leaves out.
-    marks::Reach({"exemption.failing_row_skipped"});
     trial.Expect(
-        absl::StrContains(stages.Show(), "$limit") || absl::StrContains(stages.Show(), "$expr"),
+        sim::Exempts(MaySkipFailingRow(collections, stages), {"exemption.failing_row_skipped"}),
         "a pipeline hides an error");
   }
   CheckInterruptions(fiber, trial, source, *pipeline, found);

@@ -10,6 +10,7 @@
 #include "docs-memory/update/diff.h"
 #include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
+#include "sim/cluster/exemptions.h"
 #include "workloads/documents/reference/bad_input.h"
 #include "workloads/documents/reference/write_checks.h"
 #include "workloads/documents/sealed_disk.h"
@@ -25,6 +26,12 @@ bool IsBuilding(const Catalog& catalog) {
     return std::ranges::count(named.second->indexes, IndexState::kBuilding,
                               &IndexDefinition::state) > 0;
   });
+}
+
+void NoteChanges(const Prediction& prediction, Ledger& ledger) {
+  for (Ledger::Past& past : ledger.pasts) {
+    for (const ChangeEvent& change : prediction.changes) past.changed.insert(change.collection);
+  }
 }
 
 }  // namespace
@@ -130,8 +137,9 @@ absl::Status Client::Write(Fiber& fiber, Generator& draw, Request request) {
   if (needs_sweep) RETURN_IF_ERROR(AwaitSweep(fiber));
   StoreModel next = model();
   const Prediction prediction = next.Apply(request, store_.now_ms());
-  marks::Sometimes(prediction.is_ambiguous, {"exemption.write_depends_on_plan"});
-  if (prediction.is_ambiguous) return absl::OkStatus();
+  if (sim::Exempts(prediction.is_ambiguous, {"exemption.write_depends_on_plan"}))
+    return absl::OkStatus();
+  NoteChanges(prediction, ledger_);
   marks::Sometimes(Is(prediction.status, ErrorCode::kUnique), {"docs.unique_key_refused"});
   ledger_.states.push_back(std::move(next));
   const StoreState before = store_.state()->state;
@@ -195,10 +203,9 @@ absl::Status Client::Purge(Fiber& fiber, const std::string& name, int32_t id) {
   // After a crash it would be unknown whether the past has the document.
   std::vector<Ledger::Past> pasts = std::exchange(ledger_.pasts, {});
   const auto result = Send(fiber, request);
-  if (options_.lacks_room && absl::IsResourceExhausted(result.status())) {
-    marks::Reach({"exemption.purge_lacks_room"});
+  if (sim::Exempts(options_.lacks_room && absl::IsResourceExhausted(result.status()),
+                   {"exemption.purge_lacks_room"}))
     return Compare(fiber);
-  }
   RETURN_IF_ERROR(result.status());
   for (Ledger::Past& past : pasts) past.collections[name].rows.erase(id);
   ledger_.pasts = std::move(pasts);
@@ -228,8 +235,9 @@ absl::Status Client::Restore(Fiber& fiber, const std::string& name, int32_t id) 
   StoreModel next = model();
   const Prediction prediction = next.Apply(
       {{ReplaceOp(name, {{"_id", id}}, oldest.document, {.upsert = true})}}, store_.now_ms());
-  marks::Sometimes(prediction.is_ambiguous, {"exemption.write_depends_on_plan"});
-  if (prediction.is_ambiguous) return absl::OkStatus();
+  if (sim::Exempts(prediction.is_ambiguous, {"exemption.write_depends_on_plan"}))
+    return absl::OkStatus();
+  NoteChanges(prediction, ledger_);
   ledger_.states.push_back(std::move(next));
   RETURN_IF_ERROR(CheckResult(collection.Restore(fiber, Value(id), oldest.rev), prediction));
   return Compare(fiber);
@@ -282,9 +290,11 @@ absl::Status Client::ReadPast(Fiber& fiber, Generator& draw, const std::string& 
                       : FindOptions{.show_expired = true, .as_of = past.sequence};
     const ReadChecks checks{draw, store_.state(), name, past.collections.at(name), store_.now_ms()};
     const absl::Status status = checks.CheckFind(fiber, options);
-    const bool may_be_gone = options_.limits_versions || !is_recent;
-    if (!may_be_gone || !Is(status, ErrorCode::kHistoryTruncated)) RETURN_IF_ERROR(status);
-    marks::Sometimes(!status.ok(), {"exemption.past_trimmed"});
+    const bool may_be_gone =
+        !is_recent || (options_.limits_versions && past.changed.contains(name));
+    if (!sim::Exempts(may_be_gone && Is(status, ErrorCode::kHistoryTruncated),
+                      {"exemption.past_trimmed"}))
+      RETURN_IF_ERROR(status);
   }
   return absl::OkStatus();
 }

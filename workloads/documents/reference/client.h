@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -21,6 +22,7 @@ struct Ledger final {
     Sequence sequence = 0;
     int64_t ms = 0;
     Collections collections;
+    std::set<std::string> changed = {};  // the collections that were written since
   };
   // The last state that is known to be durable, and all later ones.
   std::vector<StoreModel> states{1};

@@ -13,8 +13,8 @@
 #include "docs-memory/query/schema.h"
 #include "docs-memory/store/aggregation.h"
 #include "docs-memory/store/meta_fields.h"
-#include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
+#include "sim/cluster/exemptions.h"
 #include "sim/report/difference.h"
 #include "workloads/documents/workload_universe.h"
 
@@ -127,9 +127,8 @@ absl::Status ReadChecks::CheckFind(Fiber& fiber, FindOptions options) const {
   options.projection = computes ? Json("{'copy': '$_id'}") : draw.DrawProjection();
   auto result = FindAllIn(fiber, state, name, filter, options, now_ms);
   if (!options.hint.empty() && Is(result.status(), ErrorCode::kIndex)) {
-    marks::Reach({"exemption.hint_unusable"});
-    return Expect(options.as_of || options.as_of_ms ||
-                      !AnswersEveryQuery(state->catalog->Find(name), options.hint),
+    const bool is_unusable = !AnswersEveryQuery(state->catalog->Find(name), options.hint);
+    return Expect(sim::Exempts(is_unusable, {"exemption.hint_unusable"}),
                   "a usable hint is refused");
   }
   RETURN_IF_ERROR(result.status());
