@@ -2,6 +2,7 @@
 
 #include "framework/base/random.h"
 #include "workloads/documents/commands/command_run.h"
+#include "workloads/documents/parts/parts_run.h"
 #include "workloads/documents/queries/query_run.h"
 #include "workloads/documents/runs.h"
 #include "workloads/simulator/seed_mix.h"
@@ -32,7 +33,9 @@ sim::RunOptions ChooseDocumentsRun(uint64_t seed) {
 
 sim::RunOptions ChooseQueriesRun(uint64_t /*seed*/) { return docs::queries::QueryRun(); }
 
-sim::RunOptions ChooseCommandsRun(uint64_t /*seed*/) { return docs::queries::CommandRun(); }
+sim::RunOptions ChooseCommandsRun(uint64_t seed) {
+  return ChooseEvenly(seed, 3) == 0 ? docs::queries::PartsRun() : docs::queries::CommandRun();
+}
 
 sim::RunOptions ChooseSharingRun(uint64_t seed) {
   if (ChooseEvenly(seed, 3) == 0) return docs::reference::HubModelRun();

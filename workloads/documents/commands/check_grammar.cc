@@ -19,19 +19,20 @@ when-matched: 'merge' | 'replace' | 'keepExisting'
 no-statement: {'ping': 1} | {} | {'insert': 'c', 'documents': [], 'actor': 'a'} | {'insert': 'c', 'documents': [], 'atomic': false} | {'delete': 'c', 'deletes': [{'q': {}, 'limit': 2}]}
 no-sync: 'sync': 'device:1' | 'sync': 'device:1,https://device:2', 'tenant': 't' | 'sync': 'device:1', 'tenant': 't', 'missing': 'x'
 no-sync: 'sync': 'device:1', 'tenant': 't', 'caFile': 'x'`, 'missing': 'drop'` | 'sync': 'device:1', 'tenant': 't', 'caFile': 'x', 'missing': 'upload'
-no-recall: 'tiers': 'x' | 'minScore': 2 | 'weights': {'words': 101} | 'limit': 0 | 'limit': 1001 | 'maxChars': 0 | 'user': ''
+no-recall: 'threshold': 2 | 'tiers': 'x' | 'minScore': 2 | 'weights': {'words': 101} | 'limit': 0 | 'limit': 1001 | 'maxChars': 0 | 'user': ''
 no-memory: 'importance': 2 | 'trust': 'x' | 'key': '' | 'tags': '' | 'agent': '' | 'id': '' | 'at': {'$date': 2}, 'validUntil': {'$date': 1}
 E_COMMAND: {`'x': 1`} | {'insert': 'c', 'documents': [{}], 'atomic': true, 'ordered': false} | {'delete': 'c', 'deletes': [{'q': {}, 'limit': 2}]}
 E_COMMAND: {'transaction': 1, 'commands': [<no-statement>]} | {'bulkWrite': 1, 'commands': [<no-statement>]} | {<no-sync>, 'token': 'x'}
 E_COMMAND: {'transaction': 1, 'commands': [], 'reads': [{'collection': 'c', 'id': 1, 'rev': 1}]} | {'findAndModify': 'c'`, 'remove': true, 'new': true`}
 E_COMMAND: {'find': 'c', 'exact': true} | {'explain': {'find': 'c', 'metric': 'dot'}} | {'getMore': 1, 'maxTimeMS': 600001} | {'getMore': 1, 'batchSize': 0}
-E_COMMAND: {'aggregate': 'c', 'pipeline': [{'$merge': {}}]} | {'recall': 'm', 'timeZone': 'Mars'} | {'recall': 'm', 'timeZone': 'UTC', <no-recall>}
+E_COMMAND: {'aggregate': 'c', 'pipeline': [{'$merge': {}}]} | {'bulkWrite': 1, 'commands': [], 'atomic': true, 'ordered': false} | {'recall': 'm', 'timeZone': 'Mars'} | {'recall': 'm', 'timeZone': 'UTC', <no-recall>}
 E_COMMAND: {'remember': 'm', 'text': 'a', <no-memory>} | {'forget': 'm', 'id': 1, 'user': ''} | {'memoryHistory': 'm', 'id': 1, 'limit': 101}
 E_QUERY: {'watch': 'c', 'filter': {'$x': 1}} | {'listCollections': 1, 'filter': {'$text': {`'$search': 'a'`}}} | {'aggregate': 'c', 'pipeline': [{`'$out': {}`}]}
 E_QUERY: {'aggregate': 'c', 'pipeline': [{'$facet': {'a': []}}, {'$merge': {'into': 'o', 'on': [`'a'`]}}]} | {'searchMemories': 'm', 'filter': {'$x': 1}}
 E_QUERY: {'aggregate': 'c', 'pipeline': [{'$facet': {'a': []}}, {'$merge': {'into': 'o', 'whenNotMatched': 'discard'}}]}
 E_UPDATE: {'update': 'c', 'updates': [{'q': {}, 'u': {`'': 1`}, 'multi': true}]} | {'findAndModify': 'c', 'update': {}, 'arrayFilters': [{}]}
 E_FIELD_NAME: {'aggregate': 'c', 'pipeline': [{'$facet': {'a': []}}, {'$replaceWith': {'$literal': {'_id': 1, 'a.b': 1}}}, {'$merge': 'o'}]}
+E_BATCH: {'update': 'c', 'updates': []} | {'delete': 'c', 'deletes': []}
 E_COLLECTION_NAME: {'drop': ''} | {'aggregate': 'c', 'pipeline': [{'$out': ''}]} | {'memorySummary': ''} | {'remember': '', 'text': 'a'}
 
 memory-id: '<digit>' | 'm<digit>'
@@ -58,7 +59,7 @@ graph-record: !1 | !{} | !{'type': 'entity'`, 'name': 'Ann'``, 'entityType': 'pe
 graph-record: !{'type': 'entity', 'name': 'Ann', 'entityType': 'person', 'observations': [1]} | !{'type': 'relation', 'from': 'Ann', 'to': 'ab', 'relationType': 'works_at'}
 version: '2026-07-28' | '2025-06-18' | '2024-11-05'
 http-change: {} | {'Host': 'other'} | {'Origin': 'http://other'} | {'Origin': 'http://listed'} | {'Origin': 'http://localhost'} | {'Authorization': 'Bearer u'} | {'path': '/'}
-http-change: {'method': 'GET'} | {'Content-Type': 'text/plain'} | {'Mcp-Method': 'x'} | {'Mcp-Name': 'x'} | {'Mcp-Name': '=?base64?c3VtbWFyeQ==?='} | {'MCP-Protocol-Version': 'x'}
+http-change: {'method': 'GET'} | {'Content-Type': 'text/plain'} | {'Mcp-Method': 'x'} | {'Mcp-Name': '`=?base64?``!``?=`'} | {'Mcp-Name': '=?base64?c3VtbWFyeQ==?='} | {'MCP-Protocol-Version': 'x'}
 second-embedding: {'embedding': [2]`, 'index': 1`} | !1 | !{'embedding': [`1e39`]} | !{'embedding': [2], 'index': 0} | !{'embedding': [2], 'index': `-`2}
 embeddings: {'data': [{'embedding': [1]}, <second-embedding>]} | {'data': [{'embedding': [2], 'index': 1}, {'embedding': [1], 'index': 0}]} | !1 | !{`'data': 1`} | !{'data': []}
 )~";

@@ -102,6 +102,27 @@ void CheckSettings(Trial& trial) {
   for (const auto& [name, value] : settings.members()) trial.Same(name, values[at++], value);
 }
 
+void CheckSettingRanges(Trial& trial) {
+  const Term range = trial.Draw(
+      "['cacheBytes', 0, 1099511627776] | ['rowCacheBytes', 0, 1099511627776] | ['historyMs', 0, "
+      "4503599627370496] | "
+      "['versionsMax', 0, 1000000] | ['documentBytesMax', 5, 16777216] | ['documentDepthMax', 1, "
+      "180] | "
+      "['busyTimeoutMs', 100, 1099511627776] | ['cursorsMax', 1, 1000000] | ['cursorIdleMs', 1, "
+      "1099511627776]");
+  const int64_t low = range["1"].whole();
+  const int64_t high = range["2"].whole();
+  for (const int64_t value : {low - 1, low, high, high + 1})
+    trial.Same("acceptance of a setting",
+               ParseOpenRequest(Document{{range["0"].text(), value}}).ok(),
+               value >= low && value <= high);
+  const Term settings = trial.Draw("<settings>");
+  const OpenRequest request = ParseOpenRequest(settings.document()).value();
+  trial.Same("default durability", request.commands.durability == Durability::kAsync,
+             settings["durability"] == "async");
+  trial.Same("audit", request.store.store.audit, settings["audit"].is_true());
+}
+
 class CommandUniverse final {
  public:
   explicit CommandUniverse(sim::Stage& stage) : stage_(stage) {
@@ -130,6 +151,7 @@ class CommandUniverse final {
   absl::Status Live(Fiber& fiber) {
     Trial opening(grammar_, sim::KeyOf(~stage_.seed(), turn_));
     CheckSettings(opening);
+    CheckSettingRanges(opening);
     RETURN_IF_ERROR(opening.verdict());
     const Term settings = opening.Draw("<settings>");
     ASSIGN_OR_RETURN(OpenRequest request, ParseOpenRequest(settings.document()));
@@ -158,6 +180,8 @@ class CommandUniverse final {
   }
 
   absl::Status Finish(Session& session) {
+    session.trial.Same("empty write", session.Ask(session.trial.Draw("<E_BATCH>")),
+                       Term::Refusal("E_BATCH"));
     if (session.trial.OneIn(3)) CheckLiveSync(session);
     RETURN_IF_ERROR(session.store.Close());
     for (const auto& [name, write] : writes_)

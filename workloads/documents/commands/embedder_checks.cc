@@ -184,8 +184,54 @@ class EmbedderTrial final {
   std::optional<mcp::Embedder> embedder_;
 };
 
+// The store has one memory and refuses every vector. The model may refuse that memory's text.
+void CheckRefusedVectors(Trial& trial) {
+  const Term refusal = trial
+                           .Draw(
+                               "{'code': 'E_COMMAND', 'field': 'vector'} | {'code': 'E_READ_ONLY'} "
+                               "| {'code': 'E_SCHEMA'}")
+                           .With("message", "no vector");
+  const Term reply = trial.Draw(
+      "{'ok': 1, 'warning': 'Other', 'cursor': {'id': {'$numberLong': '0'}, 'firstBatch': [{'_id': "
+      "1, '_rev': 'r', 'text': 'stored'}]}}");
+  const bool refuses_text = trial.OneIn(3);
+  const bool is_read_only = trial.OneIn(4);
+  const auto embed = [&](const Texts& texts, const auto&) -> absl::StatusOr<std::vector<Value>> {
+    if (refuses_text && texts[0] == "stored") return absl::InvalidArgumentError("no text");
+    return std::vector{VectorOf({1})};
+  };
+  auto owned = std::make_unique<InlineThread>();
+  InlineThread& thread = *owned;
+  std::string report;
+  mcp::Embedder embedder(
+      [&](const Document& command) {
+        return (command.Find("vector") ? refusal : reply).document();
+      },
+      embed, {}, {.is_read_only = is_read_only},
+      [&](const std::string& message) { report = message; }, std::move(owned));
+  trial.Same("background work", thread.work != nullptr, !is_read_only);
+  thread.meanwhile = [&](Duration wait) {
+    trial.Same("early retry", wait < Seconds(120), !refuses_text && refusal["code"] != "E_SCHEMA");
+    trial.Expect(report.ends_with(refuses_text ? "no text" : "no vector"),
+                 "a refusal is not reported");
+    thread.Stop();
+  };
+  if (thread.work) thread.work(thread.source.get_token());
+  trial.Same("reply without a text",
+             embedder.Run(trial.Draw("{'revise': 'e'} | {'forget': 'e', 'query': 'a'}").document()),
+             reply);
+  trial.Same(
+      "warning", embedder.Run({{"revise", "e"}, {"text", "a"}}).Find("warning"),
+      refusal["field"].exists()
+          ? "embedding failed: no vector. The memory is stored, and will be embedded later. Other"
+          : Term());
+}
+
 }  // namespace
 
-void CheckEmbedder(Session& session) { EmbedderTrial(session).Check(); }
+void CheckEmbedder(Session& session) {
+  EmbedderTrial(session).Check();
+  CheckRefusedVectors(session.trial);
+}
 
 }  // namespace lockstep::docs::queries

@@ -100,8 +100,10 @@ int ExpectedHttpStatus(const Term& defect, bool has_token, const Term& message) 
   if (defect["Content-Type"].exists()) return 415;
   if (defect["path"].exists()) return 404;
   if (defect["method"].exists()) return 405;
-  const bool differs = defect["Mcp-Method"].exists() ||
-                       (defect["Mcp-Name"] == "x" && message["method"] == "tools/call");
+  const bool has_other_name =
+      defect["Mcp-Name"].exists() && defect["Mcp-Name"] != "=?base64?c3VtbWFyeQ==?=";
+  const bool differs =
+      defect["Mcp-Method"].exists() || (has_other_name && message["method"] == "tools/call");
   return defect["MCP-Protocol-Version"].exists() || (differs && message["params"]["_meta"].exists())
              ? 400
              : 200;

@@ -235,6 +235,9 @@ void CheckAnswerBudget(Trial& trial) {
   const auto chars_max = static_cast<int64_t>(70 + trial.Below(trial.OneIn(2) ? 100 : 600));
   trial.Same("shortened answer", mcp::FitAnswer(whole.document(), "results", chars_max),
              LongestFitting(whole, chars_max));
+  const Document warned{{"results", Value::Array({})}, {"warning", std::string(700, 'w')}};
+  trial.Same("shortened warning", mcp::FitAnswer(warned, "results", chars_max),
+             Term(warned).With("warning", std::string(static_cast<size_t>(chars_max / 6), 'w')));
 }
 
 }  // namespace

@@ -12,10 +12,12 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
+#include "docs-memory/embedding/model_files.h"
 #include "docs-memory/embedding/static_model.h"
 #include "docs-memory/query/near.h"
 #include "workloads/documents/language/term.h"
 #include "workloads/documents/language/trial.h"
+#include "workloads/documents/memory_files.h"
 #include "workloads/documents/queries/checks.h"
 
 namespace lockstep::docs::queries {
@@ -143,6 +145,30 @@ constexpr std::pair<const char*, const char*> kModelDefects[] = {
     {", 2]", "   ]"},
     {", 2]", ", 2,"}};
 
+void CheckModelFiles(Trial& trial, const std::string& weights, const std::string& tokenizer,
+                     const std::string& name) {
+  MemoryFiles files;
+  files.contents[trial.Text("m/`weights/`a.safetensors")] = weights;
+  const std::string path = trial.Text("m/`tokenizers/`tokenizer`_a`.json");
+  files.contents[path] = tokenizer;
+  for (const char* other : {"m/.a.safetensors", "m/config.json", "m/tokenizer.txt"})
+    files.contents[other] = "x";
+  const std::string rival = trial.Text("m/x | m/b.safetensors | m/tokenizer_config.json");
+  files.contents[rival] = "x";
+  const bool is_clear =
+      rival == "m/x" || (rival.ends_with(".json") && path.ends_with("tokenizer.json"));
+  ModelCache cache;
+  files.FailAfter(trial.Below(4));
+  trial.Expect(absl::IsInvalidArgument(cache.Load(files, "m").status()),
+               "an unreadable model is accepted");
+  files.StopFailing();
+  for (int round = 0; round < 2; ++round, files.contents.clear()) {
+    const auto model = cache.Load(files, "m");
+    trial.Same("model of a directory", model.ok() ? (*model)->name() : "", is_clear ? name : "");
+  }
+  trial.Expect(!cache.Load(files, "n").ok(), "an empty directory has a model");
+}
+
 }  // namespace
 
 void CheckNearness(Trial& trial) {
@@ -191,6 +217,7 @@ void CheckStaticModel(Trial& trial) {
       trial.Close("embedding", found.at(i), sum[i] / std::max(1e-30, std::hypot(sum[0], sum[1])),
                   1e-6);
   }
+  CheckModelFiles(trial, weights, tokenizer, model->name());
   const auto [intact, spoiled] = trial.Pick(kModelDefects);
   trial.Note(spoiled);
   trial.Expect(!StaticModel::Parse(absl::StrReplaceAll(weights, {{intact, spoiled}}),

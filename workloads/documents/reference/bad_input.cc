@@ -27,6 +27,8 @@ absl::Status CheckBadWrite(Fiber& fiber, Store& store, Generator& draw) {
   const Document other{{"_id", -1}};
   const Document set = Json("{'$set': {'a': 1}}");
   const Document positional = Json("{'v.$': 1}");
+  const Document unknown = Json("{'$x': 1}");
+  const Document mixed = Json("{'a': 1, 'b': 0}");
   std::vector<std::pair<Operation, const char*>> cases{
       {InsertOp("no name", {by_id}), "E_COLLECTION_NAME"},
       {InsertOp(kFixed, {Json("{'_id': [1]}")}), "E_ID_INVALID"},
@@ -39,6 +41,19 @@ absl::Status CheckBadWrite(Fiber& fiber, Store& store, Generator& draw) {
       {DeleteOp(kFixed, {}, false, {.pick = {.projection = positional}}), "E_PROJECTION"},
       {DeleteOp(kFixed, {}, false, {.resolves = std::vector(kHeadsMax, kStaleRevision)}),
        "E_BATCH"},
+      {ReplaceOp(kFixed, other, set, {.upsert = true}), "E_UPDATE"},
+      {UpdateOp(kFixed, unknown, set, false), "E_QUERY"},
+      {UpdateOp(kFixed, by_id, unknown, false), "E_UPDATE"},
+      {UpdateOp(kFixed, by_id, set, false, {.resolves = {kStaleRevision}, .is_bookkeeping = true}),
+       "E_BATCH"},
+      {DeleteOp(kFixed, unknown, false), "E_QUERY"},
+      {DeleteOp(kFixed, {}, false, {.pick = {.sort = Json("{'a': 2}")}}), "E_QUERY"},
+      {DeleteOp(kFixed, {}, false, {.pick = {.projection = mixed}}), "E_PROJECTION"},
+      {PurgeOp(kFixed, Value::Array({1})), "E_ID_INVALID"},
+      {ExpectOp("no name", Value(0), {}), "E_COLLECTION_NAME"},
+      {*CreateIndexOp("no name", {{"a", 1}}, {}), "E_COLLECTION_NAME"},
+      {*SetPolicyOp("no name", {}), "E_COLLECTION_NAME"},
+      {DropSnapshotOp("no name"), "E_SNAPSHOT"},
       {SnapshotOp("no name"), "E_SNAPSHOT"}};
   if (store.state()->state.sync.Covers(kFixed)) {
     cases.emplace_back(InsertOp(kFixed, {Document{{"a", std::string(kSyncedBytesMax, 'a')}}}),
@@ -57,6 +72,13 @@ absl::Status CheckBadReads(Fiber& fiber, Store& store, Generator& draw) {
   const Document near = Json("{'v': [1, 1]}");
   const std::pair<FindOptions, const char*> cases[] = {
       {{.skip = -1}, "E_QUERY"},
+      {{.limit = -1}, "E_QUERY"},
+      {{.sort = Json("{'a': 2}")}, "E_QUERY"},
+      {{.sort = Json("{'a': {'$meta': 'textScore'}}")}, "E_QUERY"},
+      {{.near = Json("{'v': 1}")}, "E_QUERY"},
+      {{.projection = Json("{'a': true, 'b': false}")}, "E_PROJECTION"},
+      {{.projection = Json("{'a': 1, 'b': 0, 's': {'$meta': 'textScore'}}")}, "E_PROJECTION"},
+      {{.projection = Json("{'v.$': 1}")}, "E_PROJECTION"},
       {{.highlight = true}, "E_QUERY"},
       {{.sort = Json("{'a': 1}"), .near = near}, "E_QUERY"},
       {{.near = Json("{'v': [1, 2, 3]}")}, "E_QUERY"},
@@ -85,6 +107,7 @@ absl::Status CheckBadDefinitions(Fiber& fiber, Collection& fixed) {
       {"{'a': 1}", {.only = Json("{'a': {'$ne': 1}}")}}};
   for (const auto& [key, options] : cases)
     RETURN_IF_ERROR(ExpectCode(fixed.CreateIndex(fiber, Json(key), options), "E_INDEX"));
+  RETURN_IF_ERROR(ExpectCode(fixed.SetPolicy(fiber, {.versions_max = -1}), "E_POLICY"));
   return ExpectCode(fixed.SetPolicy(fiber, {.history_ms = -1}), "E_POLICY");
 }
 
