@@ -635,7 +635,6 @@ void GrpcConnection::WriteLoop(Fiber& fiber) {
     } else if (session_.queued_bytes() > 0) {
       AwaitClient(fiber);
     } else if (!session_.finished()) {  // a Pull without bytes may have closed the last stream
-
       if (out.capacity() > kKeptBufferBytes()) std::string().swap(out);
       to_write_.Wait(fiber);
     }
