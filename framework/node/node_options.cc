@@ -77,7 +77,11 @@ ShardOptions CommonShardOptions(const NodeOptions& options) {
   shard.snapshots = options.snapshots;
   shard.protocol_version_max = options.protocol_version_max;
   shard.echo_interval = options.echo_interval;
-  shard.divergence_check_interval = options.divergence_check_interval;
+  // A shorter pause would keep a core busy, and the end of a longer one could overflow.
+  shard.divergence_check_interval =
+      options.divergence_check_interval > Duration(0)
+          ? std::clamp(options.divergence_check_interval, Milliseconds(1), Seconds(1'000'000'000))
+          : Duration(0);
   shard.records_outcomes =
       options.replay.is_guarded && options.divergence_check_interval != Duration(0);
   shard.heartbeat_ticks = options.raft.heartbeat_ticks;

@@ -25,6 +25,9 @@ namespace {
 // In the order of Setting::Variable.
 constexpr std::array kSettingTypeNames = {"TEXT", "NUMBER", "", "TIME", "TEXT"};
 
+// A longer time, such as "inf", could overflow when it is added to a clock.
+constexpr absl::Duration kFlagTimeMax = absl::Hours(100 * 365 * 24);
+
 // If members differ in these, a client's result depends on whom it asks, or on who leads.
 constexpr const char* kSharedFlags[] = {"audit-log",
                                         "auth-token-ttl",
@@ -141,7 +144,7 @@ absl::Status ServeFlags::Set(Flag& flag, const std::string& value, const std::st
         file_rule_ == FileRule::kReplaces ? cli::ParseGoInteger(value) : std::nullopt;
     absl::Duration parsed = absl::Nanoseconds(nanoseconds.value_or(0));
     if (!nanoseconds && !absl::ParseDuration(value, &parsed)) return bad("a time such as 100ms");
-    **time = Nanoseconds(absl::ToInt64Nanoseconds(parsed));
+    **time = Nanoseconds(absl::ToInt64Nanoseconds(std::min(parsed, kFlagTimeMax)));
   }
   flag.value = value;
   flag.source = source;

@@ -162,6 +162,18 @@ void ExpectToStart(const std::string& flag, const std::string& value, std::strin
   EXPECT_TRUE(by_file.ok()) << by_file.status();
 }
 
+TEST(TimeFlags, NeitherOverflowAClockNorKeepACoreBusy) {
+  const KvPlan plan = Read({"--divergence-check-interval=inf"}).value();
+  EXPECT_EQ(plan.machine.divergence_check_interval, Seconds(3'153'600'000));
+  for (const auto& [given, used] : {std::pair(Duration::max(), Seconds(1'000'000'000)),
+                                    {Nanoseconds(1), Milliseconds(1)},
+                                    {Duration(0), Duration(0)}}) {
+    replica::NodeOptions node;
+    node.divergence_check_interval = given;
+    EXPECT_EQ(replica::CommonShardOptions(node).divergence_check_interval, used);
+  }
+}
+
 TEST(ServeFlags, EveryFlagOfEtcdStartsANode) {
   for (const auto name : absl::StrSplit(kSwitches, ' ')) {
     const std::string flag(name);
