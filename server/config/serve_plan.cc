@@ -103,12 +103,10 @@ absl::StatusOr<replica::NodeConfig> FirstConfigOf(const ServeSettings& settings,
 }
 
 absl::StatusOr<replica::NodeConfig> NodeConfigOf(ServeSettings settings,
-                                                 const std::string& data_dir,
+                                                 const std::optional<replica::Identity>& identity,
                                                  std::vector<std::string>& ignored) {
   const bool is_auto = IsStateAuto(settings);
   if (is_auto) settings.node.initial_cluster_state = "existing";
-  // Serve reads the identity again under the directory's lock, and reports an unreadable one.
-  const auto identity = ReadIdentityBlocking(data_dir).value_or(std::nullopt);
   if (!identity) return FirstConfigOf(settings, is_auto);
   if (!settings.discovery_srv.empty()) ignored.emplace_back("--discovery-srv");
   ASSIGN_OR_RETURN(replica::NodeConfig config,
@@ -128,24 +126,36 @@ absl::Status PlanMachine(ServeSettings settings, ServePlan& plan) {
   return CheckSettings(ResourceTable(settings));
 }
 
+std::string DataDirOf(const ServeSettings& settings, const std::string& ending) {
+  return settings.data_dir.empty() ? settings.node.name + ending : settings.data_dir;
+}
+
 }  // namespace
 
 absl::StatusOr<ServePlan> PlanOf(const ServeSettings& settings, const std::string& ending) {
+  // Serve reads the identity again under the directory's lock, and reports an unreadable one.
+  const HostFacts host{{ReadMachineMemory(), ReadMemoryLimit()},
+                       ReadCoreLimit(),
+                       ReadIdentityBlocking(DataDirOf(settings, ending)).value_or(std::nullopt)};
+  return PlanOf(settings, ending, host);
+}
+
+absl::StatusOr<ServePlan> PlanOf(const ServeSettings& settings, const std::string& ending,
+                                 const HostFacts& host) {
   ServePlan plan;
   ASSIGN_OR_RETURN(plan.log_level, ParseLogLevel(settings.log_level));
   ASSIGN_OR_RETURN(plan.log_format, ParseLogFormat(settings.log_format));
   ASSIGN_OR_RETURN(plan.telemetry, TelemetryOptionsOf(settings.telemetry));
   ASSIGN_OR_RETURN(plan.log_outputs, ParseLogOutputs(settings.log_outputs));
-  plan.data_dir = settings.data_dir.empty() ? settings.node.name + ending : settings.data_dir;
+  plan.data_dir = DataDirOf(settings, ending);
   plan.ignored = settings.ignored;
-  ASSIGN_OR_RETURN(plan.config, NodeConfigOf(settings, plan.data_dir, plan.ignored));
+  ASSIGN_OR_RETURN(plan.config, NodeConfigOf(settings, host.identity, plan.ignored));
   RETURN_IF_ERROR(PlanMachine(settings, plan));
-  const MemorySupply supply{ReadMachineMemory(), ReadMemoryLimit()};
-  ASSIGN_OR_RETURN(plan.memory, PlanMemory(settings.memory_limit, plan.config.shards, supply));
+  ASSIGN_OR_RETURN(plan.memory, PlanMemory(settings.memory_limit, plan.config.shards, host.memory));
   ASSIGN_OR_RETURN(plan.join, JoinOf(settings));
   RETURN_IF_ERROR(PlanDialingTls(settings, plan));
-  ASSIGN_OR_RETURN(plan.client_threads, ParseClientThreads(settings.client_threads, ReadCoreLimit(),
-                                                           plan.config.shards));
+  ASSIGN_OR_RETURN(plan.client_threads,
+                   ParseClientThreads(settings.client_threads, host.cores, plan.config.shards));
   ASSIGN_OR_RETURN(plan.backup_schedules, PlanBackupsBlocking(settings.backups, plan));
   plan.backup_key_file = settings.backups.key_file;
   plan.is_state_auto = IsStateAuto(settings);

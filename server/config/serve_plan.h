@@ -2,6 +2,8 @@
 #ifndef LOCKSTEP_SERVER_CONFIG_SERVE_PLAN_H_
 #define LOCKSTEP_SERVER_CONFIG_SERVE_PLAN_H_
 
+#include <cstdint>
+#include <optional>
 #include <string>
 
 #include "absl/status/statusor.h"
@@ -10,8 +12,19 @@
 
 namespace lockstep::server {
 
+// What every plan needs to know of its host.
+struct HostFacts final {
+  MemorySupply memory;
+  uint32_t cores = 1;
+  std::optional<replica::Identity> identity{};  // of the data directory
+};
+
 // `ending`: of the data directory, if none was named. INVALID_ARGUMENT names the flag.
 absl::StatusOr<ServePlan> PlanOf(const ServeSettings& settings, const std::string& ending);
+// The same for a given host. It reads only the key files, S3 settings and DNS records that the
+// settings name.
+absl::StatusOr<ServePlan> PlanOf(const ServeSettings& settings, const std::string& ending,
+                                 const HostFacts& host);
 
 // For --check-config: who this member is, and what has no effect.
 std::string Describe(const ServePlan& plan);
