@@ -29,6 +29,10 @@ add_test(NAME cli_completion
   COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/completion_test.py $<TARGET_FILE:lockstep>)
 set_tests_properties(cli_completion PROPERTIES LABELS cli)
 
+add_test(NAME cli_simulated_commands
+  COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/simulated_commands_test.py $<TARGET_FILE:lockstep>)
+set_tests_properties(cli_simulated_commands PROPERTIES LABELS cli)
+
 add_test(NAME cli_docs_command
   COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/docs_command_test.py $<TARGET_FILE:lockstep>)
 set_tests_properties(cli_docs_command PROPERTIES LABELS cli TIMEOUT 300)

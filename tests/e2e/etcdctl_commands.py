@@ -374,6 +374,26 @@ def what_a_lock_runs_ends_before_its_lease(tools, directory):
             check(time.monotonic() - lost < 3 + 5.5, "it went on for too long")  # (--command-timeout is for the farewell)
 
 
+def a_mirror_follows_and_checks_spare_other_keys(tools, directory):
+    with Cluster(server_of(tools), 1, directory) as cluster:
+        cluster.start()
+        await_health(tools, cluster)
+        ctl = [tools.lockstep, "--endpoints", cluster.nodes[0].client]
+
+        def rows():
+            return run(ctl + ["get", "", "--prefix"]).stdout.split()
+
+        run(ctl + ["put", "a/1", "old"])
+        with Background(directory, ctl + ["make-mirror", "--prefix=a/", "--dest-prefix=b/", cluster.nodes[0].client]):
+            wait_until("the copy", lambda: rows() == ["a/1", "old", "b/1", "old"])
+            run(ctl + ["put", "a/2", "new"])
+            run(ctl + ["del", "a/1"])
+            wait_until("the changes", lambda: rows() == ["a/2", "new", "b/2", "new"])
+        for name in ("perf", "datascale"):
+            done = run(ctl + ["check", name, "--prefix=a/"])
+            check(done.returncode != 0 and "a/" in done.stderr and len(rows()) == 4, "%s uses a prefix with keys: %s" % (name, done.stderr))
+
+
 def nobody_there_is_said_soon(tools, directory):
     nobody = "127.0.0.1:%d" % free_ports(1)[0]
     for words in (["get", "a"], ["watch", "a"], ["lock", "a"], ["elect", "a", "x"], ["elect", "a", "-l"], ["lease", "keep-alive", "1"],
@@ -389,4 +409,4 @@ if __name__ == "__main__":
         del sys.argv[at:at + 2]
     main([with_etcd(test) for test in (
         lockstep_answers_as_etcdctl, a_watch_outlives_members, a_lock_has_one_holder,
-        what_a_lock_runs_ends_before_its_lease, nobody_there_is_said_soon)])
+        what_a_lock_runs_ends_before_its_lease, a_mirror_follows_and_checks_spare_other_keys, nobody_there_is_said_soon)])

@@ -81,6 +81,16 @@ def who(api, token):
     return answer["ns"][0] if status == 200 else "%d %s: %s" % (status, answer["error"]["code"], answer["error"]["message"])
 
 
+def claims_name_the_tenant_and_the_namespace(tools, directory):
+    with users_hub(tools, 1, directory, "--jwt-tenant=", "--jwt-tenant-claim=org", "--jwt-namespace-claim=team") as (hub, login):
+        api = Api(hub)
+        _, answer = api.call("/v1/whoami", token=login.token("ann", org="shop", team="blue"))
+        same((answer["tenant"], answer["ns"]), ("shop", ["blue"]))
+        for claims, words in (({"org": "shop"}, "no user"), ({"team": "blue"}, "no tenant"), ({"org": "a/b", "team": "blue"}, "no tenant")):
+            said = who(api, login.token("ann", **claims))
+            check(said.startswith("401") and words in said, said)
+
+
 def a_jwt_opens_its_own_namespace_only(tools, directory):
     # With peer certificates, because the node's own network would speak TLS to the key server.
     certs = str(pathlib.Path(directory, "certs"))
@@ -563,7 +573,7 @@ def a_purge_waits_for_the_upgrade(tools, directory):
 
 if __name__ == "__main__":
     main([a_jwt_opens_its_own_namespace_only, keys_rotate_and_their_server_goes_away, wrong_flags_are_refused,
-          keys_come_over_https_once_the_upgrade_is_finished,
+          keys_come_over_https_once_the_upgrade_is_finished, claims_name_the_tenant_and_the_namespace,
           a_live_sync_follows_its_token_file, tokens_are_listed_and_revoked_by_id, a_full_namespace_stops_only_its_user,
           deletions_behind_a_long_queue_free_a_quota, erasure_reaches_all_files_and_devices, a_restored_backup_is_erased_again,
           a_restore_suspends_jwts_and_an_erasure_reaches_later_devices, what_a_user_leaves_behind_is_trimmed,
