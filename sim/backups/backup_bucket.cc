@@ -129,6 +129,7 @@ class BucketTarget final : public backups::Target {
     RETURN_IF_ERROR(Travel(fiber, bucket_));
     const size_t before = bucket_.CountVerified(owner_);
     const auto removed = bucket_.files.extract(name);
+    if (!removed.empty()) bucket_.discarded.insert(name);
     const size_t after = bucket_.CountVerified(owner_);
     Require(bucket_, removed.empty() || removed.mapped().owner == owner_,
             name + " was deleted by another cluster");

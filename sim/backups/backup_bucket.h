@@ -3,8 +3,10 @@
 #define LOCKSTEP_SIM_BACKUPS_BACKUP_BUCKET_H_
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 
 #include "framework/backups/target.h"
@@ -22,8 +24,7 @@ struct BackupBucket final {
     std::string bytes;
     uint64_t owner = 0;
     bool is_corrupt = false;
-    std::string sent{};             // `bytes` before any corruption
-    bool has_ended_upload = false;  // a multipart upload lasted until this file was stored
+    std::string sent{};  // `bytes` before any corruption
   };
 
   // `owner` stands for a cluster. The result borrows the bucket.
@@ -36,6 +37,10 @@ struct BackupBucket final {
   std::map<std::string, File> files{};
   uint64_t verified = 0;    // ever
   std::string violation{};  // the first one
+  // The causes for which an upload to S3 may fail.
+  std::set<std::string> discarded{};  // files that were deleted, or whose upload was aborted
+  uint64_t refusals = 0;              // of correct requests
+  std::function<bool()> may_be_unreachable = [] { return false; };
 };
 
 }  // namespace lockstep::sim

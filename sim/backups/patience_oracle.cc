@@ -4,9 +4,10 @@
 #include <utility>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "absl/strings/str_cat.h"
-#include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
+#include "sim/cluster/exemptions.h"
 
 namespace lockstep::sim {
 namespace {
@@ -19,27 +20,33 @@ class WatchedUpload final : public backups::Upload {
       : upload_(std::move(upload)), name_(std::move(name)), bucket_(bucket) {}
 
   absl::Status Append(Fiber& fiber, std::string_view bytes) override {
-    const MonoTime began = fiber.now();
-    return Judge(fiber, began, upload_->Append(fiber, bytes));
+    return Judge(fiber, [&] { return upload_->Append(fiber, bytes); });
   }
   absl::Status Commit(Fiber& fiber) override {
-    const MonoTime began = fiber.now();
-    return Judge(fiber, began, upload_->Commit(fiber));
+    return Judge(fiber, [&] { return upload_->Commit(fiber); });
   }
   void Abort(Fiber& fiber) override { upload_->Abort(fiber); }
 
  private:
-  absl::Status Judge(Fiber& fiber, MonoTime began, absl::Status status) {
-    if (status.ok() || !bucket_.violation.empty()) return status;
-    // Another leader may have aborted the upload.
+  // Another leader may have aborted the upload, or pruned its file.
+  bool IsGone() const {
     const auto file = bucket_.files.find(name_);
-    const bool is_wrong = absl::IsNotFound(status)
-                              ? file != bucket_.files.end() && file->second.has_ended_upload &&
-                                    !file->second.is_corrupt
-                              : fiber.now() - began < kUploadPatienceMin;
-    marks::Sometimes(!is_wrong, {absl::IsNotFound(status) ? "exemption.upload_aborted"
-                                                          : "exemption.upload_given_up"});
-    if (is_wrong)
+    return bucket_.discarded.contains(name_) ||
+           (file != bucket_.files.end() && file->second.is_corrupt);
+  }
+
+  absl::Status Judge(Fiber& fiber, absl::FunctionRef<absl::Status()> call) {
+    const MonoTime began = fiber.now();
+    const uint64_t refusals = bucket_.refusals;
+    absl::Status status = call();
+    if (status.ok() || !bucket_.violation.empty()) return status;
+    const bool was_patient = fiber.now() - began >= kUploadPatienceMin;
+    const bool has_cause =
+        absl::IsNotFound(status)
+            ? Exempts(IsGone(), {"exemption.upload_aborted"})
+            : was_patient && (Exempts(bucket_.refusals > refusals, {"exemption.upload_refused"}) ||
+                              Exempts(bucket_.may_be_unreachable(), {"exemption.upload_cut_off"}));
+    if (!has_cause)
       bucket_.violation = absl::StrCat("a good upload was given up: ", status.message());
     return status;
   }

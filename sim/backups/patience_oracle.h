@@ -9,8 +9,8 @@
 
 namespace lockstep::sim {
 
-// Sets the violation of `bucket`, which it borrows, if an upload fails within 2 s, or is reported
-// as missing although it was completed. S3Server refuses no correct upload permanently.
+// Sets the violation of `bucket`, which it borrows, if an upload fails within 2 s, or without
+// one of the causes that the bucket records. S3Server refuses no correct upload permanently.
 std::unique_ptr<backups::Target> CheckPatience(std::unique_ptr<backups::Target> target,
                                                BackupBucket& bucket);
 

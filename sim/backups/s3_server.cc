@@ -185,6 +185,7 @@ S3Server::Response S3Server::ContinueUpload(Fiber& fiber, const std::string& id,
   }
   marks::Sometimes(request.method == "DELETE", kMarkMultipartAborted);
   if (request.method == "DELETE") {
+    bucket_.discarded.insert(uploads_.at(id).key);
     uploads_.erase(id);
     return edge::HttpResponse{204, {}, ""};
   }
@@ -194,8 +195,7 @@ S3Server::Response S3Server::ContinueUpload(Fiber& fiber, const std::string& id,
     bytes += upload.parts.at(backups::XmlText(part, "ETag"));
   marks::Reach(kMarkMultipartCompleted);
   ASSIGN_OR_RETURN(edge::HttpResponse response, PutObject(fiber, upload.key, bytes));
-  if (uploads_.erase(id) == 1 && bucket_.files.contains(upload.key))
-    bucket_.files.at(upload.key).has_ended_upload = true;
+  uploads_.erase(id);
   if (DrawFault(10)) return S3Error(504, "GatewayTimeout");
   return DrawFault(20) ? AfterWhiteSpace(response, 2) : response;
 }

@@ -1,5 +1,7 @@
 #include "sim/backups/scheduled_backups.h"
 
+#include <algorithm>
+#include <array>
 #include <memory>
 #include <string>
 #include <utility>
@@ -22,15 +24,20 @@ constexpr uint64_t kOtherCluster = 2;
 constexpr char kS3Address[] = "c1:9000";  // the first client's host
 
 // Throttles the first upload for longer than three quick attempts take. A short run has too few
-// uploads to meet the server's own throttling.
+// uploads to meet the server's own throttling. It also counts the injected refusals of both.
 class FirstUploadThrottle final : public edge::HttpHandler {
  public:
-  explicit FirstUploadThrottle(S3Server& server) : server_(server) {}
+  FirstUploadThrottle(S3Server& server, BackupBucket& bucket) : server_(server), bucket_(bucket) {}
 
   edge::HttpResponse Handle(Fiber& fiber, const edge::HttpRequest& request) override {
     if (!until_ && request.method == "PUT") until_ = fiber.now() + Seconds(1);
-    if (until_ && fiber.now() < *until_) return {503, {}, "<Error><Code>SlowDown</Code></Error>"};
-    return server_.Handle(fiber, request);
+    edge::HttpResponse response{503, {}, "<Error><Code>SlowDown</Code></Error>"};
+    if (!until_ || fiber.now() >= *until_) response = server_.Handle(fiber, request);
+    for (const char* code :
+         {"SlowDown", "RequestTimeout", "GatewayTimeout", "InternalError", "ExpiredToken"}) {
+      if (response.body.starts_with(absl::StrCat("<Error><Code>", code))) ++bucket_.refusals;
+    }
+    return response;
   }
   edge::HttpResponse Refuse(const edge::HttpRefusal& refusal) override {
     return server_.Refuse(refusal);
@@ -38,12 +45,13 @@ class FirstUploadThrottle final : public edge::HttpHandler {
 
  private:
   S3Server& server_;
+  BackupBucket& bucket_;
   std::optional<MonoTime> until_;
 };
 
 void ServeS3(Fiber& fiber, runtime::Environment& environment, BackupBucket& bucket) {
   S3Server server(bucket, kOwnCluster, 2 + bucket.random.Below(8));
-  FirstUploadThrottle handler(server);
+  FirstUploadThrottle handler(server, bucket);
   const auto listener = environment.network.Listen(kS3Address).value();
   edge::HttpServer(environment.scheduler, environment.trace, handler).Serve(fiber, *listener);
 }
@@ -72,10 +80,21 @@ bool AddBackupsOfRelatives(BackupBucket& bucket) {
   return false;
 }
 
+bool WereRequestsDisturbed(World& world) {
+  using enum FaultClass;
+  return std::ranges::any_of(std::array{kLatencyTail, kReset, kSilentReset, kPartition, kClog,
+                                        kConnectRefused, kConnectBlackHole, kAcceptError, kPause},
+                             [&](FaultClass fault) { return world.faults().of(fault) > 0; });
+}
+
 class ScheduledBackups final : public Companion {
  public:
-  explicit ScheduledBackups(uint64_t seed)
+  ScheduledBackups(World& world, uint64_t seed)
       : bucket_{base::SequentialRandom(seed)}, renews_keys_(seed % 2 == 1) {
+    // The server ends with the first client.
+    bucket_.may_be_unreachable = [this, &world] {
+      return is_finished_ || WereRequestsDisturbed(world);
+    };
     bucket_.keep = 1 + bucket_.random.Below(3);
     bucket_.fault_percent = bucket_.random.Below(4);
     const std::string foreign = backups::BackupName{"often", WallTime(), 1, 7, 7}.ToString();
@@ -139,7 +158,7 @@ void MaybeScheduleBackups(uint64_t seed, RunOptions& run) {
   run.make_workload = [drawn, make = run.make_workload,
                        is_first = true](World& world) mutable -> std::unique_ptr<Workload> {
     if (!std::exchange(is_first, false)) return make(world);
-    return Accompany(make(world), std::make_unique<ScheduledBackups>(drawn));
+    return Accompany(make(world), std::make_unique<ScheduledBackups>(world, drawn));
   };
 }
 
