@@ -8,6 +8,7 @@
 #include "framework/base/status_macros.h"
 #include "lockstep/client.h"
 #include "lockstep/service.h"
+#include "sim/cluster/exemptions.h"
 #include "sim/cluster/simulated_store.h"
 #include "sim/scenario/stage.h"
 #include "workloads/operations/runs.h"
@@ -17,6 +18,7 @@ namespace {
 
 constexpr char kLedgerAddress[] = "ledger:2379";
 constexpr int kDeploys = 20;
+constexpr int64_t kStrictDepositMax = 50;
 constexpr Command<int64_t, int64_t> kDeposit{"Deposit"};
 constexpr Query<std::string, int64_t> kBalance{"Balance"};
 
@@ -40,7 +42,8 @@ class LedgerService final : public Service {
   void Keep(Table<std::string, Number> table, Program program) {
     Declare(table);
     Handle(kDeposit, [=](Transaction& tx, int64_t amount) -> absl::StatusOr<int64_t> {
-      if (program == Program::kStricter && amount > 50) return absl::OutOfRangeError("too much");
+      if (program == Program::kStricter && amount > kStrictDepositMax)
+        return absl::OutOfRangeError("too much");
       table.Put(tx, "ann", table.Get(tx, "ann").value_or(0) + static_cast<Number>(amount));
       return amount;
     });
@@ -72,6 +75,7 @@ class Deployer final {
         ASSIGN_OR_RETURN(const int64_t amount,
                          client.Call(fiber, kDeposit(static_cast<int64_t>(1 + Below(100)))));
         balance_ += amount;
+        has_large_deposit_ |= amount > kStrictDepositMax;
       }
       const bool is_clean = !stage_.Happens("nemesis.unclean_stop", Below(3) != 0);
       Stop(fiber, is_clean);
@@ -85,11 +89,12 @@ class Deployer final {
     Start(program);
     const absl::StatusOr<int64_t> balance = client.Call(fiber, kBalance("ann"));
     const bool misreads = program >= Program::kRetyped;
+    const bool differs = misreads || (program == Program::kStricter && has_large_deposit_);
     if (misreads && absl::StrContains(exit_.message(), "does not match the stored schema")) {
       stage_.Count({"deploys.schema_refused"});
-    } else if (!was_stop_clean && absl::StrContains(exit_.message(), "replay refused")) {
+    } else if (!was_stop_clean && absl::StrContains(exit_.message(), "replay refused") &&
+               (differs || sim::Exempts(has_lost_power_, {"exemption.replay_after_power_loss"}))) {
       stage_.Count({"deploys.replay_refused"});
-      stage_.Count({"exemption.replay_after_crash"});
     } else {
       if (misreads) return absl::DataLossError("a program with other types was not refused");
       RETURN_IF_ERROR(CheckBalance(balance));
@@ -136,7 +141,14 @@ class Deployer final {
 
   void Stop(Fiber& fiber, bool is_clean) {
     is_stopping_ = is_clean;
-    if (!is_clean) Below(2) == 0 ? host_.Kill() : host_.PowerLoss();
+    if (is_clean) {
+      has_large_deposit_ = has_lost_power_ = false;
+    } else if (Below(2) == 0) {
+      host_.Kill();
+    } else {
+      host_.PowerLoss();
+      has_lost_power_ = true;
+    }
     while (host_.state() != sim::SimNode::State::kOff) fiber.SleepFor(Milliseconds(10));
   }
 
@@ -149,6 +161,9 @@ class Deployer final {
   int64_t balance_ = 0;
   absl::Status exit_;
   bool is_stopping_ = false;
+  // Since the last clean stop.
+  bool has_large_deposit_ = false;
+  bool has_lost_power_ = false;
 };
 
 }  // namespace

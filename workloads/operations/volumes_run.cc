@@ -13,7 +13,6 @@
 #include "framework/edge/grpc/grpc_client.h"
 #include "framework/edge/http/http_client.h"
 #include "framework/node/admin_service.h"
-#include "framework/node/peers/node_members.h"
 #include "sim/scenario/stage.h"
 #include "workloads/operations/pod.h"
 #include "workloads/operations/runs.h"
@@ -77,19 +76,21 @@ class VolumeOperator final {
     RETURN_IF_ERROR(CheckUnsafeToStop(fiber, order[0]));
     const auto removal =
         Request(fiber, kSurvivor, "/v3/cluster/member/remove", R"({"ID":)" + id + "}");
-    const bool is_refused = absl::StrContains(removal.status().message(), "unhealthy cluster");
-    stage_.Count({is_refused ? "volumes.removal_refused" : "exemption.removal_unanswered"});
-    if (!removal.ok()) return absl::OkStatus();
-    return absl::DataLossError("a removal leaves a partition with one running copy of two");
+    if (removal.ok())
+      return absl::DataLossError("a removal leaves a partition with one running copy of two");
+    if (!absl::StrContains(removal.status().message(), "unhealthy cluster"))
+      return absl::InternalError("a removal gets no verdict: " + removal.status().ToString());
+    stage_.Count({"volumes.removal_refused"});
+    return absl::OkStatus();
   }
 
   absl::Status CheckUnsafeToStop(Fiber& fiber, size_t pod) {
     edge::GrpcChannel channel(fiber.scheduler(), desk_.environment(ShardId(0)).network,
                               ClientAddress(kSurvivor));
-    const edge::GrpcResult risks = channel.Call(fiber, replica::kCheckMemberMethod,
-                                                "stop " + PodName(pod), {fiber.now() + Seconds(3)});
-    if (!risks.ok()) stage_.Count({"exemption.member_check_unanswered"});
-    if (!risks.ok() || !risks.response.empty()) return absl::OkStatus();
+    const edge::GrpcResult risks = channel.Call(
+        fiber, replica::kCheckMemberMethod, "stop " + PodName(pod), {fiber.now() + Seconds(10)});
+    if (!risks.ok()) return absl::InternalError("a member check gets no verdict: " + risks.message);
+    if (!risks.response.empty()) return absl::OkStatus();
     return absl::DataLossError("a member that the quorum needs is called safe to stop");
   }
 
@@ -122,9 +123,7 @@ class VolumeOperator final {
         if (!is_away && Request(fiber, pod, "/version").ok())
           return absl::DataLossError("an empty cluster forms while a survivor dials it: " +
                                      PodName(pod));
-        if (Request(fiber, pod, "/readyz").ok())
-          return absl::DataLossError("an empty cluster is ready beside a survivor: " +
-                                     PodName(pod));
+        RETURN_IF_ERROR(CheckNotReady(fiber, pod));
         if (Request(fiber, pod, "/v3/kv/put", Row(0)).ok())
           return absl::DataLossError("an empty cluster writes beside a survivor: " + PodName(pod));
       }
@@ -134,14 +133,25 @@ class VolumeOperator final {
     return absl::OkStatus();
   }
 
+  absl::Status CheckNotReady(Fiber& fiber, size_t pod) {
+    const absl::Status ready = Request(fiber, pod, "/readyz").status();
+    if (ready.ok())
+      return absl::DataLossError("an empty cluster is ready beside a survivor: " + PodName(pod));
+    if (!absl::StrContains(ready.message(), "single_cluster failed: this node is in"))
+      return absl::OkStatus();
+    const absl::Status health = Request(fiber, pod, "/health?verbose&exclude=CORRUPT").status();
+    if (absl::StrContains(health.message(), "SECOND CLUSTER") &&
+        absl::StrContains(health.message(), R"("warnings":["this node is in)"))
+      return absl::OkStatus();
+    return absl::InternalError("/health does not name a second cluster: " + health.ToString());
+  }
+
   // A pod may also crash while it joins.
   void Start(Fiber& fiber, size_t pod, bool is_forced = false) {
     sim::SimNode& host = *pods_[pod];
     for (;; Stop(fiber, pod)) {
       stage_.Boot(host, [&host, is_forced](Fiber& own, runtime::Environment& environment) {
-        const absl::Status ended = RunPod(own, environment, host, {.is_forced = is_forced});
-        marks::Sometimes(replica::WasRemoved(ended), {"exemption.removed_member_ends"});
-        return replica::WasRemoved(ended) ? absl::OkStatus() : ended;
+        return RunPod(own, environment, host, {.is_forced = is_forced});
       });
       Pause(fiber, Below(2) == 0 ? Milliseconds(100) : Seconds(1));
       if (!stage_.Happens("nemesis.pod_crashes", Below(5) == 0)) return;
@@ -159,7 +169,9 @@ class VolumeOperator final {
   }
 
   absl::Status AwaitReady(Fiber& fiber, size_t pod) {
-    return Insist(fiber, pod, "/readyz").status();
+    ASSIGN_OR_RETURN(const std::string checks, Insist(fiber, pod, "/readyz?verbose"));
+    if (absl::StrContains(checks, "[+]single_cluster ok")) return absl::OkStatus();
+    return absl::InternalError("a pod is ready without looking for other clusters: " + checks);
   }
 
   static std::string Key(int number) {
