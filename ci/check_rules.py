@@ -77,7 +77,7 @@ THIRD_PARTIES = [
     (r"bson/|bson\.h", ("docs-memory/bson",), False),
     (r"hnswlib/", ("docs-memory/vector", "bench"), False),
     (r"re2/|libstemmer\.h|utf8proc\.h", ("docs-memory/query",), False),
-    (r"CLI/", ("framework/arguments", "workloads/simulator", "server", "cli", "bench", "sim/cluster"), False),
+    (r"CLI/", ("framework/arguments", "workloads/simulator", "workloads/components", "server", "cli", "bench", "sim/cluster"), False),
     (r"benchmark/", ("bench",), True),
     (r"prometheus/", ("framework/edge", "kv", "cli"), False),
     (r"(gtest|gmock|rapidcheck)", ("tests",), True),

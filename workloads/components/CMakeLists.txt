@@ -14,6 +14,12 @@ lockstep_library(node_trials
     node/served_node.cc node/settings.cc node/stopped_node.cc node/tracing.cc
   DEPS lockstep_diagnostics lockstep_edge_trials lockstep_health lockstep_server_proto lockstep_storage_trials lockstep_top_proto)
 
+find_package(CLI11 REQUIRED)
+lockstep_library(flag_parser SOURCES node/flag_parser.cc DEPS lockstep_server LIBS CLI11::CLI11)
+lockstep_library(server_trials
+  SOURCES edge/result_forecast.cc node/events.cc node/flag_rules.cc node/flags.cc node/restarts.cc peers/node_calls.cc
+  DEPS lockstep_flag_parser lockstep_node_trials)
+
 lockstep_library(peer_trials SOURCES peers/membership.cc peers/snapshots.cc DEPS lockstep_node lockstep_store lockstep_trial)
 
-lockstep_library(components_sim SOURCES run.cc DEPS lockstep_node_trials lockstep_peer_trials)
+lockstep_library(components_sim SOURCES run.cc DEPS lockstep_peer_trials lockstep_server_trials)

@@ -38,6 +38,11 @@ constexpr TrialKind kTrials[] = {
     {"components.settings", TrySettings},
     {"components.stopped_node", TryStoppedNode},
     {"components.tracing", TryTracing},
+    {"components.events", TryEvents},
+    {"components.node_calls", TryNodeCalls},
+    {"components.flags", TryFlags},
+    {"components.restarts", TryRestarts},
+    {"components.result_forecast", TryResultForecast},
 };
 
 // The trials judge errors and delays exactly, so they inject all other faults themselves.

@@ -15,6 +15,7 @@ void TryHttpClient(const Setup& setup);
 void TryHttpServer(const Setup& setup);
 void TryHttp2Server(const Setup& setup);
 void TryOutsideRoutes(const Setup& setup);
+void TryResultForecast(const Setup& setup);
 void TryTls(const Setup& setup);
 void TryWebSockets(const Setup& setup);
 
@@ -27,13 +28,17 @@ void TryS3Keys(const Setup& setup);
 
 // peers/
 void TryMembership(const Setup& setup);
+void TryNodeCalls(const Setup& setup);
 void TrySnapshots(const Setup& setup);
 
 // node/
 void TryAdmin(const Setup& setup);
 void TryDoctor(const Setup& setup);
+void TryEvents(const Setup& setup);
+void TryFlags(const Setup& setup);
 void TryLoad(const Setup& setup);
 void TryPages(const Setup& setup);
+void TryRestarts(const Setup& setup);
 void TryScheduler(const Setup& setup);
 void TrySettings(const Setup& setup);
 void TryStoppedNode(const Setup& setup);

@@ -1,6 +1,7 @@
 // The gRPC server with little memory, large messages, and clients that stall.
 #include <deque>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 
@@ -13,6 +14,28 @@
 namespace lockstep::components {
 namespace {
 
+// Writes its message as soon as there is room, and counts it.
+class OneMessage final : public edge::GrpcStreamKeeper {
+ public:
+  OneMessage(absl::string_view message, int& written) : message_(message), written_(written) {}
+
+  void OnReadable(edge::GrpcOpenStream& stream) override {
+    stream_ = &stream;
+    OnRoom();
+  }
+  void OnRoom() override {
+    if (message_.empty() || !stream_->HasRoom(message_.size())) return;
+    stream_->Write({std::exchange(message_, {})});
+    ++written_;
+  }
+  void OnDrain() override { stream_->Finish({}); }
+
+ private:
+  absl::string_view message_;
+  int& written_;
+  edge::GrpcOpenStream* stream_ = nullptr;
+};
+
 class GrpcOverloadTrial final : public Trial {
  public:
   using Trial::Trial;
@@ -23,7 +46,7 @@ class GrpcOverloadTrial final : public Trial {
     Steps(4, [this] {
       Open();
       (this->*Pick({&Self::AskForMuch, &Self::AskForMuch, &Self::SendMuch, &Self::ReadNothing,
-                    &Self::StreamMuch, &Self::FloodCalls}))();
+                    &Self::StreamMuch, &Self::FillStreamLane, &Self::FloodCalls}))();
       stalled_.clear();
       Sleep(Seconds(2));
       Equal("what the server holds after an overload", port_->InUse(), "");
@@ -33,6 +56,7 @@ class GrpcOverloadTrial final : public Trial {
  private:
   static constexpr size_t kMiB = size_t{1} << 20;
   static constexpr char kMake[] = "/t.Echo/Make";
+  static constexpr char kPush[] = "/t.Echo/Push";
   enum Reservation {
     kNone,
     kSized,
@@ -145,12 +169,18 @@ class GrpcOverloadTrial final : public Trial {
     const int how = Pick({kNone, kSized, kAvailable, kWrite});
     Given(Text(how));
     made_ = 0;
-    const MonoTime begun = now();
+    MonoTime begun = now();
     for (uint32_t id = 1; id < 12; id += 2) {
       peer.Send(fiber_, frames::Request(id, kMake, Text(how, 900'000)));
       Sleep();
     }
     Equal("responses made for a client that reads none", made_, how == kNone ? 3 : 2);
+    // Taking data starts the timeout anew.
+    for (uint64_t left = Below(3); left > 0; --left) {
+      Sleep(Seconds(5));
+      peer.Send(fiber_, frames::Frame(frames::kWindowUpdate, 0, 1, frames::Be32(1000)));
+      begun = now();
+    }
     peer.Collect(fiber_, Seconds(30));
     Expect("a stalled client is cut off at the timeout",
            std::chrono::abs(now() - begun - options_.stall_timeout) < Seconds(2),
@@ -174,6 +204,31 @@ class GrpcOverloadTrial final : public Trial {
     for (size_t i = 0; i < kMessages; ++i)
       Expect("a full stream resumes", stream->Read(fiber_, &message, now() + Seconds(1)) &&
                                           message == content_.substr(i, 90'000));
+  }
+
+  // Unread streams fill their connection's share. The others wait, and go on when those end.
+  void FillStreamLane() {
+    Http2Peer& peer = AddStalled();
+    const size_t count = 40;
+    port_->registry.AddStreaming(
+        kPush, [this](Fiber&, const auto&, edge::GrpcServerStream& stream) {
+          stream.KeepOpen(
+              std::make_unique<OneMessage>(absl::string_view(content_).substr(0, 100'000), made_));
+          return edge::GrpcStatus();
+        });
+    made_ = 0;
+    for (uint32_t id = 1; id < 2 * count; id += 2) {
+      peer.Send(fiber_, frames::Request(id, kPush, ""));
+      Sleep(Milliseconds(20));
+    }
+    Sleep();
+    Expect("unread streams take about the connection's share", made_ >= 10 && made_ <= 26,
+           Text(made_));
+    for (uint32_t id = 1; id < 2 * count; id += 2) {
+      peer.Send(fiber_, frames::Frame(frames::kReset, 0, id, frames::Be32(8)));
+      Sleep(Milliseconds(20));
+    }
+    Equal("streams that got room in turn", made_, count);
   }
 
   // Each running call counts as 8 KiB, and one client leaves a part of the budget to the others.

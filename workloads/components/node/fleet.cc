@@ -8,8 +8,10 @@
 #include <utility>
 
 #include "framework/base/status_macros.h"
+#include "framework/node/encryption/sealed_disk.h"
 #include "framework/node/shard.h"
 #include "lockstep/group.h"
+#include "lockstep/purge.h"
 #include "sim/cluster/sealed_store.h"
 
 namespace lockstep::components {
@@ -66,10 +68,13 @@ void Fleet::Start(size_t member, replica::NodeOptions options, uint32_t client_t
   members_[member].process = std::make_unique<Process>();
   Process& process = *members_[member].process;
   process.options = std::move(options);
-  own.Boot([&process](Fiber& fiber, runtime::Environment& environment) {
+  own.Boot([&process](Fiber& fiber, runtime::Environment& given) {
+    replica::SealedDisk plain(*process.disk, nullptr, given.random);
+    runtime::Environment environment = plain.In(given);
     process.exit =
         replica::RunNode(fiber, environment, process.options, process.shared, process.stop);
   });
+  process.disk.emplace(own.environment(ShardId(0)).disk);
   if (client_threads == 0) return;
   process.threads.emplace(process.options, process.shared.directory, client_threads);
   own.StartClientThreads(client_threads,
@@ -128,16 +133,41 @@ void Fleet::RunOn(Fiber& fiber, size_t member,
   done.Wait(fiber);
 }
 
-absl::StatusOr<std::string> Fleet::Ask(Fiber& fiber, size_t member, const std::string& command) {
+absl::StatusOr<std::string> Fleet::Ask(Fiber& fiber, size_t member, const std::string& command,
+                                       GroupId group) {
   absl::StatusOr<std::string> result;
-  RunOn(fiber, member, [&](Fiber& own, replica::GroupClient& client) {
-    const Group group(client);
+  RunOn(fiber, member, [&](Fiber& own, replica::GroupClient& first) {
+    replica::GroupClient client = first.Of(group);
+    const Group served(client);
     const MonoTime deadline = own.now() + Seconds(10);
-    if (group.AwaitLeader(own, deadline))
-      result =
-          command.empty() ? group.Query(own, "", deadline) : group.Propose(own, command, deadline);
+    if (served.AwaitLeader(own, deadline))
+      result = command.empty() ? served.Query(own, "", deadline)
+                               : served.Propose(own, command, deadline);
   });
   return result;
+}
+
+absl::Status Fleet::Purge(Fiber& fiber, size_t member) {
+  absl::Status status;
+  RunOn(fiber, member, [&](Fiber& own, replica::GroupClient& client) {
+    status = PurgeFiles(own, Group(client), own.now() + Seconds(10));
+  });
+  return status;
+}
+
+std::map<std::string, std::string> FilesIn(const sim::SimDiskCore& disk,
+                                           const std::string& directory) {
+  std::map<std::string, std::string> files;
+  for (const auto& [name, inode] : disk.Find(directory)->entries) {
+    const std::string path = directory.empty() ? name : Text(directory, "/", name);
+    if (inode->is_directory) {
+      files.merge(FilesIn(disk, path));
+    } else {
+      files[path].resize(inode->image.size());
+      inode->image.Read(0, absl::MakeSpan(files[path]));
+    }
+  }
+  return files;
 }
 
 replica::NodeOptions QuietOptions() {

@@ -3,6 +3,7 @@
 #define LOCKSTEP_WORKLOADS_COMPONENTS_NODE_FLEET_H_
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -11,6 +12,7 @@
 #include "framework/node/node.h"
 #include "framework/node/threads/client_threads.h"
 #include "framework/replica/replica.h"
+#include "sim/failing_disk.h"
 #include "sim/scenario/stage.h"
 #include "workloads/components/trial.h"
 
@@ -32,6 +34,8 @@ class Fleet final {
 
   // Adds the members, their addresses, the store and the machine to `options`.
   void Start(size_t member, replica::NodeOptions options, uint32_t client_threads = 0);
+  // Of the member's last start. The store does not use it.
+  sim::FailingDisk& disk(size_t member) { return *members_[member].process->disk; }
   // Returns what RunNode has returned.
   absl::Status Stop(Fiber& fiber, size_t member);
   void PowerOff(Fiber& fiber);
@@ -43,13 +47,17 @@ class Fleet final {
   void RunOn(Fiber& fiber, size_t member,
              const std::function<void(Fiber&, replica::GroupClient&)>& task);
   // Proposes the command, or queries if it is empty.
-  absl::StatusOr<std::string> Ask(Fiber& fiber, size_t member, const std::string& command = "");
+  absl::StatusOr<std::string> Ask(Fiber& fiber, size_t member, const std::string& command = "",
+                                  GroupId group = GroupId(1));
+  // Flushes the member's store, and compacts its whole log.
+  absl::Status Purge(Fiber& fiber, size_t member);
 
  private:
   struct Process final {
     replica::NodeOptions options;
     replica::NodeShared shared{1};
     std::optional<replica::ClientThreads> threads;
+    std::optional<sim::FailingDisk> disk;
     fiber::Event stop;
     absl::Status exit;
   };
@@ -61,6 +69,10 @@ class Fleet final {
   sim::Stage& stage_;
   std::vector<Member> members_;
 };
+
+// By path, with their bytes.
+std::map<std::string, std::string> FilesIn(const sim::SimDiskCore& disk,
+                                           const std::string& directory = "");
 
 // With the default timeouts, but fewer ticks.
 replica::NodeOptions QuietOptions();

@@ -101,6 +101,11 @@ class PagesTrial final : public ServedNodeTrial {
         {"lockstep_is_leader", truth.leader == NodeId(member_ + 1)},
         {"lockstep_raft_term", truth.term.value()},
         {"lockstep_awaits_state", 0},
+        {"lockstep_abstains", 0},
+        {"lockstep_log_out_of_space", 0},
+        {"lockstep_store_out_of_space", 0},
+        {"lockstep_leader_disk_stalls_total", truth.disk_stalls},
+        {"lockstep_machine_version_max", 2},
         {"lockstep_diverged_groups", 0},
         {"lockstep_agreed_protocol_version", wire::kProtocolVersion},
         {"lockstep_machine_version", 2},
@@ -252,7 +257,14 @@ class PagesTrial final : public ServedNodeTrial {
           is_odd ? "ALARM DIVERGED" : R"("reason":"","warnings":["replicas of group 1 differ)");
       Contains("the report", Call(replica::kDiagnoseMethod, "").response,
                is_odd ? R"("in_majority":false)" : R"("in_majority":true)");
-      ExpectMetrics({{"lockstep_diverged_groups", 1}});
+      const replica::Divergence truth = Truth().divergence.value();
+      ExpectMetrics({{"lockstep_diverged_groups", 1},
+                     {R"(lockstep_divergence_index{group="1"})", truth.index.value()}});
+      Contains("the status", Call(replica::kStatusMethod, "").response, truth.message);
+      Equal("/readyz after a divergence", Get("/readyz/data_corruption").substr(0, 3),
+            is_odd ? 503 : 200);
+      Expect("an excluded alarm is left out",
+             !absl::StrContains(Get("/health?serializable=true&exclude=DIVERGED"), "ALARM"));
     }
   }
 

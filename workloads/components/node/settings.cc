@@ -2,6 +2,7 @@
 // rule here fails the run.
 #include <algorithm>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -14,6 +15,7 @@
 #include "framework/node/config/node_config.h"
 #include "framework/node/config/node_settings.h"
 #include "framework/node/directory/identity.h"
+#include "framework/node/wildcard_network.h"
 #include "workloads/components/trials.h"
 
 namespace lockstep::components {
@@ -82,6 +84,23 @@ Effects EffectsOf(const replica::NodeConfig& config) {
   return effects;
 }
 
+// Notes the addresses, and binds none.
+struct AddressRecorder final : runtime::Network {
+  absl::StatusOr<std::unique_ptr<runtime::Stream>> Dial(Fiber&, const runtime::Address&,
+                                                        MonoTime) override {
+    return absl::UnimplementedError("it only listens");
+  }
+  absl::StatusOr<std::unique_ptr<runtime::Listener>> Listen(
+      const runtime::Address& address) override {
+    tried += address + " ";
+    if (is_taken) return absl::AlreadyExistsError(address);
+    return std::unique_ptr<runtime::Listener>();
+  }
+
+  std::string tried;
+  bool is_taken = false;
+};
+
 class SettingsTrial final : public Trial {
  public:
   using Trial::Trial;
@@ -94,6 +113,7 @@ class SettingsTrial final : public Trial {
       TryMembers();
       for (const char* who : {"client", "peer"}) TryTlsPort(who);
       TryRestart();
+      for (int i = 0; i < 10; ++i) TryWildcards();
       replica::NodeSettings settings;
       for (const Setting& row : AllSettings(settings))
         Expect("each setting has a rule in settings.cc", tried_.contains(row.name), row.name);
@@ -286,6 +306,25 @@ class SettingsTrial final : public Trial {
     std::string word = PickText({"a", "b", "c"});
     Equal("whether a word is allowed",
           CheckSettings({{"word", &word, "", Setting::OneOf({"a", "b"})}}).ok(), word != "c");
+  }
+
+  // A wildcard stands for both IP families, unless another address has its port.
+  void TryWildcards() {
+    replica::NodeOptions node;
+    const auto lists = {&node.peer_listen, &node.client_listen, &node.client_listen_plain,
+                        &node.metrics_listen, &node.metrics_listen_tls};
+    const std::string host = PickText({"0.0.0.0", "[::]", "192.0.2.1"});
+    const std::string port = PickText({":0", ":1", ":1"});
+    const std::string other_port = PickText({port, ":2"});
+    PickFrom(lists)->push_back(host + port);
+    PickFrom(lists)->push_back("192.0.2.2" + other_port);
+    AddressRecorder below;
+    below.is_taken = OneIn(3);
+    Equal("whether a port is bound", replica::WildcardNetwork(below, node).Listen(host + port).ok(),
+          !below.is_taken);
+    const bool is_dual = host != "192.0.2.1" && (port == ":0" || port != other_port);
+    Equal("the bound addresses", below.tried,
+          Text(is_dual ? port + " " : "", !is_dual || below.is_taken ? host + port + " " : ""));
   }
 
   std::string subject_;

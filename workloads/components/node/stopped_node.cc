@@ -53,6 +53,7 @@ class StoppedNodeTrial final : public Trial {
       const std::string command = kSecret + Word(Below(3000));
       text_ += command;
       Equal("a command's result", Ok("a command", fleet_.Ask(fiber_, leader, command)), text_);
+      if (OneIn(3)) Ok("a purge", fleet_.Purge(fiber_, leader));
     }
     Sleep(Milliseconds(500));
     last_ = fleet_.Status(0).value();
@@ -66,20 +67,6 @@ class StoppedNodeTrial final : public Trial {
     for (size_t member = 0; member < fleet_.size(); ++member)
       Ok("a rename", fleet_.host(member).disk().Rename("shard-0/db", "shard-0/db.damaged"));
     Serve();
-  }
-
-  std::map<std::string, std::string> Files(const std::string& directory = "") {
-    std::map<std::string, std::string> files;
-    for (const auto& [name, inode] : core_.Find(directory)->entries) {
-      const std::string path = directory.empty() ? name : Text(directory, "/", name);
-      if (inode->is_directory) {
-        files.merge(Files(path));
-      } else {
-        files[path].resize(inode->image.size());
-        inode->image.Read(0, absl::MakeSpan(files[path]));
-      }
-    }
-    return files;
   }
 
   void Plant(const std::string& path, const std::string& content) {
@@ -131,7 +118,7 @@ class StoppedNodeTrial final : public Trial {
       HasCode("the old key",
               encryption::CheckMasterKeys(fiber_, disk_, {{}, masters.previous}, "db"),
               kFailedPrecondition);
-    for (const auto& [path, bytes] : Files())
+    for (const auto& [path, bytes] : FilesIn(core_))
       Expect("an encrypted directory has no plaintext", !key_ || !absl::StrContains(bytes, kSecret),
              path);
     replica::SealedDisk sealed(disk_, reading.get(), environment_.random);
@@ -159,10 +146,10 @@ class StoppedNodeTrial final : public Trial {
     Given("without " + missing);
     if (missing.empty()) core_.set_capacity(core_.used_bytes() + 100);
     if (!missing.empty()) Ok("a rename", core_.Rename(missing, missing + ".away"));
-    const auto before = Files();
+    const auto before = FilesIn(core_);
     HasCode("a key change that cannot succeed", Convert(masters).status(),
             missing.empty() ? kResourceExhausted : kFailedPrecondition);
-    Expect("a refused key change changes nothing", Files() == before);
+    Expect("a refused key change changes nothing", FilesIn(core_) == before);
     core_.set_capacity(uint64_t{1} << 32);
     if (missing.empty()) return;
     Ok("a rename", core_.Rename(missing + ".away", missing));
