@@ -10,6 +10,7 @@ ResponseMeter::~ResponseMeter() {
   if (held_bytes_ == 0) return;
   budget_->held_bytes -= held_bytes_;
   std::erase(budget_->large, this);
+  CHECK_EQ(budget_->large.empty(), budget_->held_bytes == 0);
   budget_->finished.WakeAll();
 }
 

@@ -103,6 +103,7 @@ void WatchStream::Destroy(Watcher& watcher) {
   TakeFromBehind(watcher);
   allowance_.Return(options_.client, WatchAllowance::BytesOf(watcher.wish));
   watchers_.erase(watcher.id);
+  CHECK(behind_ == nullptr || behind_->size() <= watchers_.size());
 }
 
 void WatchStream::PutBehind(Watcher& watcher) {

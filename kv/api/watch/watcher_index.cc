@@ -128,7 +128,7 @@ void VisitTree(const Node* node, std::string_view key, WatcherIndex::Visitor vis
 
 WatcherIndex::WatcherIndex() = default;
 
-WatcherIndex::~WatcherIndex() { CHECK(empty()); }
+WatcherIndex::~WatcherIndex() { CHECK(empty() && points_.empty() && ranges_ == nullptr); }
 
 WatcherIndex::Node& WatcherIndex::NodeOf(const Watcher& watcher) {
   const WatchWish& wish = watcher.wish;
