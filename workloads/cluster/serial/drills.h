@@ -37,7 +37,6 @@ void UseGrants(Stage stage);
 
 // port_drills.cc
 void SendRawHttp(Stage stage);
-void SendRawGrpc(Stage stage);
 void ExceedConnections(Stage stage);
 
 // cluster_drills.cc

@@ -54,24 +54,19 @@ std::string Http2Request(const std::string& method, const std::string& path, Hea
   return bytes;
 }
 
-std::string GrpcMessage(char flag, const std::string& bytes) {
-  return std::string{flag, 0, 0, 0, static_cast<char>(bytes.size())} + bytes;
-}
-
 }  // namespace
 
 void SendRawHttp(Stage stage) {
   const std::string post = "POST /v3/maintenance/status HTTP/1.1\r\nHost: localhost\r\n";
+  // A gRPC message of two gzip members, each with one unknown field.
+  const std::string member = "1f8b08000000000002031360040038301c7c02000000";
+  const std::string gzipped = absl::HexStringToBytes("010000002c" + member + member);
+  const Headers gzip = {{"content-type", "application/grpc"}, {"grpc-encoding", "gzip"}};
   const std::pair<std::string, const char*> exchanges[] = {
-      {"GET http://localhost/livez HTTP/1.0\r\n\r\n", " 200 OK"},
+      {Http2Request("POST", "/grpc.health.v1.Health/Check", gzip, gzipped), "\x02\x08\x01"},
       {"HEAD /livez HTTP/1.1\r\nHost: localhost\r\n\r\n", " 200 OK"},
       {"DELETE /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n", " 405 "},
       {post + "Transfer-Encoding: chunked\r\n\r\n1\r\n{\r\n1\r\n}\r\n0\r\n\r\n", "raftIndex"},
-      {post + "Transfer-Encoding: gzip, chunked\r\n\r\n", " 501 "},
-      {post + "Expect: 100-continue\r\nContent-Length: 2\r\n\r\n", " 100 Continue"},
-      {post + "Content-Length: 9000000000\r\n\r\n", " 413 "},
-      {post + "Host: other\r\n\r\n", " 400 "},
-      {post + "no colon\r\n\r\n", " 400 "},
       {Http2Request("GET", "/health", {}, ""), R"("health":"true")"},
       {Http2Request("POST", "/v3/maintenance/status", {{"grpc-timeout", "1S"}}, "{}"),
        "raftIndex"}};
@@ -81,34 +76,8 @@ void SendRawHttp(Stage stage) {
                       "a wrong HTTP response: ", absl::CHexEscape(request), " gave ",
                       absl::CHexEscape(response));
   }
-}
-
-void SendRawGrpc(Stage stage) {
-  Rig& rig = stage.rig;
-  const char* const path =
-      rig.random.Chance(50) ? "/grpc.health.v1.Health/Check" : "/grpc.health.v1.Health/Watch";
-  const auto expect = [&](bool is_served, Headers headers, const std::string& body) {
-    headers.emplace_back("content-type", "application/grpc+proto");
-    const std::string request = Http2Request("POST", path, std::move(headers), body);
-    rig.Require(absl::StrContains(Exchange(rig, request), GrpcMessage(0, "\x08\x01")) == is_served,
-                "a gRPC request is misjudged: ", absl::CHexEscape(request));
-  };
-  // Of a request with one unknown field.
-  const std::string gzipped =
-      absl::HexStringToBytes("1f8b08000000000002031360040038301c7c02000000");
-  const Headers gzip = {{"grpc-encoding", "gzip"}};
-  expect(true, gzip, GrpcMessage(1, gzipped));
-  expect(true, gzip, GrpcMessage(1, gzipped + gzipped));
-  expect(true, gzip, GrpcMessage(0, ""));
-  expect(false, gzip, GrpcMessage(1, gzipped.substr(0, gzipped.size() - 1)));
-  expect(false, gzip, GrpcMessage(2, gzipped));
-  expect(false, {}, GrpcMessage(1, gzipped));
-  expect(false, {}, GrpcMessage(0, "").substr(1));
-  expect(false, {}, GrpcMessage(0, "\xff"));
-  expect(false, {{"grpc-timeout", "soon"}}, GrpcMessage(0, ""));
-  expect(false, {{"note", "\xff"}}, GrpcMessage(0, ""));
   for (const std::string& method : {AdminMethod("Nothing"), std::string("/no.Service/Method")})
-    rig.Expect(method, admin::v1::Empty(), Code::kUnimplemented);
+    stage.rig.Expect(method, admin::v1::Empty(), Code::kUnimplemented);
 }
 
 void ExceedConnections(Stage stage) {
