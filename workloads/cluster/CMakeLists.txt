@@ -30,7 +30,7 @@ lockstep_library(mixed_sim
     mixed/lease_operations.cc mixed/lease_outages.cc mixed/ledger.cc mixed/lock_operations.cc mixed/mixed_workload.cc mixed/turn.cc
     mixed/quota_operations.cc mixed/watch_stream.cc
   HEADERS mixed/answers.h mixed/auth_model.h mixed/cluster_model.h mixed/features.h mixed/keyspace_model.h mixed/lease_outages.h mixed/ledger.h
-    mixed/mixed_workload.h mixed/operations.h mixed/turn.h
+    mixed/mixed_workload.h mixed/operations.h mixed/referee.h mixed/turn.h
   DEPS lockstep_system_sim lockstep_kv_testing lockstep_kv_backup lockstep_kv_gateway lockstep_gateway lockstep_recovery lockstep_store
     lockstep_kv_api lockstep_kv_state lockstep_members lockstep_raft lockstep_replica lockstep_sim lockstep_telemetry lockstep_diagnostics
     lockstep_top_proto

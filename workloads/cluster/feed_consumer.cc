@@ -101,7 +101,7 @@ class FeedConsumer final {
       history_.JudgeRefusal(fiber, client_, changes.status(), std::exchange(cursor_, {}).after,
                             history_.length);
       ASSIGN_OR_RETURN(const ranges::Transaction now, client_.Begin(fiber));
-      if (has_space_ && now.read_stamp() < held_until_ && !kv::IsExemptByFullDisk())
+      if (has_space_ && now.read_stamp() < held_until_ && !kv::IsExemptByFullDisk(history_.world))
         Fail(changes.status());
     }
     RETURN_IF_ERROR(changes.status());
@@ -130,9 +130,10 @@ class FeedConsumer final {
       if (absl::IsFailedPrecondition(added.status()) && held_from != 0) Fail(added.status());
       if (absl::IsOutOfRange(added.status())) {
         if (held_from != 0)
-          history_.JudgeRefusal(
-              fiber, client_, added.status(), held_from,
-              has_space_ && !kv::IsExemptByFullDisk() ? kFeedHoldTtl : history_.length);
+          history_.JudgeRefusal(fiber, client_, added.status(), held_from,
+                                has_space_ && !kv::IsExemptByFullDisk(history_.world)
+                                    ? kFeedHoldTtl
+                                    : history_.length);
         held_from = 0;
         bucket_.files.clear();
       }

@@ -15,6 +15,8 @@ namespace lockstep::system {
 
 class KeyspacesSimWorkload final : public sim::Workload {
  public:
+  explicit KeyspacesSimWorkload(sim::World& world) : main_(world, {}), second_(world, {}) {}
+
   void Configure(replica::NodeOptions& options) override;
   void RunClient(Fiber& fiber, runtime::Environment& environment,
                  const sim::ClientPlan& plan) override;
@@ -33,8 +35,8 @@ class KeyspacesSimWorkload final : public sim::Workload {
  private:
   // A restore skips revisions only if the old cluster had agreed on the protocol for it.
   bool has_revision_gap_ = true;
-  kv::KvSimWorkload main_{kv::KvSimWorkload::Options()};
-  kv::KvSimWorkload second_{kv::KvSimWorkload::Options()};
+  kv::KvSimWorkload main_;
+  kv::KvSimWorkload second_;
 };
 
 }  // namespace lockstep::system

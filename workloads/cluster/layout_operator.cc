@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/marks.h"
 #include "kv/cluster/config.h"
+#include "sim/cluster/exemptions.h"
 #include "workloads/cluster/ranges_sim_client.h"
 
 namespace lockstep::system {
@@ -42,15 +43,15 @@ bool IsIdle(const LayoutView& view) {
   };
   if (view.is_at_rest())
     return view.replication_factor() == 0 || std::ranges::none_of(view.nodes(), is_dying);
-  if (WaitsForEndOfDrain(view)) {
-    marks::Reach({"exemption.move_waits_for_end_of_drain"});
+  if (sim::Exempts(WaitsForEndOfDrain(view), {"exemption.move_waits_for_end_of_drain"}))
     return true;
-  }
   // A move to all members waits for all of them.
-  return view.replication_factor() == 0 && std::ranges::any_of(view.nodes(), is_silent) &&
-         view.next_steps().empty() && std::ranges::none_of(view.partitions(), [](const auto& one) {
-           return one.activity().starts_with("the keys");
-         });
+  const bool waits = view.replication_factor() == 0 &&
+                     std::ranges::any_of(view.nodes(), is_silent) && view.next_steps().empty() &&
+                     std::ranges::none_of(view.partitions(), [](const auto& one) {
+                       return one.activity().starts_with("the keys");
+                     });
+  return sim::Exempts(waits, {"exemption.move_waits_for_silent_member"});
 }
 
 // Empty: nothing.

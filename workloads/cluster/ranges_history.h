@@ -11,6 +11,7 @@
 
 #include "checkers/stamp_certificate.h"
 #include "checkers/transactions/txn_history.h"
+#include "sim/world.h"
 #include "workloads/cluster/feed_oracle.h"
 #include "workloads/cluster/vote_monitor.h"
 
@@ -32,6 +33,8 @@ struct CommitRecord final {
 
 class RangesHistory final {
  public:
+  explicit RangesHistory(sim::World& its_world) : world(its_world) {}
+
   void AddRead(checkers::StampedOperation read) { reads_.push_back(std::move(read)); }
   void AddCommit(CommitRecord commit) { commits_.push_back(std::move(commit)); }
   void AddWindow(FeedWindow window) { windows_.push_back(std::move(window)); }
@@ -52,6 +55,7 @@ class RangesHistory final {
   // REQUIRES: no commit is under way, or HasFailed().
   std::optional<checkers::Violation> Check();
 
+  sim::World& world;
   uint64_t invoked = 0;
   uint64_t completed = 0;
   Duration length{0};  // for how long the cluster keeps old versions

@@ -11,6 +11,7 @@
 #include "framework/base/marks.h"
 #include "kv/partitions/partitions.h"
 #include "kv/partitions/proto/ranges.pb.h"
+#include "workloads/kv/exemptions.h"
 
 namespace lockstep::system {
 namespace {
@@ -68,10 +69,10 @@ bool IsRefusal(const edge::GrpcResult& result) {
 RangesSimClient::RangesSimClient(runtime::Environment& environment, const sim::ClientPlan& plan,
                                  RangesHistory& history, ranges::Endpoints endpoints)
     : environment_(environment), plan_(plan), history_(history), endpoints_(std::move(endpoints)) {
-  if (!plan.clocks.leases_hold) return;
-  endpoints_.call = [&history, call = endpoints_.call](Fiber& fiber, const auto&... arguments) {
+  endpoints_.call = [&history, &plan, call = endpoints_.call](Fiber& fiber,
+                                                              const auto&... arguments) {
     edge::GrpcResult result = call(fiber, arguments...);
-    if (BlamesValidRequest(result))
+    if (BlamesValidRequest(result) && !kv::IsExemptByDrift(history.world, plan.clocks))
       history.Report({"valid request", "a node refuses it: " + result.message, "client"});
     return result;
   };

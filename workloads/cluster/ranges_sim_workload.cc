@@ -26,7 +26,8 @@ constexpr Duration kRestLookPause = Milliseconds(200);
 
 }  // namespace
 
-RangesSimWorkload::RangesSimWorkload(uint64_t seed) {
+RangesSimWorkload::RangesSimWorkload(sim::World& world) : history_(world) {
+  const uint64_t seed = world.seed();
   base::SequentialRandom random(base::KeyedDraw(seed, "ranges.shape", 0, 0));
   constexpr int64_t kLifetimesMs[] = {1000, 1000, 4000, 60'000};
   options_.transaction_lifetime = Milliseconds(kLifetimesMs[random.Below(std::size(kLifetimesMs))]);

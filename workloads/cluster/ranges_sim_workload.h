@@ -22,8 +22,8 @@ namespace lockstep::system {
 
 class RangesSimWorkload final : public sim::Workload {
  public:
-  // `seed`: of the universe; it decides the partitions, and how short lifetime and history are.
-  explicit RangesSimWorkload(uint64_t seed);
+  // The seed decides the partitions, and how short lifetime and history are.
+  explicit RangesSimWorkload(sim::World& world);
   // The partitions also split, merge and move. `least_factor`: see LayoutOperator.
   void EnableScaling(int64_t least_factor);
 

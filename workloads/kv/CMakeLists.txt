@@ -20,7 +20,7 @@ lockstep_library(kv_kube
 
 # What drives whole clusters: apart, because it needs the simulator.
 lockstep_library(kv_sim
-  SOURCES alarm_log.cc audit_monitor.cc keys_comparison.cc kv_sim_workload.cc
+  SOURCES alarm_log.cc audit_monitor.cc keys_comparison.cc exemptions.cc kv_sim_workload.cc
     lost_answers.cc lost_time.cc prediction_checker.cc retention_monitor.cc staleness_monitor.cc user_rate_monitor.cc
   HEADERS alarm_log.h audit_monitor.h exemptions.h forwarding_machine.h keys_comparison.h kv_sim_workload.h
     lost_answers.h lost_time.h prediction_checker.h retention_monitor.h staleness_monitor.h user_rate_monitor.h

@@ -2,28 +2,23 @@
 #ifndef LOCKSTEP_WORKLOADS_KV_EXEMPTIONS_H_
 #define LOCKSTEP_WORKLOADS_KV_EXEMPTIONS_H_
 
-#include <cstdint>
-#include <string_view>
-
-#include "framework/base/marks.h"
 #include "sim/cluster/exemptions.h"
+#include "sim/cluster/workload.h"
 
 namespace lockstep::kv {
 
-// So far, by any node of the running simulation.
-inline uint64_t TimesReached(std::string_view mark) {
-  marks::Counts* const counts = marks::Listen(nullptr);
-  marks::Listen(counts);
-  return counts != nullptr && counts->contains(mark) ? counts->at(mark) : 0;
-}
+// Any fault has taken effect. Short reads, reordered fibers and drifting clocks are none.
+bool WasFaultInjected(sim::World& world);
 
-inline bool IsExemptByFullDisk() {
-  return sim::Exempts(TimesReached("disk.was_filled") > 0, {"exemption.kv_disk_was_filled"});
-}
-
-inline bool IsExemptByFrozenClock() {
-  return sim::Exempts(TimesReached("clock.stood_still") > 0, {"exemption.kv_clock_stood_still"});
-}
+// These count their uses, so ask them last.
+bool IsExemptByFullDisk(sim::World& world);
+// A disk has failed, or lost or changed data.
+bool IsExemptByStorageFault(sim::World& world);
+bool IsExemptByFrozenClock(sim::World& world);
+// Clocks drift more than read leases allow for, and a fault may have deposed a leader.
+bool IsExemptByDrift(sim::World& world, const sim::ClockBudget& clocks);
+// Some node may never serve again.
+bool IsExemptByLastingFault(sim::World& world);
 
 }  // namespace lockstep::kv
 

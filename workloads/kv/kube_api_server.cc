@@ -86,7 +86,7 @@ void KubeApiServer::Follow(Fiber& fiber) {
         fiber.SleepFor(kPause);
         continue;
       }
-      if (options_.is_fresh && revision < known) {
+      if (revision < known && !options_.may_be_stale()) {
         judge_.Accuse("fresh lists",
                       absl::StrCat("a list is of revision ", revision, " although ", known,
                                    " was known before"),

@@ -4,6 +4,7 @@
 #define LOCKSTEP_WORKLOADS_KV_KUBE_API_SERVER_H_
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -55,8 +56,8 @@ struct KubeOptions final {
   uint32_t objects = 12;
   int64_t event_ttl = 2;  // seconds
   Duration request_timeout = Seconds(2);
-  // Reads are linearizable: a list is never older than what was known when it was asked for.
-  bool is_fresh = true;
+  // Asked about a list that is older than what was known before the request.
+  std::function<bool()> may_be_stale = [] { return false; };
 };
 
 // Keeps a cache of everything below /registry/: lists it in pages of one revision, then watches

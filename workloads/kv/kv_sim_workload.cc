@@ -270,7 +270,7 @@ void KvSimWorkload::CheckStaleness(const Client& client, int64_t called_ns, Dura
   }
   const sim::ClockBudget& clocks = client.plan.clocks;
   // (By a clock that stands still nothing gets old.)
-  if (allowed > Duration(0) && !certain_ && !IsExemptByFrozenClock()) {
+  if (allowed > Duration(0) && !certain_ && !IsExemptByFrozenClock(world_)) {
     certain_ = staleness_.Check(called_ns, allowed, clocks.drift_ppm, result.response.revision,
                                 checkers::DescribeRequest(request));
     is_told_first_ = certain_.has_value();
@@ -298,7 +298,8 @@ bool KvSimWorkload::RunOne(Fiber& fiber, edge::GrpcChannel& channel, Client& cli
   const Duration allowed = DrawStaleness(client, request);
   KvRequest judged = request;
   // Of the past, if that was allowed, or if the clocks are worse than the product was told.
-  if (allowed > Duration(0) || (!client.plan.clocks.leases_hold && OnlyReads(request))) {
+  if (allowed > Duration(0) ||
+      (OnlyReads(request) && IsExemptByDrift(world_, client.plan.clocks))) {
     judged.serializable = true;
   }
   const uint64_t id = recorder_.Call(client.plan.index, called_ns, judged);
@@ -312,7 +313,7 @@ bool KvSimWorkload::RunOne(Fiber& fiber, edge::GrpcChannel& channel, Client& cli
   CheckUpkeep(client, request, result);
   if (client.plan.recorder != nullptr) TellReturned(client, id, request, result);
   // (A node may also say that of its own disk.)
-  if (result.error != kNoSpace.text || !IsExemptByFullDisk()) {
+  if (result.error != kNoSpace.text || !IsExemptByFullDisk(world_)) {
     NoteForAlarms(began, request, result);
   }
   Record(id, client.plan.universe_ns(), result);
@@ -336,7 +337,7 @@ bool KvSimWorkload::RunOne(Fiber& fiber, edge::GrpcChannel& channel, Client& cli
 void KvSimWorkload::CheckUpkeep(const Client& client, const KvRequest& request,
                                 const CallResult& result) {
   if (certain_ || request.kind != KvRequest::Kind::kCompact) return;
-  if (result.error != kTooManyRequests.text || IsExemptByFullDisk()) return;
+  if (result.error != kTooManyRequests.text || IsExemptByFullDisk(world_)) return;
   certain_ = checkers::Violation{"upkeep",
                                  absl::StrCat("client c", client.plan.index + 1, " called ",
                                               checkers::DescribeRequest(request),

@@ -51,8 +51,8 @@ class KvSimWorkload final : public sim::Workload {
     bool is_new_cluster = false;
   };
 
-  explicit KvSimWorkload(const Options& options)
-      : options_(options), retention_(options.compaction.retention) {}
+  KvSimWorkload(sim::World& world, const Options& options)
+      : world_(world), options_(options), retention_(options.compaction.retention) {}
 
   void Configure(replica::NodeOptions& options) override;
   void RunClient(Fiber& fiber, runtime::Environment& environment,
@@ -123,6 +123,7 @@ class KvSimWorkload final : public sim::Workload {
   static void TellReturned(const Client& client, uint64_t id, const checkers::KvRequest& request,
                            const CallResult& result);
 
+  sim::World& world_;
   Options options_;
   checkers::KvRecorder recorder_;
   checkers::RevisionMonitor monitor_;

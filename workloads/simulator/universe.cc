@@ -82,7 +82,7 @@ std::unique_ptr<sim::Workload> MakeKvWorkload(sim::World& world) {
   options.compares_keys = drawn / 32 % 4 == 0 && world.rates().upgrades == 0;
   options.is_new_cluster = world.rates().upgrades == 0 &&
                            world.draws().Chance("shape.new_cluster", 0, sim::kMillion / 3 * 2);
-  return std::make_unique<kv::KvSimWorkload>(options);
+  return std::make_unique<kv::KvSimWorkload>(world, options);
 }
 
 struct ChosenRun final {
@@ -103,12 +103,12 @@ struct WorkloadInfo final {
   void (*configure)(ChosenRun& run) = nullptr;              // with `make`, only in the default mix
 };
 
-std::unique_ptr<sim::Workload> MakeKeyspacesWorkload(sim::World&) {
-  return std::make_unique<system::KeyspacesSimWorkload>();
+std::unique_ptr<sim::Workload> MakeKeyspacesWorkload(sim::World& world) {
+  return std::make_unique<system::KeyspacesSimWorkload>(world);
 }
 
 std::unique_ptr<sim::Workload> MakeRangesWorkload(sim::World& world) {
-  return std::make_unique<system::RangesSimWorkload>(world.seed());
+  return std::make_unique<system::RangesSimWorkload>(world);
 }
 
 void ConfigureMixed(ChosenRun& run) {
@@ -139,7 +139,7 @@ void ConfigureScaling(ChosenRun& run) {
   run.options.make_workload = [least_factor](sim::World& world) {
     // So that an interruption meets a restore in its middle.
     world.draws().FixLimit("ranges.restore_batch_writes", 6);
-    auto workload = std::make_unique<system::RangesSimWorkload>(world.seed());
+    auto workload = std::make_unique<system::RangesSimWorkload>(world);
     workload->EnableScaling(least_factor);
     return workload;
   };

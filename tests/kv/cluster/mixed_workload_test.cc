@@ -12,6 +12,7 @@
 #include "sim/cluster/companion.h"
 #include "sim/cluster/run.h"
 #include "sim/cluster/simulated_store.h"
+#include "sim/mark_scope.h"
 #include "sim/profile_text.h"
 #include "workloads/cluster/mixed/ledger.h"
 #include "workloads/cluster/mixed/overload.h"
@@ -83,7 +84,8 @@ class LedgerTest : public testing::Test {
   const std::string put_ = kv::EncodeCommand(CommandKind::kPut, RangeOf("key"));
   uint64_t index_ = 0;
   int64_t now_ns_ = 0;
-  Referee referee_{.now_ns = [this] { return now_ns_; }};
+  sim::World world_{1, sim::CalmProfile()};
+  Referee referee_{.world = world_, .now_ns = [this] { return now_ns_; }};
   Ledger ledger_{referee_, "main"};
 };
 
@@ -128,17 +130,36 @@ TEST_F(LedgerTest, RejectsLeaseTimeThatIsAheadOfTrueTime) {
 }
 
 TEST(OverloadWitness, NeedsAWindowThatWasFullDuringTheCall) {
-  marks::Counts counts;
-  marks::Counts* const previous = marks::Listen(&counts);
+  sim::World world(1, sim::CalmProfile());
+  const sim::MarkScope listening(world.marks());
   marks::Reach({"replica.write_waits_for_window"});
-  const OverloadWitness call;
+  const OverloadWitness call(world);
   EXPECT_FALSE(call.HasMetAnyLimit());
   marks::Reach(replica::kMarkLogFull);
   EXPECT_TRUE(call.HasMetAnyLimit());
   EXPECT_FALSE(call.WasWindowFull());
   marks::Reach({"replica.write_waits_for_window"});
   EXPECT_TRUE(call.WasWindowFull());
-  marks::Listen(previous);
+}
+
+TEST_F(LedgerTest, AnExemptionNeedsAFaultOfItsKind) {
+  referee_.clocks.leases_hold = false;
+  world_.CountFault(sim::FaultClass::kPartialRead);
+  EXPECT_TRUE(referee_.IsUndisturbed());
+  EXPECT_FALSE(kv::IsExemptByDrift(world_, referee_.clocks));
+  world_.CountFault(sim::FaultClass::kPartition);
+  EXPECT_FALSE(referee_.IsUndisturbed());
+  EXPECT_TRUE(kv::IsExemptByDrift(world_, referee_.clocks));
+  EXPECT_FALSE(kv::IsExemptByStorageFault(world_));
+  EXPECT_FALSE(kv::IsExemptByLastingFault(world_));
+}
+
+TEST_F(LedgerTest, ALeaderIsDeposedByAnEntryOfALaterTerm) {
+  ledger_.progress(0) = {.leads = true, .term = 1};
+  ledger_.OnEntry(/*term=*/1, /*version=*/0);
+  EXPECT_FALSE(ledger_.HasDeposedLeader());
+  ledger_.OnEntry(/*term=*/2, /*version=*/0);
+  EXPECT_TRUE(ledger_.HasDeposedLeader());
 }
 
 TEST_F(LedgerTest, RejectsLeaseTimeThatPassedInAnOutage) {

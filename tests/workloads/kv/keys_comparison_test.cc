@@ -15,10 +15,10 @@ namespace {
 
 sim::RunOptions ComparingUniverses(mutant::Id planted = mutant::Id::kNone) {
   mutant::Plant(planted);
-  return sim::ShortUniverses([](sim::World&) {
+  return sim::ShortUniverses([](sim::World& world) {
     KvSimWorkload::Options options;
     options.compares_keys = true;
-    return std::make_unique<KvSimWorkload>(options);
+    return std::make_unique<KvSimWorkload>(world, options);
   });
 }
 

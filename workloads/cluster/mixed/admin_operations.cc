@@ -1,4 +1,5 @@
 // Alarms, status, maintenance and members.
+#include <algorithm>
 #include <boost/json/parse.hpp>
 #include <utility>
 #include <vector>
@@ -43,18 +44,27 @@ void DisarmOne(Turn& turn) {
   SendAlarm(turn, pb::AlarmRequest::DEACTIVATE, type, member + (turn.Chance(10) ? 1 : 0));
 }
 
+// The simulator checks that a fault explains each loss (sim/cluster/loss_claims.h). A replica that
+// installs a snapshot has no state either.
+bool IsExemptByLostState(const Turn& turn) {
+  sim::World& world = turn.stage.referee.world;
+  return sim::Exempts(sim::WasReached(world, {"replica.state_lost"}) ||
+                          sim::WasReached(world, {"raft.snapshot_needed"}),
+                      {"exemption.kv_state_was_lost"});
+}
+
 void ListAlarms(Turn& turn) {
   pb::AlarmRequest request;
   if (turn.Chance(30)) request.set_alarm(pb::NOSPACE);
   Reply reply = turn.Call(kMaintenance + "Alarm", request.SerializeAsString());
   if (!turn.JudgeAccess(reply, reply.local, /*needs_root=*/false)) return;
-  if (reply.ok() && !turn.stage.referee.is_calm) {
+  if (reply.ok()) {
     // A node adds the trouble of its own disk. Without its state it knows no other alarms.
     const auto response = Parse<pb::AlarmResponse>(reply.answer.body);
     for (const pb::AlarmMember& alarm : response.alarms()) {
       if (alarm.memberid() != turn.node + 1) continue;
-      if (alarm.alarm() == pb::NOSPACE ? kv::IsExemptByFullDisk()
-                                       : sim::Exempts(true, {"exemption.kv_state_was_lost"}))
+      if (alarm.alarm() == pb::NOSPACE ? kv::IsExemptByFullDisk(turn.stage.referee.world)
+                                       : IsExemptByLostState(turn))
         return;
     }
   }
@@ -70,6 +80,33 @@ bool JudgeDiscovery(Turn& turn, const Reply& reply) {
   return reply.is_definite;
 }
 
+std::string ErrorOfAlarm(pb::AlarmType type, uint64_t member) {
+  return absl::StrCat("memberID:", member, " alarm:", pb::AlarmType_Name(type), " ");
+}
+
+bool IsStatusErrorExplained(const Turn& turn, const Reply& reply, const std::string& error) {
+  const Referee& referee = turn.stage.referee;
+  if (absl::StrContains(error, "alarm:")) {
+    const auto is_raised = [&](const State& state) {
+      return std::ranges::any_of(state.model.alarms(), [&](const auto& alarm) {
+        return error == ErrorOfAlarm(alarm.first, alarm.second) ||
+               error == "alarm:" + pb::AlarmType_Name(alarm.first);
+      });
+    };
+    return turn.ledger.Any(reply.local, is_raised) ||
+           (error.starts_with(ErrorOfAlarm(pb::NOSPACE, turn.node + 1)) &&
+            kv::IsExemptByFullDisk(referee.world));
+  }
+  if (absl::StrContains(error, "fetch")) return IsExemptByLostState(turn);
+  if (referee.IsExempt({"exemption.kv_status_has_errors"})) return true;
+  const bool may_lag = absl::StrContains(error, "not caught up");
+  const bool has_waited = referee.now_ns() - reply.called_ns > Milliseconds(100).count();
+  return sim::Exempts(may_lag && has_waited, {"exemption.kv_short_timeout"}) ||
+         sim::Exempts((may_lag || absl::StrContains(error, "no leader")) &&
+                          turn.ledger.SawElection(reply.called_ns),
+                      {"exemption.kv_election"});
+}
+
 // The framework's responses have etcd's layout.
 void Status(Turn& turn) {
   const Reply reply =
@@ -77,7 +114,11 @@ void Status(Turn& turn) {
   if (!turn.JudgeAccess(reply, reply.local, /*needs_root=*/false)) return;
   if (!reply.ok()) return turn.Require(false, reply, "was refused");
   const auto status = Parse<pb::StatusResponse>(reply.answer.body);
-  if (sim::Exempts(!status.errors().empty(), {"exemption.kv_status_has_errors"})) return;
+  for (const std::string& error : status.errors())
+    turn.Require(IsStatusErrorExplained(turn, reply, error), reply,
+                 "reports without a cause: " + error);
+  // Any error takes the place of the warning that the revision may be stale.
+  if (!status.errors().empty()) return;
   const int64_t revision = status.header().revision();
   const auto has_revision = [&](const State& state) {
     return revision == 0 || revision == state.model.keys().revision();
@@ -98,7 +139,8 @@ void Diagnose(Turn& turn) {
   const boost::json::value report = boost::json::parse(reply.answer.body);
   turn.Require(report.at("member").as_string() == absl::StrCat(absl::Hex(turn.node + 1)), reply,
                "names another member");
-  if (!turn.stage.referee.is_calm) return;
+  const Referee& referee = turn.stage.referee;
+  if (referee.IsExempt({"exemption.kv_diagnosis"})) return;
   const auto applied = report.at("applied_index").to_number<uint64_t>();
   turn.Require(applied >= turn.ledger.at(reply.local.first).index &&
                    applied <= report.at("commit_index").to_number<uint64_t>(),
@@ -164,9 +206,10 @@ void Top(Turn& turn) {
   for (const adminpb::TopRow& row : top.prefixes().rows())
     counted += row.name() == prefix ? row.requests() : 0;
   turn.Require(counted <= sent, reply, "counts more requests than were sent");
-  if (!turn.stage.referee.is_calm || !top.only_user().empty()) return;
-  turn.Require(counted + top.prefixes().error().requests() >= answered, reply,
-               "misses more requests than its stated error");
+  if (!top.only_user().empty()) return;
+  turn.Require(counted + top.prefixes().error().requests() >= answered ||
+                   turn.stage.referee.IsExempt({"exemption.kv_top_forgot"}),
+               reply, "misses more requests than its stated error");
 }
 
 void Hash(Turn& turn) {
@@ -190,7 +233,8 @@ pb::Member DrawMember(Turn& turn) {
 void Maintain(Turn& turn) {
   pb::MoveLeaderRequest move;
   // A transfer may leave the group without a leader for an election timeout.
-  move.set_targetid(turn.stage.referee.is_calm ? kStranger : DrawMember(turn).id());
+  Referee& referee = turn.stage.referee;
+  move.set_targetid(referee.is_patient ? kStranger : DrawMember(turn).id());
   const std::pair<std::string, std::string> calls[] = {
       {kMaintenance + "Defragment", ""},
       {kMaintenance + "Downgrade", ""},
@@ -200,6 +244,8 @@ void Maintain(Turn& turn) {
       {replica::kReleaseOutboxMethod, ""},
       {"/lockstep.Group/Agree", absl::StrCat(wire::kProtocolVersion)}};
   const auto [method, request] = turn.Pick(calls);
+  if (!referee.is_patient && method.ends_with("MoveLeader"))
+    referee.disturbance = {"exemption.kv_leader_moved"};
   const Reply reply = turn.Call(method, request);
   turn.JudgeAccess(reply, reply.local, /*needs_root=*/true);
 }
@@ -272,14 +318,15 @@ void ScrapeMetrics(Turn& turn) {
   edge::HttpRequest request;
   request.target = "/metrics";
   const auto page = client.Send(turn.fiber, request, turn.fiber.now() + turn.timeout);
-  if (!page.ok() || !turn.stage.referee.is_calm) return;
+  if (!page.ok()) return;
   const auto fits = [&](const State& state) {
     return absl::StrContains(
         page->body, absl::StrCat("\netcd_debugging_mvcc_keys_total ",
                                  state.model.Rows(RangeOf(kZeroKey, kZeroKey)).size(), "\n"));
   };
   if (progress.applied == 0 ||
-      ledger.Any({ledger.OldestAt(turn.node, progress), ledger.position()}, fits))
+      ledger.Any({ledger.OldestAt(turn.node, progress), ledger.position()}, fits) ||
+      turn.stage.referee.IsExempt({"exemption.kv_metrics"}))
     return;
   ledger.Fail("model: answer", "/metrics has a wrong number of keys");
 }

@@ -155,7 +155,7 @@ void AuthStatus(Turn& turn) {
 
 void Authenticate(Turn& turn, const std::string& user, const std::string& password) {
   const Reply reply = turn.Call(kAuth + "Authenticate", Names(user, password).SerializeAsString());
-  if (!reply.is_definite) return;
+  if (sim::Exempts(!reply.is_definite, {"exemption.kv_outcome_unknown"})) return;
   const bool is_enabled = reply.answer != Refuse(kv::kAuthNotEnabled);
   turn.Require(turn.ledger.Any(reply.fresh,
                                [&](const State& state) {
@@ -174,7 +174,7 @@ void Authenticate(Turn& turn, const std::string& user, const std::string& passwo
     is_valid &= auth.is_enabled() && auth.CheckUser(*oldest).code == 0;
   }
   turn.Require(oldest.has_value(), reply, "is wrong about the password");
-  if (!reply.ok() || !oldest || !is_valid) return;
+  if (!reply.ok() || !oldest || sim::Exempts(!is_valid, {"exemption.kv_login_met_change"})) return;
   oldest->token = Parse<pb::AuthenticateResponse>(reply.answer.body).token();
   turn.keyspace.logins[user] = *oldest;
 }

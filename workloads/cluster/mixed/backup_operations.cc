@@ -61,7 +61,7 @@ Contents ReadContents(absl::FunctionRef<Answer(const std::string&)> ask, int64_t
     auto response = read(kv::EncodeCommand(CommandKind::kLeaseTimeToLive, request),
                          pb::LeaseTimeToLiveResponse());
     response.clear_ttl();
-    if (response.grantedttl() < ttl_min) {
+    if (sim::Exempts(response.grantedttl() < ttl_min, {"exemption.kv_short_lease_in_recovery"})) {
       short_leases.insert(lease.id());
     } else {
       contents[absl::StrCat("lease ", lease.id())] = Ok(response);
@@ -155,9 +155,17 @@ absl::Status ImportAndCompare(Turn& turn, const Reply& reply) {
              : absl::DataLossError("the copy has another history");
 }
 
+// Judges a refusal.
+bool IsDelivered(Turn& turn, const Reply& reply, Window access) {
+  if (!turn.JudgeAccess(reply, access, /*needs_root=*/true)) return false;
+  turn.Require(reply.ok() || turn.stage.referee.IsExempt({"exemption.kv_backup_refused"}), reply,
+               "was refused");
+  return reply.ok();
+}
+
 void SaveSnapshot(Turn& turn) {
   const Reply reply = turn.Stream("/etcdserverpb.Maintenance/Snapshot", {""});
-  if (!turn.JudgeAccess(reply, reply.local, /*needs_root=*/true) || !reply.ok()) return;
+  if (!IsDelivered(turn, reply, reply.local)) return;
   const absl::Status status = ImportAndCompare(turn, reply);
   turn.Require(status.ok(), reply, "does not restore: " + status.ToString());
 }
@@ -175,21 +183,21 @@ void BackUp(Turn& turn) {
                                  .reads = {{}}};
   const Reply reply = turn.Stream(replica::kBackupMethod, {""});
   cut.returned = stage.referee.now_ns();
-  if (!turn.JudgeAccess(reply, reply.fresh, /*needs_root=*/true) || !reply.ok() ||
-      !stage.referee.clocks.leases_hold)
-    return;
+  if (!IsDelivered(turn, reply, reply.fresh)) return;
+  const bool may_be_stale = kv::IsExemptByDrift(stage.referee.world, stage.referee.clocks);
   const auto inspect = [&](replica::RestoredGroups& groups) -> absl::Status {
     for (const auto& [group, first] : before) {
+      if (!groups.Has(group) && may_be_stale) continue;
       if (!groups.Has(group)) return absl::DataLossError("a keyspace is missing");
       const Ledger& ledger = stage.cluster.keyspaces().at(group).ledger;
       const auto query = [&, id = group](const std::string& question) {
         return groups.Query(turn.fiber, id, question);
       };
-      RETURN_IF_ERROR(CompareCopy(ledger, {first, ledger.position()}, query,
+      RETURN_IF_ERROR(CompareCopy(ledger, {may_be_stale ? 0 : first, ledger.position()}, query,
                                   system::RestoreOptions().revision_bump));
     }
     cut.stamp = groups.manifest().timestamp;
-    if (cut.stamp == 0) return absl::OkStatus();
+    if (cut.stamp == 0 || may_be_stale) return absl::OkStatus();
     RETURN_IF_ERROR(system::ReadRestoredPartitions(turn.fiber, groups, cut.reads[0].rows));
     stage.partitions.history().AddRead(cut);
     return absl::OkStatus();

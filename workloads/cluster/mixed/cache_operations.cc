@@ -51,7 +51,7 @@ class CacheUser final {
       if (turn_.Chance(10)) Sync();
       if (const auto snapshot = cache_.List(); snapshot.ok()) {
         JudgeContents(*snapshot);
-        if (referee_.clocks.leases_hold) JudgeAge(snapshot->revision);
+        if (!kv::IsExemptByDrift(referee_.world, referee_.clocks)) JudgeAge(snapshot->revision);
       }
     }
   }
@@ -61,10 +61,13 @@ class CacheUser final {
     const size_t called = ledger_.position();
     const absl::Status status = cache_.Sync(turn_.fiber);
     if (status.ok()) oldest_ = std::max(oldest_, called);
-    if (!absl::IsDeadlineExceeded(status) || !referee_.is_calm) return;
+    if (!absl::IsDeadlineExceeded(status) || referee_.IsExempt({"exemption.kv_cache_hung"}) ||
+        sim::Exempts(!referee_.is_patient, {"exemption.kv_short_timeout"}))
+      return;
     const auto is_corrupt = [](const State& state) { return state.model.HasAlarm(pb::CORRUPT); };
     Require(ledger_.Any({called, ledger_.position()}, is_corrupt) ||
-                absl::StrContains(status.message(), "too many requests"),
+                sim::Exempts(absl::StrContains(status.message(), "too many requests"),
+                             {"exemption.kv_cache_was_refused"}),
             "Sync hung in a run without faults: " + status.ToString());
   }
 
@@ -88,7 +91,7 @@ class CacheUser final {
   }
 
   void JudgeAge(int64_t revision) {
-    if (!referee_.clocks.freezes) {
+    if (!kv::IsExemptByFrozenClock(referee_.world)) {
       const int64_t bound_ns = options_.max_staleness.count();
       const int64_t drift_ns = bound_ns / 1'000'000 * 2 * referee_.clocks.drift_ppm;
       const int64_t since_ns = referee_.now_ns() - bound_ns - drift_ns;

@@ -13,11 +13,17 @@ namespace {
 const std::string kAdminService = "/lockstep.admin.v1.Admin/";
 constexpr int kSystemPortOffset = 300;
 
+bool MayBeStale(Turn& turn) {
+  return sim::Exempts(!turn.stage.referee.clocks.leases_hold &&
+                          turn.stage.cluster.system().ledger.HasDeposedLeader(),
+                      {"exemption.kv_deposed_leader"});
+}
+
 // A call that the main keyspace admits and the system keyspace answers.
 struct AdminCall final {
   AdminCall(Turn& turn, const char* method, const Message& request)
       : catalog(turn.stage.cluster.system().ledger) {
-    window.first = turn.stage.referee.clocks.leases_hold ? catalog.position() : 0;
+    window.first = MayBeStale(turn) ? 0 : catalog.position();
     reply = turn.Call(kAdminService + method, request.SerializeAsString());
     window.last = catalog.position();
     is_admitted = turn.JudgeAccess(reply, reply.fresh, /*needs_root=*/true);
@@ -70,9 +76,8 @@ void SetConfig(Turn& turn) {
       {"partitions/quota-bytes", turn.Between(1, 1000) << 30},
       {"keyspaces/a/quota-bytes", turn.Between(1, 1000) << 30}};
   const auto [name, value] = turn.Pick(choices);
-  const bool may_be_unknown =
-      name.starts_with("keyspaces/a/") &&
-      (turn.stage.cluster.Find("a") == nullptr || !turn.stage.referee.clocks.leases_hold);
+  const bool may_be_unknown = name.starts_with("keyspaces/a/") &&
+                              (turn.stage.cluster.Find("a") == nullptr || MayBeStale(turn));
   admin::v1::SetConfigRequest request;
   request.set_name(name);
   request.set_value(absl::StrCat(value));

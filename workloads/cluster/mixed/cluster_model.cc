@@ -62,6 +62,10 @@ class ClusterModel::Observer final : public replica::ReplicaObserver,
     if (raft.applied().value() < progress.applied) ++progress.starts;
     progress.applied = raft.applied().value();
     progress.leads = raft.role() == raft::Role::kLeader;
+    if (progress.term != raft.term().value() || progress.led_since_ns == INT64_MAX)
+      progress.led_since_ns = model_.referee_.now_ns();
+    if (raft.leader() == NodeId(0)) progress.led_since_ns = INT64_MAX;
+    progress.term = raft.term().value();
   }
 
   ClusterModel& model_;

@@ -43,7 +43,9 @@ bool IsExplained(Turn& turn, Window window, absl::FunctionRef<bool(const State&)
   if (turn.ledger.Any(window, fits)) return true;
   pb::DeleteRangeRequest barrier;
   barrier.set_key("absent");
-  return !turn.Write("/etcdserverpb.KV/DeleteRange", CommandKind::kDeleteRange, barrier).ok() ||
+  const Reply written =
+      turn.Write("/etcdserverpb.KV/DeleteRange", CommandKind::kDeleteRange, barrier);
+  return sim::Exempts(!written.ok(), {"exemption.kv_prediction_unconfirmed"}) ||
          turn.ledger.Any({window.last + 1, turn.ledger.position()}, fits);
 }
 

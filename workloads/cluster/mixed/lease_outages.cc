@@ -21,7 +21,7 @@ constexpr Duration kOutageRounding = Milliseconds(20);
 }  // namespace
 
 Duration LeaseOutages::Shortest(Duration time) const {
-  return time - time / 1'000'000 * clocks_.drift_ppm - kOutageRounding;
+  return time - time / 1'000'000 * referee_.clocks.drift_ppm - kOutageRounding;
 }
 
 void LeaseOutages::OnEntry(Duration now, uint64_t term) {
@@ -45,8 +45,7 @@ void LeaseOutages::OnPromised(int64_t id, Duration called, Duration ttl) {
 }
 
 std::optional<std::string> LeaseOutages::OnTick(const kv::internal::LeaseTick& tick,
-                                                const std::map<int64_t, int64_t>& ttls,
-                                                bool is_calm) {
+                                                const std::map<int64_t, int64_t>& ttls) {
   const Duration allowance = Milliseconds(tick.until() - tick.to());
   const Duration in_flight = allowance + std::exchange(last_allowance_, allowance);
   // A tick that starts a grace period has the counted part of the outage after `to`.
@@ -55,8 +54,9 @@ std::optional<std::string> LeaseOutages::OnTick(const kv::internal::LeaseTick& t
                                : std::clamp(kCountedOutage - Milliseconds(tick.to() - tick.from()),
                                             Duration(0), allowance);
   // Without faults, only a new leader has a reason, or one that may have promised a due lease.
-  const bool may_extend = tick.grace_margin() > 0 && (std::exchange(graced_term_, term_) != term_ ||
-                                                      !is_calm || now_ < rescue_until_);
+  const bool may_extend = tick.grace_margin() > 0 &&
+                          (std::exchange(graced_term_, term_) != term_ || now_ < rescue_until_ ||
+                           referee_.IsExempt({"exemption.kv_lease_grace"}));
   if (may_extend) margin_end_ = std::max<int64_t>(margin_end_, tick.to() + tick.grace_margin());
   std::optional<std::string> verdict;
   for (auto& [id, lease] : leases_) {
@@ -70,8 +70,9 @@ std::optional<std::string> LeaseOutages::OnTick(const kv::internal::LeaseTick& t
                                " ns left to renew it after an outage");
     }
     // A leader whose clock stood still cannot notice that it was paused.
-    const bool had_outage = std::exchange(lease.saw_election, false) ||
-                            (silence > kUnnoticedSilenceMax && !kv::IsExemptByFrozenClock());
+    const bool had_outage =
+        std::exchange(lease.saw_election, false) ||
+        (silence > kUnnoticedSilenceMax && !kv::IsExemptByFrozenClock(referee_.world));
     if (had_outage && has_grace_)
       lease.grace_end = std::min(now_, lease.served_end) + Shortest(lease.window);
     if (may_extend) lease.grace_max = lease.window + Milliseconds(tick.grace_margin());
@@ -86,7 +87,7 @@ Duration LeaseOutages::GraceOf(int64_t id) const {
   const auto found = leases_.find(id);
   if (found == leases_.end()) return Duration(0);
   const Duration grace = found->second.grace_max;
-  return grace + grace / 1'000'000 * 2 * clocks_.drift_ppm;
+  return grace + grace / 1'000'000 * 2 * referee_.clocks.drift_ppm;
 }
 
 }  // namespace lockstep::mixed

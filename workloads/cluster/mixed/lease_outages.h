@@ -14,13 +14,14 @@
 #include "framework/base/time.h"
 #include "kv/proto/lease_commands.pb.h"
 #include "sim/cluster/workload.h"
+#include "workloads/cluster/mixed/referee.h"
 
 namespace lockstep::mixed {
 
 // Follows the log of one keyspace. Times are true times since the start of the run.
 class LeaseOutages final {
  public:
-  explicit LeaseOutages(const sim::ClockBudget& clocks) : clocks_(clocks) {}
+  explicit LeaseOutages(const Referee& referee) : referee_(referee) {}
 
   // The first replica applies an entry. The other calls are about that entry.
   void OnEntry(Duration now, uint64_t term);
@@ -28,7 +29,7 @@ class LeaseOutages final {
   void OnRevoked(int64_t id) { leases_.erase(id); }
   // A tick took effect and left the leases in `ttls`. Returns what is wrong, if anything.
   std::optional<std::string> OnTick(const kv::internal::LeaseTick& tick,
-                                    const std::map<int64_t, int64_t>& ttls, bool is_calm);
+                                    const std::map<int64_t, int64_t>& ttls);
 
   // A renewal that was sent at `called` was answered, and may never be in the log.
   void OnPromised(int64_t id, Duration called, Duration ttl);
@@ -53,7 +54,7 @@ class LeaseOutages final {
     bool saw_election = false;
   };
 
-  const sim::ClockBudget& clocks_;
+  const Referee& referee_;
   std::map<int64_t, Lease> leases_;
   Duration now_{0};
   Duration last_allowance_{0};

@@ -86,6 +86,7 @@ State& Ledger::Append(uint64_t index) {
 }
 
 void Ledger::OnEntry(uint64_t term, uint32_t version) {
+  term_ = term;
   outages_.OnEntry(Nanoseconds(referee_.now_ns()), term);
   if (version >= kv::kLeaseGraceVersion) outages_.set_has_grace(true);
 }
@@ -115,7 +116,8 @@ void Ledger::OnCommand(uint64_t index, std::string_view command, std::string_vie
                     actor.kind == kv::Actor::Kind::kNode};
   const Answer expected = state.model.Apply(login, state.command);
   const Answer actual = FromOutcome(result);
-  const bool is_dropped = expected.code == 0 && actual == Refuse(kv::kResponseNotKept);
+  const bool is_dropped = sim::Exempts(expected.code == 0 && actual == Refuse(kv::kResponseNotKept),
+                                       {"exemption.kv_response_not_kept"});
   if (!is_dropped && !Matches(expected, actual)) {
     Fail("model: apply", absl::StrCat(kv::NameOf(kind), " has a wrong result: ",
                                       ShowWrongAnswer(kv::NameOf(kind), actual, expected),
@@ -156,8 +158,9 @@ void Ledger::TimeLeases(State& state, const Answer& answer) {
     if (!ttls.contains(id) && kind != CommandKind::kLeaseRevoke && left_ns > 0) {
       Fail("lease: not early", absl::StrCat("lease ", id, " expired ", left_ns, " ns early"));
     }
-    if (referee_.is_calm && !was_corrupt_ &&
-        -left_ns > kLeaseLateNs + outages_.GraceOf(id).count()) {
+    if (-left_ns > kLeaseLateNs + outages_.GraceOf(id).count() &&
+        !sim::Exempts(was_corrupt_, {"exemption.kv_alarm_stopped_leases"}) &&
+        !referee_.IsExempt({"exemption.kv_lease_late"})) {
       Fail("lease: not late",
            absl::StrCat("lease ", id, " exists ", -left_ns, " ns after its TTL"));
     }
@@ -166,8 +169,7 @@ void Ledger::TimeLeases(State& state, const Answer& answer) {
     outages_.OnRevoked(Parse<pb::LeaseRevokeRequest>(state.command.substr(1)).id());
   if (state.model.keys().lease_time() != at(position() - 1).model.keys().lease_time()) {
     const auto tick = Parse<kv::internal::LeaseTick>(state.command.substr(1));
-    if (const auto verdict = outages_.OnTick(tick, ttls, referee_.is_calm))
-      Fail("lease: outage", *verdict);
+    if (const auto verdict = outages_.OnTick(tick, ttls)) Fail("lease: outage", *verdict);
   }
   std::erase_if(state.safe_until_ns,
                 [&](const auto& lease) { return !ttls.contains(lease.first); });
@@ -180,7 +182,7 @@ bool Ledger::OnPromised(int64_t id, int64_t ttl, int64_t called_ns, size_t oldes
   for (size_t i = oldest; i <= position(); ++i) {
     if (ttl == 0 || at(i).model.keys().LeaseTtls()[id] != ttl) continue;
     // A leader whose clock stood still cannot know how old its state is.
-    if (kv::IsExemptByFrozenClock()) return true;
+    if (kv::IsExemptByFrozenClock(referee_.world)) return true;
     if (i < position()) {
       const State& next = at(i + 1);
       if (next.applied_ns < called_ns - missed_ns) continue;
@@ -223,6 +225,9 @@ void Ledger::OnMembers(uint64_t index, const replica::MemberChange& change) {
   auto members = state.members ? *state.members : std::map<uint64_t, pb::Member>();
   for (const auto& [kind, named] : change.steps) {
     if (kind == kFound) continue;
+    // The simulator counts a change only when its operator has the answer.
+    if (index > 0 && (kind == kAdd || kind == kRemove || kind == kPromote || kind == kDemote))
+      referee_.disturbance = {"exemption.kv_members_changed"};
     const uint64_t id = named.id.value();
     if (members.contains(id) == (kind == kAdd)) {
       Fail("model: members", absl::StrCat("an impossible change of member ", id, " was granted"));
@@ -264,6 +269,16 @@ size_t Ledger::PositionOfRevision(int64_t revision) const {
     return state.model.keys().revision() < revision;
   };
   return static_cast<size_t>(std::ranges::partition_point(states_, is_older) - states_.begin());
+}
+
+bool Ledger::HasDeposedLeader() const {
+  return std::ranges::any_of(
+      progress_, [&](const auto& one) { return one.second.leads && one.second.term < term_; });
+}
+
+bool Ledger::SawElection(int64_t since_ns) const {
+  return std::ranges::any_of(progress_,
+                             [&](const auto& one) { return one.second.led_since_ns >= since_ns; });
 }
 
 size_t Ledger::OldestAt(size_t node, const Progress& before) {

@@ -7,7 +7,6 @@
 
 #include <cstdint>
 #include <deque>
-#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -21,18 +20,10 @@
 #include "sim/cluster/workload.h"
 #include "workloads/cluster/mixed/keyspace_model.h"
 #include "workloads/cluster/mixed/lease_outages.h"
+#include "workloads/cluster/mixed/referee.h"
 #include "workloads/kv/lost_time.h"
 
 namespace lockstep::mixed {
-
-// What all oracles of a run share.
-struct Referee final {
-  std::function<int64_t()> now_ns;  // true time
-  sim::ClockBudget clocks{};
-  // No fault is injected, so oracles may demand that things happen soon.
-  bool is_calm = false;
-  std::optional<checkers::Violation> violation{};  // the first
-};
 
 // The state after one log entry.
 struct State final {
@@ -59,6 +50,9 @@ class Ledger final {
     uint64_t starts = 0;
     uint64_t applied = 0;
     bool leads = false;
+    uint64_t term = 0;
+    // Since when it has known its leader, in true time.
+    int64_t led_since_ns = INT64_MAX;
   };
 
   Ledger(Referee& referee, std::string name) : referee_(referee), name_(std::move(name)) {}
@@ -89,6 +83,10 @@ class Ledger final {
   const std::multimap<int64_t, mvccpb::Event>& events() const { return events_; }
 
   Progress& progress(size_t node) { return progress_[node]; }
+  // A replica still leads although another one has committed in a later term.
+  bool HasDeposedLeader() const;
+  // Some replica has lacked a leader since then.
+  bool SawElection(int64_t since_ns) const;
   // The oldest state that the node may have served since it was at `before`.
   size_t OldestAt(size_t node, const Progress& before);
   // Clients must never see an earlier state than the first one with authentication.
@@ -105,7 +103,8 @@ class Ledger final {
   std::map<std::string, int> sent_;
   std::map<size_t, Progress> progress_;
   kv::LostTime lost_;
-  LeaseOutages outages_{referee_.clocks};
+  LeaseOutages outages_{referee_};
+  uint64_t term_ = 0;  // of the last entry
   bool is_closed_ = false;
   bool was_corrupt_ = false;  // lease time stands still under that alarm
 };

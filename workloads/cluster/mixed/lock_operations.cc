@@ -100,8 +100,9 @@ void JudgeTimeout(Turn& turn, const Reply& reply, v3electionpb::LeaderKey place)
   const auto may_stay = [&](const State& state) {
     return Owns(state, place) || state.model.HasAlarm(pb::CORRUPT);
   };
-  turn.Require(created(ledger.position()) != place.rev() || !turn.stage.referee.is_calm ||
-                   ledger.Any({joined, ledger.position()}, may_stay),
+  turn.Require(created(ledger.position()) != place.rev() ||
+                   ledger.Any({joined, ledger.position()}, may_stay) ||
+                   turn.stage.referee.IsExempt({"exemption.kv_lock_key_left"}),
                reply, "timed out and left its key in the queue");
 }
 
@@ -111,7 +112,8 @@ void JudgeWait(Turn& turn, const Reply& reply, v3electionpb::LeaderKey place) {
   if (reply.ok())
     return turn.Require(ledger.Any(reply.during, owns), reply,
                         "succeeded although its key was never first in the queue");
-  if (!reply.is_definite && turn.stage.referee.is_calm) return JudgeTimeout(turn, reply, place);
+  if (!reply.is_definite && !turn.stage.referee.IsExempt({"exemption.kv_lock_wait"}))
+    return JudgeTimeout(turn, reply, place);
   const bool is_gone = reply.answer == kSessionExpired || reply.answer == kNotLeader;
   const int64_t revision = ledger.at(reply.during.first).model.keys().revision();
   for (auto at = ledger.events().upper_bound(revision); is_gone && at != ledger.events().end();

@@ -1,5 +1,6 @@
 #include "workloads/cluster/mixed/mixed_workload.h"
 
+#include <algorithm>
 #include <boost/json/serialize.hpp>
 #include <deque>
 #include <functional>
@@ -31,6 +32,15 @@ namespace {
 constexpr size_t kOperationsPerClientMax = 5;
 constexpr Duration kRetryPause = Milliseconds(100);
 constexpr Duration kProbePause = Milliseconds(20);
+
+// Such a cluster may lose its leader or fall behind without any fault.
+bool HasSlowDevices(const sim::FaultRates& rates) {
+  constexpr uint64_t kMillisecond = 1'000'000;
+  return rates.link_delay_ns > 2 * kMillisecond || rates.sync_ns > 5 * kMillisecond ||
+         std::max({rates.link_jitter_ns, rates.offload_ns, rates.read_ns, rates.write_ns}) >
+             kMillisecond ||
+         rates.tick_ns < 20 * kMillisecond || rates.overload != 0;
+}
 
 // The same on all nodes of a run.
 kv::KvNodeOptions DrawKvOptions(base::SequentialRandom& random, Features features) {
@@ -64,11 +74,11 @@ kv::KvNodeOptions DrawKvOptions(base::SequentialRandom& random, Features feature
 
 // Its cache is compared with the store now and then, and has to equal it in the end.
 void RunApiServer(Fiber& fiber, runtime::Environment& environment, const sim::ClientPlan& plan,
-                  kv::KubeJudge& judge) {
+                  sim::World& world, kv::KubeJudge& judge) {
   constexpr uint64_t kTurnsPerCompaction = 20;
+  const auto may_be_stale = [&] { return kv::IsExemptByDrift(world, plan.clocks); };
   kv::KubeApiServer server(environment.scheduler, environment.network, judge,
-                           {.endpoints = plan.endpoints, .is_fresh = plan.clocks.leases_hold},
-                           plan.index);
+                           {.endpoints = plan.endpoints, .may_be_stale = may_be_stale}, plan.index);
   const auto longest = static_cast<uint64_t>(2 * plan.think_time.count());
   for (Duration think(0); plan.turns->Await(fiber, think);) {
     base::SequentialRandom random = plan.turns->Random();
@@ -113,8 +123,10 @@ class MixedWorkload final : public sim::Workload {
  public:
   MixedWorkload(sim::World& world, Features features, bool is_calm)
       : seed_(world.seed()),
-        stage_(seed_, features,
-               {.now_ns = [&world] { return world.now().ns; }, .is_calm = is_calm}) {
+        stage_(features, {.world = world,
+                          .now_ns = [&world] { return world.now().ns; },
+                          .is_patient = is_calm}) {
+    if (HasSlowDevices(world.rates())) stage_.referee.disturbance = {"exemption.kv_slow_devices"};
     base::SequentialRandom random(base::KeyedDraw(seed_, "mixed.operations", 0, 0));
     stage_.keys = 6 << random.Below(4);
     stage_.partitions.set_connect(std::bind_front(ConnectAsRoot, std::ref(stage_)));
@@ -149,7 +161,10 @@ class MixedWorkload final : public sim::Workload {
       options.is_new_cluster = true;
     }
     // Certificates expire under every profile.
-    if (options.peer_tls) stage_.referee.is_calm = false;
+    if (options.peer_tls) {
+      stage_.referee.is_patient = false;
+      stage_.referee.disturbance = {"exemption.kv_short_certificates"};
+    }
     if (random.Below(2) == 0) options.client_port.stream_queued_bytes_max = 512;
     if (Has(Feature::kStreamLimit)) {
       options.client_port.budget.streams.calls_max = kStreamsPerNode;
@@ -175,7 +190,8 @@ class MixedWorkload final : public sim::Workload {
   void RunClient(Fiber& fiber, runtime::Environment& environment,
                  const sim::ClientPlan& plan) override {
     stage_.referee.clocks = plan.clocks;
-    if (Has(Feature::kKubernetes)) return RunApiServer(fiber, environment, plan, kubernetes_);
+    if (Has(Feature::kKubernetes))
+      return RunApiServer(fiber, environment, plan, stage_.referee.world, kubernetes_);
     if (Has(Feature::kPartitions) && plan.index % 2 == 1) {
       return stage_.partitions.RunClient(fiber, environment, plan);
     }
@@ -200,6 +216,7 @@ class MixedWorkload final : public sim::Workload {
         if (ReadAllKeys(turn)) break;
       }
     }
+    AwaitEveryNode(fiber, host, random);
     if (!Has(Feature::kStreamLimit)) return;
     while (busy_clients_ > 0) fiber.SleepFor(kRetryPause);
     Turn turn(fiber, stage_, host, stage_.cluster.main(), random.Next());
@@ -256,6 +273,37 @@ class MixedWorkload final : public sim::Workload {
         served.push_back(&keyspace);
     }
     return served;
+  }
+
+  // A fault that has healed explains no errors for ever. If a member keeps failing, the run fails
+  // for its liveness.
+  void AwaitEveryNode(Fiber& fiber, Host& host, base::SequentialRandom& random) {
+    Keyspace& main = stage_.cluster.main();
+    for (size_t node = 0; node < host.plan.endpoints.size(); ++node) {
+      for (const auto& [method, kind] :
+           {std::pair("/etcdserverpb.KV/DeleteRange", CommandKind::kDeleteRange),
+            std::pair("/etcdserverpb.KV/Range", CommandKind::kRange)}) {
+        for (; MustServe(node); fiber.SleepFor(kRetryPause)) {
+          Turn turn(fiber, stage_, host, main, random.Next());
+          LogIn(turn, kRoot);
+          DisarmAlarms(turn);
+          turn.node = node;
+          const pb::RangeRequest key = RangeOf("absent");
+          if ((kind == CommandKind::kRange ? turn.Read(method, kind, key)
+                                           : turn.Write(method, kind, key))
+                  .ok())
+            break;
+        }
+      }
+    }
+  }
+
+  bool MustServe(size_t node) {
+    const Ledger& main = stage_.cluster.main().ledger;
+    // A spare may have been added and never started.
+    return main.at(0).members->contains(node + 1) &&
+           main.at(main.position()).members->contains(node + 1) &&
+           !kv::IsExemptByLastingFault(stage_.referee.world);
   }
 
   // Each turn starts several operations at the same instant, so that they race.

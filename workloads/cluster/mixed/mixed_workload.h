@@ -11,7 +11,7 @@
 
 namespace lockstep::mixed {
 
-// `is_calm`: the profile injects no faults, so the oracles also demand timely answers. The world
+// `is_calm`: the profile injects no faults, so clients wait long for their answers. The world
 // must outlive the workload. `is_traced`: see tracing.h.
 std::unique_ptr<sim::Workload> MakeWorkload(sim::World& world, Features features, bool is_calm,
                                             bool is_traced = false);

@@ -4,30 +4,36 @@
 
 #include "framework/raft/marks.h"
 #include "framework/replica/marks.h"
-#include "workloads/kv/exemptions.h"
+#include "sim/cluster/exemptions.h"
 
 namespace lockstep::mixed {
 
 // Make it before the call.
 class OverloadWitness final {
  public:
+  explicit OverloadWitness(sim::World& world) : world_(world) {}
+
   // A write has found its client's window full during the call. The oracle "fair share" checks
   // that by its own count of the client's writes.
-  bool WasWindowFull() const { return kv::TimesReached(kWindowWait) > window_waits_; }
+  bool WasWindowFull() const { return WindowWaits() > window_waits_; }
 
   // A node's own proposals may meet tiny limits too, and a backlog outlasts the moment.
   bool HasMetAnyLimit() const {
     for (const marks::Mark& mark : {replica::kMarkTooManyPending, replica::kMarkWouldBeLate,
                                     replica::kMarkLogFull, raft::kMarkTooMuchUncommitted}) {
-      if (kv::TimesReached(mark.name) > 0) return true;
+      if (sim::WasReached(world_, mark)) return true;
     }
     return WasWindowFull();
   }
 
  private:
-  static constexpr std::string_view kWindowWait = "replica.write_waits_for_window";
+  uint64_t WindowWaits() const {
+    const auto found = world_.marks().find("replica.write_waits_for_window");
+    return found == world_.marks().end() ? 0 : found->second;
+  }
 
-  const uint64_t window_waits_ = kv::TimesReached(kWindowWait);
+  sim::World& world_;
+  const uint64_t window_waits_ = WindowWaits();
 };
 
 }  // namespace lockstep::mixed

@@ -31,16 +31,50 @@ Answer Lost(absl::string_view why) {
 
 void JudgeOverload(Turn& turn, const Reply& reply, const OverloadWitness& overload) {
   Referee& referee = turn.stage.referee;
-  if (sim::Exempts(!referee.is_calm, {"exemption.kv_overload_under_faults"})) return;
+  if (referee.IsExempt({"exemption.kv_overload_under_faults"})) return;
+  // The oracle "watch: room" judges this limit.
+  if (sim::Exempts(
+          turn.stage.features.Has(Feature::kStreamLimit) && reply.method.ends_with("Stream"),
+          {"exemption.kv_stream_limit"}))
+    return;
   // Only a short deadline passes while a write waits behind its client's other writes.
   const bool has_room = turn.host.plan.has_room;
   if (sim::Exempts(has_room && turn.timeout < kCalmTimeout && overload.WasWindowFull(),
                    {"exemption.kv_window_was_full"}))
     return;
-  // Some runs have tiny limits under every profile.
-  turn.Require(sim::Exempts(!has_room && overload.HasMetAnyLimit(), {"exemption.kv_limit_was_met"}),
+  // Some runs have tiny limits under every profile, and a node refuses what would be late.
+  const bool is_tight = !has_room || !referee.is_patient;
+  turn.Require(sim::Exempts(is_tight && overload.HasMetAnyLimit(), {"exemption.kv_limit_was_met"}),
                reply, "was refused without overload");
-  referee.is_calm = false;
+  referee.disturbance = {"exemption.kv_limit_was_met"};
+}
+
+// An error that says nothing about the state needs a cause of its kind.
+bool HasCause(const Turn& turn, const Reply& reply, Duration took) {
+  using enum edge::GrpcCode;
+  const Referee& referee = turn.stage.referee;
+  const bool is_kv = reply.method.starts_with("/etcdserverpb.KV/");
+  const auto is_corrupt = [](const State& state) { return state.model.HasAlarm(pb::CORRUPT); };
+  switch (static_cast<edge::GrpcCode>(reply.answer.code)) {
+    case kDataLoss:
+      return turn.ledger.Any(reply.local, is_corrupt) || kv::IsExemptByStorageFault(referee.world);
+    case kUnknown:
+    case kInternal:
+      return is_kv ? kv::IsExemptByStorageFault(referee.world)
+                   : referee.IsExempt({"exemption.kv_internal_error"});
+    case kUnavailable:
+      // Other methods wait by design, and a port may not be open yet.
+      if (!is_kv || !reply.answer.body.starts_with("etcdserver: ")) return true;
+      return referee.IsExempt({"exemption.kv_unavailable"}) ||
+             sim::Exempts(took >= turn.timeout / 2, {"exemption.kv_short_timeout"}) ||
+             sim::Exempts(turn.ledger.SawElection(reply.called_ns), {"exemption.kv_election"}) ||
+             sim::Exempts(sim::WasReached(referee.world, {"raft.snapshot_needed"}),
+                          {"exemption.kv_snapshot"}) ||
+             sim::Exempts(!turn.host.plan.go_on() && reply.answer == Refuse(kv::kStopped),
+                          {"exemption.kv_old_program_replaced"});
+    default:
+      return true;
+  }
 }
 
 }  // namespace
@@ -59,7 +93,7 @@ Turn::Turn(Fiber& its_fiber, Stage& its_stage, Host& its_host, Keyspace& its_key
                 .leases = kLeaseIds}),
       timeout(kCalmTimeout),
       random_(seed) {
-  if (!stage.referee.is_calm) timeout = Milliseconds(Chance(70) ? 400 : 2500);
+  if (!stage.referee.is_patient) timeout = Milliseconds(Chance(70) ? 400 : 2500);
   ChooseNode();
 }
 
@@ -143,9 +177,9 @@ bool Turn::IsDefinite(const Answer& answer) const {
       return false;
     // A node gives the errors of the two alarms for its own disk, too.
     case kResourceExhausted:
-      return text == kv::kNoSpace.text && !kv::IsExemptByFullDisk();
+      return text == kv::kNoSpace.text && !kv::IsExemptByFullDisk(stage.referee.world);
     case kDataLoss:
-      return stage.referee.is_calm;
+      return stage.referee.IsUndisturbed();
     // Failures of a node have these codes, but not etcd's texts.
     case kUnknown:
     case kInternal:
@@ -163,7 +197,8 @@ void Turn::JudgeRate(const Reply& reply, int64_t called_ns) {
     return stage.rates.OnReturned(node, login.user, stage.referee.now_ns(), reply.is_definite);
   const auto violation = stage.rates.OnRefused(node, login.user, called_ns);
   // The simulator's operator uses root's rate, too.
-  if (violation && login.user != kRoot && !kv::IsExemptByFrozenClock())
+  if (violation && !sim::Exempts(login.user == kRoot, {"exemption.kv_operator_used_rate"}) &&
+      !kv::IsExemptByFrozenClock(stage.referee.world))
     ledger.Fail(violation->oracle, violation->verdict + " at " + violation->where);
 }
 
@@ -193,14 +228,15 @@ Reply Turn::Exchange(const std::string& method, const std::string& request,
   Reply reply{method, request};
   const int64_t called_ns = reply.called_ns = stage.referee.now_ns();
   stage.rates.OnCall(node, login.user);
-  const OverloadWitness overload;
+  const OverloadWitness overload(stage.referee.world);
+  const bool may_be_stale =
+      sim::Exempts(!stage.referee.clocks.leases_hold && ledger.HasDeposedLeader(),
+                   {"exemption.kv_deposed_leader"});
   send(reply);
   reply.is_definite = IsDefinite(reply.answer);
   JudgeRate(reply, called_ns);
   reply.during = {called, ledger.position()};
   reply.local = {ledger.OldestAt(node, progress), ledger.position()};
-  const bool may_be_stale =
-      sim::Exempts(!stage.referee.clocks.leases_hold, {"exemption.kv_drift_beyond_lease"});
   reply.fresh = may_be_stale ? reply.local : reply.during;
   if (recorder != nullptr)
     recorder->OnReturned({stage.referee.now_ns()}, id,
@@ -211,15 +247,15 @@ Reply Turn::Exchange(const std::string& method, const std::string& request,
   if (reply.is_definite) {
     ++stage.completed;
     host.node = node;
-  } else if (took >= timeout && !stage.referee.is_calm) {
+  } else if (took >= timeout && !(stage.referee.is_patient && stage.referee.IsUndisturbed())) {
     host.channels.erase(Address());
   }
-  Require(!stage.referee.is_calm || took < kCalmTimeout * 9 / 10, reply,
+  Require(took < kCalmTimeout * 9 / 10 || stage.referee.IsExempt({"exemption.kv_call_hung"}), reply,
           "hung in a run without faults");
-  const auto code = static_cast<edge::GrpcCode>(reply.answer.code);
-  Require(!stage.referee.is_calm || reply.is_definite || method.starts_with("/lockstep.") ||
-              (code != edge::GrpcCode::kUnknown && code != edge::GrpcCode::kInternal),
-          reply, "met an internal error in a run without faults");
+  Require(reply.is_definite || method.starts_with("/lockstep.") || HasCause(*this, reply, took),
+          reply, "failed without a cause");
+  if (reply.ok() && reply.messages.empty() && method.starts_with("/etcdserverpb.KV/"))
+    Require(IsOwn(HeaderOf(reply.answer), called_ns), reply, "has a wrong header");
   return reply;
 }
 
@@ -289,6 +325,13 @@ void Turn::Require(bool holds, const Reply& reply, const std::string& problem) c
                            reply.called_ns, reply.ok() ? "" : "; it got " + Show(reply.answer),
                            "; between entries ", ledger.at(reply.during.first).index, " and ",
                            ledger.at(reply.during.last).index));
+}
+
+bool Turn::IsOwn(const pb::ResponseHeader& header, int64_t called_ns) const {
+  return header.member_id() == node + 1 && header.cluster_id() != 0 &&
+         (header.raft_term() > 0 ||
+          sim::Exempts(ledger.SawElection(called_ns), {"exemption.kv_election"}) ||
+          stage.referee.IsExempt({"exemption.kv_term_unknown"}));
 }
 
 bool Turn::ExplainsRefusal(const Answer& refusal, Window local, Expected expected) const {
@@ -361,8 +404,10 @@ Reply Turn::Write(const std::string& method, CommandKind kind, const Message& re
   Reply reply = Call(method, request.SerializeAsString());
   JudgeWrite(reply, command);
   const sim::ClockBudget& clocks = stage.referee.clocks;
-  if (reply.ok() && ledger.progress(node).leads && clocks.leases_hold &&
-      !kv::IsExemptByFrozenClock() && !kv::IsExemptByFullDisk()) {
+  if (reply.ok() && ledger.progress(node).leads &&
+      !kv::IsExemptByDrift(stage.referee.world, clocks) &&
+      !kv::IsExemptByFrozenClock(stage.referee.world) &&
+      !kv::IsExemptByFullDisk(stage.referee.world)) {
     ledger.OnLeaderWrote(called_ns, HeaderOf(reply.answer).raft_term());
   }
   const bool is_refused = (reply.is_definite && !reply.ok()) ||

@@ -34,8 +34,8 @@ struct Stage final {
     int64_t puts_peak = 0;
   };
 
-  Stage(uint64_t seed, Features its_features, Referee its_referee)
-      : features(its_features), referee(std::move(its_referee)), partitions(seed) {}
+  Stage(Features its_features, Referee its_referee)
+      : features(its_features), referee(std::move(its_referee)), partitions(referee.world) {}
 
   const Features features;
   Referee referee;
@@ -130,6 +130,9 @@ class Turn final {
   // Whether a node that lags, as far as `local`, may refuse the login like this.
   bool ExplainsRefusal(const Answer& refusal, Window local, Expected expected) const;
   void Require(bool holds, const Reply& reply, const std::string& problem) const;
+
+  // It must name the node, a cluster and a term.
+  bool IsOwn(const pb::ResponseHeader& header, int64_t called_ns) const;
 
   // These call and judge.
   Reply Read(const std::string& method, CommandKind kind, const Message& request,

@@ -33,6 +33,10 @@ std::string ShowWrongEvents(const std::vector<mvccpb::Event>& found,
   return ShowWrongAnswer(kWatchMethod, answer(found), answer(due));
 }
 
+bool HasEnded(const edge::GrpcClientStream& stream) {
+  return sim::Exempts(stream.is_done(), {"exemption.kv_watch_stream_ended"});
+}
+
 // Each watch must get exactly the ledger's events for its keys, in order and in whole revisions.
 class WatchStream final {
  public:
@@ -53,14 +57,17 @@ class WatchStream final {
       if (turn_.Chance(10)) fiber.SleepFor(Milliseconds(turn_.Between(100, 800)));
       if (turn_.Chance(70)) ReadFor(stream, Milliseconds(turn_.Between(1, 400)));
     }
-    if (!turn_.stage.referee.is_calm) return ReadFor(stream, Milliseconds(50));
+    const Referee& referee = turn_.stage.referee;
+    if (referee.IsExempt({"exemption.kv_watch_not_awaited"}))
+      return ReadFor(stream, Milliseconds(50));
     const int64_t revision = turn_.revision();
     const auto is_behind = [&](const auto& watch) { return !Due(watch.second, revision).empty(); };
-    for (int i = 0; i < 40 && !stream.is_done(); ++i) {
+    for (int i = 0; i < 40 && !stream.is_done() && referee.IsUndisturbed(); ++i) {
       if (creating_.empty() && std::ranges::none_of(watches_, is_behind)) return;
       ReadFor(stream, Milliseconds(100));
     }
-    Require(stream.is_done(), "a watch stalled in a run without faults");
+    Require(HasEnded(stream) || referee.IsExempt({"exemption.kv_watch_not_awaited"}),
+            "a watch stalled in a run without faults");
   }
 
   // A node that answers a linearizable read must bring its watches to that revision.
@@ -69,7 +76,7 @@ class WatchStream final {
     const edge::GrpcResult read =
         channel.Call(fiber, "/etcdserverpb.KV/Range", RangeOf("k").SerializeAsString(),
                      {fiber.now() + kHealedTimeout});
-    if (!read.ok()) return;
+    if (sim::Exempts(!read.ok(), {"exemption.kv_watch_node_is_down"})) return;
     const int64_t revision = RevisionOf({0, read.response});
     Await(stream, [&] { return creating_.empty(); });
     // A watch of a future revision would hold the progress notification back.
@@ -166,13 +173,14 @@ class WatchStream final {
       Take(response);
       if (!response.events().empty()) deadline = turn_.fiber.now() + kHealedTimeout;
     }
-    Require(is_reached() || stream.is_done(), "a node answers reads, but its watches stall",
+    Require(is_reached() || HasEnded(stream), "a node answers reads, but its watches stall",
             "watch: live");
   }
 
   void Take(const pb::WatchResponse& response) {
     const int64_t revision = response.header().revision();
     Require(revision <= turn_.revision(), "a response has a future revision");
+    Require(turn_.IsOwn(response.header(), opened_ns_), "a response has a wrong header");
     if (response.created()) return TakeCreated(response);
     if (response.watch_id() == -1) {
       for (auto& [id, watch] : watches_) TakeProgress(watch, revision);
@@ -249,7 +257,9 @@ class WatchStream final {
           "a permitted watch was refused");
     }
     Require(!is_lasting_, "a watch failed on a node without users");
-    Require(!turn_.stage.referee.is_calm || absl::StrContains(reason, "Unavailable"),
+    Require(turn_.stage.referee.IsExempt({"exemption.kv_watch_failed"}) ||
+                sim::Exempts(absl::StrContains(reason, "Unavailable"),
+                             {"exemption.kv_watch_unavailable"}),
             "a watch failed in a run without faults");
   }
 
@@ -270,7 +280,10 @@ class WatchStream final {
     }
     for (size_t i = 0; i < due.size(); ++i) {
       const bool is_compacted = due[i].kv().mod_revision() <= ledger_.model().keys().compacted();
-      if (!watch.request.prev_kv() || (is_compacted && !is_lasting_ && !events[i].has_prev_kv()))
+      if (!watch.request.prev_kv() ||
+          sim::Exempts(
+              is_compacted && !is_lasting_ && due[i].has_prev_kv() && !events[i].has_prev_kv(),
+              {"exemption.kv_previous_value_compacted"}))
         due[i].clear_prev_kv();
       if (Ok(due[i]) == Ok(events[i])) continue;
       Require(false, "an event is wrong: " + ShowWrongEvents({events[i]}, {due[i]}, true));
@@ -320,6 +333,7 @@ class WatchStream final {
   const Ledger::Progress progress_;
   Host::WatchCount& count_;
   const bool is_lasting_ = turn_.stage.features.Has(Feature::kLastingWatches);
+  const int64_t opened_ns_ = turn_.stage.referee.now_ns();
   int64_t notified_ = 0;  // the revision of the last answer to a progress request
   std::string message_;   // the last one
   std::deque<Creation> creating_;
