@@ -20,6 +20,7 @@ namespace lockstep::mixed {
 namespace {
 
 void PasswordRules(ApiScript& api) {
+  api.settings.auth_token_ttl = api.OneOf({0, 300});
   api.Start();
   api.EnableAuth();
   const std::string longest(kv::kBcryptPasswordBytesMax, 'p');
@@ -58,11 +59,48 @@ void PasswordRules(ApiScript& api) {
     api.Succeed("Auth/UserChangePassword", Strings("u", "", hash_with(2, variant)));
   for (const std::string& wrong : {std::string("p"), std::string("p"), "adopted" + kZeroKey})
     api.Refused("Auth/Authenticate", Strings("u", wrong), kv::kAuthFailed);
-  api.LogIn("u", "adopted");
+  // More tokens than a small cache holds.
+  std::vector<std::string> tokens;
+  for (int i = 0; i < 5; ++i, api.Sleep(Seconds(1))) {
+    api.LogIn("u", "adopted");
+    tokens.push_back(api.token);
+    for (const std::string& token : tokens) {
+      api.token = token;
+      api.Refused("KV/Range", RangeOf("x"), kv::kPermissionDenied);
+    }
+  }
   // A large request is parsed only for a user.
   api.token.clear();
   api.Expect(api.Call("KV/Put", std::string(size_t{16} * 1024, '\xff')), kv::kMalformed);
   api.Expect(api.Call("KV/Put", std::string(size_t{16} * 1024 + 1, '\xff')), kv::kUserEmpty);
+}
+
+// Password checks take turns. Their queue is bounded, and callers that give up leave it.
+void SlowLogins(ApiScript& api) {
+  constexpr int kWaitingMax = 100;
+  api.Start();
+  api.EnableAuth();
+  const uint64_t usual = std::exchange(api.world().rates().offload_ns, 2'000'000'000);
+  int refused = 0;
+  int ended_before = 0;
+  fiber::Scope scope(api.environment().scheduler);
+  for (int i = 0; i < kWaitingMax + 5; ++i) {
+    scope.Spawn("conformance.login", [&, began = api.fiber().now()](Fiber& fiber) {
+      const Answer answer = api.Call("Auth/Authenticate", Strings(api.OneOf({"u", "none"}), "x"));
+      if (answer == Refuse(kv::kTooManyRequests)) {
+        ++refused;
+      } else if (answer != Refuse(kv::kTimedOut)) {
+        api.Expect(answer, kv::kAuthFailed);
+        if (fiber.now() - began < Milliseconds(100)) ++ended_before;
+      }
+    });
+  }
+  api.timeout = Seconds(100);
+  while (scope.size() > 0) api.Sleep(Milliseconds(100));
+  api.Require(refused <= 5 && refused + ended_before >= 5,
+              absl::StrCat("5 refusals, not ", refused));
+  api.world().rates().offload_ns = usual;
+  api.LogIn("u");
 }
 
 void UseJsonTokens(ApiScript& api, int64_t ttl) {
@@ -322,9 +360,13 @@ void FailingAuditLog(ApiScript& api) {
 }  // namespace
 
 std::vector<ApiScenario> AuthScenarios() {
-  return {{"passwords", PasswordRules},        {"token lifetime", TokenLifetime},
-          {"external tokens", ExternalTokens}, {"client certificates", ClientCertificates},
-          {"audit log", AuditRecords},         {"failing audit log", FailingAuditLog}};
+  return {{"passwords", PasswordRules},
+          {"slow logins", SlowLogins},
+          {"token lifetime", TokenLifetime},
+          {"external tokens", ExternalTokens},
+          {"client certificates", ClientCertificates},
+          {"audit log", AuditRecords},
+          {"failing audit log", FailingAuditLog}};
 }
 
 }  // namespace lockstep::mixed

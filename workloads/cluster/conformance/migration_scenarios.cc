@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "kv/migration/access_check.h"
 #include "kv/migration/live_copy.h"
+#include "kv/migration/source_history.h"
 #include "workloads/cluster/conformance/migration_clusters.h"
 
 namespace lockstep::mixed {
@@ -240,6 +241,41 @@ void MigrationFromAReplacedSource(ApiScript& api) {
   ExpectCopied(api);
 }
 
+// Each sign of a replaced source must be enough alone.
+void SignsOfAReplacedSource(ApiScript& api) {
+  api.Start();
+  CopyEndpoints from(api, api.node);
+  kv::SteadyClient source(from, "source");
+  const auto expect = [&](const std::string& sign,
+                          absl::FunctionRef<void(kv::SourceHistory&)> replace) {
+    api.Put("k");
+    const pb::RangeResponse copied = api.AllKeys();
+    kv::SourceHistory history(source);
+    history.NoteVersion(copied.kvs(0), copied.header().revision());
+    api.ExpectOk(history.Verify(api.fiber(), /*has_copied_keys=*/true));
+    replace(history);
+    const absl::Status status = history.Verify(api.fiber(), /*has_copied_keys=*/true);
+    api.Require(absl::StrContains(status.message(), sign), sign + ", not " + status.ToString());
+  };
+  expect("lacks the deletion", [&](kv::SourceHistory& history) {
+    api.Put("k");
+    history.NoteEvent(api.AllKeys().kvs(0), /*is_deletion=*/true);
+  });
+  expect("none of the copied keys", [&](kv::SourceHistory&) {
+    api.Succeed("KV/DeleteRange", AllKeysAt());
+    api.Succeed("KV/Compact", Numbers(api.Put("k")));
+  });
+  expect("log is too short", [&](kv::SourceHistory&) {
+    api.Succeed("/lockstep.kv.Revisions/Advance", Numbers(1000));
+    api.Succeed("KV/Compact", Numbers(api.Put("k")));
+  });
+  expect("cluster id changed", [&](kv::SourceHistory&) {
+    pb::RangeResponse other = api.AllKeys();
+    other.mutable_header()->set_cluster_id(other.header().cluster_id() + 1);
+    from.answer_range = [other](std::string_view) { return Ok(other); };
+  });
+}
+
 // Only the newest put or an unbroken connection shows that the source was not rolled back.
 void MigrationBehindACompaction(ApiScript& api) {
   api.Start();
@@ -350,6 +386,7 @@ std::vector<ApiScenario> MigrationScenarios() {
           {"migration beside a client", MigrationBesideAClient},
           {"migration of a moved holder", MigrationOfAMovedHolder},
           {"migration from a replaced source", MigrationFromAReplacedSource},
+          {"signs of a replaced source", SignsOfAReplacedSource},
           {"migration behind a compaction", MigrationBehindACompaction},
           {"migration interrupted between pages", MigrationInterruptedBetweenPages},
           {"migration through a load balancer", MigrationThroughALoadBalancer},

@@ -68,8 +68,15 @@ void MemberChanges(ApiScript& api) {
       api.Succeed<pb::MemberRemoveResponse>("Cluster/MemberRemove", MemberAt(id)).members_size(),
       3);
   api.Refused("Cluster/MemberRemove", MemberAt(id), "member not found");
+  constexpr int kLearnersMax = 15;
+  for (int port = 0; port < kLearnersMax; ++port) {
+    api.Succeed("Cluster/MemberAdd", add);
+    add.set_peerurls(0, absl::StrCat("http://n4:", port + 1));
+  }
+  api.Refused("Cluster/MemberAdd", add, "too many learner members");
   api.host(leader).Kill();
   api.node = follower;
+  api.Refused("Maintenance/MoveLeader", MemberAt(leader), "leader transfer took too long");
   api.Sleep(Seconds(3));
   api.Refused("Cluster/MemberRemove", MemberAt(6 - leader - follower), "unhealthy cluster");
 }

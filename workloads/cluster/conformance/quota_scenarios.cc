@@ -100,6 +100,27 @@ void DiskReserve(ApiScript& api) {
   api.ExpectMetrics({{"server_quota_backend_bytes", -1}});
 }
 
+// A member whose log has no space says so, and only about itself.
+void FullDisk(ApiScript& api) {
+  api.Start(3);
+  const size_t full = api.Follower();
+  const size_t leader = api.node = api.Leader();
+  sim::SimDiskCore& disk = api.host(full).disk();
+  disk.set_capacity(disk.used_bytes());
+  for (int i = 0; i < 8; ++i) api.Put("k", std::string(100'000, 'v'));
+  for (const bool is_full : {true, false}) {
+    api.Sleep(Seconds(3));
+    api.node = leader;
+    api.Expect(CountAlarms(api), 0);
+    api.node = full;
+    api.Expect(std::ranges::count(api.Status().errors(),
+                                  absl::StrCat("memberID:", full, " alarm:NOSPACE ")),
+               is_full);
+    api.Expect(api.Call("KV/Put", PutOf("k")), is_full ? Refuse(kv::kNoSpace) : Answer());
+    disk.set_capacity(uint64_t{1} << 40);
+  }
+}
+
 // With one client and one node, the limit is exact.
 void UserSpaceLimit(ApiScript& api) {
   const int64_t limit = api.settings.user_space_limit = api.Between(1000, 8000);
@@ -148,6 +169,7 @@ void UserRateLimit(ApiScript& api) {
 std::vector<ApiScenario> QuotaScenarios() {
   return {{"storage quota", StorageQuota},
           {"disk reserve", DiskReserve},
+          {"full disk", FullDisk},
           {"user space", UserSpaceLimit},
           {"user rate", UserRateLimit}};
 }

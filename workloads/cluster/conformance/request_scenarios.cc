@@ -144,6 +144,29 @@ void StreamedRanges(ApiScript& api) {
   api.Expect(api.Put("after"), revision + (is_refused ? 1 : 2));
 }
 
+// The metadata that Lockstep adds to etcd's API.
+void OwnMetadata(ApiScript& api) {
+  api.Start();
+  api.Succeed("KV/Txn", PutsOf(5));
+  api.EnableAuth();
+  const auto use = [&](const char* name, const char* value) {
+    api.headers.Clear();
+    api.headers.Add(name, value);
+  };
+  pb::RangeRequest page = AllKeysAt();
+  page.set_limit(2);
+  use("lockstep-count", "skip");
+  api.Expect(Parse<pb::RangeResponse>(MergeRangeStream(api, page).body).count(), 2);
+  use("max-staleness-ms", api.OneOf({"0", "soon"}));
+  api.Refused("KV/Range", page, "max-staleness-ms");
+  api.token.clear();
+  api.Succeed("Cluster/MemberList");
+  api.Refused("Cluster/MemberList", Strings("", std::string(size_t{16} * 1024, 'x')),
+              kv::kUserEmpty);
+  use("lockstep-login", "required");
+  api.Refused("Cluster/MemberList", Strings(), kv::kUserEmpty);
+}
+
 // A node without a leader answers what needs none, and nothing else.
 void LostLeader(ApiScript& api) {
   api.Start(3);
@@ -171,6 +194,8 @@ void LostLeader(ApiScript& api) {
   api.Succeed("KV/Txn", txn);
   api.Expect(MergeRangeStream(api, local).code, 0);
   api.Succeed("Cluster/MemberList");
+  api.headers.Add("consistency", "serializable");
+  api.Expect(api.Call("/lockstep.Group/Query", kv::EncodeCommand(CommandKind::kState, "")).code, 0);
   api.Refused("KV/Range", RangeOf(""), kv::kEmptyKey);
   api.Expect(std::ranges::count(api.Status().errors(), kv::kNoLeader.text), 1);
   api.ExpectMetrics({{"server_has_leader", 0}, {"server_is_leader", 0}});
@@ -232,6 +257,7 @@ std::vector<ApiScenario> RequestScenarios() {
   return {{"malformed requests", MalformedRequests},
           {"request limits", RequestLimits},
           {"streamed ranges", StreamedRanges},
+          {"own metadata", OwnMetadata},
           {"lost leader", LostLeader},
           {"large values", LargeValues}};
 }

@@ -2,14 +2,18 @@
 #include <algorithm>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <set>
 #include <string>
 #include <vector>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "kv/state/auth/auth_actor.h"
 #include "kv/state/mvcc/head.h"
+#include "sim/cluster/exemptions.h"
 #include "workloads/cluster/conformance/api_script.h"
+#include "workloads/kv/forwarding_machine.h"
 
 namespace lockstep::mixed {
 namespace {
@@ -105,6 +109,40 @@ void WatchProgressRules(ApiScript& api) {
   api.Expect(api.Next(stream).watch_id(), -1);
 }
 
+// Delays the queries of watches, so that writes and other watches overtake them, and fails some.
+class UnsteadyQueries final : public kv::ForwardingMachine {
+ public:
+  // How many more may fail.
+  struct Failures final {
+    int changes = 0;
+    int permissions = 0;
+  };
+
+  UnsteadyQueries(std::unique_ptr<machine::StateMachine> machine, Script& script,
+                  std::shared_ptr<Failures> failures)
+      : ForwardingMachine(std::move(machine)), script_(script), failures_(std::move(failures)) {}
+
+  absl::StatusOr<std::string> Query(Fiber& fiber, std::string_view request,
+                                    const machine::StoreView& view) override {
+    auto answer = ForwardingMachine::Query(fiber, request, view);
+    kv::Actor actor;
+    CHECK(kv::TakeActor(request, actor));
+    const bool is_of_changes = request.starts_with(static_cast<char>(CommandKind::kChanges));
+    if (!is_of_changes &&
+        !request.starts_with(kv::EncodeCommand(CommandKind::kAuthFacts,
+                                               kv::EncodeAuthRequest(AuthOp::kMayRead, ""))))
+      return answer;
+    if (script_.Chance(40)) fiber.SleepFor(Microseconds(script_.Between(1, 1500)));
+    int& left = is_of_changes ? failures_->changes : failures_->permissions;
+    if (script_.Chance(15) && left-- > 0) return absl::UnavailableError("injected");
+    return answer;
+  }
+
+ private:
+  Script& script_;
+  const std::shared_ptr<Failures> failures_;
+};
+
 // Many overlapping watches of one stream, which are created and cancelled between writes.
 class WatchCrowd final {
  public:
@@ -112,7 +150,7 @@ class WatchCrowd final {
       : api_(api), fragment_bytes_(fragment_bytes), stream_(api.Open("Watch/Watch")) {}
 
   void Change() {
-    const int64_t id = api_.Between(1, 40);
+    const int64_t id = api_.Between(1, ids_);
     if (watches_.erase(id) > 0) return api_.Send(stream_, CancelOf(id));
     pb::WatchRequest request = WatchOf(Key());
     pb::WatchCreateRequest& create = *request.mutable_create_request();
@@ -139,8 +177,16 @@ class WatchCrowd final {
     if (watches_.empty()) Change();
     api_.Send(stream_, ProgressRequest());
     std::map<int64_t, pb::WatchResponse> received;
-    for (auto response = api_.Next(stream_); response.watch_id() != -1;
+    bool has_asked_again = false;
+    for (auto response = api_.Next(stream_);
+         response.watch_id() != -1 || response.header().revision() < model_.revision();
          response = api_.Next(stream_)) {
+      if (sim::Exempts(response.watch_id() == -1, {"exemption.kv_progress_of_earlier_read"})) {
+        // The node may answer from a read that it began for an earlier request of the stream.
+        api_.Require(!std::exchange(has_asked_again, true), "progress up to the newest revision");
+        api_.Send(stream_, ProgressRequest());
+        continue;
+      }
       pb::WatchResponse& all = received[response.watch_id()];
       if (response.created()) all.Clear();
       all.mutable_events()->MergeFrom(response.events());
@@ -175,6 +221,8 @@ class WatchCrowd final {
 
   ApiScript& api_;
   const size_t fragment_bytes_;
+  // With few, there are often no synced watchers.
+  const int64_t ids_ = api_.OneOf({2, 4, 40, 40});
   const ApiScript::Stream stream_;
   kv::KvModel model_;
   std::vector<mvccpb::Event> events_;
@@ -189,10 +237,29 @@ void ManyWatches(ApiScript& api) {
     if (api.Chance(50)) options.client_port.stream_queued_bytes_max = 256;
   };
   if (api.Chance(50)) api.channel_options.limits.stream_window_bytes = 1024;
+  const auto failures = std::make_shared<UnsteadyQueries::Failures>();
+  if (api.Chance(75)) {
+    api.configure = [&api, failures](replica::NodeOptions& options, kv::KvNodeOptions kv) {
+      kv::Configure(options, std::move(kv));
+      options.make_machine = [&api, failures, make = options.make_machine] {
+        return std::make_unique<UnsteadyQueries>(make(), api, failures);
+      };
+    };
+  }
   api.Start();
+  const bool has_users = api.Chance(40);
+  if (has_users) api.EnableAuth();
   WatchCrowd crowd(api, fragment_bytes);
   for (int round = 0; round < 25; ++round) {
+    *failures = {.changes = api.OneOf({0, 0, 2})};
     for (int i = 0; i < 8; ++i) api.Chance(65) ? crowd.Change() : crowd.Write();
+    crowd.Drain();
+    if (!has_users || api.Chance(70)) continue;
+    // The node checks each watch again. A failed check must not end it.
+    failures->permissions = 2;
+    crowd.Write();
+    api.Succeed("Auth/RoleAdd", Strings(absl::StrCat(round)));
+    crowd.Write();
     crowd.Drain();
   }
 }
@@ -262,14 +329,22 @@ void WatchAfterRestore(ApiScript& api) {
     api.Expect(api.Next(resumed).events_size(), 1);
     api.Expect(api.Next(foreign).compact_revision(), kRestored);
   }
+  // Earlier releases restored to revisions in microseconds.
+  const auto far = api.Open("Watch/Watch", WatchOf("k", "", 1'000'000'000'000'000));
+  api.Expect(api.Next(far).created(), true);
+  api.Expect(api.Next(far).compact_revision(), kRestored);
 }
 
 }  // namespace
 
 std::vector<ApiScenario> WatchScenarios() {
-  return {{"watch memory", WatchMemory}, {"watch progress", WatchProgressRules},
-          {"many watches", ManyWatches}, {"oversized revision", OversizedRevision},
-          {"slow watcher", SlowWatcher}, {"watch after restore", WatchAfterRestore}};
+  return {{"watch memory", WatchMemory},
+          {"watch progress", WatchProgressRules},
+          {"many watches", ManyWatches},
+          {"more watches", ManyWatches},
+          {"oversized revision", OversizedRevision},
+          {"slow watcher", SlowWatcher},
+          {"watch after restore", WatchAfterRestore}};
 }
 
 }  // namespace lockstep::mixed

@@ -103,6 +103,35 @@ class AdminCommands final {
     Set("partitions/quota-bytes", 0);
   }
 
+  // The doctor warns before the alarm, and advises only what would help.
+  void ApproachKeyspaceQuota() {
+    // The doctor cannot read the revisions of a wrapped state machine.
+    if (members_ > 1 || cluster_.has_failing_queries) return;
+    if (keyspaces_ == 0) CreateKeyspace();
+    edge::GrpcChannel channel(api_.environment().scheduler, api_.environment().network, "n1:2479");
+    const auto call = [&](const std::string& method, const Message& request) {
+      const auto result =
+          channel.Call(api_.fiber(), "/etcdserverpb.KV/" + method, request.SerializeAsString(),
+                       {api_.fiber().now() + api_.timeout});
+      api_.Require(result.ok(), "OK, not " + result.message);
+      return RevisionOf({0, result.response});
+    };
+    constexpr int64_t kBytes = 10'000;
+    const int64_t revision =
+        call("Put", PutOf(absl::StrCat(++large_keys_), std::string(kBytes, 'v')));
+    const bool is_compacted = api_.Chance(50);
+    if (is_compacted) call("Compact", Numbers(revision, true));
+    for (const int64_t percent : {85, 92}) {
+      Set("keyspaces/k0/quota-bytes", large_keys_ * kBytes * 100 / percent);
+      cluster_.ExpectFinding("nearly used up in the keyspace k0: ", percent > 90);
+    }
+    cluster_.ExpectFinding(absl::StrCat("--physical ", revision, " --keyspace k0"), !is_compacted);
+    cluster_.ExpectFinding("one more small key", is_compacted);
+    cluster_.ExpectFinding("raise the setting keyspaces/k0/quota-bytes");
+    cluster_.ExpectFinding("alarm disarm", false);
+    Set("keyspaces/k0/quota-bytes", 0);
+  }
+
   void BlockPort() {
     const auto other_program =
         api_.ValueOf(api_.host(api_.node)
@@ -198,6 +227,7 @@ class AdminCommands final {
   ApiScript& api_ = cluster_.api;
   const int64_t members_ = api_.OneOf({1, 1, 2});
   int64_t keyspaces_ = 0;
+  int64_t large_keys_ = 0;
   ServedCluster::Rows settings_;
   ServedCluster::Rows schedules_;
   ServedCluster::Rows rows_;
@@ -214,6 +244,7 @@ void RunAdminCommands(ServedCluster& cluster) {
             {"schedules", 3, &Self::ChangeSchedules},
             {"alarm", 3, &Self::RaiseAlarm},
             {"quota", 3, &Self::ApproachQuota},
+            {"keyspace quota", 2, &Self::ApproachKeyspaceQuota},
             {"port", 1, &Self::BlockPort},
             {"drain", 1, &Self::Drain}});
   cluster.api.Chance(25) ? script.FillKeyspaces() : script.JumpClock();

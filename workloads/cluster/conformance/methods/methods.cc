@@ -12,11 +12,10 @@ struct MethodScript final {
   void (*run)(ServedCluster& cluster);
 };
 
-constexpr MethodScript kMethodScripts[] = {{"any method", 45, 1, RunAnyMethod},
-                                           {"any flags", 10, 5, RunAnyFlags},
-                                           {"admin", 15, 1, RunAdminCommands},
-                                           {"holds", 10, 1, RunHoldCommands},
-                                           {"repair", 20, 1, RunRepairCommands}};
+constexpr MethodScript kMethodScripts[] = {
+    {"any method", 33, 1, RunAnyMethod}, {"layout", 12, 1, RunLayoutCommands},
+    {"any flags", 10, 5, RunAnyFlags},   {"admin", 15, 1, RunAdminCommands},
+    {"holds", 10, 1, RunHoldCommands},   {"repair", 20, 1, RunRepairCommands}};
 
 }  // namespace
 

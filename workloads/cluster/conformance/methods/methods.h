@@ -14,6 +14,7 @@ void RunAnyMethod(ServedCluster& cluster);
 void RunAnyFlags(ServedCluster& cluster);
 void RunAdminCommands(ServedCluster& cluster);
 void RunHoldCommands(ServedCluster& cluster);
+void RunLayoutCommands(ServedCluster& cluster);
 void RunRepairCommands(ServedCluster& cluster);
 
 }  // namespace lockstep::mixed

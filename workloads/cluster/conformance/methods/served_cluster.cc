@@ -5,6 +5,7 @@
 #include "framework/node/backup/backup_scheduler.h"
 #include "kv/cluster/system_node.h"
 #include "lockstep/module.h"
+#include "sim/cluster/exemptions.h"
 #include "workloads/kv/forwarding_machine.h"
 
 namespace lockstep::mixed {
@@ -86,9 +87,7 @@ void ServedCluster::Configure(replica::NodeOptions& options, kv::KvNodeOptions k
 bool ServedCluster::FailsQuery(int64_t good_queries, absl::FunctionRef<void()> work) {
   good_queries_ = good_queries;
   work();
-  const bool has_failed = std::exchange(good_queries_, INT64_MAX) < 0;
-  marks::Sometimes(has_failed, {"exemption.query_failed"});
-  return has_failed;
+  return sim::Exempts(std::exchange(good_queries_, INT64_MAX) < 0, {"exemption.query_failed"});
 }
 
 Answer ServedCluster::Call(const std::string& method, const Message& request) {

@@ -141,6 +141,8 @@ class TroubledImports final {
     const edge::GrpcCode decisive = status == kUnimplemented ? login : status;
     const absl::Status checked = kv::CheckTargetHasUsers(api_.fiber(), source_, target_);
     api_.Expect(absl::IsDataLoss(checked), decisive == kDataLoss);
+    api_.Expect(absl::IsFailedPrecondition(checked),
+                decisive == kPermissionDenied || decisive == kInvalidArgument);
     api_.Expect(checked.ok(), decisive == kUnimplemented || decisive == kFailedPrecondition);
   }
 
