@@ -32,13 +32,15 @@ class FieldMerger final {
       merged[rank].expires_ms = MergeExpiry();
     }
     if (has_orphan_) return std::nullopt;
+    // The fields of an embedded document decide a conflict over its existence.
+    merged.erase(std::unique(merged.begin(), merged.end()), merged.end());
     return merged;
   }
 
  private:
   using Slot = std::optional<Value>;  // nothing: the field is missing
   using Slots = std::vector<Slot>;
-  using Origin = std::pair<int64_t, Revision>;
+  using Origin = WriteHistory::Origin;
   struct Field final {
     Slots values;  // one for each version and for the edit; after the merge, the distinct ones
     std::vector<MergePath> children;
@@ -55,6 +57,14 @@ class FieldMerger final {
   static Slot TextOf(const Slot& dated) {
     const auto text = dated ? FindField(dated->ref(), "text") : std::nullopt;
     return text ? Slot(*text) : std::nullopt;
+  }
+  static auto Holds(const MergePath& path, const Slot& value) {
+    return [&path, hash = Hash(value)](const FieldDigest& version) {
+      return version.Of(path) == hash;
+    };
+  }
+  bool WasSetUnseen(const MergePath& path, const Slot& value) const {
+    return merge_.history.HasUnseenWrite(Holds(path, value));
   }
   bool IsMemoryField(const MergePath& path, std::string_view name) const {
     return merge_.rules == MergeRules::kMemory && path[0] == name;
@@ -79,7 +89,9 @@ class FieldMerger final {
     for (size_t i = 0; i < merge_.versions.size(); ++i) {
       if (!Has(values, Hash(loaded[i]))) values.push_back(loaded[i]);
     }
-    if (IsMemoryField(path, "text")) {
+    if (merge_.lacks_ancestor) {
+      AddUploaded(path, loaded.back(), values);
+    } else if (IsMemoryField(path, "text")) {
       MergeText(path, loaded.back(), values);
     } else if (!merge_.edited.deleted) {
       Assign(path, loaded.back(), values);
@@ -102,39 +114,38 @@ class FieldMerger final {
     const bool is_contested = is_seen && !is_tag && !std::ranges::all_of(seen, [&](uint64_t hash) {
                                 return Has(values, hash);
                               });
-    std::erase_if(values, [&](const Slot& value) {
-      return Hash(value) == Hash(edited) || (!is_contested && seen.contains(Hash(value)));
-    });
+    // Adding a tag wins over a concurrent removal.
+    if (is_tag && !edited && values[0] && WasSetUnseen(path, values[0])) return;
+    const auto is_replaced = [&](const Slot& value) {
+      return !is_contested && seen.contains(Hash(value)) && (is_tag || !WasSetUnseen(path, value));
+    };
+    const bool replaces_winner = values.empty() || is_replaced(values[0]);
+    std::erase_if(values, is_replaced);
+    if (merge_.is_upload && !replaces_winner) return AddUploaded(path, edited, values);
+    std::erase_if(values, [&](const Slot& value) { return Hash(value) == Hash(edited); });
     values.insert(values.begin(), edited);
-    if (merge_.is_on_winner) return;
+    if (merge_.is_on_winner || merge_.is_upload) return;
     std::ranges::sort(values, Outranks);
-    if (merge_.history.empty()) return;
     std::ranges::stable_sort(values, std::greater(), [&](const Slot& value) {
-      const Origin past = OriginOf(path, Hash(value));
+      const Origin past = merge_.history.OriginOf(Holds(path, value));
       const Origin now(merge_.edited.time_ms, merge_.edited.rev);
       return Hash(value) == Hash(edited) && !is_seen ? std::max(past, now) : past;
     });
   }
 
-  // The last write that changed the field to that value.
-  Origin OriginOf(const MergePath& path, uint64_t hash) const {
-    const auto has_it = [&](const Revision& rev) {
-      const auto write = merge_.history.find(rev);
-      return write != merge_.history.end() && write->second.fields.Of(path) == hash;
-    };
-    Origin last;
-    for (const auto& [rev, write] : merge_.history) {
-      if (has_it(rev) && std::ranges::none_of(write.parents, has_it))
-        last = std::max(last, Origin(write.time_ms, rev));
-    }
-    return last;
+  // An upload does not tell when its values were written. One that the hub has seen replaced loses,
+  // and so does one of a version from before the winning value appeared.
+  void AddUploaded(const MergePath& path, const Slot& uploaded, Slots& values) const {
+    if (Has(values, Hash(uploaded))) return;
+    const bool wins = !merge_.history.FirstWith(Holds(path, uploaded)) &&
+                      merge_.history.FirstWith(Holds(path, values[0])) < merge_.edited.rev;
+    values.insert(wins ? values.begin() : values.end(), uploaded);
   }
 
   void MergeText(const MergePath& path, const Slot& edited, Slots& values) const {
     if (merge_.edited.deleted) {
       std::erase_if(values, [&](const Slot& value) {
-        return TextOf(value) &&
-               std::ranges::count(merge_.seen, Hash(TextOf(value)), &FieldDigest::content) > 0;
+        return TextOf(value) && HasSeenContent(merge_, Hash(TextOf(value)));
       });
       return;
     }
@@ -149,7 +160,11 @@ class FieldMerger final {
              HashOfField(Document{{"text", *text}}.ref()) == base_.Of(path);
     };
     if (!is_undated_base(edited)) {
-      std::erase_if(values, is_undated_base);
+      // Assign replaces the undated text itself.
+      std::erase_if(values, [&](const Slot& value) {
+        return is_undated_base(value) && Hash(value) != base_.Of(path) &&
+               HasSeenContent(merge_, base_.content());
+      });
     } else if (std::ranges::none_of(values, is_undated_base)) {
       return;
     }
@@ -233,6 +248,11 @@ class FieldMerger final {
 };
 
 }  // namespace
+
+bool HasSeenContent(const FieldMerge& merge, uint64_t content) {
+  const auto has = [content](const FieldDigest& version) { return version.content() == content; };
+  return std::ranges::any_of(merge.seen, has) && !merge.history.HasUnseenWrite(has);
+}
 
 std::optional<std::vector<Head>> MergeFields(const FieldMerge& merge) {
   CHECK(!merge.versions.empty() && !merge.seen.empty());

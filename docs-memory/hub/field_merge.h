@@ -5,20 +5,14 @@
 #ifndef LOCKSTEP_DOCS_MEMORY_HUB_FIELD_MERGE_H_
 #define LOCKSTEP_DOCS_MEMORY_HUB_FIELD_MERGE_H_
 
-#include <map>
 #include <optional>
 #include <vector>
 
+#include "docs-memory/hub/write_history.h"
 #include "docs-memory/store/field_digest.h"
 #include "docs-memory/store/heads.h"
 
 namespace lockstep::docs {
-
-struct PastWrite final {
-  FieldDigest fields;
-  int64_t time_ms = 0;
-  std::vector<Revision> parents;
-};
 
 struct FieldMerge final {
   MergeRules rules = MergeRules::kFields;
@@ -28,10 +22,15 @@ struct FieldMerge final {
   std::vector<FieldDigest> seen = {};
   bool is_on_winner = false;       // the author saw all conflicts, so the edit's values win
   bool is_text_forgotten = false;  // the text of `versions` must not return
+  bool is_upload = false;          // see PastWrite
+  bool lacks_ancestor = false;     // so the edit replaces no value
   // Tells which write set a value. Conflicting values are ordered by their writes, so those of one
   // write stay together, and the order of the pushes does not choose the winner.
-  std::map<Revision, PastWrite> history = {};
+  WriteHistory history = {};
 };
+
+// Whether the author saw that FieldDigest::content, and nobody has written it again since.
+bool HasSeenContent(const FieldMerge& merge, uint64_t content);
 
 // The merged versions without revisions, the winner first. They differ only in conflicting fields.
 // Nothing if one side changed a part of what the other side gave another type.

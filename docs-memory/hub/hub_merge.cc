@@ -1,6 +1,7 @@
 #include "docs-memory/hub/hub_merge.h"
 
 #include <algorithm>
+#include <map>
 #include <optional>
 #include <string>
 #include <utility>
@@ -20,7 +21,7 @@
 namespace lockstep::docs {
 namespace {
 
-// Of the history that orders conflicting values.
+// Of the history that a merge reads.
 constexpr size_t kPastWritesMax = 64;
 constexpr size_t kPastBytesMax = size_t{1} << 20;
 
@@ -35,8 +36,8 @@ bool IsNamedBy(const Edit& edit, const Head& head) {
 }
 
 bool MayNeedMerge(const HubDocument& document, const Edit& edit) {
-  // A store pushes the hub's own versions only to refill it.
-  if (IsSameWrite(edit.head.rev, edit.base) || StoreOf(edit.head.rev.node) == 0) return false;
+  // Node 0 is the hub's, for erasures.
+  if (IsSameWrite(edit.head.rev, edit.base) || edit.head.rev.node == 0) return false;
   const Head* const winner = document.heads.winner();
   if (winner == nullptr) return !edit.base.none() && edit.base < document.grave;
   if (winner->rev != edit.base) return true;
@@ -60,7 +61,13 @@ class MergePlanner final {
   absl::StatusOr<std::vector<Edit>> Run(Fiber& fiber) {
     ASSIGN_OR_RETURN(const bool merges, LoadRules(fiber));
     if (!merges) return plan_;
+    ASSIGN_OR_RETURN(const bool is_uploaded, WasUploaded(fiber, edit_.head.rev));
+    merge_.is_upload = is_uploaded && !input_.request.Find("base");
+    merge_.is_on_winner = heads_.winner() != nullptr && heads_.winner()->rev == edit_.base;
+    if (!merge_.is_on_winner) RETURN_IF_ERROR(LoadHistory(fiber));
+    if (merge_.is_upload && IsLoserOfEarlierMerge()) return plan_;
     RETURN_IF_ERROR(LoadSeen(fiber));
+    if (merge_.is_upload && merge_.seen.empty()) DoWithoutAncestor();
     if (merge_.seen.empty()) {
       // Nothing tells a tag from a correction, so the deletion shows as a conflict.
       if (heads_.all.empty() && !edit_.head.deleted && input_.has_missed_tombstones)
@@ -71,7 +78,7 @@ class MergePlanner final {
     if (heads_.winner() == nullptr || heads_.winner()->deleted) {
       RETURN_IF_ERROR(PlanOnDeleted(fiber));
     } else {
-      RETURN_IF_ERROR(PlanOnLive(fiber));
+      PlanOnLive();
     }
     return plan_;
   }
@@ -106,6 +113,44 @@ class MergePlanner final {
     return std::optional<HubVersion>();
   }
 
+  absl::StatusOr<bool> WasUploaded(Fiber& fiber, const Revision& rev) const {
+    ASSIGN_OR_RETURN(const auto newest, view_.Get(fiber, machine::Column::kPrimary,
+                                                  CopiedKey(input_.scope, StoreOf(rev.node))));
+    return newest && newest->size() == kRevisionBytes && rev <= Revision::FromBytes(*newest);
+  }
+
+  // A store uploads the winner first. A loser names the same ancestors, but has not replaced the
+  // winner's values.
+  bool IsLoserOfEarlierMerge() const {
+    const auto& writes = merge_.history.writes();
+    return std::any_of(writes.upper_bound(edit_.head.rev), writes.end(), [this](const auto& later) {
+      return later.second.is_upload && StoreOf(later.first.node) == 0 &&
+             (edit_.head.deleted || later.first.node == edit_.head.rev.node);
+    });
+  }
+
+  // As a whole version, the upload would win or lose by the last change of any field.
+  void DoWithoutAncestor() {
+    if (heads_.winner() == nullptr || edit_.head.deleted || FollowsLostErasure()) return;
+    const FieldDigest own(merge_.rules, edit_.head);
+    const auto has_text = [&](const FieldDigest& past) {
+      return past.Of({"text"}) == own.Of({"text"});
+    };
+    if (!heads_.winner()->deleted) {
+      merge_.lacks_ancestor = true;
+      merge_.seen.emplace_back();
+    } else if (merge_.rules == MergeRules::kMemory && merge_.history.FirstWith(has_text)) {
+      // The same text of the same date: only metadata has changed, so forgetting wins.
+      merge_.seen.push_back(own);
+    }
+  }
+
+  bool FollowsLostErasure() const {
+    return std::ranges::any_of(edit_.resolves, [this](const Revision& rev) {
+      return rev.node == kPurgeMark.node && Revision{rev.ms, rev.counter, 0} > heads_.erased;
+    });
+  }
+
   // Leaves `merge_.seen` empty if the ancestor is unknown.
   absl::Status LoadSeen(Fiber& fiber) {
     if (edit_.base.none() && !edit_.resolves.empty()) return LoadAncestorOfUpload(fiber);
@@ -116,7 +161,6 @@ class MergePlanner final {
       if (std::ranges::all_of(heads_.all, is_same)) merge_.seen.emplace_back();
       return absl::OkStatus();
     }
-    merge_.is_on_winner = heads_.winner() != nullptr && heads_.winner()->rev == edit_.base;
     if (auto sent = BaseOfRequest(input_.request, edit_.head); sent && !merge_.is_on_winner) {
       merge_.seen.push_back(*std::move(sent));
     } else {
@@ -132,8 +176,7 @@ class MergePlanner final {
   // them all.
   absl::Status LoadAncestorOfUpload(Fiber& fiber) {
     // A stale upload must not undo a deletion, and a merge must not bring back erased fields.
-    if (heads_.winner() == nullptr || heads_.winner()->deleted ||
-        std::ranges::count(edit_.resolves, kPurgeMark.node, &Revision::node) > 0)
+    if (heads_.winner() == nullptr || heads_.winner()->deleted || FollowsLostErasure())
       return absl::OkStatus();
     std::vector<Revision> named = edit_.resolves;
     std::ranges::sort(named, std::greater());
@@ -172,42 +215,45 @@ class MergePlanner final {
   absl::Status LoadHistory(Fiber& fiber) {
     const std::string prefix = HubVersionPrefix(key_);
     const auto row = view_.NewIterator(machine::Column::kHistory);
+    std::map<Revision, PastWrite> writes;
     row->SeekBefore(fiber, KeyAfterPrefix(prefix));
     for (size_t count = 0, bytes = 0; count < kPastWritesMax && bytes < kPastBytesMax; ++count) {
       if (!row->Valid() || !row->key().starts_with(prefix)) break;
       bytes += row->value().size();
       ASSIGN_OR_RETURN(HubVersion version, DecodeHubVersion(row->value()));
       version.resolves.push_back(version.base);
-      if (const Head& head = version.head; !head.deleted)
-        merge_.history[head.rev] = {
-            {merge_.rules, head}, head.time_ms, std::move(version.resolves)};
+      if (const Head& head = version.head; !head.deleted) {
+        ASSIGN_OR_RETURN(const bool is_upload, WasUploaded(fiber, head.rev));
+        writes[head.rev] = {
+            {merge_.rules, head}, head.time_ms, std::move(version.resolves), is_upload};
+      }
       row->Previous(fiber);
     }
+    std::vector<Revision> seen = edit_.resolves;
+    // An upload may descend from any older version.
+    seen.push_back(merge_.is_upload ? edit_.head.rev : edit_.base);
+    merge_.history = WriteHistory(std::move(writes), seen);
     return row->status();
   }
 
   // Empty if the versions cannot be merged.
-  absl::StatusOr<std::vector<Head>> Merge(Fiber& fiber) {
-    if (merge_.versions.empty()) return std::vector<Head>();
+  std::vector<Head> Merge() const {
+    if (merge_.versions.empty()) return {};
     auto merged = MergeFields(merge_);
-    if (merged && merged->size() > 1 && !merge_.is_on_winner) {
-      RETURN_IF_ERROR(LoadHistory(fiber));
-      merged = MergeFields(merge_);
-    }
     // Room for a tombstone and for the next change, so that no head is evicted.
     if (!merged || merged->size() + 2 > kHeadsMax ||
         !std::ranges::all_of(*merged, [this](const Head& head) { return MayWrite(head); }))
-      return std::vector<Head>();
+      return {};
     return *std::move(merged);
   }
 
-  absl::Status PlanOnLive(Fiber& fiber) {
+  void PlanOnLive() {
     for (const Head& head : heads_.all) {
-      if (!head.deleted && !MayMix(head)) return absl::OkStatus();
+      if (!head.deleted && !MayMix(head)) return;
       if (!head.deleted) merge_.versions.push_back(head);
     }
     const auto was_seen = [this](const Head& head) {
-      return std::ranges::count(merge_.seen, ContentOf(head), &FieldDigest::content) > 0;
+      return HasSeenContent(merge_, ContentOf(head));
     };
     const bool deletes = edit_.head.deleted &&
                          (merge_.is_on_winner || std::ranges::all_of(merge_.versions, was_seen));
@@ -217,9 +263,7 @@ class MergePlanner final {
       if (!head.deleted || edit_.head.deleted) replaced.push_back(head.rev);
     }
     if (deletes || !edit_.head.deleted) replaced.push_back(edit_.head.rev);
-    ASSIGN_OR_RETURN(auto merged, deletes ? std::vector{Tombstone()} : Merge(fiber));
-    Replace(replaced, std::move(merged));
-    return absl::OkStatus();
+    Replace(replaced, deletes ? std::vector{Tombstone()} : Merge());
   }
 
   absl::Status PlanOnDeleted(Fiber& fiber) {
@@ -235,7 +279,7 @@ class MergePlanner final {
     }
     ASSIGN_OR_RETURN(const bool has_expired, LoadLastLive(fiber));
     merge_.is_text_forgotten = !has_expired;
-    ASSIGN_OR_RETURN(auto merged, Merge(fiber));
+    std::vector<Head> merged = Merge();
     if (merged.empty()) merged = {edit_.head};
     if (has_expired) {
       Replace(replaced, std::move(merged));
