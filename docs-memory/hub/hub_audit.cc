@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/hub/hub_keys.h"
+#include "docs-memory/sync/fields.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/tls/digest.h"
 
@@ -54,6 +55,22 @@ std::string RedactedRecord(const Document& record) {
 
 bool IsRedacted(std::string_view record) {
   return record == RedactedRecord(ParseDocument(record).value_or(Document()));
+}
+
+Document RecordOfRow(std::string_view row) {
+  return ParseDocument(row.substr(std::min(kHashBytes, row.size()))).value_or(Document());
+}
+
+std::string TrimmedRow(std::string_view row, uint64_t count) {
+  return std::string(row.substr(0, kHashBytes)) +
+         Document{{"action", "trimmed"}, {"count", static_cast<int64_t>(count)}}.bytes();
+}
+
+// How many trimmed records the row stands for.
+uint64_t TrimmedIn(std::string_view row) {
+  if (row.find("trimmed") == row.npos) return 0;
+  const uint64_t count = Fields(RecordOfRow(row).view()).NumberOr("count", 0);
+  return row == TrimmedRow(row, count) ? count : 0;
 }
 
 void AppendChange(Writer& writer, const AuditedChange& change) {
@@ -134,10 +151,41 @@ absl::StatusOr<Document> ReadHubAudit(Fiber& fiber, const machine::StoreView& vi
 
 std::optional<std::string> RedactAuditRow(std::string_view row, std::string_view space) {
   if (row.size() < kHashBytes || row.find(space) == row.npos) return std::nullopt;
-  const Document record = ParseDocument(row.substr(kHashBytes)).value_or(Document());
+  const Document record = RecordOfRow(row);
   const auto named = record.Find("ns");
   if (!named || !named->is(Type::kString) || named->string() != space) return std::nullopt;
   return std::string(row.substr(0, kHashBytes)) + RedactedRecord(record);
+}
+
+std::string OwnerOfAuditRow(const machine::Row& row) {
+  const Document record = RecordOfRow(row.value);
+  Fields fields(record.view());
+  if (fields.StringOr("actor", "administrator") == "administrator") return "";
+  const std::string action = fields.String("action");
+  // A refusal may also name another's namespace, or a made-up one.
+  const bool is_of_token =
+      fields.Has("code") || action == "erase" || action == "schema" || action == "filter";
+  return ScopeOf(TenantOf(row.key.substr(kHubAuditPrefix.size())),
+                 is_of_token ? "#" + fields.String("token") : fields.String("ns"));
+}
+
+absl::Status TrimAuditRow(Fiber& fiber, machine::StoreTransaction& store, const machine::Row& row) {
+  const std::string prefix = row.key.substr(0, row.key.size() - 8);
+  const std::string before = prefix + BigEndian64(FromBigEndian(row.key.substr(prefix.size())) - 1);
+  ASSIGN_OR_RETURN(const auto previous, store.Get(fiber, Column::kHistory, before));
+  machine::Row last = row;
+  const auto next = store.NewIterator(Column::kHistory);
+  next->Seek(fiber, row.key + '\0');
+  RETURN_IF_ERROR(next->status());
+  if (next->Valid() && next->key().starts_with(prefix) && TrimmedIn(next->value()) > 0) {
+    last = {std::string(next->key()), std::string(next->value())};
+    store.Delete(Column::kHistory, row.key);
+  }
+  const uint64_t earlier = TrimmedIn(previous.value_or(""));
+  if (earlier > 0) store.Delete(Column::kHistory, before);
+  store.Put(Column::kHistory, last.key,
+            TrimmedRow(last.value, earlier + 1 + TrimmedIn(last.value)));
+  return absl::OkStatus();
 }
 
 absl::Status VerifyHubAudit(Fiber& fiber, const machine::StoreView& view) {
@@ -147,11 +195,14 @@ absl::Status VerifyHubAudit(Fiber& fiber, const machine::StoreView& view) {
     if (rows->key().substr(0, kHubAuditPrefix.size()) != kHubAuditPrefix) break;
     TrailEnd& head = chains[std::string(rows->key().substr(0, rows->key().size() - 8))];
     const uint64_t number = FromBigEndian(rows->key().substr(rows->key().size() - 8));
-    if (number != head.count + 1) return Broken(head.count + 1, "is missing");
+    const uint64_t trimmed = TrimmedIn(rows->value());
+    if (number != head.count + std::max<uint64_t>(trimmed, 1))
+      return Broken(head.count + 1, "is missing");
     if (rows->value().size() < kHashBytes) return Broken(number, "is damaged");
     const std::string hash(rows->value().substr(0, kHashBytes));
     const std::string_view record = rows->value().substr(kHashBytes);
-    if (hash != HashOf(head, record) && !IsRedacted(record)) return Broken(number, "was changed");
+    if (trimmed == 0 && hash != HashOf(head, record) && !IsRedacted(record))
+      return Broken(number, "was changed");
     head = {number, hash};
   }
   RETURN_IF_ERROR(rows->status());

@@ -53,8 +53,14 @@ absl::StatusOr<Document> ReadHubAudit(Fiber& fiber, const machine::StoreView& vi
                                       std::string_view tenant, uint64_t after, uint64_t count_max);
 // The row with only its time and hash left, if its record is about that namespace.
 std::optional<std::string> RedactAuditRow(std::string_view row, std::string_view space);
+// The scope whose share of a quota the row takes, or "" if the administrator has caused it.
+// Refusals and acts of `admin` have one for each token, so that writes cannot push them out.
+std::string OwnerOfAuditRow(const machine::Row& row);
+// Adjacent trimmed records become one {action: "trimmed", count} with the number and the hash of
+// the last. So the gap shows, and the next record can still be verified.
+absl::Status TrimAuditRow(Fiber& fiber, machine::StoreTransaction& store, const machine::Row& row);
 // Computes the chains anew. DATA_LOSS: a record was changed, removed or added. The hash of a
-// redacted record is taken as it is.
+// redacted or trimmed record is taken as it is.
 absl::Status VerifyHubAudit(Fiber& fiber, const machine::StoreView& view);
 
 }  // namespace lockstep::docs

@@ -140,6 +140,9 @@ absl::Status HubChanges::Erase(Fiber& fiber, std::string_view scope, const std::
 absl::Status HubChanges::Erase(Fiber& fiber, std::string_view scope, const std::string& key,
                                Edit edit, uint64_t sequence, HubDocument& document) {
   edit.erases = true;
+  // A copy of a store may repeat that store's earlier purge. The hub's own erasures have node 0.
+  if (document.heads.erased.node != 0)
+    document.forgotten = std::max(document.forgotten, document.heads.erased);
   RETURN_IF_ERROR(DropVersions(fiber, key));
   document.versions = 0;
   document.grave = {kRevisionMsMax, UINT16_MAX, UINT64_MAX};

@@ -1,6 +1,7 @@
 #include "docs-memory/hub/hub_lineage.h"
 
 #include <algorithm>
+#include <optional>
 #include <set>
 
 #include "absl/strings/numbers.h"
@@ -19,6 +20,41 @@ std::string LineageMarkOf(uint64_t record, std::string_view hash) {
   return absl::StrCat(record, ".", HexOf(FromBigEndian(hash.substr(0, 8))));
 }
 
+std::string AnchorKey(std::string_view audit_key) { return std::string("A").append(audit_key); }
+
+struct LineageAnchor final {
+  uint64_t term = 0;
+  std::string suffix;  // of a mark; empty: there is no anchor
+};
+
+// The last one at or before that record.
+absl::StatusOr<LineageAnchor> ReadAnchor(Fiber& fiber, const machine::StoreView& view,
+                                         std::string_view audit_key) {
+  const std::string key = AnchorKey(audit_key);
+  const auto row = view.NewIterator(Column::kIndex);
+  row->SeekBefore(fiber, key + '\0');
+  RETURN_IF_ERROR(row->status());
+  if (!row->Valid() || !row->key().starts_with(key.substr(0, key.size() - 8)))
+    return LineageAnchor();
+  if (row->value().size() != 16)
+    return absl::DataLossError("hub: an anchor of the audit trail is corrupt");
+  return LineageAnchor{FromBigEndian(row->value().substr(0, 8)),
+                       "-" + HexOf(FromBigEndian(row->value().substr(8)))};
+}
+
+// Nothing if the trail has not come so far.
+absl::StatusOr<std::optional<bool>> HasLineageMark(Fiber& fiber, const machine::StoreView& view,
+                                                   std::string_view tenant, uint64_t number,
+                                                   std::string_view mark) {
+  const std::string key = HubAuditKey(tenant, number);
+  ASSIGN_OR_RETURN(const auto record, view.Get(fiber, Column::kHistory, key));
+  if (record) return LineageMarkOf(number, *record) == mark.substr(0, mark.find('-'));
+  ASSIGN_OR_RETURN(const auto head, view.Get(fiber, Column::kPrimary, HubAuditHeadKey(tenant)));
+  if (!head || FromBigEndian(head->substr(0, 8)) < number) return std::nullopt;
+  ASSIGN_OR_RETURN(const LineageAnchor anchor, ReadAnchor(fiber, view, key));
+  return !anchor.suffix.empty() && mark.ends_with(anchor.suffix);
+}
+
 absl::StatusOr<HubNode> ReadHubNode(Fiber& fiber, const machine::StoreView& view,
                                     std::string_view scope, uint64_t node) {
   ASSIGN_OR_RETURN(const auto row, view.Get(fiber, Column::kPrimary, NodeKey(scope, node)));
@@ -28,12 +64,24 @@ absl::StatusOr<HubNode> ReadHubNode(Fiber& fiber, const machine::StoreView& view
 
 }  // namespace
 
+absl::Status AnchorLineage(Fiber& fiber, machine::StoreTransaction& store,
+                           const machine::Row& audit_row, uint64_t term) {
+  ASSIGN_OR_RETURN(const LineageAnchor last, ReadAnchor(fiber, store, audit_row.key));
+  if (last.term != term)
+    store.Put(Column::kIndex, AnchorKey(audit_row.key),
+              BigEndian64(term) + audit_row.value.substr(0, 8));
+  return absl::OkStatus();
+}
+
 absl::StatusOr<std::string> ReadLineageMark(Fiber& fiber, const machine::StoreView& view,
                                             std::string_view tenant) {
   ASSIGN_OR_RETURN(const auto head, view.Get(fiber, Column::kPrimary, HubAuditHeadKey(tenant)));
   if (!head) return LineageMarkOf(0, "");
   if (head->size() < 16) return absl::DataLossError("hub: a damaged head of an audit");
-  return LineageMarkOf(FromBigEndian(head->substr(0, 8)), head->substr(8));
+  const uint64_t number = FromBigEndian(head->substr(0, 8));
+  ASSIGN_OR_RETURN(const LineageAnchor anchor,
+                   ReadAnchor(fiber, view, HubAuditKey(tenant, number)));
+  return LineageMarkOf(number, head->substr(8)) + anchor.suffix;
 }
 
 absl::StatusOr<WireError> CheckLineage(Fiber& fiber, const machine::StoreView& view,
@@ -47,10 +95,10 @@ absl::StatusOr<WireError> CheckLineage(Fiber& fiber, const machine::StoreView& v
         std::string(ParseError("lineage", mark, "is not the mark of a page").message())};
   }
   if (number != 0) {
-    ASSIGN_OR_RETURN(const auto record,
-                     view.Get(fiber, Column::kHistory, HubAuditKey(request.tenant, number)));
-    if (!record) return behind;
-    if (LineageMarkOf(number, *record) != mark)
+    ASSIGN_OR_RETURN(const auto has_mark,
+                     HasLineageMark(fiber, view, request.tenant, number, mark));
+    if (!has_mark.has_value()) return behind;
+    if (!*has_mark)
       return WireError{409, "E_EPOCH", "the hub was restored or replaced since the last pull"};
   }
   if (request.acknowledged == 0) return WireError();

@@ -12,7 +12,12 @@
 
 namespace lockstep::docs {
 
-// Names the tenant's history so far: the number and the hash of its last audit record.
+// Call it for each new audit row that may be trimmed. The hash of the first in each Raft term stays
+// as an anchor. A term has one history, so its anchor vouches for the marks of trimmed records.
+absl::Status AnchorLineage(Fiber& fiber, machine::StoreTransaction& store,
+                           const machine::Row& audit_row, uint64_t term);
+
+// Names the tenant's history so far: the number, the hash and any anchor of its last audit record.
 absl::StatusOr<std::string> ReadLineageMark(Fiber& fiber, const machine::StoreView& view,
                                             std::string_view tenant);
 

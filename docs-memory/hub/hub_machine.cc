@@ -598,7 +598,7 @@ absl::StatusOr<std::string> HubMachine::Apply(Fiber& fiber, std::string_view com
   if (!call.ok()) return Encode(Malformed(call.status()));
   if (context.machine_version() < kHubUsersVersion) call->vouched = Document();
   RETURN_IF_ERROR(BeginEpoch(fiber, call->salt, context.store()));
-  SpaceTrimmer store(context.store());
+  SpaceTrimmer store(context.store(), context.term());
   ASSIGN_OR_RETURN(const HubReply reply, Execute(fiber, *call, context, store));
   if (context.machine_version() >= kHubTrimVersion) {
     // Retention is proposed by the state machine, which has no flags.
@@ -710,7 +710,10 @@ absl::StatusOr<HubReply> HubMachine::Push(Fiber& fiber, const HubCall& call,
   }
   HubPush push(store, policy, epoch, now_ms, std::move(filters));
   if (context.machine_version() >= kHubMergeVersion) push.MergeConcurrentChanges();
-  if (context.machine_version() >= kHubTrimVersion) push.AllowPurges();
+  if (context.machine_version() >= kHubTrimVersion) {
+    push.AllowPurges();
+    if (call.body.Find(kOverQuotaField)) push.RejectNewIds();
+  }
   ASSIGN_OR_RETURN(PushOutcome outcome, push.Run(fiber, *request, revisions));
   if (push.needs_file_purge()) RETURN_IF_ERROR(RequestFilePurge(fiber, store).status());
   if (!outcome.refusal.code.empty()) return refuse(Refuse(outcome.refusal));

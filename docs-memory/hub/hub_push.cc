@@ -164,19 +164,23 @@ absl::StatusOr<bool> HubPush::Recall(Fiber& fiber, const PushChange& change, Pus
 absl::Status HubPush::Process(Fiber& fiber, const PushChange& change, ChangeVerdict& verdict) {
   verdict.number = change.number;
   const Revision& rev = change.edit.head.rev;
-  const uint64_t author = StoreOf(rev.node);
-  if (author != StoreOf(node_id_) && !IsBookkeeping(change.edit))
-    store_.Put(Column::kPrimary, CopiedKey(scope_, author), "");
+  if (StoreOf(rev.node) != StoreOf(node_id_) && !IsBookkeeping(change.edit))
+    RETURN_IF_ERROR(NoteCopy(fiber, change));
   const std::string key = KeyOfDocument(change);
   ASSIGN_OR_RETURN(HubDocument document, Load(fiber, key));
   ASSIGN_OR_RETURN(verdict.code, RefusalOf(fiber, change, &verdict.detail));
+  if (verdict.code.empty() && rejects_new_ids_ && document.heads.all.empty()) {
+    verdict.code = "E_QUOTA";
+    verdict.detail = "the hub has no such document, and the quota has no room for its tombstone";
+  }
   if (verdict.code.empty()) {
     RETURN_IF_ERROR(Apply(fiber, change, key, document, verdict));
   } else {
     verdict.verdict = Verdict::kRejected;
   }
   // (What comes too late is no reason to refuse what was made of it later.)
-  const bool is_late = verdict.code == kDeleted || verdict.code == kForgotten;
+  const bool is_late =
+      verdict.code == kDeleted || verdict.code == kForgotten || verdict.code == "E_QUOTA";
   // Nor is bookkeeping, unless the write under it was refused.
   const bool is_dispensable = verdict.code == kSuperseded ||
                               (IsBookkeeping(change.edit) && verdict.code != kDependsOnRejected);
@@ -195,6 +199,31 @@ absl::Status HubPush::Process(Fiber& fiber, const PushChange& change, ChangeVerd
   store_.Put(Column::kPrimary, VerdictKey(scope_, node_id_, change.number),
              EncodeHubVerdict({rev, verdict}));
   return absl::OkStatus();
+}
+
+absl::Status HubPush::NoteCopy(Fiber& fiber, const PushChange& change) {
+  const Revision& rev = change.edit.head.rev;
+  const std::string key = CopiedKey(scope_, StoreOf(rev.node));
+  std::string newest_upload;
+  if (merges_) {
+    // Only a change that is still in its first queue describes its base.
+    if (!change.merge.Find("base")) rev.AppendTo(newest_upload);
+    ASSIGN_OR_RETURN(const auto row, store_.Get(fiber, Column::kPrimary, key));
+    newest_upload = std::max(newest_upload, row.value_or(""));
+  }
+  store_.Put(Column::kPrimary, key, newest_upload);
+  return absl::OkStatus();
+}
+
+// Whether the hub may have applied the purge before, perhaps as a plain deletion.
+absl::StatusOr<bool> HubPush::MayBeForgottenPurge(Fiber& fiber, const Edit& edit,
+                                                  const std::string& key,
+                                                  const HubDocument& document) {
+  if (document.heads.all.empty()) return false;
+  const Revision& rev = edit.head.rev;
+  if (rev <= std::max(document.forgotten, counts_.forgotten)) return true;
+  if (rev > document.grave || !document.heads.erased.none()) return false;
+  return MayHaveDroppedTombstone(fiber, store_, key, rev);
 }
 
 bool HubPush::Purges(const Edit& edit) const { return allows_purges_ && IsPurge(edit); }
@@ -216,6 +245,18 @@ absl::Status HubPush::Purge(Fiber& fiber, const PushChange& change, const std::s
     verdict.verdict = Verdict::kDuplicate;
     verdict.sequence = document.heads.sequence;
     return absl::OkStatus();
+  }
+  // An earlier application would have replaced its base.
+  if (has_copies && HeadOfWrite(document.heads, change.edit.base) == nullptr) {
+    ASSIGN_OR_RETURN(const bool may_repeat, MayBeForgottenPurge(fiber, change.edit, key, document));
+    if (may_repeat) {
+      verdict.verdict = Verdict::kRejected;
+      verdict.code = kForgotten;
+      verdict.detail =
+          "a copy of this store may have pushed this purge before, and the document has changed "
+          "since: purge it again if it must go";
+      return absl::OkStatus();
+    }
   }
   document.collection = change.collection;
   document.id = change.id;

@@ -59,6 +59,8 @@ class HubPush final {
                                   RevisionClock& revisions);
   // Otherwise a purge is a plain deletion. REQUIRES: `filters`.
   void AllowPurges() { allows_purges_ = true; }
+  // Changes of ids that the hub lacks get E_QUOTA.
+  void RejectNewIds() { rejects_new_ids_ = true; }
   // After Run: whether the files, or this push in the log, may hold an erased document.
   bool needs_file_purge() const { return needs_file_purge_; }
 
@@ -80,6 +82,9 @@ class HubPush final {
                                          const HubDocument& document, bool is_base_unknown);
   absl::StatusOr<bool> HasCopies(Fiber& fiber, const Revision& rev);
   bool Purges(const Edit& edit) const;
+  absl::Status NoteCopy(Fiber& fiber, const PushChange& change);
+  absl::StatusOr<bool> MayBeForgottenPurge(Fiber& fiber, const Edit& edit, const std::string& key,
+                                           const HubDocument& document);
   absl::Status Purge(Fiber& fiber, const PushChange& change, const std::string& key,
                      HubDocument& document, ChangeVerdict& verdict);
   void NoteUnapplied(const PushChange& change, const HubDocument& document);
@@ -95,6 +100,7 @@ class HubPush final {
   std::string scope_;
   uint64_t node_id_ = 0;
   bool allows_purges_ = false;
+  bool rejects_new_ids_ = false;
   bool needs_file_purge_ = false;
   HubNode node_;
   HubScope counts_;

@@ -10,7 +10,9 @@
 #include "docs-memory/bson/json.h"
 #include "docs-memory/hub/hub_keys.h"
 #include "docs-memory/hub/hub_request.h"
+#include "docs-memory/hub/hub_usage.h"
 #include "docs-memory/hub/openapi.h"
+#include "docs-memory/hub/space_trimmer.h"
 #include "docs-memory/hub/token_list.h"
 #include "docs-memory/sync/fields.h"
 #include "framework/access/credentials.h"
@@ -315,7 +317,17 @@ HubReply HubService::Push(Fiber& fiber, const edge::HttpRequest& request, const 
   if (!granted->filters.empty()) {
     if (HubReply screened = Screen(fiber, call); screened.status != 200) return screened;
   }
-  return ProtectOlderStore(fiber, request, caller, pulled, ProposeWrite(fiber, call, *granted));
+  HubReply reply = ProposeWrite(fiber, call, *granted);
+  // The deletion of an id that the hub lacks must not hold up those that free space.
+  if (auto deletions =
+          CodeIn(reply) == "E_QUOTA" ? AsDeletionsOverQuota(call.body) : std::nullopt) {
+    HubReply version = Ask(fiber, HubCaller().Call("version"));
+    if (version.status != 200) return version;
+    call.body = *std::move(deletions);
+    if (Fields(version.body.view()).Number("version") >= kHubTrimVersion)
+      reply = ProposeWithMetadata(fiber, call, *granted);
+  }
+  return ProtectOlderStore(fiber, request, caller, pulled, std::move(reply));
 }
 
 // It refuses only until the hub's first upgrade, so it waits once if that is about to happen.

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "docs-memory/bson/compare.h"
+#include "docs-memory/bson/document_builder.h"
 #include "docs-memory/hub/hub_commit.h"
 #include "docs-memory/hub/hub_keys.h"
 #include "docs-memory/hub/hub_read.h"
@@ -20,13 +21,17 @@ namespace {
 constexpr limits::Tunable<size_t> kUsagePageBytes{"hub.usage_page_bytes", size_t{128} * 1024, 1,
                                                   2048};
 
-// The tombstone of an erased document never goes, so it would use up a quota permanently. With
-// `has_history`, its version was counted already and is taken off again.
+// With `has_history`, the version of a free tombstone was counted already and is taken off again.
+// `erased`: the bytes of such tombstones so far, by scope.
 absl::StatusOr<int64_t> ChargeOfDocument(Fiber& fiber, const machine::StoreView& view,
-                                         const machine::Row& row, bool has_history) {
+                                         const machine::Row& row, bool has_history,
+                                         std::map<std::string, int64_t>& erased) {
   const Heads heads = DecodeHubDocument(row.value).value_or(HubDocument()).heads;
-  if (heads.erased.none() || heads.all.size() != 1 || !heads.all[0].deleted)
-    return std::ssize(row.key) + std::ssize(row.value);
+  const int64_t bytes = std::ssize(row.key) + std::ssize(row.value);
+  if (heads.erased.none() || heads.all.size() != 1 || !heads.all[0].deleted) return bytes;
+  int64_t& so_far = erased[ScopeOfKey(row.key)];
+  so_far += bytes;
+  if (so_far > kFreeErasedBytes()) return bytes;
   if (!has_history) return 0;
   const std::string key = HubVersionKey(row.key, heads.all[0].rev);
   ASSIGN_OR_RETURN(const auto version, view.Get(fiber, machine::Column::kHistory, key));
@@ -34,6 +39,16 @@ absl::StatusOr<int64_t> ChargeOfDocument(Fiber& fiber, const machine::StoreView&
 }
 
 }  // namespace
+
+std::optional<Document> AsDeletionsOverQuota(const Document& push) {
+  const auto request = DecodePushRequest(push.view());
+  const auto deletes = [](const PushChange& change) { return change.edit.head.deleted; };
+  if (!request.ok() || !std::ranges::all_of(request->changes, deletes)) return std::nullopt;
+  DocumentBuilder marked;
+  marked.AddAll(push);
+  if (!push.Find(kOverQuotaField)) marked.Add(kOverQuotaField, Value(true));
+  return marked.Build();
+}
 
 absl::StatusOr<int64_t> CountHubBytes(Fiber& fiber, const machine::StoreView& view,
                                       std::string_view owner) {
@@ -45,13 +60,15 @@ absl::StatusOr<int64_t> CountHubBytes(Fiber& fiber, const machine::StoreView& vi
   } else if (owner.back() != '\0') {
     prefix.push_back('\0');
   }
+  std::map<std::string, int64_t> erased;
   for (std::string from = prefix;;) {
     ASSIGN_OR_RETURN(const auto rows,
                      view.ReadRows(fiber, machine::Column::kPrimary, from, kUsagePageBytes()));
     if (rows.empty()) return bytes;
     for (const machine::Row& row : rows) {
       if (!row.key.starts_with(prefix)) return bytes;
-      ASSIGN_OR_RETURN(const int64_t charge, ChargeOfDocument(fiber, view, row, owner.empty()));
+      ASSIGN_OR_RETURN(const int64_t charge,
+                       ChargeOfDocument(fiber, view, row, owner.empty(), erased));
       bytes += charge;
     }
     from = rows.back().key + '\0';

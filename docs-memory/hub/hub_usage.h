@@ -3,15 +3,26 @@
 #define LOCKSTEP_DOCS_MEMORY_HUB_HUB_USAGE_H_
 
 #include <cstdint>
+#include <optional>
 #include <string_view>
 
 #include "docs-memory/hub/hub_machine.h"
 #include "framework/access/quota.h"
+#include "framework/base/tunable.h"
 
 namespace lockstep::docs {
 
+// The tombstones of erased documents never go. So many bytes of them are free in each namespace.
+inline constexpr limits::Tunable<int64_t> kFreeErasedBytes{"hub.free_erased_bytes", 1 << 20, 2000,
+                                                           4000};
+
+// In a push of deletions alone that a quota does not admit. Apply rejects those that add a row.
+inline constexpr char kOverQuotaField[] = "over_quota";
+// The push with that field, or nothing if it also has other changes.
+std::optional<Document> AsDeletionsOverQuota(const Document& push);
+
 // The bytes of the current documents of a tenant or a scope, or for "" those of all documents and
-// their history. The tombstones of erased documents do not count.
+// their history.
 absl::StatusOr<int64_t> CountHubBytes(Fiber& fiber, const machine::StoreView& view,
                                       std::string_view owner);
 

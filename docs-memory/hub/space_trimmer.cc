@@ -5,8 +5,10 @@
 #include <map>
 #include <set>
 
+#include "docs-memory/hub/hub_audit.h"
 #include "docs-memory/hub/hub_change.h"
 #include "docs-memory/hub/hub_keys.h"
+#include "docs-memory/hub/hub_lineage.h"
 #include "docs-memory/hub/tombstone_marks.h"
 #include "docs-memory/store/synced_purge.h"
 #include "framework/base/costly_checks.h"
@@ -20,7 +22,7 @@ using machine::Column;
 constexpr std::string_view kSpaceLimitKey = "B";
 // After the quota was lowered, a command frees so much more than it adds.
 constexpr uint64_t kTrimCatchUpBytes = uint64_t{256} * 1024;
-// Of a ReplacedKey, before the key of the version.
+// Of a ReplacedKey or the time of a mark, before the key that it names.
 constexpr size_t kReplacedHeadBytes = 9;
 
 struct TrimCharge final {
@@ -115,20 +117,40 @@ absl::Status TrimRefusal(Fiber&, machine::StoreTransaction& store, const machine
   return absl::OkStatus();
 }
 
+absl::StatusOr<TrimCharge> ChargeMark(Fiber&, const machine::StoreView&, const machine::Row& row) {
+  const std::string mark = row.key.substr(kReplacedHeadBytes);
+  return TrimCharge{ScopeOfKey(mark), mark.size()};
+}
+
+absl::Status TrimMark(Fiber& fiber, machine::StoreTransaction& store, const machine::Row& row) {
+  store.Delete(Column::kIndex, row.key);
+  return DropTombstoneMark(fiber, store, row.key.substr(kReplacedHeadBytes));
+}
+
+absl::StatusOr<TrimCharge> ChargeAudit(Fiber&, const machine::StoreView&, const machine::Row& row) {
+  return TrimCharge{OwnerOfAuditRow(row)};
+}
+
 struct TrimKind final {
   Column column;
   std::string_view prefix;
-  uint64_t share_min;  // the share is half of the quota, or this
   decltype(&ChargeVersion) charge;
   decltype(&TrimVersion) trim;
+  uint64_t (*share_min)();  // the share is half of the quota, or this
 };
 
-constexpr std::array<TrimKind, 4> kTrimKinds = {{
-    {Column::kIndex, kReplacedPrefix, 0, ChargeVersion, TrimVersion},
-    {Column::kIndex, kGravePrefix, 0, ChargeTombstone, TrimTombstone},
-    {Column::kHistory, "v", 0, ChargeAncestors, TrimAncestors},
+uint64_t NoShareMin() { return 0; }
+
+// What trimming one kind writes is charged to the later kinds.
+constexpr std::array<TrimKind, 6> kTrimKinds = {{
+    {Column::kIndex, kReplacedPrefix, ChargeVersion, TrimVersion, NoShareMin},
+    {Column::kIndex, kGravePrefix, ChargeTombstone, TrimTombstone, NoShareMin},
+    {Column::kIndex, kMarkTimePrefix, ChargeMark, TrimMark, [] { return kMarkShareMin(); }},
+    {Column::kHistory, "v", ChargeAncestors, TrimAncestors, NoShareMin},
     // A mark must outlast a whole push, which its store has yet to hear of.
-    {Column::kPrimary, kRefusedPrefix, uint64_t{512} * 1024, ChargeRefusal, TrimRefusal},
+    {Column::kPrimary, kRefusedPrefix, ChargeRefusal, TrimRefusal,
+     [] { return uint64_t{512} * 1024; }},
+    {Column::kHistory, kHubAuditPrefix, ChargeAudit, TrimAuditRow, [] { return kAuditShareMin(); }},
 }};
 
 // An entry stays if something else removes its row, so `bytes_` is an upper bound.
@@ -154,7 +176,7 @@ class TrimQueue final {
   }
 
   absl::Status TrimAndSave(Fiber& fiber, uint64_t limit) {
-    const uint64_t share = std::max(limit / 2, kind_.share_min);
+    const uint64_t share = std::max(limit / 2, kind_.share_min());
     while (bytes_ > share && bytes_ + kTrimCatchUpBytes > loaded_bytes_) {
       const std::string oldest = key_ + BigEndian64(first_++);
       ASSIGN_OR_RETURN(const auto entry, store_.Get(fiber, Column::kIndex, oldest));
@@ -212,22 +234,30 @@ absl::Status SpaceTrimmer::Trim(Fiber& fiber, std::optional<uint64_t> limit) {
   if (written_.empty()) return absl::OkStatus();
   ASSIGN_OR_RETURN(const uint64_t quota, UpdateSpaceLimit(fiber, store_, limit));
   if (quota == 0) return absl::OkStatus();
-  // Keys and their bytes, by scope and kind.
-  std::map<std::pair<std::string, size_t>, std::vector<std::pair<std::string, uint64_t>>> added;
-  for (const auto& [kind, key] : written_) {
-    ASSIGN_OR_RETURN(const auto value, store_.Get(fiber, kTrimKinds[kind].column, key));
+  for (size_t kind = 0; kind < kTrimKinds.size(); ++kind)
+    RETURN_IF_ERROR(TrimKindOfRows(fiber, kind, quota));
+  return absl::OkStatus();
+}
+
+absl::Status SpaceTrimmer::TrimKindOfRows(Fiber& fiber, size_t index, uint64_t quota) {
+  const TrimKind& kind = kTrimKinds[index];
+  // Keys and their bytes, by scope.
+  std::map<std::string, std::vector<std::pair<std::string, uint64_t>>> added;
+  for (const auto& [written, key] : written_) {
+    if (written != index) continue;
+    ASSIGN_OR_RETURN(auto value, store_.Get(fiber, kind.column, key));
     if (!value) continue;
-    ASSIGN_OR_RETURN(const TrimCharge charge,
-                     kTrimKinds[kind].charge(fiber, store_, {key, *value}));
-    if (!charge.scope.empty())
-      added[{charge.scope, kind}].emplace_back(key, key.size() + value->size() + charge.bytes);
+    const machine::Row row{key, *std::move(value)};
+    ASSIGN_OR_RETURN(const TrimCharge charge, kind.charge(fiber, store_, row));
+    if (charge.scope.empty()) continue;
+    added[charge.scope].emplace_back(key, key.size() + row.value.size() + charge.bytes);
+    if (kind.prefix == kHubAuditPrefix) RETURN_IF_ERROR(AnchorLineage(fiber, store_, row, term_));
   }
-  for (const auto& [owner, rows] : added) {
+  for (const auto& [scope, rows] : added) {
     // The sweep of an erased user may be past the queues.
-    ASSIGN_OR_RETURN(const auto erased,
-                     store_.Get(fiber, Column::kPrimary, ErasedUserKey(owner.first)));
+    ASSIGN_OR_RETURN(const auto erased, store_.Get(fiber, Column::kPrimary, ErasedUserKey(scope)));
     if (erased) continue;
-    TrimQueue queue(store_, kTrimKinds[owner.second], owner.first);
+    TrimQueue queue(*this, kind, scope);
     RETURN_IF_ERROR(queue.Load(fiber));
     for (const auto& [key, bytes] : rows) queue.Add(key, bytes);
     RETURN_IF_ERROR(queue.TrimAndSave(fiber, quota));

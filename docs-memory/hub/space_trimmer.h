@@ -1,5 +1,5 @@
 // Bounds what the writes of a namespace leave behind: replaced versions, tombstones, long lists
-// of ancestors and marks of refused changes (decision 135).
+// of ancestors, marks of tombstones and of refused changes, and audit records (decision 135).
 //
 // Each kind has a queue per namespace, in the order of writing. When a queue exceeds its share of
 // the quota, its oldest rows go. So the work is in proportion to the command, not to the namespace.
@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "framework/base/tunable.h"
 #include "framework/machine/ordered_store.h"
 
 namespace lockstep::docs {
@@ -21,13 +22,17 @@ namespace lockstep::docs {
 // The state machine version that trims, and that takes purges from stores.
 inline constexpr uint32_t kHubTrimVersion = 5;
 
+// The least shares of audit records and of marks of tombstones, however small the quota is.
+inline constexpr limits::Tunable<uint64_t> kAuditShareMin{"hub.audit_share", 1 << 20, 1, 8000};
+inline constexpr limits::Tunable<uint64_t> kMarkShareMin{"hub.mark_share", 1 << 20, 1, 2000};
+
 // Of Column::kIndex.
 std::string TrimQueuePrefix(std::string_view scope);
 
 // The transaction of one command. It notes the rows that can be trimmed, whatever writes them.
 class SpaceTrimmer final : public machine::StoreTransaction {
  public:
-  explicit SpaceTrimmer(machine::StoreTransaction& store) : store_(store) {}
+  SpaceTrimmer(machine::StoreTransaction& store, uint64_t term) : store_(store), term_(term) {}
 
   // Call it after the command. `limit`: the quota of a namespace; 0: none; nothing: as in the last
   // call. Deterministic. Suspends in the store.
@@ -47,7 +52,10 @@ class SpaceTrimmer final : public machine::StoreTransaction {
   }
 
  private:
+  absl::Status TrimKindOfRows(Fiber& fiber, size_t index, uint64_t quota);
+
   machine::StoreTransaction& store_;
+  const uint64_t term_;
   std::vector<std::pair<size_t, std::string>> written_;  // the kind and the key
 };
 

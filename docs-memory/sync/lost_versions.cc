@@ -53,6 +53,7 @@ class VersionComparison final {
     std::erase_if(seen, [&](const Revision& rev) {
       return past_.confirmed.Find(rev) != nullptr || IsQueued(rev) || rules_.rejected.contains(rev);
     });
+    PlanHiddenPurge(seen);
     for (const Head& head : past_.confirmed.all) {
       if (!IsMissing(head)) continue;
       if (HubKnowsWriteOf(head)) {
@@ -76,6 +77,20 @@ class VersionComparison final {
   }
 
  private:
+  // The document was written again after a purge that the hub has lost. The purge goes first: the
+  // hub would keep the purged versions, and another store's later upload of it would erase the new.
+  void PlanHiddenPurge(const std::set<Revision>& seen) {
+    const Revision& rev = past_.erased;
+    const Head purge{rev, true, static_cast<int64_t>(rev.ms), 0, ""};
+    if (!rules_.may_push || rev.node == 0 || pulled_.heads.erased == rev || !IsMissing(purge))
+      return;
+    const auto follows = [&](const Head& head) { return head.rev > rev && IsMissing(head); };
+    Edit edit = UploadOf(purge, seen);
+    if (!absl::c_all_of(past_.confirmed.all, follows) || MayHaveBeenForgotten(edit)) return;
+    pulled_.lost.push_back(std::move(edit));
+    repeats_purge_ = true;
+  }
+
   bool HubKnowsWriteOf(const Head& head) const {
     return absl::c_any_of(at_hub_, [&](const Revision& rev) { return IsSameWrite(rev, head.rev); });
   }
@@ -109,6 +124,7 @@ class VersionComparison final {
       named.insert(theirs.rev);
       edit.base = std::max(edit.base, theirs.rev);
     }
+    if (repeats_purge_) edit.base = past_.erased;
     named.erase(edit.base);
     named.erase(kPurgeMark);
     // A store's purge is repeated. The hub's own erasures, of node 0, are the administrator's.
@@ -156,6 +172,7 @@ class VersionComparison final {
   std::set<Revision> at_hub_;  // versions that the hub has, or knows to be replaced
   Revision newest_;
   Revision erased_before_;
+  bool repeats_purge_ = false;
 };
 
 }  // namespace

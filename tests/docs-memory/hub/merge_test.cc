@@ -52,11 +52,11 @@ class HubMergeTest : public testing::Test {
     return change;
   }
 
-  Head Send(ApiHub& hub, PushChange change) {
+  Head Send(ApiHub& hub, PushChange change, uint64_t uploader = 0) {
     PushRequest request;
     request.tenant = "t";
     request.space = "n";
-    request.node = change.edit.head.rev.node;
+    request.node = uploader != 0 ? uploader : change.edit.head.rev.node;
     change.number = ++numbers_[request.node];
     request.changes = {change};
     const HubReply reply = hub.Apply("push", Encode(request));
@@ -252,6 +252,32 @@ TEST_F(HubMergeTest, AnUploadAfterARestoreMergesWithALaterChange) {
   EXPECT_EQ(InAnyOrder("{'text': '5mg', 'n': 1}", {Sets("'n': 2")}), Texts{"deleted"});
   lost = "{'$set': {'text': '2mg'}}";
   EXPECT_EQ(InAnyOrder("{'text': '5mg', 'n': 1}", {Sets("'n': 2")}), Texts{"{text:2mg,n:2}"});
+}
+
+TEST_F(HubMergeTest, AnUploadedCorrectionWinsWithoutAncestorsAndFromAnyAuthor) {
+  request_ = Document{{"rules", "memory"}};
+  Head ancestor;
+  before_push_ = [&](ApiHub& hub) { ancestor = HeadsAt(hub).at(0); };
+  for (const bool is_of_hub : {false, true}) {
+    after_pushes_ = [&](ApiHub& hub) {
+      PushChange upload = Change(ancestor, "{'$set': {'text': '2mg'}}", 7, 600);
+      upload.edit.base = {};
+      if (is_of_hub) upload.edit.head.rev.node = 1;
+      Send(hub, upload, uint64_t{50} << 32);
+    };
+    EXPECT_EQ(InAnyOrder("{'text': '5mg', 'n': 1}", {Sets("'n': 2")}).at(0), "{text:2mg,n:2}");
+  }
+}
+
+TEST_F(HubMergeTest, AValueThatReturnsIsAWrite) {
+  const Device returns{
+      {"{'$set': {'text': 'b', 'tags': []}}", "{'$set': {'text': 'a', 'tags': [1]}}"}, 2000};
+  const std::string first = "{'text': 'a', 'tags': [1]}";
+  EXPECT_EQ(InAnyOrder(first, {returns, Sets("'text': 'c', 'tags': []")}),
+            (Texts{"{text:a,tags:[1]}", "{text:c,tags:[1]}"}));
+  EXPECT_EQ(InAnyOrder(first, {returns, Sets("'text': 'b'")}),
+            (Texts{"{text:a,tags:[1]}", "{text:b,tags:[1]}"}));
+  EXPECT_EQ(InAnyOrder(first, {returns, Deletes()}), (Texts{"{text:a,tags:[1]}", "deleted"}));
 }
 
 TEST_F(HubMergeTest, KeepsWholeVersionsThatMustNotMix) {

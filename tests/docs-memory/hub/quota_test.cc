@@ -1,6 +1,7 @@
 // What a quota trims and counts, and purges beside it.
 #include <gtest/gtest.h>
 
+#include "docs-memory/hub/hub_usage.h"
 #include "docs-memory/store/synced_purge.h"
 #include "tests/docs-memory/hub/api_hub.h"
 
@@ -47,14 +48,52 @@ class HubQuotaTest : public testing::Test {
   std::map<uint64_t, uint64_t> numbers_;
 };
 
-TEST_F(HubQuotaTest, ManyDeletionsCostNoAuditRecordAndNoOlderWrite) {
+TEST_F(HubQuotaTest, ManyDeletionsCostNoOlderWriteButTheOldestAuditRecords) {
   hub_.Run([&] {
+    Send(Write(-1, 400));
+    const auto pull = [&](const Value& mark) {
+      return hub_.Query("pull", {{"tenant", "t"}, {"ns", "n"}, {"lineage", mark}});
+    };
+    const Value mark(*pull("").body.Find("lineage"));
     for (int id = 1; id <= 7000; ++id) Send(Delete(id, 1000 + id));
     EXPECT_EQ(Send(Write(0, 500), kCopy).code, "");
     EXPECT_EQ(Send(Write(1, 600), kCopy).code, "E_DELETED");
     EXPECT_EQ(Send(Write(2, 1500, 1002)).code, "");
+    EXPECT_EQ(pull(mark).status, 200);
+    EXPECT_EQ(pull("2.0000000000000001-0000000000000001").status, 409);
     SetClaims({"t", {"n"}, kMayAudit, 0, 0, 0, {}});
-    EXPECT_EQ(hub_.Query("audit", {{"tenant", "t"}, {"limit", 5}}).body.Find("last")->int64(), 5);
+    const auto last_of = [&](int limit) {
+      return hub_.Query("audit", {{"tenant", "t"}, {"limit", limit}}).body.Find("last")->int64();
+    };
+    EXPECT_EQ(last_of(1), 1);  // the administrator's
+    EXPECT_GT(last_of(2), 3000);
+    for (int id = 7001; id <= 10'000; ++id) Send(Delete(id, 1000 + id));
+    EXPECT_EQ(Send(Write(-2, 500), kCopy).code, "E_DELETED") << "the oldest marks are gone";
+  });
+}
+
+TEST_F(HubQuotaTest, ManyPurgesCountAndAFullUserStillPurges) {
+  hub_.Run([&] {
+    for (int id = 1; id <= 12'000; ++id) Send(Delete(id, 1000 + id, {kPurgeMark}));
+    EXPECT_GT(Usage("t"), 100'000);
+    Send(Write(0, 500));
+    PushRequest request{
+        "t", "n", kAuthor, 0, 0, 0, {Delete(-1, 600, {kPurgeMark}), Delete(0, 700, {kPurgeMark})}};
+    for (PushChange& change : request.changes) change.number = ++numbers_[kAuthor];
+    const auto answer = DecodePushAnswer(
+        hub_.Apply("push", AsDeletionsOverQuota(Encode(request)).value()).body.view());
+    EXPECT_EQ(answer->verdicts.at(0).code, "E_QUOTA");
+    EXPECT_EQ(answer->verdicts.at(1).detail, kPurgedDetail);
+  });
+}
+
+TEST_F(HubQuotaTest, ACopyDoesNotRepeatAPurgeAfterOneWithASlowerClock) {
+  hub_.Run([&] {
+    for (const uint64_t ms : {600, 500}) Send(Delete(1, ms, {kPurgeMark}));
+    Send(Write(1, 700, 500));
+    const ChangeVerdict verdict = Send(Delete(1, 600, {kPurgeMark}), kCopy);
+    EXPECT_EQ(verdict.code, "E_FORGOTTEN");
+    EXPECT_EQ(verdict.winner.ms, 700U);
   });
 }
 
