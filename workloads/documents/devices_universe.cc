@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "docs-memory/bson/error.h"
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/hub/hub_push.h"
 #include "docs-memory/store/collection.h"
@@ -12,6 +13,7 @@
 #include "docs-memory/sync/syncer.h"
 #include "framework/base/checksum.h"
 #include "framework/base/status_macros.h"
+#include "sim/cluster/exemptions.h"
 #include "workloads/documents/fleet.h"
 #include "workloads/documents/hub_operator.h"
 #include "workloads/documents/runs.h"
@@ -61,22 +63,15 @@ class DevicesUniverse final {
   };
 
   void MakeTokens(Fiber& fiber, runtime::Environment& environment) {
-    const auto post = [&](const std::string& token, const char* path, const std::string& fields,
-                          const char* wanted) {
-      for (;; fiber.SleepFor(sim::Stage::kStep)) {
-        const auto answer = admin_.Call(fiber, environment, token, "POST", path,
-                                        R"({"tenant": "ours", )" + fields + "}");
-        const auto value = answer.ok() ? answer->second.Find(wanted) : std::nullopt;
-        if (value) return std::string(value->string());
-      }
-    };
     const auto token = [&](const std::string& claims) {
-      return post(HubOperator::kToken, "/v1/tokens", R"("ns": ["agents"], )" + claims, "token");
+      return admin_.Obtain(fiber, environment, HubOperator::kToken, "/v1/tokens",
+                           R"("ns": ["agents"], )" + claims, "token");
     };
     const std::string admin = token(R"("perms": ["admin"])");
     const auto filtered_token = [&](bool is_wide) {
-      const std::string id = post(
-          admin, "/v1/filters", R"("ns": "agents", "filter": )" + ToJson(FilterOf(is_wide)), "id");
+      const std::string id =
+          admin_.Obtain(fiber, environment, admin, "/v1/filters",
+                        R"("ns": "agents", "filter": )" + ToJson(FilterOf(is_wide)), "id");
       return token(R"("perms": ["pull", "push"], "filters": [")" + id + R"("])");
     };
     for (Device& device : devices_) {
@@ -109,8 +104,8 @@ class DevicesUniverse final {
     if (!device.writing.empty()) RETURN_IF_ERROR(Write(fiber, store, device));
     if (!std::exchange(device.has_begun, true)) {
       RETURN_IF_ERROR(Step(fiber, store, device));
-      if (Sync(fiber, store, device, "mistyped").ok())
-        return absl::InternalError("the hub accepts a mistyped tenant");
+      if (CodeOf(Sync(fiber, store, device, "mistyped")) != "E_TENANT")
+        return absl::InternalError("a mistyped tenant does not get E_TENANT");
     }
     const auto turn = [&](Fiber& on) { return Step(on, store, device); };
     const auto sync = [&](Fiber& on) {
@@ -135,7 +130,10 @@ class DevicesUniverse final {
         device.user == "ann" && device.writing.empty() && values_.contains(kLastingId);
     Syncer syncer(store, store.environment(), store.environment().network, sync);
     absl::Status status = syncer.Once(fiber);
-    while (IsHubFailure(status)) status = syncer.Once(fiber);
+    while (sim::Exempts(absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status),
+                        {"exemption.devices_hub_away"}) &&
+           IsHubFailure(status))
+      status = syncer.Once(fiber);
     hub_has_lasting_ = hub_has_lasting_ || (has_lasting && status.ok());
     return status;
   }
@@ -234,8 +232,10 @@ class DevicesUniverse final {
     if (!conflicts.empty()) return absl::InternalError("a conflict in " + ToText(conflicts[0].id));
     ASSIGN_OR_RETURN(const auto rejected, ReadRejected(fiber, state, SIZE_MAX));
     for (const auto& [why, change] : rejected) {
-      if (change.op != MutationOp::kPut ||
-          FindField(change.document, "value")->int64() != kTrespass)
+      const bool is_trespass = change.op == MutationOp::kPut &&
+                               FindField(change.document, "value") == Value(kTrespass).ref();
+      const bool is_forbidden = why.code == "E_FORBIDDEN" || why.code == "E_DEPENDS_ON_REJECTED";
+      if (!sim::Exempts(is_trespass && is_forbidden, {"exemption.devices_trespass"}))
         return absl::InternalError("a dead letter of " + ToText(change.id) + ": " + why.code);
     }
     return VerifyStore(fiber, state);

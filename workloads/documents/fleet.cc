@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "docs-memory/crypto/keyring.h"
 #include "framework/base/status_macros.h"
 #include "sim/profile_text.h"
 #include "workloads/documents/simulated_rows.h"
@@ -28,13 +29,19 @@ void Fleet::Boot(const std::string& name, std::function<absl::Status(Fiber&, Sto
   stage_.Boot(host,
               [this, &host, run = std::move(live)](
                   Fiber& fiber, runtime::Environment& environment) -> absl::Status {
-                ASSIGN_OR_RETURN(const auto rows,
-                                 pace_.rewrites_files
-                                     ? OpenRewritableRows(fiber, environment, host, "rows", nullptr)
-                                     : OpenSimulatedRows(fiber, environment, host, "rows"));
-                ASSIGN_OR_RETURN(const auto store,
-                                 Store::Open(fiber, environment, *rows,
-                                             {.rules = {}, .log_segment_bytes = 65'536}));
+                std::unique_ptr<const Keyring> keys;
+                if (pace_.encrypts) {
+                  ASSIGN_OR_RETURN(keys, Keyring::ForStore(fiber, environment, "KEYS", "passphrase",
+                                                           /*exists=*/false, {2, 1, 1}));
+                }
+                StoreOptions options{.rules = {}, .log_segment_bytes = 65'536};
+                options.cipher = keys.get();
+                ASSIGN_OR_RETURN(
+                    const auto rows,
+                    pace_.rewrites_files
+                        ? OpenRewritableRows(fiber, environment, host, "rows", keys.get())
+                        : OpenSimulatedRows(fiber, environment, host, "rows", keys.get()));
+                ASSIGN_OR_RETURN(const auto store, Store::Open(fiber, environment, *rows, options));
                 RETURN_IF_ERROR(run(fiber, *store));
                 checked_.insert(host.id());
                 return absl::OkStatus();

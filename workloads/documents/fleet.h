@@ -20,6 +20,7 @@ class Fleet final {
     uint64_t power_loss_ms;       // after the turn that plans it
     uint64_t clock_step_ms;       // in either direction
     bool rewrites_files = false;  // after a purge, as in production
+    bool encrypts = false;
   };
   using Action = absl::FunctionRef<absl::Status(Fiber&)>;
 

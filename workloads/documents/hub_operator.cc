@@ -103,6 +103,18 @@ void HubOperator::Erase(Fiber& fiber, runtime::Environment& environment, const s
   if (status != 200 && status != 404) stage_.Fail(absl::StrCat("/v1/erase: ", status));
 }
 
+std::string HubOperator::Obtain(Fiber& fiber, runtime::Environment& environment,
+                                const std::string& token, const char* path,
+                                const std::string& fields, const char* wanted) {
+  for (;; fiber.SleepFor(sim::Stage::kStep)) {
+    const auto answer =
+        Call(fiber, environment, token, "POST", path, R"({"tenant": "ours", )" + fields + "}");
+    if (!answer.ok() || answer->first == 503) continue;
+    if (const auto value = answer->second.Find(wanted)) return std::string(value->string());
+    stage_.Fail(absl::StrCat(path, ": ", answer->first));
+  }
+}
+
 void HubOperator::SetSchema(Fiber& fiber, runtime::Environment& environment,
                             const std::string& schema) {
   const std::string body = absl::StrCat(

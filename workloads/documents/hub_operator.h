@@ -40,6 +40,9 @@ class HubOperator final {
   // As the administrator.
   void Insist(Fiber& fiber, runtime::Environment& environment, const std::string& target,
               const std::string& body);
+  // Posts the fields for the tenant "ours", and returns the string `wanted` of the answer.
+  std::string Obtain(Fiber& fiber, runtime::Environment& environment, const std::string& token,
+                     const char* path, const std::string& fields, const char* wanted);
   // For what follows: of the tenant's own administrator, of "ours".
   void MakeKeeperToken(Fiber& fiber, runtime::Environment& environment);
   // A document that may be there or not.

@@ -22,6 +22,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/node/node_options.h"
 #include "framework/replica/time_jumps.h"
+#include "sim/cluster/exemptions.h"
 
 namespace lockstep::docs {
 namespace {
@@ -252,9 +253,14 @@ void HubWatch::NotePush(std::string_view request, std::string_view reply, int64_
   const auto told = DecodeReply(reply);
   if (!push.ok() || !told.ok() || push->space != space_) return;
   const auto error = told->body.Find("error");
+  const auto was_in_time = [&](const PushChange& change) {
+    return times_.revision_lead_ms > 0 &&
+           change.edit.head.rev.ms <= RevisionMsLimit(now_ms + times_.revision_lead_ms);
+  };
   // A delayed attempt of such a push would be accepted later, beside the change's new revision.
-  if (error && times_.revision_lead_ms == 0 &&
-      FindField(*error, "code")->string() == "E_CLOCK_SKEW")
+  if (error && FindField(*error, "code")->string() == "E_CLOCK_SKEW" &&
+      !sim::Exempts(std::ranges::all_of(push->changes, was_in_time),
+                    {"exemption.hub_time_set_back"}))
     Fail(absl::StrCat("node ", HexOf(push->node), " pushed a revision that is ahead of the hub"));
   if (told->status != 200) return;
   const auto answer = DecodePushAnswer(told->body.view());
@@ -264,7 +270,8 @@ void HubWatch::NotePush(std::string_view request, std::string_view reply, int64_
     const PushChange& change = push->changes[i];
     const Head& head = change.edit.head;
     if (answer->verdicts[i].code == kSuperseded && ever_undone_.contains(head.rev) &&
-        ever_undone_.contains(ExpiryRevision(head.rev)))
+        sim::Exempts(ever_undone_.contains(ExpiryRevision(head.rev)),
+                     {"exemption.hub_expired_before_return"}))
       expired_before_return_.push_back(head);
     if (answer->verdicts[i].verdict != Verdict::kApplied) continue;
     const std::string id(change.id.ref().string());

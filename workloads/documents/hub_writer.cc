@@ -2,10 +2,12 @@
 
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "docs-memory/bson/json.h"
 #include "docs-memory/bson/number.h"
 #include "docs-memory/hub/hub_request.h"
+#include "sim/cluster/exemptions.h"
 
 namespace lockstep::docs {
 namespace {
@@ -57,9 +59,17 @@ void HubWriter::Live(Fiber& fiber, runtime::Environment& environment, const std:
   is_done_ = true;
 }
 
+// No attempt waits long enough for E_CONTENDED, E_TIMEOUT or E_QUERY_LIMIT.
+bool HubWriter::HasCause(const std::string& code, const std::string& fields) const {
+  if (code == "E_UPGRADE") return sim::Exempts(!is_agreed_, {"exemption.hub_not_agreed"});
+  if (code == "E_SCHEMA" && absl::StrContains(fields, "a.Fact"))
+    return sim::Exempts(oracle_.has_schemas(), {"exemption.hub_schema"});
+  return sim::Exempts(code == "E_REV_MISMATCH" && absl::StrContains(fields, "expect_rev"),
+                      {"exemption.hub_expected_rev"});
+}
+
 std::optional<Document> HubWriter::Post(Fiber& fiber, const std::string& token,
-                                        const std::string& path, const std::string& fields,
-                                        std::string_view excused) {
+                                        const std::string& path, const std::string& fields) {
   for (;; fiber.SleepFor(Milliseconds(50))) {
     // Short timeouts leave attempts under way while their retries run.
     const Duration timeout = Milliseconds(random_.Below(8) == 0 ? 3000 : 300);
@@ -68,22 +78,24 @@ std::optional<Document> HubWriter::Post(Fiber& fiber, const std::string& token,
     if (!answer.ok() || answer->first == 503) continue;
     if (answer->first == 200) return answer->second;
     const std::string code = CodeIn({answer->first, answer->second});
+    if (!HasCause(code, fields))
+      Fail(absl::StrCat(path, " ", fields,
+                        " was refused without a cause: ", ToJson(answer->second)));
     // Some universes end with older members.
-    has_given_up_ = has_given_up_ || (code == "E_UPGRADE" && stage_.is_healed());
+    has_given_up_ =
+        has_given_up_ || (code == "E_UPGRADE" && stage_.is_healed() && ledger_.has_older_members);
     if (has_given_up_) return std::nullopt;
-    if (code == "E_UPGRADE" || code == "E_CONTENDED" || code == "E_TIMEOUT") continue;
-    if (excused.find(code) == std::string_view::npos)
-      Fail(absl::StrCat(path, " ", fields, " was refused: ", ToJson(answer->second)));
+    if (code == "E_UPGRADE") continue;
     return std::nullopt;
   }
 }
 
 std::optional<Document> HubWriter::Write(Fiber& fiber, const std::string& token,
-                                         const std::string& path, const std::string& fields,
-                                         std::string_view excused) {
+                                         const std::string& path, const std::string& fields) {
   const std::string body = absl::StrCat(fields, R"(, "request_id": ")", name_, ++requests_, "\"");
-  if (random_.Below(8) == 0) Post(fiber, token, path, body, excused);
-  auto answer = Post(fiber, token, path, body, excused);
+  if (random_.Below(8) == 0) Post(fiber, token, path, body);
+  auto answer = Post(fiber, token, path, body);
+  is_agreed_ = is_agreed_ || answer.has_value();
   if (answer) marks::Reach(kMarkApiWrite);
   if (answer && answer->Find("replayed")->boolean()) marks::Reach({"hub.api_write_replayed"});
   return answer;
@@ -108,7 +120,7 @@ void HubWriter::ChangeFact(Fiber& fiber, const std::string& token) {
       absl::StrAppend(&put, R"(, "resolves": )", ToText(*conflicts));
   }
   oracle_.WillWriteAtHub("ours", fact);
-  if (Write(fiber, token, "/v1/put", put, "E_REV_MISMATCH E_SCHEMA")) oracle_.Acknowledged(fact);
+  if (Write(fiber, token, "/v1/put", put)) oracle_.Acknowledged(fact);
 }
 
 void HubWriter::OpenLedger(Fiber& fiber) {
@@ -117,8 +129,7 @@ void HubWriter::OpenLedger(Fiber& fiber) {
   if (made) ledger_token_ = made->Find("token")->string();
   Write(fiber, ledger_token_, "/v1/put",
         R"("coll": "counters", "expect_rev": null,
-           "docs": [{"_id": "c0"}, {"_id": "c1"}, {"_id": "c2"}, {"_id": "c3"}])",
-        "E_REV_MISMATCH");
+           "docs": [{"_id": "c0"}, {"_id": "c1"}, {"_id": "c2"}, {"_id": "c3"}])");
 }
 
 void HubWriter::UseLedger(Fiber& fiber) {
@@ -160,8 +171,7 @@ void HubWriter::CompareAndSwap(Fiber& fiber) {
   fiber.SleepFor(Milliseconds(static_cast<int64_t>(random_.Below(200))));
   const std::string body = absl::StrCat(R"("coll": "locks", "expect_rev": )", rev,
                                         R"(, "doc": {"_id": 1, "by": ")", name_, requests_, "\"}");
-  if (Write(fiber, ledger_token_, "/v1/put", body, "E_REV_MISMATCH") &&
-      !ledger_.replaced.insert(rev).second) {
+  if (Write(fiber, ledger_token_, "/v1/put", body) && !ledger_.replaced.insert(rev).second) {
     Fail(absl::StrCat("two writes have replaced the expected revision ", rev));
   }
 }
@@ -174,7 +184,7 @@ void HubWriter::ReadPages(Fiber& fiber) {
   std::vector<Document> counters;
   std::string after = "null";
   do {
-    const auto page = Post(fiber, ledger_token_, "/v1/find", find + after, "E_QUERY_LIMIT");
+    const auto page = Post(fiber, ledger_token_, "/v1/find", find + after);
     if (!page) return;
     for (const Document& entry : DocumentsOfAnswer(*page))
       counters.push_back(Document::FromBytes(std::string(entry.Find("doc")->bytes)));
@@ -185,9 +195,8 @@ void HubWriter::ReadPages(Fiber& fiber) {
 
 void HubWriter::ReadSnapshot(Fiber& fiber) {
   const HubLedger::Counts before = ledger_.acknowledged;
-  const auto answer =
-      Post(fiber, ledger_token_, "/v1/aggregate",
-           R"("coll": "counters", "pipeline": [{"$sort": {"all": 1}}])", "E_QUERY_LIMIT");
+  const auto answer = Post(fiber, ledger_token_, "/v1/aggregate",
+                           R"("coll": "counters", "pipeline": [{"$sort": {"all": 1}}])");
   if (!answer) return;
   const std::vector<Document> counters = DocumentsOfAnswer(*answer);
   if (!counters.empty() && CounterIn(counters.front(), "all") != CounterIn(counters.back(), "all"))

@@ -22,6 +22,7 @@ struct HubLedger final {
   using Counts = std::map<std::pair<std::string, std::string>, int64_t>;
   Counts begun;
   Counts acknowledged;
+  bool has_older_members = false;
   std::set<std::string> replaced;  // revisions that a write with expect_rev has replaced
 };
 
@@ -38,12 +39,13 @@ class HubWriter final {
   bool is_done() const { return is_done_; }
 
  private:
-  // The final answer. Nullopt: a refusal with one of the `excused` codes, or a failure.
+  // The final answer. Nullopt: a refusal that has a cause, or a failure.
   std::optional<Document> Post(Fiber& fiber, const std::string& token, const std::string& path,
-                               const std::string& fields, std::string_view excused = {});
+                               const std::string& fields);
   // The same with a request id, and sometimes twice, as if the answer had been lost.
   std::optional<Document> Write(Fiber& fiber, const std::string& token, const std::string& path,
-                                const std::string& fields, std::string_view excused = {});
+                                const std::string& fields);
+  bool HasCause(const std::string& code, const std::string& fields) const;
   void ChangeFact(Fiber& fiber, const std::string& token);
   void OpenLedger(Fiber& fiber);
   void UseLedger(Fiber& fiber);
@@ -64,6 +66,7 @@ class HubWriter final {
   runtime::Environment* environment_ = nullptr;
   std::string ledger_token_;
   uint64_t requests_ = 0;
+  bool is_agreed_ = false;  // the members have accepted a write
   bool has_given_up_ = false;
   bool is_done_ = false;
 };

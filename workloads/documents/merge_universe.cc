@@ -6,9 +6,11 @@
 #include "docs-memory/bson/document_builder.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/hub/hub_merge.h"
+#include "docs-memory/hub/hub_node.h"
 #include "docs-memory/memory/memory_writer.h"
 #include "docs-memory/store/collection.h"
 #include "docs-memory/store/sync_reader.h"
+#include "docs-memory/sync/fields.h"
 #include "docs-memory/sync/syncer.h"
 #include "framework/base/checksum.h"
 #include "framework/base/status_macros.h"
@@ -25,10 +27,11 @@ class MergeUniverse final {
   explicit MergeUniverse(sim::Stage& stage) : stage_(stage) {}
 
   void Run() {
-    StartPlainHub(stage_, kHubMergeVersion);
-    sim::SimNode& admin = stage_.AddHost({NodeId(150), "operator"});
+    is_merging_ ? StartPlainHub(stage_, kHubMergeVersion) : StartOlderHub();
+    sim::SimNode& admin = stage_.AddHost({NodeId(150), "admin"});
     admin.Boot([this](Fiber& fiber, runtime::Environment& environment) {
       admin_.MakeTokens(fiber, environment);
+      MakeFilteredToken(fiber, environment);
       admin_.Insist(fiber, environment, "/v1/retention",
                     R"({"versions_max": 11, "history_ms": 300})");
     });
@@ -38,6 +41,7 @@ class MergeUniverse final {
         return Live(fiber, store, /*writes=*/i < 3);
       });
     }
+    if (!is_merging_) Upgrade(admin);
     fleet_.Run(Seconds(5), Seconds(600));
     stage_.Count({"docs.written"}, static_cast<uint64_t>(serial_));
   }
@@ -45,6 +49,7 @@ class MergeUniverse final {
  private:
   static constexpr char kMemories[] = "memories";
   static constexpr size_t kTextsMax = 8;  // of one memory, so that all can be in conflict
+  static constexpr uint32_t kProtocolWithoutMerging = 8;
   using Names = std::set<std::string>;
 
   // Every text and tag is written once. So the end state follows from what each author saw,
@@ -59,7 +64,55 @@ class MergeUniverse final {
     Fates tags;
     size_t corrections = 0;
     bool was_forgotten = false;
+    bool predates_merging = false;
   };
+
+  // The cluster restarts its nodes one by one.
+  void StartOlderHub() {
+    const auto watch = [this](Fiber& fiber, const Group& group, runtime::Environment&) {
+      for (; !is_merging_; fiber.SleepFor(sim::Stage::kStep)) {
+        const auto reply = DecodeReply(
+            group.QueryLocally(fiber, Encode(HubCaller().Call("version")), fiber.now() + Seconds(1))
+                .value_or(""));
+        if (!reply.ok() || Fields(reply->body.view()).Number("version") < kHubMergeVersion)
+          continue;
+        is_merging_ = true;
+        marks::Reach({"hub.upgraded_to_merging"});
+      }
+    };
+    const auto configure = [this, watch](replica::NodeOptions& options) {
+      ConfigureHub(options, {.admin_token_hash = TokenHash(HubOperator::kToken)});
+      options.initial_machine_version = kHubMergeVersion - 1;
+      options.protocol_version_max = kProtocolWithoutMerging + (has_new_program_ ? 1 : 0);
+      AddTask(options, watch);
+    };
+    sim::ClusterShape shape;
+    shape.upgrades = true;
+    stage_.AddCluster(shape, configure).Start();
+  }
+
+  void Upgrade(sim::SimNode& admin) {
+    has_new_program_ = true;
+    admin.Boot([this](Fiber& fiber, runtime::Environment& environment) {
+      for (; !is_merging_; fiber.SleepFor(sim::Stage::kStep))
+        admin_
+            .Call(fiber, environment, HubOperator::kToken, "POST", "/lockstep.Group/Agree",
+                  absl::StrCat(kProtocolWithoutMerging + 1))
+            .IgnoreError();
+    });
+    stage_.Await(Seconds(300), "the upgrade does not finish", [this] { return is_merging_; });
+  }
+
+  void MakeFilteredToken(Fiber& fiber, runtime::Environment& environment) {
+    const auto token = [&](const std::string& claims) {
+      return admin_.Obtain(fiber, environment, HubOperator::kToken, "/v1/tokens",
+                           R"("ns": ["agents"], )" + claims, "token");
+    };
+    const std::string id =
+        admin_.Obtain(fiber, environment, token(R"("perms": ["admin"])"), "/v1/filters",
+                      R"("ns": "agents", "filter": {"text": {"$gt": "w"}})", "id");
+    filtered_token_ = token(R"("perms": ["pull", "push"], "filters": [")" + id + R"("])");
+  }
 
   absl::Status Live(Fiber& fiber, Store& store, bool writes) {
     RETURN_IF_ERROR(VerifyStore(fiber, *store.state()));
@@ -67,6 +120,10 @@ class MergeUniverse final {
     options.hub = {HubAddresses(), admin_.TokenOf("ours"), /*speaks_json=*/random_.Below(2) == 0};
     options.scope.tenant = "ours";
     options.scope.space = HubOperator::kSpace;
+    if (store.environment().node.value() % 2 == 0) {
+      options.hub.token = filtered_token_;
+      options.scope.filter = {{"text", Document{{"$gt", "w"}}}};
+    }
     options.push_count = 1 + random_.Below(10);
     Syncer syncer(store, store.environment(), store.environment().network, options);
     memory::MemoryWriter writer(store, kMemories, {});
@@ -105,6 +162,7 @@ class MergeUniverse final {
     ASSIGN_OR_RETURN(const auto all, writer.View().Find(fiber, {}, "", {}));
     if (all.empty() || random_.Below(30) == 0) {
       const Document content{{"text", name}, {"tags", Value::Array({})}};
+      expected_[name].predates_merging = !is_merging_;
       RETURN_IF_ERROR(writer.Remember(fiber, {content, {}, false}, name).status());
       expected_[name].texts.added.insert(name);
       return absl::OkStatus();
@@ -179,6 +237,13 @@ class MergeUniverse final {
     ASSIGN_OR_RETURN(const Heads heads, ReadHeads(fiber, *view.state, kMemories, Value(id)));
     if (first_heads_.try_emplace(id, heads.all).first->second != heads.all)
       return absl::InternalError("devices have different versions of " + id);
+    // Whole versions conflict until the upgrade is finished, so a replaced text may stay.
+    if (sim::Exempts(expected.predates_merging, {"exemption.merge_before_upgrade"})) {
+      if (sim::Exempts(heads.evicted > 0, {"exemption.merge_heads_evicted"}))
+        return absl::OkStatus();
+      return CheckFates("a text of " + id, {expected.texts.added, expected.texts.doubted, {}},
+                        TextsOf(heads));
+    }
     RETURN_IF_ERROR(CheckFates("a text of " + id, expected.texts, TextsOf(heads)));
     Names texts;
     for (const Head& head : heads.all) {
@@ -204,7 +269,15 @@ class MergeUniverse final {
   sim::Stage& stage_;
   base::SequentialRandom random_{stage_.seed()};
   HubOperator admin_{stage_, random_};
-  Fleet fleet_{stage_, random_, {.turn_ms = 150, .power_loss_ms = 20, .clock_step_ms = 400'000}};
+  Fleet fleet_{stage_,
+               random_,
+               {.turn_ms = 150,
+                .power_loss_ms = 20,
+                .clock_step_ms = 400'000,
+                .encrypts = random_.Below(2) == 0}};
+  bool is_merging_ = random_.Below(3) != 0;
+  bool has_new_program_ = false;
+  std::string filtered_token_;
   std::map<std::string, Expected> expected_;  // by id
   std::map<std::string, std::vector<Head>> first_heads_;
   int64_t serial_ = 0;

@@ -92,6 +92,7 @@ class SyncOracle final {
   void WillWriteAtHub(const std::string& tenant, const Document& document);
   // The hub has schemas, and refuses what breaks them.
   void ExpectSchemas() { has_schemas_ = true; }
+  bool has_schemas() const { return has_schemas_; }
   // The hub forgets what was deleted: who knew nothing of it may begin it anew.
   void ExpectPurges() { has_purges_ = true; }
   // The hub's time went back, so its revisions may be that far ahead of it.

@@ -188,6 +188,7 @@ class Universe final {
   bool shares_indexes() const { return has_writers() && situation_ % 2 == 0; }
 
   void BootWriters() {
+    ledger_.has_older_members = mixes_versions();
     for (uint64_t i = 0; i < 3; ++i) {
       const std::string name = absl::StrCat("h", i, "_");
       // A restore takes acknowledged increments back.

@@ -54,15 +54,13 @@ class DeviceRun final {
   }
 
   void Write() {
-    int& id = turns_.Among(ids_);
+    const int id = turns_.Among(ids_);
     Device& device = *writers_.try_emplace(id, &turns_.Among(devices_)).first->second;
     const int kind = texts_.contains(id) ? turns_.Below(10) : 9;
     if (kind == 0) {
       device.Write(PurgeOp("c", Value(id)));
       purged_.merge(written_[id]);
       texts_.erase(id);
-      // A restored hub gets only the newest version, so a second life would hide the purge.
-      if (restores_) id = 100 + ++serial_;
     } else if (kind < 3) {
       device.Delete(id);
       texts_.erase(id);

@@ -62,6 +62,9 @@ void SpaceModel::Write(const HubRules& rules, const std::string& id, const Edit&
   }
   if (edit.erases) {
     document.versions = {{edit.head.rev, {edit, last}}};
+    if (document.heads.erased.node != 0)
+      document.forgotten = std::max(document.forgotten, document.heads.erased);
+    document.purges.insert(edit.head.rev);
     document.heads.erased = edit.head.rev;
     document.past.clear();
   }
@@ -133,6 +136,18 @@ std::string SpaceModel::LatenessOf(const Pushed& pushed, const DocumentModel& do
   return is_copied && (rev <= document.forgotten || is_aged) ? "E_FORGOTTEN" : "";
 }
 
+bool SpaceModel::MayRepeatPurge(const Pushed& pushed, const DocumentModel& document) const {
+  const Edit& edit = pushed.change.edit;
+  const Revision& rev = edit.head.rev;
+  if (document.purges.contains(rev)) return true;
+  if (!copied_stores.contains(rev.node) || document.versions.empty() ||
+      HeadOfWrite(document.heads, edit.base) != nullptr)
+    return false;
+  if (rev <= document.forgotten || (pushed.is_called_forgotten && rev <= aged)) return true;
+  return document.heads.erased.none() &&
+         LatenessOf(pushed, document, {edit.head, {}, {}}) == "E_DELETED";
+}
+
 ChangeVerdict SpaceModel::Decide(const HubRules& rules, const Pushed& pushed) {
   const auto reject = [](const std::string& code) {
     return VerdictOf(Verdict::kRejected, 0, code);
@@ -157,6 +172,7 @@ ChangeVerdict SpaceModel::Decide(const HubRules& rules, const Pushed& pushed) {
                 });
   if (edit.erases && copied_stores.contains(rev.node) && IsRepeatedPurge(id, rev))
     return VerdictOf(Verdict::kDuplicate, document.heads.sequence);
+  if (edit.erases && MayRepeatPurge(pushed, document)) return reject("E_FORGOTTEN");
   if (!edit.erases) {
     if (rules.version >= 3 && pushed.is_filtered && IsForbidden(pushed.change))
       return reject("E_FORBIDDEN");

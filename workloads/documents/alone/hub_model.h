@@ -37,6 +37,7 @@ struct DocumentModel final {
   std::map<uint64_t, Heads> past;  // by sequence
   Revision grave;                  // of the namespace, when the document began
   Revision forgotten;
+  std::set<Revision> purges;  // that have erased it
   int64_t changed_ms = 0;
   int64_t charged_at = -1;  // likewise SpaceModel::tombstone_bytes
 
@@ -103,6 +104,7 @@ struct SpaceModel final {
   std::string LatenessOf(const Pushed& pushed, const DocumentModel& document,
                          const Edit& edit) const;
   ChangeVerdict Decide(const HubRules& rules, const Pushed& pushed);
+  bool MayRepeatPurge(const Pushed& pushed, const DocumentModel& document) const;
   void Drop(const std::string& id, bool is_aged);
   int64_t DropOldTombstones(const HubRules& rules);
 };

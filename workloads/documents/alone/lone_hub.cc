@@ -17,7 +17,7 @@ class LoneEntry final : public machine::ApplyContext {
   LoneEntry(const LoneHub& hub, machine::GroupStore& rows) : transaction(rows.Begin()), hub_(hub) {}
   machine::StoreTransaction& store() override { return *transaction; }
   uint64_t index() const override { return hub_.status.applied.value() + 1; }
-  uint64_t term() const override { return 1; }
+  uint64_t term() const override { return hub_.term; }
   WallTime time() const override { return {hub_.now_ms * 1'000'000}; }
   void Publish(std::string) override {}
   uint32_t machine_version() const override { return hub_.version(); }
@@ -168,6 +168,7 @@ void LoneHub::Upgrade() {
 }
 
 void LoneHub::Load(const AllRows& rows) {
+  ++term;
   ReplaceAllRows(turns_.fiber, *rows_, rows);
   version_ = turns_.Must(machine::ReadMachineVersion(turns_.fiber, *rows_->Snapshot()));
   turns_.Ok(machine_.Load(turns_.fiber, *rows_->Snapshot()));

@@ -55,6 +55,7 @@ class LoneHub final : private replica::GroupClient, private runtime::Clock {
 
   int64_t now_ms;
   int64_t trim_limit = 0;  // the quota in commands, without the refusals of the service
+  uint64_t term = 1;
   bool is_flaky = false;
   replica::ReplicaStatus status;
 

@@ -32,6 +32,7 @@ class MergeRun final {
     Begin();
     turns_.Take(100, {{"edit", 12, [this] { EditField(); }},
                       {"pull", 4, [this] { Pull(turns_.Among(views_)); }},
+                      {"repeated values", 2, [this] { RepeatValues(); }},
                       {"resolve", 1, [this] { Resolve(); }},
                       {"late deletion", 1, [this] { DeleteLate(); }},
                       {"late edit", 2, [this] { EditDeleted(); }}});
@@ -143,6 +144,32 @@ class MergeRun final {
     Compare(0);
     if (is_on_winner && !turns_.has_failed())
       turns_.Same(Get(HeadsAtHub()[0], path), value, "winner after an edit of the winner");
+  }
+
+  // Offline devices pass through the same values. Each one's last stays, in any order of pushes.
+  void RepeatValues() {
+    if (hub_.trim_limit > 0) return;  // this takes the history
+    Begin();
+    const std::string path = turns_.Among(kMergedFields);
+    const std::string pool[] = {Get(views_[0], path), "b", path == "text" ? "c" : ""};
+    Head first = views_[0];
+    std::map<int, std::string> last;
+    for (int i = 0; i < 8; ++i) {
+      const int device = turns_.Below(views_.size());
+      const std::string& value = turns_.Among(pool);
+      Head& view = views_[device];
+      if (value == Get(view, path)) continue;
+      Push(view, Set(view, path, value));
+      last[device] = value;
+      values_[path].clear();
+      for (const auto& one : last) values_[path].insert(one.second);
+      Compare(0);
+    }
+    if (path == "text" && !last.empty()) {
+      Push(first, Tombstone());
+      Compare(1);
+    }
+    Begin();
   }
 
   void Resolve() {

@@ -4,6 +4,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "docs-memory/bson/json.h"
+#include "docs-memory/hub/space_trimmer.h"
+#include "sim/cluster/exemptions.h"
 #include "workloads/documents/alone/protocol_run.h"
 
 namespace lockstep::docs::alone {
@@ -53,6 +55,7 @@ void ProtocolRun::Compare(SpaceModel& space) {
     }
   }
   space.FollowTrimming(turns_, rules(), kept);
+  FollowMarks(space);
   PullRequest request = PullOf(space);
   for (bool more = true; more && !turns_.has_failed();) {
     const PullAnswer page =
@@ -61,6 +64,19 @@ void ProtocolRun::Compare(SpaceModel& space) {
     request.since = page.checkpoint;
     more = page.more;
   }
+}
+
+// A mark takes less than 200 bytes of its share.
+void ProtocolRun::FollowMarks(SpaceModel& space) {
+  if (space.dropped.size() * 200 <= std::max<uint64_t>(rules().quota / 2, kMarkShareMin())) return;
+  std::set<Revision> marked;
+  for (const auto& [column, row] : hub_.Rows()) {
+    if (row.key.starts_with("G" + docs::ScopeOf("t", space.name)))
+      marked.insert(RevisionIn(row.key));
+  }
+  for (SpaceModel::Dropped& one : space.dropped)
+    one.is_aged =
+        one.is_aged || sim::Exempts(!marked.contains(one.rev), {"exemption.hub_mark_over_quota"});
 }
 
 void ProtocolRun::CheckPage(const SpaceModel& space, const PullRequest& request, bool is_filtered,
@@ -171,16 +187,19 @@ void ProtocolRun::ReadPast() {
 
 void ProtocolRun::ReadAudit() {
   std::vector<std::string> found;
+  int64_t trimmed = 0;
   for (int64_t after = 0; !turns_.has_failed();) {
     const int limit = 1 + turns_.Below(40);
     const Document page = hub_.Granted(
         hub_.Get(token_, "/v1/audit", {{"tenant", "t"}, {"after", after}, {"limit", limit}}));
     const std::vector<Document> records = ListAt(page, "records");
     for (const Document& record : records) {
-      turns_.Same(NumberAt(record, "n"), ++after, "number of an audit record");
       const Document act = Inner(record, "act");
       const std::string action = TextAt(act, "action");
-      if (action == "redacted") continue;
+      if (action == "trimmed") trimmed += NumberAt(act, "count");
+      after += action == "trimmed" ? NumberAt(act, "count") : 1;
+      turns_.Same(NumberAt(record, "n"), after, "number of an audit record");
+      if (action == "redacted" || action == "trimmed") continue;
       turns_.Same(std::ssize(ListAt(act, "changes")), NumberAt(act, "count"),
                   "changes of an audit record");
       if (action != "retention")
@@ -189,7 +208,15 @@ void ProtocolRun::ReadAudit() {
     turns_.Same(NumberAt(page, "last"), after, "end of an audit page");
     if (std::ssize(records) != limit) break;
   }
-  turns_.Same(absl::StrJoin(found, ", "), absl::StrJoin(state_.audit, ", "), "audit trail");
+  // RunFloods judges which records a quota trims.
+  std::vector<std::string> kept;
+  for (const std::string& act : state_.audit) {
+    const bool is_next = kept.size() < found.size() && found[kept.size()] == act;
+    if (is_next ||
+        !sim::Exempts(rules().quota > 0 && trimmed-- > 0, {"exemption.hub_audit_over_quota"}))
+      kept.push_back(act);
+  }
+  turns_.Same(absl::StrJoin(found, ", "), absl::StrJoin(kept, ", "), "audit trail");
 }
 
 void ProtocolRun::ReadTotals() {

@@ -84,10 +84,7 @@ PushRequest ProtocolRun::DrawPush(SpaceModel& space) {
     Head& head = copied.edit.head;
     if (!head.deleted && turns_.OneIn(6))
       head.document = With(Document::FromBytes(head.document), "z", 1).bytes();
-    const bool purges_again =
-        IsPurge(copied.edit) &&
-        !space.IsRepeatedPurge(std::string(copied.id.ref().string()), head.rev);
-    if (head.rev.node != request.node && !purges_again) request.changes[0] = copied;
+    if (head.rev.node != request.node) request.changes[0] = copied;
   }
   for (size_t i = 0; i < request.changes.size(); ++i)
     request.changes[i].number = device.sent.size() + 1 + i;

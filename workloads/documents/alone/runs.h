@@ -17,6 +17,12 @@ sim::RunOptions ChooseRun(uint64_t seed);
 void RunProtocol(Turns& turns);
 // Concurrent edits of fields against multi-value registers.
 void RunMerges(Turns& turns);
+// Stores correct texts and change other fields, while their hub is restored.
+void RunCorrections(Turns& turns);
+// One user tries to fill the hub with what deletions and refusals leave behind.
+void RunFloods(Turns& turns);
+// Each turn has a new hub, and tries its settings over their ranges or one of its limits.
+void RunLimits(Turns& turns);
 // Every route of the OpenAPI document, with drawn tokens, fields and limits.
 void RunRoutes(Turns& turns);
 // Stores whose reads fail sync with a hub whose answers are lost or malformed.
