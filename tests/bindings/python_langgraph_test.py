@@ -571,6 +571,23 @@ class Devices(StoreCase):
             views = [[said(saver, config) for config in (thread("t"), *saver.forks(thread("t")))] for saver in savers]
             self.assertTrue(views[0] == views[1] == views[2] and set(sum(views[0], [])) == texts, seed)
 
+    def test_a_synced_thread_stays_readable_while_it_has_a_turn_of_release_0_5(self):
+        older, newer = saver_of_0_5(self, self.laptop), LockstepSaver(self.phone)
+        graph = shapes(lambda: os.urandom(2000).hex())["subgraph"].compile(newer)
+
+        def talk():
+            self.sync(self.laptop, self.phone)
+            for _ in range(6):
+                graph.invoke({"messages": ["more"]}, thread("t"))
+            self.sync(self.phone, self.laptop)
+
+        say(older, "first")
+        talk()
+        self.assertTrue(said(older) == said(newer))
+        newer.prune(["t"])
+        talk()
+        self.assertRaisesRegex(NotImplementedError, "layout 3; upgrade lockstep-docs", said, older)
+
     def test_release_0_5_neither_misreads_nor_harms_a_newer_thread(self):
         older, newer = saver_of_0_5(self, self.laptop, offline_grace=timedelta(microseconds=1)), LockstepSaver(self.phone, layout=3)
         texts = [os.urandom(2000).hex() for _ in range(4)]

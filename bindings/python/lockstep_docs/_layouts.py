@@ -2,6 +2,7 @@
 
 Layout 2 takes less CPU time, and release 0.5.0 reads it. But it stores each write whole, and shares only one range of a value.
 So a thread whose records repeat its history moves to layout 3, and stays there.
+A synced thread waits while it has a checkpoint of an older package, whose device would be locked out.
 """
 
 from contextlib import suppress
@@ -42,5 +43,13 @@ def _repeats_writes(records: Records, thread: str, ns: str, data: bytes) -> bool
     return copies >= 2
 
 
-def layout_of(records: Records, thread: str, ns: str, write: bytes = b"") -> int:
-    return 3 if records.has(thread, ANCHOR) or (len(write) >= _COMPARED_BYTES_MIN and _repeats_writes(records, thread, ns, write)) else 2
+def _has_older_writer(records: Records, thread: str) -> bool:
+    query = {"thread": thread, "kind": "checkpoint", "reads": {"$exists": False}}
+    return records.is_synced() and records.collection.find_one(query, ["_id"]) is not None
+
+
+def layout_of(records: Records, thread: str, ns: str, write: bytes = b"", repeats: bool = False) -> int:
+    if records.has(thread, ANCHOR):
+        return 3
+    repeats = repeats or (len(write) >= _COMPARED_BYTES_MIN and _repeats_writes(records, thread, ns, write))
+    return 3 if repeats and not _has_older_writer(records, thread) else 2

@@ -32,7 +32,13 @@ async function repeatsWrites(records: Records, thread: string, ns: string, data:
   return copies >= 2;
 }
 
-export async function layoutOf(records: Records, thread: string, ns: string, write?: Uint8Array): Promise<number> {
+async function hasOlderWriter(records: Records, thread: string): Promise<boolean> {
+  const filter = { thread, kind: "checkpoint", reads: { $exists: false } };
+  return (await records.isSynced()) && (await (await records.collection()).findOne(filter, { projection: { _id: 1 } })) !== null;
+}
+
+export async function layoutOf(records: Records, thread: string, ns: string, write?: Uint8Array, repeats = false): Promise<number> {
   if (await records.get(thread, ANCHOR_CHANNELS[0].piece)) return 3;
-  return write && write.length >= COMPARED_BYTES_MIN && (await repeatsWrites(records, thread, ns, write)) ? 3 : 2;
+  const gains = repeats || (write && write.length >= COMPARED_BYTES_MIN && (await repeatsWrites(records, thread, ns, write)));
+  return gains && !(await hasOlderWriter(records, thread)) ? 3 : 2;
 }

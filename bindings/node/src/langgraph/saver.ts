@@ -119,7 +119,7 @@ export class LockstepSaver extends BaseCheckpointSaver {
       { payload: refusal(2), state, channels: values, entries: null },
       { payload: refusal(3), state: null, metadata: refusal(3), channels: ANCHOR_CHANNELS, body: state, about, entries: values },
     ][layout - 1];
-    const record: Document = { thread, kind: "checkpoint", ns, position, key, parent, values: [], metadata: about, ...content };
+    const record: Document = { thread, kind: "checkpoint", ns, position, key, parent, values: [], metadata: about, reads: 3, ...content };
     const continues = parent ? isAfterLatest || (await this.records.get(thread, digest("checkpoint", ns, parent))) : metadata?.parents?.[""];
     const order = await this.heads.nextOrder(thread, ns, position, Boolean(continues));
     // Older packages take the position for the id.
@@ -132,7 +132,8 @@ export class LockstepSaver extends BaseCheckpointSaver {
 
   private async layoutAfter(thread: string, ns: string, parent: string | null): Promise<number> {
     const earlier = await this.records.get(thread, digest("checkpoint", ns, parent));
-    return earlier?.entries || earlier?.channels?.some((entry: Document) => entry.repeats) ? 3 : layoutOf(this.records, thread, ns);
+    const repeats = Boolean(earlier?.channels?.some((entry: Document) => entry.repeats));
+    return earlier?.entries ? 3 : layoutOf(this.records, thread, ns, undefined, repeats);
   }
 
   /** Whether a run that builds on this checkpoint would bring a deleted thread back. */

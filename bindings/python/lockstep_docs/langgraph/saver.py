@@ -172,9 +172,9 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         order = self._heads.next_order(thread, ns, id, bool(earlier or (is_after_latest if parent else metadata.get("parents"))))
         state, about = self._dump(thread, key, {**checkpoint, "channel_values": {}}), self._dump(thread, key, metadata)
         record: Document = {"thread": thread, "kind": "checkpoint", "ns": ns, "position": id, "key": key, "parent": parent, "values": [],
-                            "run": str(metadata["run_id"]) if metadata.get("run_id") else None, "metadata": about}
-        needs_blocks = earlier.get("body") or any("repeats" in entry for entry in earlier.get("channels", ()))
-        layout = self._layout or (3 if needs_blocks else layout_of(self._records, thread, ns))
+                            "run": str(metadata["run_id"]) if metadata.get("run_id") else None, "metadata": about, "reads": 3}
+        repeats = any("repeats" in entry for entry in earlier.get("channels", ()))
+        layout = self._layout or (3 if earlier.get("body") else layout_of(self._records, thread, ns, repeats=repeats))
         if layout == 1:
             record.update(values=self._whole_values(thread, ns, checkpoint, new_versions, records), payload=state)
         else:
