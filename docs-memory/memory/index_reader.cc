@@ -35,29 +35,45 @@ void IndexReader::AppendChunk(size_t place, std::string_view chunk,
   });
 }
 
-IndexReader::LastPostings IndexReader::FindLast(std::string_view term, size_t count) const {
+IndexReader::PostingSpan IndexReader::FindLast(std::string_view term, size_t count) const {
+  const auto last = [count](PostingSpan all) { return all.last(std::min(count, all.size())); };
   if (!is_stored()) {
     const ScopeIndex::Postings* const all = ram_->index.Find(term);
-    if (all == nullptr) return {};
-    return {PostingSpan(*all).last(std::min(count, all->size())), all->size()};
+    return all == nullptr ? PostingSpan() : last(*all);
   }
   ScopeIndex::Postings& postings = decoded_.emplace_back();
-  size_t skipped = 0;  // in bytes, of which a common term's posting takes one
-  for (size_t place = scope_.size(); place-- > 0;) {
+  for (size_t place = scope_.size(); postings.size() < count && place-- > 0;) {
     const auto chunks = stored_->ChunksOf(*stored_->segments()[place], term, scope_[place]->first,
                                           scope_[place]->end);
-    for (size_t at = chunks.size(); at-- > 0;) {
-      if (postings.size() >= count) {
-        skipped += chunks[at].size();
-        continue;
-      }
+    for (size_t at = chunks.size(); postings.size() < count && at-- > 0;) {
       const ptrdiff_t start = std::ssize(postings);
       AppendChunk(place, chunks[at], postings);
       std::reverse(postings.begin() + start, postings.end());
     }
   }
   std::ranges::reverse(postings);
-  return {PostingSpan(postings).last(std::min(count, postings.size())), postings.size() + skipped};
+  return last(postings);
+}
+
+size_t IndexReader::EstimateFrequency(std::string_view term) const {
+  if (!is_stored()) return Find(term).size();
+  size_t bytes = 0;  // a posting takes one to three
+  ScopeIndex::Postings counted;
+  for (size_t place = 0; place < scope_.size(); ++place) {
+    const Segment& segment = *stored_->segments()[place];
+    const ScopeSlots& slots = *scope_[place];
+    // Its first and last chunk may then belong mostly to other scopes.
+    const bool is_narrow = slots.end - slots.first < segment.items(kTurnTable) / 2;
+    const auto chunks = stored_->ChunksOf(segment, term, slots.first, slots.end);
+    for (size_t at = 0; at < chunks.size(); ++at) {
+      if (is_narrow && (at == 0 || at + 1 == chunks.size())) {
+        AppendChunk(place, chunks[at], counted);
+      } else {
+        bytes += chunks[at].size();
+      }
+    }
+  }
+  return bytes + counted.size();
 }
 
 std::vector<IndexReader::PostingSpan> IndexReader::FindPrefix(std::string_view prefix) const {

@@ -17,10 +17,6 @@ class IndexReader final {
  public:
   // By slot. They may include slots for which Has is false.
   using PostingSpan = std::span<const ScopeIndex::Posting>;
-  struct LastPostings final {
-    PostingSpan postings;
-    size_t frequency = 0;  // about how many the term has in all
-  };
 
   explicit IndexReader(const IndexSnapshot& ram) : ram_(&ram), form_(ram.index.form()) {}
   // `scope` is a ScopeTerm.
@@ -68,8 +64,10 @@ class IndexReader final {
   std::vector<std::string> TermsIn(std::string_view text) const {
     return IndexedTerms(text, form_);
   }
-  PostingSpan Find(std::string_view term) const { return FindLast(term, SIZE_MAX).postings; }
-  LastPostings FindLast(std::string_view term, size_t count) const;
+  PostingSpan Find(std::string_view term) const { return FindLast(term, SIZE_MAX); }
+  PostingSpan FindLast(std::string_view term, size_t count) const;
+  // At least the size of Find, and usually less than three times that. Much cheaper.
+  size_t EstimateFrequency(std::string_view term) const;
   std::vector<PostingSpan> FindPrefix(std::string_view prefix) const;
   // Removes the memories that have the term.
   void Subtract(std::string_view term, ScopeIndex::Postings& postings) const;

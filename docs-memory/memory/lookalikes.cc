@@ -1,9 +1,11 @@
 #include "docs-memory/memory/lookalikes.h"
 
 #include <algorithm>
+#include <ranges>
 #include <set>
 #include <span>
 #include <tuple>
+#include <utility>
 
 namespace lockstep::docs::memory {
 namespace {
@@ -14,19 +16,19 @@ constexpr size_t kLookalikesPerSearch = 6;
 
 struct TermSet final {
   TermSketch sketch;
-  std::vector<IndexReader::LastPostings> postings;  // of each term, the rarest first
+  std::vector<std::pair<size_t, std::string>> terms;  // with their frequencies, the rarest first
 };
 
-TermSet LookUpTerms(const IndexReader& index, std::string_view text, size_t postings_max) {
+TermSet LookUpTerms(const IndexReader& index, std::string_view text) {
   std::vector<std::string> terms = index.TermsIn(text);
   std::ranges::sort(terms);
   terms.erase(std::unique(terms.begin(), terms.end()), terms.end());
   TermSet set;
   for (const std::string& term : terms) {
     set.sketch.Add(TermSketch::Of(term));
-    set.postings.push_back(index.FindLast(term, postings_max));
+    set.terms.emplace_back(index.EstimateFrequency(term), term);
   }
-  std::ranges::stable_sort(set.postings, {}, &IndexReader::LastPostings::frequency);
+  std::ranges::sort(set.terms);
   return set;
 }
 
@@ -59,14 +61,16 @@ void AppendOverlapping(const IndexReader& index, const TermSet& text, Fraction o
                        std::vector<std::string>& ids) {
   // A memory that lacks all of these rarest terms cannot reach the overlap.
   const auto decisive =
-      static_cast<size_t>(std::ssize(text.postings) * (kOne - overlap_min) / kOne + 1);
+      static_cast<size_t>(std::ssize(text.terms) * (kOne - overlap_min) / kOne + 1);
   ClosestMemories closest(index);
   size_t budget = kOverlapPostingsMax;
-  for (const auto& [postings, frequency] :
-       std::span(text.postings).first(std::min(decisive, text.postings.size()))) {
-    for (auto at = postings.rbegin(); at != postings.rend() && budget > 0; ++at, --budget) {
-      const Fraction overlap = text.sketch.Overlap(index.sketch(at->slot));
-      if (overlap >= overlap_min) closest.Offer(at->slot, overlap);
+  for (const auto& [frequency, term] :
+       std::span(text.terms).first(std::min(decisive, text.terms.size()))) {
+    const IndexReader::PostingSpan postings = index.FindLast(term, budget);
+    budget -= postings.size();
+    for (const auto& posting : std::views::reverse(postings)) {
+      const Fraction overlap = text.sketch.Overlap(index.sketch(posting.slot));
+      if (overlap >= overlap_min) closest.Offer(posting.slot, overlap);
     }
   }
   closest.AppendTo(ids);
@@ -74,9 +78,9 @@ void AppendOverlapping(const IndexReader& index, const TermSet& text, Fraction o
 
 void AppendContaining(const IndexReader& index, const TermSet& text, const TermSet& probe,
                       std::vector<std::string>& ids) {
-  if (probe.postings.empty()) return;
+  if (probe.terms.empty()) return;
   ClosestMemories closest(index);
-  const auto rarest = probe.postings[0].postings;
+  const auto rarest = index.FindLast(probe.terms[0].second, kProbePostingsMax);
   // From the end, where the newest are, so that few offers displace another.
   for (size_t i = rarest.size(); i-- > 0;) {
     const Slot slot = rarest[i].slot;
@@ -91,11 +95,11 @@ void AppendContaining(const IndexReader& index, const TermSet& text, const TermS
 std::vector<std::string> FindLookalikes(const IndexReader& index, std::string_view text,
                                         Fraction overlap_min,
                                         const std::vector<std::string>& probes) {
-  const TermSet terms = LookUpTerms(index, text, kOverlapPostingsMax);
+  const TermSet terms = LookUpTerms(index, text);
   std::vector<std::string> ids;
   AppendOverlapping(index, terms, overlap_min, ids);
   for (const std::string& probe : probes)
-    AppendContaining(index, terms, LookUpTerms(index, probe, kProbePostingsMax), ids);
+    AppendContaining(index, terms, LookUpTerms(index, probe), ids);
   return ids;
 }
 

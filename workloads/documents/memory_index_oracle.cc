@@ -56,9 +56,10 @@ IndexDump DumpIndex(const IndexReader& index) {
       note(rest, "without tea");
       const auto slot = &ScopeIndex::Posting::slot;
       CHECK(std::ranges::is_sorted(all, {}, slot));
-      if (!std::ranges::equal(index.FindLast(term, 2).postings,
-                              all.last(std::min<size_t>(2, all.size())), {}, slot, slot))
+      if (!std::ranges::equal(index.FindLast(term, 2), all.last(std::min<size_t>(2, all.size())),
+                              {}, slot, slot))
         dump[""] += " wrong last postings";
+      if (index.EstimateFrequency(term) < all.size()) dump[""] += " too low a frequency";
     }
   }
   for (const IndexReader::PostingSpan postings : index.FindPrefix("tea")) {
