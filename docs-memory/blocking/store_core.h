@@ -18,6 +18,7 @@ namespace lockstep::docs {
 class StoreCore {
  public:
   static std::unique_ptr<BlockingStore> Wrap(std::unique_ptr<StoreCore> core);
+  static StoreCore& Of(BlockingStore& store) { return *store.core_; }
   virtual ~StoreCore() = default;
 
   // Runs `call` in a fiber of the store's loop, and waits for it.

@@ -130,9 +130,15 @@ absl::Status OpenStores::Wake(std::unique_lock<std::mutex>& lock, Entry& entry) 
   return woken;
 }
 
-// Parks the least recently used stores.
 void OpenStores::FreeDescriptors(std::unique_lock<std::mutex>& lock) {
-  if (entries_.size() <= kAwakeStoresMin || !AreDescriptorsScarce(opening_)) return;
+  for (const bool is_last_resort : {false, true}) {
+    if (entries_.size() <= kAwakeStoresMin || !AreDescriptorsScarce(opening_)) return;
+    ParkOldest(lock, is_last_resort);
+  }
+}
+
+// Parks the least recently used stores, until descriptors are no longer scarce.
+void OpenStores::ParkOldest(std::unique_lock<std::mutex>& lock, bool is_last_resort) {
   std::map<uint64_t, uint64_t> by_use;
   for (const auto& [number, entry] : entries_) {
     if (entry != nullptr && entry->is_awake()) by_use.emplace(entry->last_use, number);
@@ -140,7 +146,7 @@ void OpenStores::FreeDescriptors(std::unique_lock<std::mutex>& lock) {
   for (; by_use.size() > kAwakeStoresMin; by_use.erase(by_use.begin())) {
     Entry* const entry = Find(by_use.begin()->second).value_or(nullptr);
     if (entry == nullptr || entry->calls > 0 || !entry->is_awake()) continue;
-    Switch(lock, *entry, [&] { entry->handle.Park(); });
+    Switch(lock, *entry, [&] { entry->handle.Park(is_last_resort); });
     if (!entry->is_awake() && !AreDescriptorsScarce(opening_)) return;
   }
 }

@@ -74,10 +74,11 @@ class OpenStores final {
   void ForgetParentsStores();
   absl::StatusOr<Entry*> Find(uint64_t number) const;
   void End(Entry& entry);
-  // These three release the lock meanwhile.
+  // These four release the lock meanwhile.
   void Switch(std::unique_lock<std::mutex>& lock, Entry& entry, absl::FunctionRef<void()> change);
   absl::Status Wake(std::unique_lock<std::mutex>& lock, Entry& entry);
   void FreeDescriptors(std::unique_lock<std::mutex>& lock);
+  void ParkOldest(std::unique_lock<std::mutex>& lock, bool is_last_resort);
 
   std::mutex mutex_;  // guards what follows
   std::condition_variable ended_;

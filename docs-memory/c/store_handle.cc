@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "docs-memory/blocking/store_core.h"
 #include "docs-memory/blocking/store_directory.h"
 #include "docs-memory/c/host_signals.h"
 #include "framework/base/status_macros.h"
@@ -33,14 +34,24 @@ absl::Status StoreHandle::FindDirectory() {
   return CheckHoldsStore(path_);
 }
 
-void StoreHandle::Park() {
+bool StoreHandle::IsIdle(bool is_last_resort) {
+  const bool is_needed = StoreCore::Of(*store_).OnShared([&](Fiber&, share::SharedStore& shared) {
+    return shared.has_live_sync() || (!is_last_resort && shared.has_guests());
+  });
+  if (is_needed) return false;
+  // A guest's writes are durable, and it must not wait for another process here.
+  if (!store_->is_host()) return true;
+  const absl::StatusOr<SyncReport> sync = store_->SyncProgress();
+  return sync.ok() && !sync->is_running && (is_last_resort || sync->last_failure.ok()) &&
+         store_->Sync().ok();
+}
+
+void StoreHandle::Park(bool is_last_resort) {
   CursorTable& cursors = commands_->cursors();
   cursors.EndIdle();
-  // A guest would have to wait for another process.
-  if (cursors.count() > 0 || !store_->is_host() || directory_ == nullptr || !FindDirectory().ok())
+  if (cursors.count() > 0 || directory_ == nullptr || !FindDirectory().ok() ||
+      !IsIdle(is_last_resort))
     return;
-  const absl::StatusOr<SyncReport> sync = store_->SyncProgress();
-  if (!sync.ok() || sync->is_running || !store_->Sync().ok()) return;
   next_cursor_ = cursors.RaiseNextNumber(0);
   Close().IgnoreError();  // every write is durable
 }

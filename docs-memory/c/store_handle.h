@@ -22,9 +22,9 @@ class StoreHandle final {
 
   // Fails as BlockingStore::Open does, and then stays parked. NOT_FOUND: the store was removed.
   absl::Status Wake();
-  // Keeps one file descriptor. Does nothing if that would end a cursor or a sync, or hide a
-  // failure.
-  void Park();
+  // Keeps one file descriptor. Does nothing if that would end a cursor or a sync, or hide a failed
+  // write. Only as a last resort does it make guests change their host, or forget a failed sync.
+  void Park(bool is_last_resort);
   absl::Status Close();
 
   // Both are null while it is parked.
@@ -33,6 +33,7 @@ class StoreHandle final {
 
  private:
   absl::Status FindDirectory();
+  bool IsIdle(bool is_last_resort);
 
   std::string path_;
   const OpenRequest request_;

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/cleanup/cleanup.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/share/channel.h"
 #include "docs-memory/share/handshake.h"
@@ -94,6 +95,8 @@ void Host::Serve(Fiber& fiber, std::unique_ptr<runtime::Stream> stream) {
   const Greeting greeting{options_.process, store_.environment().random.Draw("share.nonce")};
   if (!AdmitGuest(fiber, channel, greeting, options_.keys).ok()) return;
   had_guest_.Set();
+  ++guests_;
+  const absl::Cleanup leave = [this] { --guests_; };
   Session session(store_, sync_, options_.vectors);
   GuestConnection(channel, session).Run(fiber);
 }

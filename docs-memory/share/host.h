@@ -26,6 +26,8 @@ class Host final {
   Host(Store& store, SyncService& sync, std::unique_ptr<runtime::Listener> listener,
        const HostOptions& options);
 
+  bool has_guests() const { return guests_ > 0; }
+
  private:
   void Accept(Fiber& fiber);
   void Serve(Fiber& fiber, std::unique_ptr<runtime::Stream> stream);
@@ -35,6 +37,7 @@ class Host final {
   SyncService& sync_;
   const std::unique_ptr<runtime::Listener> listener_;
   const HostOptions options_;
+  int guests_ = 0;
   fiber::Event had_guest_;
   fiber::Scope fibers_;
 };

@@ -259,6 +259,8 @@ bool SharedStore::StopSync() {
   return had_one;
 }
 
+bool SharedStore::has_guests() const { return host_ != nullptr && host_->has_guests(); }
+
 bool SharedStore::HearsFromHost(Fiber& fiber, Duration wait) {
   const std::shared_ptr<HostLink> link = link_;
   if (link == nullptr) fiber.SleepFor(wait);

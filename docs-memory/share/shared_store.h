@@ -81,6 +81,7 @@ class SharedStore final {
   absl::Status Join(Fiber& fiber);
   // Null unless this handle is the host.
   Store* hosted() { return store_.get(); }
+  bool has_guests() const;
 
   // Store::Write if `batch` is nothing, else Store::WriteBatch. A guest's writes are always
   // durable. E_OUTCOME_UNKNOWN: the write was sent, and no host could say what became of it.
@@ -103,6 +104,7 @@ class SharedStore final {
   absl::Status StartSync(Fiber& fiber, const SyncTarget& target);
   // False: this handle had none.
   bool StopSync();
+  bool has_live_sync() const { return live_sync_.has_value(); }
 
   // For a handle that is about to close. Once no host has answered for `timeout`, the calls in
   // progress and all later ones fail as after `busy_timeout`.

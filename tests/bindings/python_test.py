@@ -19,6 +19,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import date, datetime, timedelta, timezone
 from decimal import Decimal
+from http.server import BaseHTTPRequestHandler, HTTPServer
 from unittest import mock
 from zoneinfo import ZoneInfo
 
@@ -35,6 +36,14 @@ except ImportError:
 DECIMALS = ["0", "-0.00", "1.10", "9" * 34, "1E-6176", "9E+6111", "Infinity", "-Infinity", "NaN"]
 VALUES = [None, True, False, 0, -2**31, 2**31, 2**63 - 1, -2**63, 1.5, float("inf"), "", "a\0ß😀", b"", b"\0\xff", [], [[1], {"": {}}],
           uuid.UUID(int=7), datetime(1, 1, 1, tzinfo=timezone.utc), datetime(1969, 12, 31, 23, 59, 59, 999000, timezone.utc)]
+
+
+class RefusingHub(BaseHTTPRequestHandler):
+    def do_POST(self):
+        self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        self.send_error(401)
+
+    do_GET = do_POST
 
 
 class Color(enum.Enum):
@@ -303,6 +312,32 @@ class Collections(StoreCase):
         with ThreadPoolExecutor(3) as pool:
             self.assertEqual(list(pool.map(lambda n: stores[n // 2].c.find_one()["n"], range(2, 48))), [n // 2 for n in range(2, 48)])
         self.assertEqual(len(list(cursor)), 4)
+
+    def test_stores_with_guests_or_a_failed_sync_are_the_last_to_give_up_their_descriptors(self):
+        limits = resource.getrlimit(resource.RLIMIT_NOFILE)
+        self.addCleanup(resource.setrlimit, resource.RLIMIT_NOFILE, limits)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (400, limits[1]))
+
+        def opened(suffix):
+            store = docs.Store(f"{self.directory}{suffix}")
+            self.addCleanup(store.close)
+            return store
+
+        self.store.c.insert_many([{"text": "x" * 100_000} for _ in range(30)])
+        cursor, failed = opened("").c.find(batch_size=1), opened("failed")
+        next(cursor)
+        with HTTPServer(("127.0.0.1", 0), RefusingHub) as hub, ThreadPoolExecutor(1) as pool:
+            pool.submit(hub.serve_forever)
+            try:
+                self.assertRaises(docs.LockstepError, failed.sync, f"http://127.0.0.1:{hub.server_port}", "token", tenant="t", ns="n")
+            finally:
+                hub.shutdown()
+        for n in range(16):
+            opened(n)
+        for guest in [opened("") for _ in range(60)]:
+            self.assertIsNone(guest.c.get("absent"))
+        self.assertEqual(len(list(cursor)), 29)
+        self.assertIn("lastFailure", failed.command({"syncStatus": 1}))
 
     def test_a_local_model_finds_the_meaning(self):
         for text in "I am a vet", "I have a cat":
