@@ -43,8 +43,19 @@ CentredQuery::CentredQuery(const NearSearch& near, std::span<const Memory* const
   direction_ = Direction(centre_, Unit(near.components()));
 }
 
-Fraction CentredQuery::CosineWith(const Memory& memory) const {
-  return std::llround(Dot(direction_, Direction(centre_, UnitOf(near_, memory))) * kOne);
+VectorComponents CentredQuery::DirectionOf(const Memory& memory) const {
+  return Direction(centre_, UnitOf(near_, memory));
+}
+
+Fraction CosineBetween(const VectorComponents& a, const VectorComponents& b) {
+  return std::llround(Dot(a, b) * kOne);
+}
+
+VectorComponents MeanDirection(std::span<const VectorComponents> directions) {
+  VectorComponents sum(directions.front().size());
+  for (const VectorComponents& one : directions)
+    std::ranges::transform(sum, one, sum.begin(), std::plus());
+  return Unit(std::move(sum));
 }
 
 }  // namespace lockstep::docs::memory

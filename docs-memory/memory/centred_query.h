@@ -18,14 +18,20 @@ inline constexpr int64_t kNeighboursAtOrigin = 2;
 class CentredQuery final {
  public:
   CentredQuery(const NearSearch& near, std::span<const Memory* const> neighbours);
-  // The cosine of the angle at the centre, from -1 to 1.
-  Fraction CosineWith(const Memory& memory) const;
+  // From the centre, with length 1.
+  const VectorComponents& direction() const { return direction_; }
+  VectorComponents DirectionOf(const Memory& memory) const;
 
  private:
   const NearSearch& near_;
   VectorComponents centre_;
   VectorComponents direction_;  // from the centre to the query
 };
+
+// Of two directions, from -1 to 1.
+Fraction CosineBetween(const VectorComponents& a, const VectorComponents& b);
+// REQUIRES: at least one.
+VectorComponents MeanDirection(std::span<const VectorComponents> directions);
 
 }  // namespace lockstep::docs::memory
 

@@ -1,6 +1,8 @@
 #include "docs-memory/memory/fusion.h"
 
 #include <algorithm>
+#include <numeric>
+#include <utility>
 #include <vector>
 
 #include "docs-memory/memory/centred_query.h"
@@ -16,10 +18,14 @@ constexpr Fraction kCentredShare = Percent(67);
 constexpr Fraction kWeightShareMin = Percent(10);
 // The part of the signal's range that keeps the order of memories without any similarity.
 constexpr Fraction kDissimilarRange = Percent(10);
+// How many of the best candidates stand for the topic, and their weight beside the query's.
+constexpr size_t kTopicExamples = 3;
+constexpr Fraction kTopicWeight = Percent(50);
 
 struct Similarities final {
   std::vector<Fraction> of_match;  // at most 1; about 0 for an ordinary neighbour
   Fraction best_cosine = 0;
+  std::vector<VectorComponents> directions;  // if centred; empty for a match without a vector
 };
 
 // Models differ in the cosine of unrelated texts, so it counts from that of the farthest neighbour.
@@ -41,10 +47,12 @@ Similarities MeasureSimilarities(const NearSearch& near, std::span<const VectorM
     one = std::max(-kOne, (one - floor) * kOne / (kOne - floor));
   if (!is_centred) return result;
   const CentredQuery centred(near, neighbours);
+  result.directions.resize(matches.size());
   for (size_t i = 0; i < matches.size(); ++i) {
     if (matches[i].memory == nullptr) continue;
     Fraction& one = result.of_match[i];
-    one += (centred.CosineWith(*matches[i].memory) - one) * kCentredShare / kOne;
+    result.directions[i] = centred.DirectionOf(*matches[i].memory);
+    one += (CosineBetween(centred.direction(), result.directions[i]) - one) * kCentredShare / kOne;
   }
   return result;
 }
@@ -63,6 +71,32 @@ void ShiftWeights(Fraction of_words, Fraction of_vector, Signals& weights) {
     weights[signal] = ScaleUp(weights[signal], 2 * (signal == kVector ? kOne - share : share));
 }
 
+// Pseudo-relevance feedback: the best candidates show how this scope words the topic, so those that
+// resemble them rise. They keep their own signals, because two of them could outvote the best.
+void FavourTopic(const std::vector<VectorComponents>& directions, Shortlist& list) {
+  std::vector<std::pair<int64_t, size_t>> order;  // the best first
+  for (size_t i = 0; i < directions.size(); ++i) {
+    const Signals& signals = list.candidates[i].signals;
+    if (!directions[i].empty())
+      order.emplace_back(
+          -std::inner_product(signals.begin(), signals.end(), list.weights.begin(), int64_t{0}), i);
+  }
+  if (order.size() <= kTopicExamples) return;
+  std::ranges::sort(order);
+  std::vector<VectorComponents> examples;
+  for (const auto& [score, i] : std::span(order).first(kTopicExamples))
+    examples.push_back(directions[i]);
+  const VectorComponents topic = MeanDirection(examples);
+  std::vector<Fraction> raised(directions.size());
+  for (const auto& [score, i] : order) {
+    raised[i] = list.candidates[i].signals[kVector] +
+                ScaleUp(std::max<Fraction>(CosineBetween(topic, directions[i]), 0), kTopicWeight);
+  }
+  const Fraction best = std::max(kOne, std::ranges::max(raised));
+  for (const auto& [score, i] : std::span(order).subspan(kTopicExamples))
+    list.candidates[i].signals[kVector] = raised[i] * kOne / best;
+}
+
 }  // namespace
 
 void FuseVectors(const NearSearch& near, std::span<const VectorMatch> matches, Shortlist& list) {
@@ -74,7 +108,8 @@ void FuseVectors(const NearSearch& near, std::span<const VectorMatch> matches, S
     return;
   }
   // A search by vector alone keeps the order of the cosine.
-  const auto [similarities, cosine] = MeasureSimilarities(near, matches, words_weight > 0);
+  const auto [similarities, cosine, directions] =
+      MeasureSimilarities(near, matches, words_weight > 0);
   const auto [worst, best] = std::ranges::minmax(similarities);
   if (words_weight > 0) ShiftWeights(list.coverage, std::max<Fraction>(best, 0), list.weights);
   // A memory that is not embedded yet gets back the weight that its words have lost.
@@ -85,6 +120,7 @@ void FuseVectors(const NearSearch& near, std::span<const VectorMatch> matches, S
     signals[kVector] = matches[i].memory == nullptr ? ScaleUp(signals[kWords], refund)
                                                     : VectorSignal(similarities[i], worst, best);
   }
+  FavourTopic(directions, list);
   // A shared word raises the cosine too, so a partial match adds little to it.
   list.evidence = cosine + ScaleUp(kOne - cosine, ScaleUp(list.evidence, list.evidence));
 }
