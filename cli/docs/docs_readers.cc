@@ -17,6 +17,7 @@
 #include "docs-memory/blocking/offline_read.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/bson/parse.h"
+#include "docs-memory/memory/index_saver.h"
 #include "docs-memory/store/expiry_field.h"
 #include "docs-memory/store/meta_fields.h"
 #include "framework/base/status_macros.h"
@@ -293,6 +294,7 @@ int Doctor(const FindFlags& flags) {
   auto options = DocsOptionsOf(flags.docs);
   if (!options.ok()) return FinishDocs("doctor", options.status());
   absl::Status verified;
+  absl::Status recall_index;
   bool is_served = false;
   const absl::Status opened =
       docs::ReadStore(flags.docs.directory, *options, AfterTakeover::kReadAgain,
@@ -301,11 +303,14 @@ int Doctor(const FindFlags& flags) {
                         verified = docs::VerifyStore(
                             fiber, *store.state, [&](uint64_t rows) { progress.Show(rows, -1); });
                         is_served = store.is_served;
-                        return IsNoVerdict(verified) ? verified : absl::OkStatus();
+                        if (IsNoVerdict(verified)) return verified;
+                        recall_index = docs::memory::VerifySavedIndexes(fiber, *store.state);
+                        return IsNoVerdict(recall_index) ? recall_index : absl::OkStatus();
                       });
   if (absl::IsNotFound(opened) || IsNoVerdict(opened)) return FinishDocs("doctor", opened);
   if (!is_served) findings.push_back({"log, and rows up to its end", opened});
   if (opened.ok()) findings.push_back({"indexes, oplog and revisions", verified});
+  if (opened.ok()) findings.push_back({"recall indexes", recall_index});
   const absl::Status files = docs::VerifyFiles(flags.docs.directory, *options);
   if (IsNoVerdict(files)) {
     PrintError("docs doctor", "another process has the store open, so its files were not checked");

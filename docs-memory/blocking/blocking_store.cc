@@ -125,6 +125,7 @@ class BlockingStore::Core final : public StoreCore, public StateObserver {
   share::SharedStore& shared_store() override { return *shared_; }
   absl::Status OpenStore(Fiber& fiber, runtime::Environment& environment);
   void RunShard(net::ShardRuntime& shard, std::promise<absl::Status>& opened);
+  memory::IndexSaver* GetIndexSaver();
   void SaveRecallIndexes(Fiber& fiber, Occasion occasion);
 
   const BlockingOptions options_;
@@ -177,7 +178,15 @@ absl::Status BlockingStore::Core::OpenStore(Fiber& fiber, runtime::Environment& 
   options.busy_timeout = Milliseconds(options_.busy_timeout.count());
   options.run_on_loop = [this](absl::FunctionRef<void(Fiber&)> call) { OnLoop(call); };
   shared_ = std::make_unique<share::SharedStore>(environment, *directory_, std::move(options));
-  return shared_->Join(fiber);
+  RETURN_IF_ERROR(shared_->Join(fiber));
+  if (memory::IndexSaver* const saver = GetIndexSaver()) saver->Start(fiber).IgnoreError();
+  return absl::OkStatus();
+}
+
+// Null in a guest.
+memory::IndexSaver* BlockingStore::Core::GetIndexSaver() {
+  if (shared_->hosted() == nullptr) return nullptr;
+  return index_saver_ ? &*index_saver_ : &index_saver_.emplace(*shared_->hosted(), options_.store);
 }
 
 void BlockingStore::Core::RunShard(net::ShardRuntime& shard, std::promise<absl::Status>& opened) {
@@ -207,10 +216,8 @@ void BlockingStore::Core::RunShard(net::ShardRuntime& shard, std::promise<absl::
 void BlockingStore::Core::SaveRecallIndexes(Fiber& fiber, Occasion occasion) {
   if (!saves_indexes_) return;
   saves_indexes_ = occasion != Occasion::kClosing;
-  if (shared_->hosted() == nullptr) return;
-  if (!index_saver_) index_saver_.emplace(*shared_->hosted(), options_.store);
   // Without them, a first recall is only slower.
-  index_saver_->Save(fiber, occasion).IgnoreError();
+  if (memory::IndexSaver* const saver = GetIndexSaver()) saver->Save(fiber, occasion).IgnoreError();
 }
 
 void BlockingStore::Core::OnLoop(absl::FunctionRef<void(Fiber&)> call) {

@@ -299,6 +299,11 @@ absl::Status Summary(CommandContext& context, const CommandCall& call, Writer& r
 }
 
 absl::Status Tidy(CommandContext& context, const CommandCall& call, Writer& reply) {
+  const ReadStateRef state = context.store.state();
+  absl::Status verified;
+  context.store.Read([&](Fiber& fiber) { verified = memory::VerifySavedIndexes(fiber, *state); });
+  if (absl::IsDataLoss(verified))
+    RETURN_IF_ERROR(OnStoreThread(context, memory::DiscardSavedIndexes));
   return WithWriter(context, call, reply, [&](Fiber& fiber, MemoryWriter& writer) -> Reply {
     ASSIGN_OR_RETURN(const memory::Tidied tidied, writer.Tidy(fiber, FilterOf(call.fields)));
     return Document{

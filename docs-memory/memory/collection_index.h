@@ -29,6 +29,11 @@ absl::StatusOr<std::optional<CollectionIndex>> ExtendIndex(Fiber& fiber, const R
                                                            const CollectionInfo& collection,
                                                            CollectionIndex index, size_t fixed);
 
+// One unsaved segment with no trace of the removed slots. Reads no document. DATA_LOSS: the index
+// is corrupt.
+absl::StatusOr<CollectionIndex> CompactIndex(Fiber& fiber, const ReadState& state,
+                                             const CollectionIndex& index);
+
 }  // namespace lockstep::docs::memory
 
 #endif  // LOCKSTEP_DOCS_MEMORY_MEMORY_COLLECTION_INDEX_H_

@@ -46,10 +46,35 @@ absl::Status CheckRoomForIndex(Fiber& fiber, Store& store, uint64_t bytes = 0) {
   return absl::OkStatus();
 }
 
+absl::Status VerifyPages(Fiber& fiber, const ReadState& state, const SavedIndexes& saved,
+                         const SavedIndex& entry) {
+  ASSIGN_OR_RETURN(const CollectionIndex index, saved.Open(fiber, state, entry));
+  for (const auto& segment : index.segments) {
+    const SegmentRows rows{segment->id(), saved.cipher};
+    for (uint32_t page = 0; page < segment->header().FirstPageOf(kSegmentTables); ++page)
+      RETURN_IF_ERROR(rows.Read(fiber, *state.view, page).status());
+  }
+  return absl::OkStatus();
+}
+
 }  // namespace
 
+absl::Status IndexSaver::Start(Fiber& fiber) {
+  turn_.Acquire(fiber);
+  const absl::Cleanup leave = [this] { turn_.Release(); };
+  return ReadAndKeep(fiber, *ReadStateRef(store_.state())).status();
+}
+
+absl::StatusOr<SavedIndexes> IndexSaver::ReadAndKeep(Fiber& fiber, const ReadState& state) {
+  ASSIGN_OR_RETURN(SavedIndexes saved, ReadSavedIndexes(fiber, state));
+  const auto kept = std::make_shared<const SavedIndexes>(saved);
+  for (const auto& [collection, index] : saved.manifest) known_[collection] = kept;
+  return saved;
+}
+
 absl::Status IndexSaver::Save(Fiber& fiber, Occasion occasion) {
-  while (is_saving_) fiber.SleepFor(Milliseconds(1));
+  turn_.Acquire(fiber);
+  const absl::Cleanup leave = [this] { turn_.Release(); };
   if (rows_ == nullptr || fiber.now() < retry_at_ || !store_.status().health.ok())
     return absl::OkStatus();
   const Sequence sequence = store_.state()->state.sequence;
@@ -64,8 +89,6 @@ absl::Status IndexSaver::Save(Fiber& fiber, Occasion occasion) {
   }
   if (!is_bulk) settled_ = store_.state();
   settled_day_ = store_.now_ms() / kDayMs;
-  is_saving_ = true;
-  const absl::Cleanup leave = [this] { is_saving_ = false; };
   absl::Status status = SaveAll(fiber, lag_max);
   if (status.ok()) return status;
   rows_->KeepOplogFrom(UINT64_MAX);
@@ -78,24 +101,21 @@ absl::Status IndexSaver::Save(Fiber& fiber, Occasion occasion) {
 
 absl::Status IndexSaver::SaveAll(Fiber& fiber, Sequence lag_max) {
   const ReadStateRef state = store_.state();
-  ASSIGN_OR_RETURN(SavedIndexes saved, ReadSavedIndexes(fiber, *state));
-  const size_t dropped = std::erase_if(saved.manifest, [&](const auto& one) {
+  ASSIGN_OR_RETURN(SavedIndexes saved, ReadAndKeep(fiber, *state));
+  const auto is_dropped = [&](const auto& one) {
     return !HoldsMemories(state->catalog->Find(one.first));
-  });
-  if (dropped > 0 || saved.is_unreadable) {
+  };
+  std::erase_if(saved.manifest, is_dropped);
+  if (std::erase_if(known_, is_dropped) > 0 || saved.is_unreadable) {
     RETURN_IF_ERROR(CheckRoomForIndex(fiber, store_));
     may_have_unused_rows_ = true;
     RETURN_IF_ERROR(rows_->WriteDerived(fiber, {saved.ManifestRow(Draw())}));
   }
   std::vector<uint32_t> due;
-  Sequence needed_from = UINT64_MAX;
   for (const auto& [name, collection] : state->catalog->collections) {
     if (!HoldsMemories(collection.get())) continue;
     ASSIGN_OR_RETURN(const bool is_due, IsDue(fiber, *state, saved, *collection, lag_max));
     if (is_due) due.push_back(collection->id);
-    const SavedIndex* const index = saved.Find(*state, *collection);
-    if (is_due || index != nullptr)
-      needed_from = std::min(needed_from, (is_due ? state->state.sequence : index->sequence) + 1);
   }
   if (!due.empty()) RETURN_IF_ERROR(CheckRoomForIndex(fiber, store_));
   if (!due.empty() && saved.cipher == nullptr) {
@@ -104,6 +124,9 @@ absl::Status IndexSaver::SaveAll(Fiber& fiber, Sequence lag_max) {
     RETURN_IF_ERROR(rows_->WriteDerived(fiber, RowsOfDerivedSecret(secret)));
   }
   for (const uint32_t collection : due) RETURN_IF_ERROR(SaveCollection(fiber, collection));
+  Sequence needed_from = UINT64_MAX;
+  for (const auto& [collection, known] : known_)
+    needed_from = std::min(needed_from, known->manifest.at(collection).sequence + 1);
   rows_->KeepOplogFrom(needed_from);
   return may_have_unused_rows_ ? DeleteUnusedRows(fiber) : absl::OkStatus();
 }
@@ -114,7 +137,7 @@ absl::StatusOr<bool> IndexSaver::IsDue(Fiber& fiber, const ReadState& state,
   const SavedIndex* const index = saved.Find(state, collection);
   if (index == nullptr) {
     if (lag_max == kAnyLag) return false;
-    if (saved.manifest.contains(collection.id)) return true;
+    if (known_.contains(collection.id)) return true;
     return IsLarge(fiber, state, collection.id);
   }
   const Sequence lag = state.state.sequence - index->sequence;
@@ -149,7 +172,11 @@ absl::Status IndexSaver::SaveCollection(Fiber& fiber, uint32_t id) {
   ASSIGN_OR_RETURN(SavedIndexes saved, ReadSavedIndexes(fiber, *state));
   if (saved.cipher == nullptr) return absl::OkStatus();  // a purge came in between
   const CollectionInfo& collection = *state->catalog->Find(id);
-  ASSIGN_OR_RETURN(const CollectionIndex index, Update(fiber, *state, saved, collection));
+  const auto updated = Update(fiber, *state, saved, collection);
+  if (!absl::IsDataLoss(updated.status())) RETURN_IF_ERROR(updated.status());
+  const std::optional<CollectionIndex> reused = updated.value_or(std::nullopt);
+  ASSIGN_OR_RETURN(const CollectionIndex index,
+                   reused ? *reused : BuildCollectionIndex(fiber, *state, collection));
   CHECK_EQ(index.sequence, state->state.sequence);
   SavedIndex& entry = saved.manifest[id];
   entry = {IndexRules(collection), index.sequence,
@@ -161,27 +188,28 @@ absl::Status IndexSaver::SaveCollection(Fiber& fiber, uint32_t id) {
     ASSIGN_OR_RETURN(entry.segments.back(), WriteSegment(fiber, saved, *segment));
   }
   marks::Reach({"memory.index_saved"});
-  return rows_->WriteDerived(fiber, {saved.ManifestRow(Draw())});
+  RETURN_IF_ERROR(rows_->WriteDerived(fiber, {saved.ManifestRow(Draw())}));
+  known_[id] = std::make_shared<const SavedIndexes>(std::move(saved));
+  return absl::OkStatus();
 }
 
-absl::StatusOr<CollectionIndex> IndexSaver::Update(Fiber& fiber, const ReadState& state,
-                                                   const SavedIndexes& saved,
-                                                   const CollectionInfo& collection) const {
-  const SavedIndex* const old = saved.Find(state, collection);
-  const auto extend = [&]() -> absl::StatusOr<std::optional<CollectionIndex>> {
-    if (old == nullptr) return std::nullopt;
-    ASSIGN_OR_RETURN(CollectionIndex index, saved.Open(fiber, state, *old));
-    if (state.state.sequence - index.sequence > index.slots() + kBulkChanges()) return std::nullopt;
-    return ExtendIndex(fiber, state, collection, std::move(index), /*fixed=*/0);
-  };
-  const auto extended = extend();
-  if (!absl::IsDataLoss(extended.status())) RETURN_IF_ERROR(extended.status());
-  if (const auto index = extended.value_or(std::nullopt)) {
-    const size_t removed_max =
-        HasOutlivedHistory(collection, old->clean_ms) ? 0 : index->slots() / 2;
-    if (index->CountRemoved() <= removed_max) return *index;
-  }
-  return BuildCollectionIndex(fiber, state, collection);
+absl::StatusOr<std::optional<CollectionIndex>> IndexSaver::Update(
+    Fiber& fiber, const ReadState& state, const SavedIndexes& saved,
+    const CollectionInfo& collection) const {
+  const auto known = known_.find(collection.id);
+  const SavedIndex* const old =
+      known == known_.end() ? nullptr : known->second->Find(state, collection);
+  if (old == nullptr) return std::nullopt;
+  ASSIGN_OR_RETURN(CollectionIndex opened, known->second->Open(fiber, state, *old));
+  if (state.state.sequence - opened.sequence > opened.slots() + kBulkChanges()) return std::nullopt;
+  ASSIGN_OR_RETURN(auto index,
+                   ExtendIndex(fiber, state, collection, std::move(opened), /*fixed=*/0));
+  if (!index) return index;
+  const bool has_lost_secret = !saved.manifest.contains(collection.id);
+  marks::Sometimes(has_lost_secret, {"memory.index_outlived_secret"});
+  const size_t removed_max = HasOutlivedHistory(collection, old->clean_ms) ? 0 : index->slots() / 2;
+  if (!has_lost_secret && index->CountRemoved() <= removed_max) return index;
+  return CompactIndex(fiber, state, *index);
 }
 
 absl::StatusOr<uint64_t> IndexSaver::WriteSegment(Fiber& fiber, const SavedIndexes& saved,
@@ -207,11 +235,11 @@ absl::StatusOr<uint64_t> IndexSaver::WriteSegment(Fiber& fiber, const SavedIndex
 
 absl::Status IndexSaver::DeleteUnusedRows(Fiber& fiber) {
   const ReadStateRef state = store_.state();
-  ASSIGN_OR_RETURN(const SavedIndexes saved, ReadSavedIndexes(fiber, *state));
   const std::string prefix = SegmentRows::Prefix();
   std::set<std::string> used;
-  for (const auto& [collection, index] : saved.manifest) {
-    for (const uint64_t id : index.segments) used.insert(prefix + BigEndian64(id));
+  for (const auto& [collection, known] : known_) {
+    for (const uint64_t id : known->manifest.at(collection).segments)
+      used.insert(prefix + BigEndian64(id));
   }
   std::vector<Change::Write> writes;
   const auto row = state->view->NewIterator(machine::Column::kIndex);
@@ -233,10 +261,27 @@ absl::Status IndexSaver::DeleteUnusedRows(Fiber& fiber) {
   return absl::OkStatus();
 }
 
+absl::Status VerifySavedIndexes(Fiber& fiber, const ReadState& state) {
+  ASSIGN_OR_RETURN(const SavedIndexes saved, ReadSavedIndexes(fiber, state));
+  for (const auto& [name, collection] : state.catalog->collections) {
+    const SavedIndex* const index = saved.Find(state, *collection);
+    if (index == nullptr) continue;
+    const absl::Status status = VerifyPages(fiber, state, saved, *index);
+    if (status == CorruptIndex())
+      return absl::DataLossError(
+          "the recall index of " + name +
+          " is corrupt, which only slows recall down; the command tidyMemories repairs it");
+    RETURN_IF_ERROR(status);
+  }
+  return absl::OkStatus();
+}
+
 absl::Status DiscardSavedIndexes(Fiber& fiber, Store& store) {
   store.environment().trace.Emit(runtime::TraceLevel::kWarning, "docs.recall_index_corrupt", {});
-  auto* const rows = dynamic_cast<DerivedRows*>(&store);
-  return rows == nullptr ? absl::OkStatus() : rows->WriteDerived(fiber, RowsOfDerivedSecret(""));
+  RETURN_IF_ERROR(CheckRoomForIndex(fiber, store));
+  Operation drop;
+  drop.index = kDropDerivedMark;
+  return store.Write(fiber, std::move(drop)).status();
 }
 
 }  // namespace lockstep::docs::memory

@@ -4,9 +4,11 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 
 #include "docs-memory/store/derived_rows.h"
 #include "docs-memory/store/store.h"
+#include "framework/fiber/sync.h"
 
 namespace lockstep::docs::memory {
 
@@ -21,6 +23,8 @@ class Segment;
 //   1. The manifest names only segments whose rows were committed before it.
 //   2. A segment is encrypted with the secret of the state that it was made from. So a later purge
 //      makes it unreadable, even if that happens before the segment is written.
+//   3. A segment is never reused under another secret. The old secret stays only in RAM, until the
+//      index has been compacted, which leaves out what was purged.
 class IndexSaver final {
  public:
   enum class Occasion : uint8_t { kMaintenance, kClosing };
@@ -29,20 +33,24 @@ class IndexSaver final {
   IndexSaver(Store& store, const StoreOptions& options)
       : store_(store), rows_(dynamic_cast<DerivedRows*>(&store)), history_ms_(options.history_ms) {}
 
+  // Call it before the first write. After an earlier purge, Save has to read all documents.
+  absl::Status Start(Fiber& fiber);
   // Saves what is due, after any call that is running. Call it before the store's first maintenance
   // and then as often, because the oplog is not trimmed beyond what is saved.
   absl::Status Save(Fiber& fiber, Occasion occasion);
 
  private:
+  absl::StatusOr<SavedIndexes> ReadAndKeep(Fiber& fiber, const ReadState& state);
   absl::Status SaveAll(Fiber& fiber, Sequence lag_max);
   absl::StatusOr<bool> IsDue(Fiber& fiber, const ReadState& state, const SavedIndexes& saved,
                              const CollectionInfo& collection, Sequence lag_max);
   absl::StatusOr<bool> IsLarge(Fiber& fiber, const ReadState& state, uint32_t collection);
   bool HasOutlivedHistory(const CollectionInfo& collection, int64_t clean_ms) const;
   absl::Status SaveCollection(Fiber& fiber, uint32_t id);
-  absl::StatusOr<CollectionIndex> Update(Fiber& fiber, const ReadState& state,
-                                         const SavedIndexes& saved,
-                                         const CollectionInfo& collection) const;
+  // Returns nothing if the index has to be built from the documents.
+  absl::StatusOr<std::optional<CollectionIndex>> Update(Fiber& fiber, const ReadState& state,
+                                                        const SavedIndexes& saved,
+                                                        const CollectionInfo& collection) const;
   absl::StatusOr<uint64_t> WriteSegment(Fiber& fiber, const SavedIndexes& saved,
                                         const Segment& segment);
   absl::Status DeleteUnusedRows(Fiber& fiber);
@@ -51,7 +59,9 @@ class IndexSaver final {
   Store& store_;
   DerivedRows* const rows_;
   const int64_t history_ms_;
-  bool is_saving_ = false;
+  fiber::Semaphore turn_{1};
+  // By collection: the last readable manifest that had its index. Its rows are kept.
+  std::map<uint32_t, std::shared_ptr<const SavedIndexes>> known_;
   bool may_have_unused_rows_ = true;
   int bulk_calls_ = 0;  // until a bulk load counts as ended
   MonoTime retry_at_;
@@ -61,7 +71,10 @@ class IndexSaver final {
   std::map<uint32_t, Sequence> small_until_;  // by collection
 };
 
-// For a reader that has found an index corrupt: the saver then builds them anew.
+// Reads every page. DATA_LOSS names a collection whose index is corrupt.
+absl::Status VerifySavedIndexes(Fiber& fiber, const ReadState& state);
+
+// For a host or a guest that has found an index corrupt: the saver then writes them anew.
 absl::Status DiscardSavedIndexes(Fiber& fiber, Store& store);
 
 }  // namespace lockstep::docs::memory

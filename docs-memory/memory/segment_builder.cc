@@ -5,30 +5,20 @@
 
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
-#include "framework/base/tunable.h"
 
 namespace lockstep::docs::memory {
-namespace {
-
-constexpr limits::Tunable<uint32_t> kEntryPageShift{"memory.entry_page_shift", 8, 0, 3};
-constexpr limits::Tunable<size_t> kTablePageBytes{"memory.table_page_bytes", 4096, 1, 256};
-constexpr limits::Tunable<size_t> kChunkPostings{"memory.chunk_postings", 512, 1, 4};
-constexpr uint64_t kStepsPerYield = 32;
-
-}  // namespace
 
 SegmentBuilder::SegmentBuilder(Fiber& fiber, const machine::StoreView& view,
                                std::shared_ptr<const CollectionInfo> collection,
                                const Segments& before)
-    : fiber_(fiber), before_(fiber, view, before), added_(std::move(collection)) {
-  header_.first = before.empty() ? 0 : before.back()->header().end;
-  header_.page_shift = kEntryPageShift();
-}
+    : before_(fiber, view, before),
+      added_(std::move(collection)),
+      writer_(fiber, before.empty() ? nullptr : before.back().get()) {}
 
 absl::Status SegmentBuilder::Replace(std::string_view id, const std::string* row) {
-  Pace();
+  writer_.Pace();
   if (const Slot old = before_.SlotOf(id); old != kNoSlot)
-    header_.removed.emplace_back(old, before_.entry(old).words);
+    writer_.header().removed.emplace_back(old, before_.entry(old).words);
   if (row == nullptr) return absl::OkStatus();
   ASSIGN_OR_RETURN(const Record record, DecodeRecord(*row));
   if (record.meta.deleted) return absl::OkStatus();
@@ -55,45 +45,24 @@ void SegmentBuilder::AddToScopes(const Memory& memory, Slot added) {
 absl::StatusOr<std::shared_ptr<const Segment>> SegmentBuilder::Finish() {
   CHECK_EQ(turns_.size(), added_.slots());
   slots_.resize(added_.slots());
-  header_.end = header_.first;
-  for (const auto& [key, added] : turns_) slots_[added] = header_.end++;
+  for (Slot slot = writer_.header().first; const auto& [key, added] : turns_)
+    slots_[added] = slot++;
   WriteEntries();
-  for (const auto& [key, added] : turns_) WriteItem(kTurnTable, key, "");
-  EndPage(kTurnTable);
-  for (Slot added = 0; added < added_.slots(); ++added) {
-    std::string slot;
-    base::AppendVarint(slots_[added], slot);
-    WriteItem(kIdTable, added_.id(added), slot);
-  }
-  EndPage(kIdTable);
+  for (Slot added = 0; added < added_.slots(); ++added)
+    writer_.AddId(added_.id(added), slots_[added]);
   WriteTerms();
   RETURN_IF_ERROR(before_.status());
-  for (SlotNumbers* const list : {&header_.removed, &header_.previous, &header_.next}) {
-    std::ranges::sort(*list);
-    CHECK(std::ranges::adjacent_find(*list, {}, &SlotNumbers::value_type::first) == list->end());
-  }
-  const Segments& before = before_.segments();
-  return std::make_shared<const Segment>(before.empty() ? nullptr : before.back().get(),
-                                         std::move(header_), SegmentRows(), std::move(pages_));
+  return writer_.Finish();
 }
 
 void SegmentBuilder::WriteEntries() {
-  pages_.resize(size_t{2} * header_.entry_pages());
   const auto turn = [&](auto at) {
     return at == turns_.end() ? Turn() : Turn{at->first, slots_[at->second]};
   };
-  std::vector<ScopeIndex::Entry> entries;
-  uint32_t page = 0;
   for (auto at = turns_.begin(), previous = turns_.end(); at != turns_.end(); previous = at++) {
-    Pace();
-    ScopeIndex::Entry& entry = entries.emplace_back(added_.entry(at->second));
+    ScopeIndex::Entry entry = added_.entry(at->second);
     if (entry.has_thread) LinkTurn(turn(at), turn(previous), turn(std::next(at)), entry);
-    for (const uint64_t bits : added_.sketch(at->second).bits)
-      pages_[header_.entry_pages() + page] += BigEndian64(bits);
-    if (entries.size() >> header_.page_shift == 0 && std::next(at) != turns_.end()) continue;
-    pages_[page] = EncodeEntries(entries, header_.first + (page << header_.page_shift));
-    entries.clear();
-    ++page;
+    writer_.AddSlot(at->first, entry, added_.sketch(at->second));
   }
 }
 
@@ -118,55 +87,24 @@ void SegmentBuilder::LinkTurn(const Turn& turn, Turn previous, Turn next,
   }
   entry.previous = previous.slot;
   entry.next = next.slot;
-  if (previous.slot < header_.first) header_.next.emplace_back(previous.slot, turn.slot);
-  if (next.slot < header_.first) header_.previous.emplace_back(next.slot, turn.slot);
+  SegmentHeader& header = writer_.header();
+  if (previous.slot < header.first) header.next.emplace_back(previous.slot, turn.slot);
+  if (next.slot < header.first) header.previous.emplace_back(next.slot, turn.slot);
 }
 
 void SegmentBuilder::WriteTerms() {
-  absl::btree_map<std::string, std::string> chunks;
   std::vector<StoredPosting> postings;
-  const auto cut = [&](std::string_view term) {
-    Pace();
-    std::ranges::sort(postings, {}, &StoredPosting::slot);
-    for (std::span rest(postings); !rest.empty();) {
-      const auto chunk = rest.first(std::min(rest.size(), kChunkPostings()));
-      chunks.emplace(ChunkKey(term, chunk.back().slot), EncodePostings(chunk));
-      rest = rest.subspan(chunk.size());
-    }
-    postings.clear();
-  };
   std::vector<std::string_view> terms(added_.terms_.size());
   for (const auto& [term, number] : added_.term_numbers_) terms[number] = term;
   for (size_t number = 0; number < terms.size(); ++number) {
     for (const auto& [added, count, is_author] : std::exchange(added_.terms_[number].postings, {}))
       postings.push_back({slots_[added], count, is_author});
-    if (postings.size() > kChunkPostings.usual()) fiber_.Yield();
-    cut(terms[number]);
+    writer_.AddTerm(terms[number], std::exchange(postings, {}));
   }
   for (const auto& [term, members] : scopes_) {
     for (const Slot added : members) postings.push_back({slots_[added], added_.entry(added).words});
-    cut(term);
+    writer_.AddTerm(term, std::exchange(postings, {}));
   }
-  for (const auto& [key, chunk] : chunks) WriteItem(kTermTable, key, chunk);
-  EndPage(kTermTable);
-}
-
-void SegmentBuilder::WriteItem(SegmentTable table, std::string_view key, std::string_view value) {
-  page_.Add(key, value);
-  if (page_.bytes() >= kTablePageBytes()) EndPage(table);
-}
-
-void SegmentBuilder::EndPage(SegmentTable table) {
-  if (page_.size() == 0) return;
-  auto& [last_keys, starts] = header_.tables[table];
-  last_keys.Add(page_.key(page_.size() - 1), "");
-  starts.push_back(starts.back() + page_.size());
-  pages_.push_back(std::exchange(page_, {}).Encode());
-  Pace();
-}
-
-void SegmentBuilder::Pace() {
-  if (++steps_ % kStepsPerYield == 0) fiber_.Yield();
 }
 
 }  // namespace lockstep::docs::memory

@@ -8,11 +8,11 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
-#include "docs-memory/memory/segment.h"
+#include "docs-memory/memory/segment_writer.h"
 
 namespace lockstep::docs::memory {
 
-// Lives for one call of its fiber. It yields often, because the store's thread may be running it.
+// Lives for one call of its fiber.
 class SegmentBuilder final {
  public:
   SegmentBuilder(Fiber& fiber, const machine::StoreView& view,
@@ -32,22 +32,14 @@ class SegmentBuilder final {
   void WriteEntries();
   void LinkTurn(const Turn& turn, Turn previous, Turn next, ScopeIndex::Entry& entry);
   void WriteTerms();
-  void WriteItem(SegmentTable table, std::string_view key, std::string_view value);
-  void EndPage(SegmentTable table);
-  void Pace();
 
-  Fiber& fiber_;
   SegmentReader before_;
   // These number the memories in the order in which they were added.
   ScopeIndex added_;
   absl::btree_map<std::string, Slot> turns_;
   std::map<std::string, std::vector<Slot>> scopes_;
   std::vector<Slot> slots_;  // in the segment
-
-  SegmentHeader header_;
-  std::vector<std::string> pages_;
-  SortedItems page_;
-  uint64_t steps_ = 0;
+  SegmentWriter writer_;
 };
 
 }  // namespace lockstep::docs::memory

@@ -1,7 +1,7 @@
 // DerivedRows: rows that a higher layer computes from the documents and keeps beside them.
 //
-// Their owner encrypts them with a secret that every purge destroys. Release 0.5.0 knows nothing of
-// these rows, so the secret is stored as a receipt that has a document (receipts.h).
+// Their owner encrypts them with a secret that every erasure destroys. Release 0.5.0 knows nothing
+// of these rows, so the secret is stored as a receipt that has a document (receipts.h).
 #ifndef LOCKSTEP_DOCS_MEMORY_STORE_DERIVED_ROWS_H_
 #define LOCKSTEP_DOCS_MEMORY_STORE_DERIVED_ROWS_H_
 
@@ -28,6 +28,10 @@ class DerivedRows {
 
 // The key of that sequence in TrimProgress. No collection has this id.
 inline constexpr uint32_t kOplogKeptFrom = 0;
+
+// In Operation::index of an insert of nothing, it destroys the secret. So a guest can ask for that,
+// and an older host ignores it.
+inline constexpr std::string_view kDropDerivedMark = "$dropDerived";
 
 // In Column::kSystem.
 std::string DerivedSecretKey();

@@ -72,6 +72,7 @@ class Store::Core final {
         options_(options),
         request_options_(options),
         rows_(environment, options_, rows),
+        is_rewritable_(dynamic_cast<machine::RewritableStore*>(&rows) != nullptr),
         writes_([this](const WriteGroup& group) { Release(group); }),
         published_(observer),
         builder_(rows_.applier(),
@@ -108,6 +109,7 @@ class Store::Core final {
   absl::Status Commit(Fiber& fiber, const std::vector<Mutation>& mutations,
                       std::unique_ptr<machine::StoreTransaction> transaction);
   void CommitDerived(Fiber& fiber, WriteGroup& group);
+  void RestoreDerivedSecret(Fiber& fiber, const ReadState& before, WriteGroup& group);
   void ReleaseEarly(const WriteGroup& group);
   void Release(const WriteGroup& group);
   void Answer(WriteRequest& request);
@@ -126,6 +128,7 @@ class Store::Core final {
   const StoreOptions options_;
   StoreOptions request_options_;  // options_, or those of the forwarded write that is running
   StoreRows rows_;
+  const bool is_rewritable_;  // otherwise rows_.needs_rewrite() misses erasures
   std::unique_ptr<StoreLog> log_;
   HybridClock clock_;     // of revisions
   TrimProgress trimmed_;  // of the oplog
@@ -276,6 +279,17 @@ void Store::Core::CommitDerived(Fiber& fiber, WriteGroup& group) {
   group.state = rows_.Snapshot();
 }
 
+// Whether a request erases anything shows only after it has destroyed the secret. The log has only
+// the destruction, so a replay errs on the safe side.
+void Store::Core::RestoreDerivedSecret(Fiber& fiber, const ReadState& before, WriteGroup& group) {
+  if (!is_rewritable_ || rows_.needs_rewrite()) return;
+  const auto row =
+      before.view->Get(fiber, machine::Column::kSystem, DerivedSecretKey()).value_or(std::nullopt);
+  if (!row) return;
+  derived_.insert(derived_.begin(), {machine::Column::kSystem, DerivedSecretKey(), row});
+  CommitDerived(fiber, group);
+}
+
 // Asynchronous purges share the rewrite of the next durable write, or of the next maintenance.
 void Store::Core::RewriteFor(Fiber& fiber, WriteGroup& group) {
   const auto waits = [](const WriteRequestRef& request) { return !request->done.is_set(); };
@@ -340,11 +354,17 @@ WriteGroup Store::Core::RunGroup(Fiber& fiber) {
   Executor executor(work, trimmed_, &sweep_position_);
   Receipts receipts(*transaction);
   WriteGroup group;
+  ReadStateRef before_erasure;
+  bool drops_derived = false;
   while (group.requests.size() < kGroupRequestsMax() && work.bytes() < kGroupBytesMax()) {
     WriteRequestRef request = writes_.Take();
     if (request == nullptr) break;
-    const absl::Status dropped =
-        MayErase(request->operations[0]) ? receipts.DropDocuments(fiber) : absl::OkStatus();
+    const Operation& first = request->operations[0];
+    const bool is_drop = first.kind == Kind::kInsert && first.index == kDropDerivedMark;
+    drops_derived = drops_derived || is_drop;
+    const bool may_erase = is_drop || MayErase(first);
+    if (may_erase) before_erasure = rows_.Snapshot();
+    const absl::Status dropped = may_erase ? receipts.DropDocuments(fiber) : absl::OkStatus();
     if (!dropped.ok()) {
       request->status = dropped;
     } else if (request->forwarded != nullptr) {
@@ -366,6 +386,8 @@ WriteGroup Store::Core::RunGroup(Fiber& fiber) {
     }
     group.state = rows_.Snapshot();
     published_.AddTouched(group.state->state.applied, rows_.applier().TakeTouched());
+    if (before_erasure != nullptr && !drops_derived)
+      RestoreDerivedSecret(fiber, *before_erasure, group);
   }
   rows_.NoteErased();
   ++counters_.groups;

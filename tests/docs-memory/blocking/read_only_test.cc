@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <filesystem>
+#include <fstream>
 #include <thread>
 
 #include "docs-memory/blocking/blocking_store.h"
@@ -111,6 +112,26 @@ TEST_F(ReadOnlyTest, AnEncryptedStoreNeedsItsPassphrase) {
   EXPECT_EQ(Count(*Open(read_only_, options)), 1U);
   options.passphrase = "wrong";
   EXPECT_TRUE(Is(BlockingStore::Open(read_only_, options).status(), ErrorCode::kBadPassphrase));
+}
+
+TEST_F(ReadOnlyTest, ClosesOnAFullDiskWithoutSavingTheRecallIndex) {
+  ASSERT_EQ(umount2(mount_.c_str(), MNT_DETACH), 0);
+  ASSERT_EQ(mount("tmpfs", mount_.c_str(), "tmpfs", 0, "size=64m"), 0);
+  BlockingOptions options;
+  options.store.maintenance_interval = Seconds(3600);  // so the index is still due at the end
+  const auto store = Open(mount_ + "/store", options);
+  CommandRunner(*store, CommandOptions())
+      .Run(Document{{"remember", "c"}, {"text", "chess"}}.view());
+  CHECK_OK(store->collection("c")
+               .InsertMany(std::vector<Document>(300, {{"text", "green tea"}}))
+               .status());
+  const auto flush = [](Fiber& fiber, Store& hosted) {
+    CHECK_OK(hosted.RenewLog(fiber));
+    return WriteResult();
+  };
+  CHECK_OK(store->OnStore(flush).status());
+  for (std::ofstream filler(mount_ + "/filler"); filler;) filler << std::string(4096, 'x');
+  EXPECT_EQ(store->Close(), absl::OkStatus());
 }
 
 TEST_F(ReadOnlyTest, RecallsImportedMemoriesWithoutBuildingIndexes) {

@@ -8,6 +8,7 @@
 #include "docs-memory/bson/date_text.h"
 #include "docs-memory/bson/document_builder.h"
 #include "docs-memory/memory/index_cache.h"
+#include "docs-memory/memory/index_saver.h"
 #include "docs-memory/memory/memory_view.h"
 #include "docs-memory/memory/periods.h"
 #include "docs-memory/memory/recall.h"
@@ -631,6 +632,34 @@ class StoredIndexTest : public MemoryTest {
     store_ = BlockingStore::Open(directory_).value();
     commands_ = std::make_unique<CommandRunner>(*store_, CommandOptions());
   }
+  void CorruptAPage() {
+    const auto corrupt = [](Fiber& fiber, Store& store) {
+      const ReadStateRef state = store.state();
+      machine::Row row =
+          state->view->ReadRows(fiber, machine::Column::kIndex, memory::SegmentRows::Prefix(), 1)
+              ->front();
+      row.value[1] ^= 1;
+      EXPECT_TRUE(dynamic_cast<DerivedRows&>(store)
+                      .WriteDerived(fiber, {{machine::Column::kIndex, row.key, row.value}})
+                      .ok());
+      return WriteResult();
+    };
+    ASSERT_TRUE(store_->OnStore(corrupt).ok());
+  }
+  std::string Verify() {
+    absl::Status status;
+    store_->Read(
+        [&](Fiber& fiber) { status = memory::VerifySavedIndexes(fiber, *store_->state()); });
+    return std::string(status.message());
+  }
+  std::string Secret() {
+    std::string secret;
+    store_->Read([&](Fiber& fiber) {
+      secret = DerivedSecretIn(
+          *store_->state()->view->Get(fiber, machine::Column::kSystem, DerivedSecretKey()));
+    });
+    return secret;
+  }
   // By a reader without a cache, which must find `count` memories.
   int DocumentsRead(size_t count) {
     const auto state = std::make_shared<ReadState>(*store_->state());
@@ -656,23 +685,37 @@ TEST_F(StoredIndexTest, ANewProcessReadsOnlyChangesAndResults) {
   EXPECT_EQ(DocumentsRead(1), 1);
 }
 
+TEST_F(StoredIndexTest, OnlyAPurgeThatErasesSomethingDestroysTheSecret) {
+  Fill();
+  const std::string secret = Secret();
+  Do("purge", {{"id", "absent"}});
+  EXPECT_EQ(Secret(), secret);
+  Restart();
+  EXPECT_EQ(Secret(), secret);
+  Do("purge", {{"id", "a"}});
+  EXPECT_NE(Secret(), secret);
+}
+
 TEST_F(StoredIndexTest, ACorruptPageIsNotBelievedAndIsReplaced) {
   Fill();
-  const auto corrupt = [](Fiber& fiber, Store& store) {
-    const ReadStateRef state = store.state();
-    machine::Row row =
-        state->view->ReadRows(fiber, machine::Column::kIndex, memory::SegmentRows::Prefix(), 1)
-            ->front();
-    row.value[1] ^= 1;
-    EXPECT_TRUE(dynamic_cast<DerivedRows&>(store)
-                    .WriteDerived(fiber, {{machine::Column::kIndex, row.key, row.value}})
-                    .ok());
-    return WriteResult();
-  };
-  ASSERT_TRUE(store_->OnStore(corrupt).ok());
-  EXPECT_EQ(Ids({{"query", "chess"}}), "a");
-  Restart();
-  EXPECT_EQ(DocumentsRead(1), 1);
+  for (const std::string finder : {"host", "guest", "tidy"}) {
+    SCOPED_TRACE(finder);
+    CorruptAPage();
+    EXPECT_THAT(Verify(), HasSubstr("the recall index of c is corrupt"));
+    std::unique_ptr<BlockingStore> guest = BlockingStore::Open(directory_).value();
+    commands_ =
+        std::make_unique<CommandRunner>(finder == "guest" ? *guest : *store_, CommandOptions());
+    if (finder == "tidy") {
+      Do("tidyMemories", {{"filter", Document{{"_id", "absent"}}}});
+    } else {
+      EXPECT_EQ(Ids({{"query", "chess"}}), "a");
+    }
+    commands_.reset();
+    guest.reset();
+    Restart();
+    EXPECT_EQ(Verify(), "");
+    EXPECT_EQ(DocumentsRead(1), 1);
+  }
 }
 
 TEST_F(MemoryTest, TheIndexFollowsPlainWritesAndServesOlderSnapshots) {
