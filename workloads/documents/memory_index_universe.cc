@@ -13,6 +13,7 @@
 #include "framework/base/checksum.h"
 #include "framework/base/status_macros.h"
 #include "workloads/documents/memory_index_oracle.h"
+#include "workloads/documents/recall_models.h"
 #include "workloads/documents/runs.h"
 #include "workloads/documents/workload_universe.h"
 
@@ -60,7 +61,7 @@ class MemoryIndexWorkload final : public StoreWorkload {
     RETURN_IF_ERROR(memory::EnsureIndexes(fiber, store, kNotes));
     // Without a saver, the store does what release 0.5.0 does.
     if (OneIn(4)) return absl::OkStatus();
-    saver_.emplace(store, store_options_);
+    RETURN_IF_ERROR(saver_.emplace(store, store_options_).Start(fiber));
     ASSIGN_OR_RETURN(const uint64_t count,
                      CountDocuments(fiber, store.state(), kNotes, {}, store.now_ms()));
     // They are no memories, but make the collection large enough to get an index.
@@ -69,6 +70,7 @@ class MemoryIndexWorkload final : public StoreWorkload {
           store
               .Write(fiber, InsertOp(kNotes, std::vector<Document>(kFillers, {{"user", "nobody"}})))
               .status());
+    if (OneIn(2)) RETURN_IF_ERROR(CheckSavedAfterBulk(fiber, store));
     return SaveAndCheck(fiber, store);
   }
 
@@ -82,6 +84,7 @@ class MemoryIndexWorkload final : public StoreWorkload {
             .WriteBatch(fiber, std::move(writes), OneIn(2) ? Durability::kSync : Durability::kAsync)
             .status());
     if (purges_ && OneIn(30)) return Purge(fiber, store);
+    if (purges_ && OneIn(30)) return PurgeAbsent(fiber, store);
     if (OneIn(2)) return absl::OkStatus();
     return Read(fiber, OneIn(4) ? before : store.state(), store.now_ms());
   }
@@ -89,6 +92,7 @@ class MemoryIndexWorkload final : public StoreWorkload {
  private:
   using Occasion = memory::IndexSaver::Occasion;
   static constexpr char kNotes[] = "notes";
+  static constexpr Sequence kClosingLagMax = 32;
   static constexpr size_t kFillers = 256;
 
   bool OneIn(uint64_t count) { return random_.Below(count) == 0; }
@@ -123,6 +127,10 @@ class MemoryIndexWorkload final : public StoreWorkload {
   }
 
   absl::Status Maintain(Fiber& fiber, Store& store) {
+    RETURN_IF_ERROR(CheckNamedDate(random_));
+    RETURN_IF_ERROR(CheckContradiction(random_));
+    RETURN_IF_ERROR(CheckImportWarnings(random_));
+    if (OneIn(4)) return CheckRecallScores(fiber, store, random_);
     if (OneIn(40)) {
       if (store.state()->catalog->Find(kNotes)->Index("ends") != nullptr)
         return store.Write(fiber, IndexOp(Operation::Kind::kDropIndex, kNotes, "ends")).status();
@@ -140,11 +148,31 @@ class MemoryIndexWorkload final : public StoreWorkload {
     return OneIn(2) ? SaveAndCheck(fiber, store) : saver_->Save(fiber, Occasion::kMaintenance);
   }
 
+  // Maintenance alone makes an index, once the writes have calmed down.
+  absl::Status CheckSavedAfterBulk(Fiber& fiber, Store& store) {
+    constexpr Sequence kCalmChangesMax = 16;
+    const int purges_before = purges_ended_;
+    Sequence last = store.state()->state.sequence;
+    for (int calm = 0; calm < 6; ++calm) {
+      const Sequence sequence = store.state()->state.sequence;
+      if (sequence > last + kCalmChangesMax) calm = 0;
+      last = sequence;
+      RETURN_IF_ERROR(saver_->Save(fiber, Occasion::kMaintenance));
+    }
+    ASSIGN_OR_RETURN(const auto root,
+                     memory::SavedIndexes::ReadRoot(fiber, *ReadStateRef(store.state())));
+    if (!memory::SavedIndexes(root).manifest.empty()) return absl::OkStatus();
+    if (purges_begun_ == purges_before)
+      return absl::InternalError("maintenance saves no recall index");
+    marks::Reach({"exemption.purge_during_index_save"});
+    return absl::OkStatus();
+  }
+
   // The index is then nearly current, and no other pages are left.
   absl::Status SaveAndCheck(Fiber& fiber, Store& store) {
-    constexpr Sequence kLagMax = 32;
     const Sequence wanted = store.state()->state.sequence;
     const int purges_before = purges_ended_;
+    const std::string purged = last_purged_;
     RETURN_IF_ERROR(saver_->Save(fiber, Occasion::kClosing));
     // NOLINTNEXTLINE(performance-unnecessary-copy-initialization): the copy pins the state
     const ReadStateRef state = store.state();
@@ -155,13 +183,15 @@ class MemoryIndexWorkload final : public StoreWorkload {
     ASSIGN_OR_RETURN(const auto root, memory::SavedIndexes::ReadRoot(fiber, *state));
     const memory::SavedIndexes all(root);
     const auto* const saved = all.Find(*state, *state->catalog->Find(kNotes));
-    if (saved == nullptr || saved->sequence + kLagMax < wanted)
+    if (saved == nullptr || saved->sequence + kClosingLagMax < wanted)
       return absl::InternalError("the recall index was not saved");
     ASSIGN_OR_RETURN(const auto rows, ReadIndexRows(fiber, *state));
     for (const machine::Row& row : rows) {
       if (std::ranges::count(saved->segments, FromBigEndian(row.key.substr(4, 8))) == 0)
         return absl::InternalError("a page of an unused segment is left");
     }
+    RETURN_IF_ERROR(CheckGone(fiber, state, purged));
+    if (!history_.has_corrupted) return memory::VerifySavedIndexes(fiber, *state);
     return absl::OkStatus();
   }
 
@@ -199,18 +229,31 @@ class MemoryIndexWorkload final : public StoreWorkload {
     ++purges_begun_;
     RETURN_IF_ERROR(store.Write(fiber, PurgeOp(kNotes, Value(word))).status());
     ++purges_ended_;
+    last_purged_ = word;
     RETURN_IF_ERROR(CheckGone(fiber, store.state(), word));
     fiber.SleepFor(Milliseconds(20));  // a save that began earlier may end
     return CheckGone(fiber, store.state(), word);
   }
 
+  // It restores the secret, which must not undo a purge beside it.
+  absl::Status PurgeAbsent(Fiber& fiber, Store& store) {
+    ++purges_begun_;
+    RETURN_IF_ERROR(store.Write(fiber, PurgeOp(kNotes, Value("absent"))).status());
+    ++purges_ended_;
+    return absl::OkStatus();
+  }
+
   absl::Status Forget(Fiber& fiber, Store& store) {
     ASSIGN_OR_RETURN(const std::string word, WriteSecret(fiber, store));
-    for (const bool deletes : {false, true}) {
-      if (deletes)
-        RETURN_IF_ERROR(
-            store.Write(fiber, DeleteOp(kNotes, {{"_id", word}}, /*many=*/false)).status());
-      node_.clock().StepWall(Milliseconds(store_options_.history_ms + 2 * memory::kDayMs));
+    const int64_t history_ms = std::max(store_options_.history_ms, memory::kDayMs);
+    node_.clock().StepWall(Milliseconds(3 * history_ms));
+    RETURN_IF_ERROR(SaveAndCheck(fiber, store));
+    RETURN_IF_ERROR(store.Write(fiber, DeleteOp(kNotes, {{"_id", word}}, /*many=*/false)).status());
+    // These make a save due on the way, which must not prolong the word's time.
+    RETURN_IF_ERROR(
+        store.Write(fiber, InsertOp("other", std::vector<Document>(kClosingLagMax))).status());
+    for (int step = 0; step < 2; ++step) {
+      node_.clock().StepWall(Milliseconds(history_ms * 3 / 4));
       RETURN_IF_ERROR(SaveAndCheck(fiber, store));
     }
     return CheckGone(fiber, store.state(), word);
@@ -269,6 +312,7 @@ class MemoryIndexWorkload final : public StoreWorkload {
   const bool corrupts_ = OneIn(3);
   IndexHistory history_;
   int secrets_ = 0;
+  std::string last_purged_ = "nothing";
   int purges_begun_ = 0;
   int purges_ended_ = 0;
   std::optional<memory::IndexSaver> saver_;

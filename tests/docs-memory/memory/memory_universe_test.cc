@@ -27,6 +27,13 @@ TEST(MemoryUniverse, TheStoredIndexEqualsAFreshOne) {
   EXPECT_GT(compared, 20U);
 }
 
+TEST(MemoryUniverse, TheStoredIndexOutlivesItsSecret) {
+  uint64_t kept = 0;
+  for (uint64_t seed = 1; seed <= 30 && kept == 0; ++seed)
+    kept = ExpectSeedsPass(MemoryIndexRun(), seed)["memory.index_outlived_secret"];
+  EXPECT_GT(kept, 0U);
+}
+
 TEST(MemoryUniverse, ReplaysItsTape) { ExpectReplays(MemoryRun(), 4); }
 
 TEST(MemoryUniverse, FindsEveryPlantedBug) {
