@@ -22,10 +22,10 @@ constexpr Share kWorkloadShares[] = {
     {"kv", 7},           {"partitions", 1}, {"scaling", 7},      {"lifecycle", 3},
     {"service", 6},      {"leases", 2},     {"users", 2},        {"watches", 2},
     {"keyspaces", 1},    {"kubernetes", 1}, {"documents", 9},    {"sharing", 3},
-    {"sync", 10},        {"slots", 7},      {"replication", 18}, {"components", 35},
+    {"sync", 10},        {"slots", 7},      {"replication", 24}, {"components", 42},
     {"kv-models", 18},   {"kv-methods", 9}, {"kv-tools", 7},     {"service-machine", 12},
-    {"service-api", 12}, {"queries", 6},    {"commands", 8},     {"hub-machine", 18},
-    {"recall", 5}};
+    {"service-api", 12}, {"queries", 6},    {"commands", 14},    {"hub-machine", 18},
+    {"recall", 7}};
 
 // Bugs of services need many answered calls, restarts and snapshots.
 constexpr Share kServiceProfileShares[] = {{"default", 18},    {"jitter", 14},     {"upgrade", 14},
