@@ -14,6 +14,7 @@ from .source import Source
 LINE, TRUE, FALSE, SECOND_ROUND = "run", "true", "false", "repeated"
 # Code inside the arguments of a macro has the position of the macro's definition, which says nothing.
 MACRO_FILES = ("framework/base/status_macros.h", "framework/base/check.h")
+FAILING_SIDE_OF_CHECKS = "framework/base/check.cc"
 
 Count = tuple[FunctionId, Sum]
 
@@ -114,7 +115,7 @@ class Points:
         self.all: list[Point] = []
         point_of_sum: list[int] = []
         terms = []
-        for path in sorted(filter(scope.match, by_file.keys() - set(MACRO_FILES))):
+        for path in sorted(filter(scope.match, by_file.keys() - {*MACRO_FILES, FAILING_SIDE_OF_CHECKS})):
             with open(os.path.join(root, path), "rb") as file:
                 found = _FilePoints(path, Source(file.read()), by_file[path])
             for point in sorted(found.counts):
