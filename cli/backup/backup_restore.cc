@@ -163,8 +163,8 @@ Command AddBackupRestore(CLI::App& backup) {
   app->add_flag("--hold-outbox", flags->holds_outbox,
                 "Deliver no message of the service's outbox until `lockstep outbox release`");
   app->add_flag("--keep-tokens", flags->keeps_tokens,
-                "Do not suspend the tokens of a hub whose only namespace is 'default'; those "
-                "revoked after the backup work again");
+                "Do not suspend a hub's tokens; those revoked after the backup work again, "
+                "also those of users who were erased since");
   app->add_option("--accept-replay", flags->accepted_replays,
                   "Token from a 'replay refused' message; lets that replay go ahead")
       ->delimiter(',');

@@ -24,15 +24,7 @@ absl::Status FinishHubRestore(bool keeps_tokens, Fiber& fiber, const RestoredSta
   if (state.protocol_version >= replica::kHistoriesVersion)
     RETURN_IF_ERROR(RememberHubEpoch(fiber, state.rows));
   SetHubEpoch(state.cluster.value() >> 1, state.rows);
-  if (keeps_tokens) {
-    ASSIGN_OR_RETURN(const bool has_users, HasUsers(fiber, state.rows));
-    if (has_users)
-      state.report(
-          "--keep-tokens is ignored, because the backup has users who may have been erased since");
-    keeps_tokens = !has_users;
-  }
-  const bool can_suspend = state.protocol_version >= replica::kHistoriesVersion;
-  if (keeps_tokens || !can_suspend) {
+  if (keeps_tokens || state.protocol_version < replica::kHistoriesVersion) {
     state.report("tokens that were revoked after the backup work again: revoke them once more");
   } else {
     ASSIGN_OR_RETURN(const int64_t count, SetSuspended(fiber, "", true, state.rows));
@@ -41,8 +33,6 @@ absl::Status FinishHubRestore(bool keeps_tokens, Fiber& fiber, const RestoredSta
                                 ") are suspended, because later revocations are lost: repeat "
                                 "those, and then run `lockstep docs token --reinstate-all`"));
     }
-  }
-  if (can_suspend) {
     RETURN_IF_ERROR(SuspendJwts(fiber, state.rows));
     state.report(
         "JWTs are refused until you have repeated later erasures of users and run `lockstep docs "

@@ -10,8 +10,7 @@ namespace lockstep::docs {
 // BackupOptions::service of a hub.
 inline constexpr char kHubServiceName[] = "hub";
 
-// Adds the module. With `keeps_tokens`, a restore of a hub without users suspends only JWTs
-// (suspended_tokens.h).
+// Adds the module. With `keeps_tokens`, a restore suspends no token (suspended_tokens.h).
 void ConfigureHub(replica::NodeOptions& options, const HubServiceOptions& service,
                   bool keeps_tokens = false);
 

@@ -1,7 +1,6 @@
 #include "docs-memory/hub/suspended_tokens.h"
 
 #include <algorithm>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -64,25 +63,6 @@ absl::Status SuspendJwts(Fiber& fiber, machine::StoreTransaction& store) {
   claims.not_after_ms = 1;
   store.Put(machine::Column::kPrimary, TokenKey(HashOfJwts()), Encode(claims).bytes());
   return SetSuspended(fiber, HashOfJwts(), true, store).status();
-}
-
-absl::StatusOr<bool> HasUsers(Fiber& fiber, const machine::StoreView& view) {
-  constexpr char kDefault[] = "default";
-  std::set<std::string> scopes;
-  ASSIGN_OR_RETURN(const std::vector<machine::Row> tokens, ReadTokenRows(fiber, view, ""));
-  for (const machine::Row& token : tokens) {
-    if (IsRowOfJwts(token.key)) continue;
-    ASSIGN_OR_RETURN(const Document stored, ParseDocument(token.value));
-    ASSIGN_OR_RETURN(const Claims claims, DecodeClaims(stored.view()));
-    for (const std::string& space : claims.spaces)
-      scopes.insert(ScopeOf(claims.tenant, space == "*" ? kDefault : space));
-  }
-  const std::string prefix = ScopeKey("");
-  const auto row = view.NewIterator(machine::Column::kPrimary);
-  for (row->Seek(fiber, prefix); row->Valid() && row->key().starts_with(prefix); row->Next(fiber))
-    scopes.insert(ScopeOfKey(row->key()));
-  RETURN_IF_ERROR(row->status());
-  return scopes.size() > 1 || (!scopes.empty() && SpaceOf(*scopes.begin()) != kDefault);
 }
 
 absl::StatusOr<bool> AreJwtsSuspended(Fiber& fiber, const machine::StoreView& view) {

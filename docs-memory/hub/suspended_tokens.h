@@ -25,9 +25,6 @@ bool IsRowOfJwts(std::string_view key);
 absl::Status SuspendJwts(Fiber& fiber, machine::StoreTransaction& store);
 absl::StatusOr<bool> AreJwtsSuspended(Fiber& fiber, const machine::StoreView& view);
 
-// Whether data or tokens name more than the namespace "default" of one tenant. Suspends.
-absl::StatusOr<bool> HasUsers(Fiber& fiber, const machine::StoreView& view);
-
 }  // namespace lockstep::docs
 
 #endif  // LOCKSTEP_DOCS_MEMORY_HUB_SUSPENDED_TOKENS_H_

@@ -1,7 +1,4 @@
 // A document that is not to have been.
-#include "docs-memory/hub/hub_node.h"
-#include "docs-memory/hub/suspended_tokens.h"
-#include "framework/node/node_options.h"
 #include "tests/docs-memory/hub/hub_fixture.h"
 
 namespace lockstep::docs {
@@ -95,19 +92,6 @@ TEST_F(HubEraseTest, IsToldForEver) {
       ASSERT_TRUE(again.ok() && again->changes.size() == 1);
       EXPECT_EQ(again->changes[0].heads.erased, gone);
     }
-  });
-}
-
-TEST_F(HubEraseTest, ARestoreKeepsNoTokenOfUsersWhoMayHaveBeenErased) {
-  Run([this](Fiber& fiber) {
-    replica::NodeOptions options;
-    ConfigureHub(options, {}, /*keeps_tokens=*/true);
-    auto rows = group_->Begin();
-    CHECK_OK(options.modules.back()->finish_restore(
-        fiber, {*rows, ClusterId(8), 8, [](const std::string&) {}}));
-    EXPECT_TRUE(*AreJwtsSuspended(fiber, *rows));
-    CHECK_OK(group_->Commit(fiber, std::move(rows)));
-    EXPECT_EQ(CodeOf(Pull(fiber, All())), "E_AUTH");
   });
 }
 

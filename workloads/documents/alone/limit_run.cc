@@ -209,13 +209,8 @@ class LimitTurn final {
   }
 
   void Restore() {
-    const std::string written = turns_.Pick({"default", "default", "bob"});
-    const std::string granted = turns_.Pick({"default", "*", "bob"});
-    const std::string tenant = turns_.Pick({"t", "t", "t", "t2"});
-    hub_.Granted(
-        hub_.Post(token_, "/v1/put", {{"ns", written}, {"coll", "c"}, {"doc", Document()}}));
-    hub_.MakeToken({{"tenant", tenant}, {"ns", Value::Array({granted})}});
-    const bool keeps_tokens = !turns_.OneIn(4);
+    hub_.Granted(Post("put", {{"doc", Document()}}));
+    const bool keeps_tokens = turns_.OneIn(2);
     replica::NodeOptions options;
     ConfigureHub(options, {}, keeps_tokens);
     store::MemoryStore store;
@@ -224,11 +219,10 @@ class LimitTurn final {
     const auto rows = group->Begin();
     turns_.Ok(options.modules.back()->finish_restore(
         turns_.fiber, {*rows, ClusterId(8), 8, [](const std::string&) {}}));
-    turns_.Expect(turns_.Must(AreJwtsSuspended(turns_.fiber, *rows)),
-                  "a restored hub accepts JWTs");
+    turns_.Expect(turns_.Must(AreJwtsSuspended(turns_.fiber, *rows)) != keeps_tokens,
+                  "a restore treats JWTs unlike other tokens");
     hub_.Load(ReadAllRows(turns_.fiber, *rows));
-    const bool has_users = written == "bob" || granted == "bob" || tenant != "t";
-    Expect("find", "{'filter': {}}", keeps_tokens && !has_users ? "200" : "401 E_AUTH");
+    Expect("find", "{'filter': {}}", keeps_tokens ? "200" : "401 E_AUTH");
   }
 
  private:
