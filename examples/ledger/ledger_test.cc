@@ -43,15 +43,26 @@ void AddsUp(lockstep::Scenario& run) {
     return lockstep::edge::HttpResponse{.headers = {}, .body = amount <= 15 ? "paid" : "declined"};
   });
   run.Eventually([&] {
-    int64_t missing = 0;
-    for (const auto& [key, amount] : paid) missing -= amount;
+    int64_t paid_out = 0;
+    for (const auto& [key, amount] : paid) paid_out += amount;
+    int64_t missing = -paid_out;
+    string balances;
     for (const char* id : {"0", "1", "2", "3"}) {
       Account account;
       account.set_id(id);
-      if (const auto now = run.Peek(kGet(account), "acme"); now.ok())
-        missing += 1000 - now->balance() + now->held();
+      const auto now = run.Peek(kGet(account), "acme");
+      if (!now.ok()) continue;
+      const string name = "account '" + account.id() + "'";
+      if (now->held() != 0)
+        return absl::InternalError("money is still held: " + std::to_string(now->held()) + " in " +
+                                   name);
+      missing += 1000 - now->balance();
+      balances += ", " + name + " has " + std::to_string(now->balance());
     }
-    return missing == 0 ? absl::OkStatus() : absl::InternalError("money is missing or still held");
+    if (missing == 0) return absl::OkStatus();
+    return absl::InternalError("the money does not add up: " + std::to_string(missing) +
+                               " is missing; each account began with 1000, the provider paid " +
+                               std::to_string(paid_out) + balances);
   });
 }
 

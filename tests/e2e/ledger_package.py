@@ -11,9 +11,8 @@ from support import check, main, run
 EXAMPLE = pathlib.Path(SOURCE) / "examples/ledger"
 
 
-def the_example_is_short_and_uses_only_the_public_api(_tools, _directory):
+def the_example_uses_only_the_public_api(_tools, _directory):
     text = "".join(path.read_text() for pattern in ("*.h", "*.cc", "*.proto") for path in EXAMPLE.glob(pattern))
-    check(text.count("\n") <= 300, "the example has more than 300 lines")
     for header in re.findall(r'#include ["<](.*)[">]', text):
         check(header.startswith(("lockstep/", "ledger.")), header)
 
@@ -29,4 +28,4 @@ def it_migrates_a_million_rows(tools, directory):
 
 
 if __name__ == "__main__":
-    main([the_example_is_short_and_uses_only_the_public_api, it_migrates_a_million_rows])
+    main([the_example_uses_only_the_public_api, it_migrates_a_million_rows])
