@@ -107,11 +107,12 @@ struct Cluster::Member final {
     const bool is_cloned = atlas.Spoiled(target) && world.faults().of(FaultClass::kDiskCloned) > 0;
     // The members that know of a removal may all be down by now.
     const auto list = cluster.Members();
-    const bool is_removed =
-        (list != nullptr && list->FindRemoved(id) != nullptr) ||
-        (cluster.shape_.spares > 0 && absl::StrContains(status.message(), "removed"));
+    const bool is_removed = (list != nullptr && list->FindRemoved(id) != nullptr) ||
+                            (WasReached(world, {"operator.removal_requested"}) &&
+                             absl::StrContains(status.message(), "removed"));
     const bool is_old = options->protocol_version_max < wire::kProtocolVersion ||
-                        absl::StrContains(status.message(), "state machine version");
+                        (world.faults().of(FaultClass::kUpgrade) > 0 &&
+                         absl::StrContains(status.message(), "state machine version"));
     return Exempts(is_cloned, {"exemption.exit_beside_clone"}) ||
            Exempts(is_removed, {"exemption.exit_after_removal"}) ||
            Exempts(is_old, {"exemption.exit_of_old_program"});

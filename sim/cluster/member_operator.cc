@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "framework/base/marks.h"
 #include "framework/node/admin_service.h"
 #include "framework/node/safety/member_safety.h"
 
@@ -104,6 +105,7 @@ void MemberOperator::AddStep(Kind kind, NodeId node, MemberChange& change) {
   replica::Member member;
   member.id = node;
   if (kind == Kind::kAdd) member.peers = cluster_.PeerAddressesOf(node);
+  marks::Sometimes(kind == Kind::kRemove, {"operator.removal_requested"});
   change.steps.push_back({kind, std::move(member)});
 }
 
