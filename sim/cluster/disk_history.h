@@ -29,12 +29,15 @@ class DiskHistory final {
   void NoteRepaired() { unrepaired_since_.reset(); }
   // The process has ended itself, and may have left a repair to the next one.
   void NoteFailure() { unrepaired_since_ = disk_.world().now(); }
+  // A replica has moved away, and the node has deleted its rows.
+  void NoteDiscardedState() { has_discarded_state_ = true; }
 
   const BadReads& bad_reads() const { return bad_reads_; }
   bool has_error_since_start() const { return has_error_since_start_; }
   // A failed fsync may show only after a much later power loss.
   bool has_ever_failed_sync() const { return has_ever_failed_sync_; }
   bool has_ever_read_corruption() const { return has_ever_read_corruption_; }
+  bool has_discarded_state() const { return has_discarded_state_; }
 
  private:
   void NoteFault(DiskFault fault, const Inode& file);
@@ -45,6 +48,7 @@ class DiskHistory final {
   bool has_error_since_start_ = false;
   bool has_ever_failed_sync_ = false;
   bool has_ever_read_corruption_ = false;
+  bool has_discarded_state_ = false;
   const DiskFaultWatch watch_;
 };
 

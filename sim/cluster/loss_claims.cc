@@ -6,6 +6,7 @@ namespace lockstep::sim {
 
 void LossClaims::Emit(runtime::TraceLevel level, std::string_view name,
                       absl::Span<const runtime::TraceField> fields) {
+  if (name == "replica.discarded") disk_.NoteDiscardedState();
   if (name == "log.repaired" && !Exempts(MayLoseLog(), {"exemption.log_cut"}))
     report_("it cut its log, which was not corrupt");
   if (name == "store.set_aside" &&
@@ -29,7 +30,7 @@ bool LossClaims::MayLoseState() const {
          (disk_.has_ever_failed_sync() && faults.of(FaultClass::kSyncErrorMarkClean) > 0) ||
          faults.of(FaultClass::kStatesGivenUp) > 0 ||
          (is_in_fault_budget_ && WasReached(world_, {"operator.store_moved"})) ||
-         WasReached(world_, {"replica.discarded"});
+         Exempts(disk_.has_discarded_state(), {"exemption.state_discarded"});
 }
 
 }  // namespace lockstep::sim

@@ -19,8 +19,7 @@ class LossClaims final : public runtime::Trace {
  public:
   using Report = std::function<void(const char* verdict)>;
 
-  LossClaims(Trace& trace, World& world, const DiskHistory& disk, bool is_in_fault_budget,
-             Report report)
+  LossClaims(Trace& trace, World& world, DiskHistory& disk, bool is_in_fault_budget, Report report)
       : trace_(trace),
         world_(world),
         disk_(disk),
@@ -37,7 +36,7 @@ class LossClaims final : public runtime::Trace {
 
   Trace& trace_;
   World& world_;
-  const DiskHistory& disk_;
+  DiskHistory& disk_;
   const bool is_in_fault_budget_;
   const Report report_;
 };
