@@ -420,7 +420,9 @@ void Cluster::ReplaceRefusedPrograms() {
   });
   if (!have_agreed) return;
   for (size_t i = 0; i < nodes_.size(); ++i) {
-    if (members_[i]->is_older && nodes_[i]->running()) Replace(i);
+    if (!members_[i]->is_older || !nodes_[i]->running()) continue;
+    ++world_.marks()["upgrade.old_program_replaced"];
+    Replace(i);
   }
 }
 

@@ -64,7 +64,10 @@ bool HasCause(const Turn& turn, const Reply& reply, Duration took) {
                    : referee.IsExempt({"exemption.kv_internal_error"});
     case kUnavailable:
       // Other methods wait by design, and a port may not be open yet.
-      if (!is_kv || !reply.answer.body.starts_with("etcdserver: ")) return true;
+      if (sim::Exempts(!is_kv, {"exemption.kv_method_waits"}) ||
+          sim::Exempts(!reply.answer.body.starts_with("etcdserver: "),
+                       {"exemption.kv_port_not_open"}))
+        return true;
       return referee.IsExempt({"exemption.kv_unavailable"}) ||
              sim::Exempts(took >= turn.timeout / 2, {"exemption.kv_short_timeout"}) ||
              sim::Exempts(turn.ledger.SawElection(reply.called_ns), {"exemption.kv_election"}) ||

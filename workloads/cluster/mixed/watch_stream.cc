@@ -33,10 +33,6 @@ std::string ShowWrongEvents(const std::vector<mvccpb::Event>& found,
   return ShowWrongAnswer(kWatchMethod, answer(found), answer(due));
 }
 
-bool HasEnded(const edge::GrpcClientStream& stream) {
-  return sim::Exempts(stream.is_done(), {"exemption.kv_watch_stream_ended"});
-}
-
 // Each watch must get exactly the ledger's events for its keys, in order and in whole revisions.
 class WatchStream final {
  public:
@@ -66,8 +62,9 @@ class WatchStream final {
       if (creating_.empty() && std::ranges::none_of(watches_, is_behind)) return;
       ReadFor(stream, Milliseconds(100));
     }
-    Require(HasEnded(stream) || referee.IsExempt({"exemption.kv_watch_not_awaited"}),
-            "a watch stalled in a run without faults");
+    Require(HasEndedWithCause(stream) || referee.IsExempt({"exemption.kv_watch_not_awaited"}),
+            stream.is_done() ? "a stream ended without a cause: " + stream.status().message
+                             : "a watch stalled in a run without faults");
   }
 
   // A node that answers a linearizable read must bring its watches to that revision.
@@ -76,7 +73,10 @@ class WatchStream final {
     const edge::GrpcResult read =
         channel.Call(fiber, "/etcdserverpb.KV/Range", RangeOf("k").SerializeAsString(),
                      {fiber.now() + kHealedTimeout});
-    if (sim::Exempts(!read.ok(), {"exemption.kv_watch_node_is_down"})) return;
+    if (!read.ok()) {
+      return Require(sim::Exempts(MayFailWith(read.code), {"exemption.kv_watch_node_is_down"}),
+                     "a read failed without a cause: " + read.message, "watch: live");
+    }
     const int64_t revision = RevisionOf({0, read.response});
     Await(stream, [&] { return creating_.empty(); });
     // A watch of a future revision would hold the progress notification back.
@@ -113,6 +113,28 @@ class WatchStream final {
     pb::WatchCreateRequest request;
     size_t ended = 0;  // the client's watches at this node that had ended before
   };
+
+  bool MayBeUnavailable() const {
+    const Referee& referee = turn_.stage.referee;
+    return !referee.IsUndisturbed() || ledger_.SawElection(opened_ns_) ||
+           sim::WasReached(referee.world, {"raft.snapshot_needed"}) ||
+           sim::WasReached(referee.world, {"upgrade.old_program_replaced"}) ||
+           sim::Exempts(turn_.keyspace.port_offset != 0, {"exemption.kv_keyspace_port_may_move"});
+  }
+
+  bool MayFailWith(edge::GrpcCode code) const {
+    using enum edge::GrpcCode;
+    // For a limit, a login or an alarm.
+    constexpr edge::GrpcCode kRefusals[] = {kResourceExhausted, kUnauthenticated, kPermissionDenied,
+                                            kInvalidArgument, kDataLoss};
+    return MayBeUnavailable() ||
+           sim::Exempts(std::ranges::count(kRefusals, code) > 0, {"exemption.kv_watch_refused"});
+  }
+
+  bool HasEndedWithCause(const edge::GrpcClientStream& stream) const {
+    return sim::Exempts(stream.is_done() && MayFailWith(stream.status().code),
+                        {"exemption.kv_watch_stream_ended"});
+  }
 
   pb::WatchRequest Create(const pb::WatchCreateRequest& create) {
     ++count_.requested;
@@ -173,8 +195,8 @@ class WatchStream final {
       Take(response);
       if (!response.events().empty()) deadline = turn_.fiber.now() + kHealedTimeout;
     }
-    Require(is_reached() || HasEnded(stream), "a node answers reads, but its watches stall",
-            "watch: live");
+    Require(is_reached() || HasEndedWithCause(stream),
+            "a node answers reads, but its watches stall", "watch: live");
   }
 
   void Take(const pb::WatchResponse& response) {
@@ -258,7 +280,7 @@ class WatchStream final {
     }
     Require(!is_lasting_, "a watch failed on a node without users");
     Require(turn_.stage.referee.IsExempt({"exemption.kv_watch_failed"}) ||
-                sim::Exempts(absl::StrContains(reason, "Unavailable"),
+                sim::Exempts(absl::StrContains(reason, "Unavailable") && MayBeUnavailable(),
                              {"exemption.kv_watch_unavailable"}),
             "a watch failed in a run without faults");
   }
@@ -364,7 +386,7 @@ void RunWatchStream(Turn& turn) {
   const edge::Metadata metadata = turn.Metadata();
   const auto channel = turn.Channel();
   const auto stream = channel->OpenStream(turn.fiber, kWatchMethod, {kNoDeadline, &metadata});
-  if (!stream.ok()) return;
+  if (sim::Exempts(!stream.ok(), {"exemption.kv_port_not_open"})) return;
   watches.Run(**stream);
   if (!turn.stage.features.Has(Feature::kLastingWatches)) return;
   if (!turn.host.plan.go_on()) watches.CatchUp(*channel, **stream);
