@@ -16,6 +16,7 @@
 #include "framework/node/admin_service.h"
 #include "sim/cluster/exemptions.h"
 #include "sim/scenario/scenario_workload.h"
+#include "workloads/kv/exemptions.h"
 #include "workloads/simulator/troubled_receivers.h"
 
 namespace lockstep::cli {
@@ -257,8 +258,34 @@ Operation DrawQueueOperation(Turn& turn) {
 
 runtime::Address AnyFirstNode(Turn& turn) { return absl::StrCat("n", 1 + turn.Below(3), ":2379"); }
 
+// Judges calls that have no retries: a port that has answered once fails only for a cause.
+class RawCalls final {
+ public:
+  RawCalls(sim::World& world, Scenario& run) : world_(world), run_(run) {}
+
+  void NoteAnswer(const runtime::Address& node) { answered_.insert(node); }
+  // Ask before the call, because the port may open during it.
+  bool HasAnswered(const runtime::Address& node) const { return answered_.contains(node); }
+
+  void JudgeFailure(bool had_answered, Duration time_left, const std::string& error) {
+    // A member may leave long before the operator hears of its removal and counts it.
+    const bool was_disrupted =
+        kv::WasFaultInjected(world_) || world_.rates().member_change_every_ns > 0;
+    if (!sim::Exempts(!had_answered, {"exemption.raw_call_before_start"}) &&
+        !sim::Exempts(was_disrupted, {"exemption.raw_call_after_fault"}) &&
+        !sim::Exempts(world_.rates().overload != 0, {"exemption.raw_call_in_overload"}) &&
+        !sim::Exempts(time_left < kRawCallTimeout / 2, {"exemption.raw_call_timed_out"}))
+      run_.Fail("a call has failed without a cause: " + error);
+  }
+
+ private:
+  sim::World& world_;
+  Scenario& run_;
+  std::set<runtime::Address> answered_;
+};
+
 // With an idempotency key, all answers name one job.
-void EnqueueAsJson(Scenario& run, Turn& turn) {
+void EnqueueAsJson(Scenario& run, RawCalls& raw, Turn& turn) {
   edge::HttpRequest request{
       "POST", "/jobs.Queue/Enqueue", {}, absl::StrCat(R"({"payload":")", turn.id(), "\"}")};
   const uint64_t flaw = turn.Below(10);
@@ -268,9 +295,17 @@ void EnqueueAsJson(Scenario& run, Turn& turn) {
   request.headers.Add("Idempotency-Key", absl::StrCat(turn.id()));
   std::set<std::string> answers;
   for (int attempt = 0; attempt < 2; ++attempt) {
-    edge::HttpClient client(turn.environment().network, AnyFirstNode(turn));
-    const auto response = client.Send(turn.fiber(), request, turn.fiber().now() + kRawCallTimeout);
-    if (response.ok() && response->status == 200) answers.insert(response->body);
+    const runtime::Address node = AnyFirstNode(turn);
+    const bool had_answered = raw.HasAnswered(node);
+    const MonoTime deadline = turn.fiber().now() + kRawCallTimeout;
+    edge::HttpClient client(turn.environment().network, node);
+    const auto response = client.Send(turn.fiber(), request, deadline);
+    if (!response.ok()) {
+      raw.JudgeFailure(had_answered, deadline - turn.fiber().now(), response.status().ToString());
+      continue;
+    }
+    raw.NoteAnswer(node);
+    if (response->status == 200) answers.insert(response->body);
   }
   if (answers.size() > (flaw > 2 ? 1 : 0))
     run.Fail("a JSON call took effect twice or should have been refused");
@@ -285,11 +320,11 @@ void CallWithOldKeys(Turn& turn, int calls) {
     const uint64_t key = turn.Below(80);
     if (!client.Call(turn.fiber(), kKeyedCall(key), {.idempotency_key = absl::StrCat(key, "-old")})
              .ok())
-      return;
+      return marks::Reach({"exemption.keyed_call_failed"});
   }
 }
 
-void AskStandardService(Scenario& run, Turn& turn) {
+void AskStandardService(Scenario& run, RawCalls& raw, Turn& turn) {
   constexpr char kReflection[] = "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo";
   // The method, the request, and a part of the response.
   const std::tuple<const char*, const char*, const char*> calls[] = {
@@ -303,13 +338,20 @@ void AskStandardService(Scenario& run, Turn& turn) {
   const auto& [method, request, expected] = calls[turn.Below(std::size(calls))];
   Fiber& fiber = turn.fiber();
   const MonoTime deadline = fiber.now() + kRawCallTimeout;
-  edge::GrpcChannel channel(fiber.scheduler(), turn.environment().network, AnyFirstNode(turn));
+  const runtime::Address node = AnyFirstNode(turn);
+  const auto judge = [&, had_answered = raw.HasAnswered(node)](const std::string& error) {
+    raw.JudgeFailure(had_answered, deadline - fiber.now(), error);
+  };
+  edge::GrpcChannel channel(fiber.scheduler(), turn.environment().network, node);
   const auto stream = channel.OpenStream(fiber, method, {deadline});
-  if (!stream.ok() || !(*stream)->Write(fiber, request)) return;
+  if (!stream.ok()) return judge(stream.status().ToString());
+  if (!(*stream)->Write(fiber, request)) return judge("the stream ended before its request");
   (*stream)->EndWrites();
   std::string response;
-  if ((*stream)->Read(fiber, &response, deadline) && !absl::StrContains(response, expected))
-    run.Fail(absl::StrCat("a wrong response: ", method));
+  if (!(*stream)->Read(fiber, &response, deadline))
+    return judge((*stream)->is_done() ? (*stream)->status().message : "no response");
+  raw.NoteAnswer(node);
+  if (!absl::StrContains(response, expected)) run.Fail(absl::StrCat("a wrong response: ", method));
 }
 
 // The drill's time limit ends the loops.
@@ -332,17 +374,17 @@ absl::Status CheckRestoredOutbox(const std::shared_ptr<ReminderWatch>& watch, Fi
   return watch->keys.CheckRestored(kLastReminder);
 }
 
-void SetUpQueue(const sim::World& world, TroubledReceivers& receivers, bool forgets_keys,
-                Scenario& run) {
+void SetUpQueue(sim::World& world, TroubledReceivers& receivers, bool forgets_keys, Scenario& run) {
   auto& model = run.Make<QueueModel>(world, forgets_keys);
+  auto& raw = run.Make<RawCalls>(world, run);
   run.AllowFailedHandlers();
   run.client_options().token = kQueueToken;
   run.AddAction([&, forgets_keys](Turn& turn) {
     const uint64_t dice = turn.Below(100);
     if (dice < 25) return WorkOnJob(turn);
-    if (dice < 32 && !forgets_keys) return EnqueueAsJson(run, turn);
+    if (dice < 32 && !forgets_keys) return EnqueueAsJson(run, raw, turn);
     if (dice < 32 || dice >= 94) return CallWithOldKeys(turn, forgets_keys ? 30 : 8);
-    if (dice < 37) return AskStandardService(run, turn);
+    if (dice < 37) return AskStandardService(run, raw, turn);
     if (dice < 39) return receivers.SendBatch(turn);
     turn.Send(DrawQueueOperation(turn)).IgnoreError();
   });
