@@ -70,7 +70,8 @@ class OnCallOperator final {
     background_ = &background;
     background.Spawn("on_call.clients", [this](Fiber& own) { clients_->Run(own); });
     Pause(fiber, Seconds(2));
-    const bool has_backup = Below(2) == 0 && desk_->TakeBackup(fiber).ok();
+    const bool has_backup = Below(2) == 0;
+    if (has_backup) RETURN_IF_ERROR(BackUpHealthyCluster(fiber));
     Pause(fiber, Seconds(2));
     if (Below(2) == 0) Reshape(fiber);
     for (uint64_t count = 1 + Below(2); count > 0; --count) Strike(fiber, has_backup);
@@ -98,6 +99,19 @@ class OnCallOperator final {
         .IgnoreError();
     fiber.SleepFor(Seconds(4));
     return FollowDoctor(fiber).status();
+  }
+
+  // Replicas may still be moving after the change of the replication factor.
+  absl::Status BackUpHealthyCluster(Fiber& fiber) {
+    constexpr int kAttempts = 3;
+    for (int attempt = 1;; ++attempt) {
+      const absl::Status status = desk_->TakeBackup(fiber);
+      if (status.ok()) return absl::OkStatus();
+      if (attempt == kAttempts)
+        return absl::InternalError("the doctor is green, and backups fail: " + status.ToString());
+      stage_.Count({"exemption.backup_repeated"});
+      fiber.SleepFor(kRoundPause);
+    }
   }
 
   // The fault then finds a split or a merge at any of its steps.
@@ -141,7 +155,8 @@ class OnCallOperator final {
     if (troubles_[pod] != Trouble::kNone) return;
     Stop(fiber, pod);
     Pause(fiber, Seconds(3));
-    if (takes_backup) desk_->TakeBackup(fiber).IgnoreError();
+    if (takes_backup && !desk_->TakeBackup(fiber).ok())
+      stage_.Count({"exemption.backup_beside_stopped_member"});
     Start(pod);
   }
 
