@@ -13,25 +13,37 @@
 #include "sim/cluster/recovery_drill.h"
 #include "workloads/cluster/memory_restore.h"
 #include "workloads/cluster/ranges_sim_client.h"
+#include "workloads/kv/exemptions.h"
 
 namespace lockstep::system {
 namespace {
 
 constexpr uint64_t kAuditPauseMsMax = 1500;
 
+void JudgeFailedBackup(const edge::GrpcStatus& status, RangesHistory& history) {
+  using enum edge::GrpcCode;
+  // Partitions move all the time, and the cluster may have users.
+  const bool is_refusal = status.code != kInternal && status.code != kUnknown &&
+                          status.code != kDataLoss && status.code != kUnimplemented;
+  if (!sim::Exempts(kv::WasFaultInjected(history.world), {"exemption.backup_after_fault"}) &&
+      !sim::Exempts(is_refusal, {"exemption.backup_refused"}))
+    history.Report({"backup", "it fails without a fault: " + status.message, "a backup"});
+}
+
 // Nothing if the call fails.
 std::optional<std::string> DownloadBackup(Fiber& fiber, runtime::Environment& environment,
-                                          const runtime::Address& address) {
+                                          const runtime::Address& address, RangesHistory& history) {
   edge::GrpcChannel channel(environment.scheduler, environment.network, address);
   const auto opened = channel.OpenStream(fiber, replica::kBackupMethod, {fiber.now() + Seconds(5)});
-  if (!opened.ok()) return std::nullopt;
+  if (sim::Exempts(!opened.ok(), {"exemption.kv_port_not_open"})) return std::nullopt;
   edge::GrpcClientStream& stream = **opened;
   stream.Write(fiber, "");
   stream.EndWrites();
   std::string bytes;
   for (std::string message; stream.Read(fiber, &message);) bytes += message;
-  if (stream.status().code != edge::GrpcCode::kOk) return std::nullopt;
-  return bytes;
+  if (stream.status().code == edge::GrpcCode::kOk) return bytes;
+  JudgeFailedBackup(stream.status(), history);
+  return std::nullopt;
 }
 
 absl::Status CheckRestoredLayout(Fiber& fiber, replica::RestoredGroups& groups) {
@@ -119,8 +131,8 @@ void AuditBackups(Fiber& fiber, runtime::Environment& environment, const sim::Cl
   while (plan.go_on()) {
     fiber.SleepFor(Milliseconds(static_cast<int64_t>(1 + random.Below(kAuditPauseMsMax))));
     const int64_t call = plan.universe_ns();
-    const std::optional<std::string> bytes =
-        DownloadBackup(fiber, environment, plan.endpoints[random.Below(plan.endpoints.size())]);
+    const std::optional<std::string> bytes = DownloadBackup(
+        fiber, environment, plan.endpoints[random.Below(plan.endpoints.size())], history);
     if (!bytes) continue;
     const int64_t returned = plan.universe_ns();
     ranges::Stamp stamp = 0;
@@ -136,11 +148,13 @@ void AuditBackups(Fiber& fiber, runtime::Environment& environment, const sim::Cl
                 options.partitions_at.value_or(groups.manifest().timestamp),
                 {{}}};
             if (kind == Kind::kFreshRead) stamp = read.stamp;
-            if (read.stamp == 0) return absl::OkStatus();
+            if (sim::Exempts(read.stamp == 0, {"exemption.backup_without_timestamp"}))
+              return absl::OkStatus();
             RETURN_IF_ERROR(CheckRestoredLayout(fiber, groups));
             RETURN_IF_ERROR(ReadRestoredPartitions(fiber, groups, read.reads[0].rows));
             ASSIGN_OR_RETURN(const bool was_swept, WasSwept(fiber, groups));
-            if (&backup == &*bytes || !was_swept) history.AddRead(std::move(read));
+            if (&backup == &*bytes || !sim::Exempts(was_swept, {"exemption.late_pin_after_sweep"}))
+              history.AddRead(std::move(read));
             return absl::OkStatus();
           });
     };
@@ -150,7 +164,8 @@ void AuditBackups(Fiber& fiber, runtime::Environment& environment, const sim::Cl
       if (status.ok()) {
         status = audit(WithLatePins(fiber, previous, *bytes, random).value(), Kind::kPastRead, {});
         // These pins may leave a gap.
-        if (absl::IsFailedPrecondition(status)) status = absl::OkStatus();
+        if (sim::Exempts(absl::IsFailedPrecondition(status), {"exemption.late_pins_leave_gap"}))
+          status = absl::OkStatus();
       }
       history.JudgeRefusal(fiber, client, status, previous_stamp, history.length);
       if (absl::IsOutOfRange(status)) status = absl::OkStatus();
