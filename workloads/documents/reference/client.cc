@@ -99,8 +99,11 @@ absl::Status Client::TakeTurn(Fiber& fiber, Generator& draw) {
   if (choice < 34) return Write(fiber, draw, draw.DrawBatch());
   if (choice < 37) return WriteConditionally(fiber, draw, name);
   if (choice < 45) return ChangeIndex(fiber, draw, name);
-  if (choice < 48)
-    return Write(fiber, draw, {{*SetPolicyOp(name, draw.DrawPolicy(options_.limits_versions))}});
+  if (choice < 48) {
+    const CollectionPolicy policy = draw.DrawPolicy(options_.limits_versions);
+    if (policy.history_ms) ledger_.short_histories.insert(name);
+    return Write(fiber, draw, {{*SetPolicyOp(name, policy)}});
+  }
   if (choice < 52) {
     const std::string snapshot = draw.OneOf({"s", "s", "t"});
     return Write(fiber, draw, {{draw.OneIn(3) ? SnapshotOp(snapshot) : DropSnapshotOp(snapshot)}});
@@ -283,6 +286,7 @@ absl::Status Client::ReadPast(Fiber& fiber, Generator& draw, const std::string& 
   const bool has_ttl_index = std::ranges::any_of(
       model().collections[name].indexes,
       [](const auto& named) { return named.second.options.expire_after_seconds.has_value(); });
+  const bool was_short = ledger_.had_short_history || ledger_.short_histories.contains(name);
   for (const Ledger::Past& past : ledger_.pasts) {
     const bool is_recent = past.ms > store_.now_ms() - kShortHistoryMs;
     const FindOptions options =
@@ -291,7 +295,7 @@ absl::Status Client::ReadPast(Fiber& fiber, Generator& draw, const std::string& 
     const ReadChecks checks{draw, store_.state(), name, past.collections.at(name), store_.now_ms()};
     const absl::Status status = checks.CheckFind(fiber, options);
     const bool may_be_gone =
-        !is_recent || (options_.limits_versions && past.changed.contains(name));
+        (was_short && !is_recent) || (options_.limits_versions && past.changed.contains(name));
     if (!sim::Exempts(may_be_gone && Is(status, ErrorCode::kHistoryTruncated),
                       {"exemption.past_trimmed"}))
       RETURN_IF_ERROR(status);

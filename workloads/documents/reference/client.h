@@ -27,6 +27,9 @@ struct Ledger final {
   // The last state that is known to be durable, and all later ones.
   std::vector<StoreModel> states{1};
   std::vector<Past> pasts;
+  // Whether the store, and which collections, have ever kept only kShortHistoryMs.
+  bool had_short_history = false;
+  std::set<std::string> short_histories;
 };
 
 struct ClientOptions final {

@@ -150,6 +150,7 @@ class ReferenceUniverse final {
   absl::Status Live(Fiber& fiber, runtime::Environment& environment) {
     share::ShareOptions options;
     options.store = DrawOptions();
+    ledger_.had_short_history |= options.store.history_ms == kShortHistoryMs;
     if (is_created_ && is_sealed_ && OneIn("docs.rekey", 3))
       RETURN_IF_ERROR(Rekey(fiber, environment, options.store));
     const auto passphrase = is_sealed_ ? std::optional<std::string>(kPassphrase) : std::nullopt;
