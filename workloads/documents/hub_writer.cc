@@ -75,7 +75,8 @@ std::optional<Document> HubWriter::Post(Fiber& fiber, const std::string& token,
     const Duration timeout = Milliseconds(random_.Below(8) == 0 ? 3000 : 300);
     const auto answer = http_.Call(fiber, *environment_, token, "POST", path,
                                    absl::StrCat("{", fields, "}"), timeout);
-    if (!answer.ok() || answer->first == 503) continue;
+    if (sim::Exempts(!answer.ok() || answer->first == 503, {"exemption.hub_request_repeated"}))
+      continue;
     if (answer->first == 200) return answer->second;
     const std::string code = CodeIn({answer->first, answer->second});
     if (!HasCause(code, fields))
@@ -171,9 +172,12 @@ void HubWriter::CompareAndSwap(Fiber& fiber) {
   fiber.SleepFor(Milliseconds(static_cast<int64_t>(random_.Below(200))));
   const std::string body = absl::StrCat(R"("coll": "locks", "expect_rev": )", rev,
                                         R"(, "doc": {"_id": 1, "by": ")", name_, requests_, "\"}");
-  if (Write(fiber, ledger_token_, "/v1/put", body) && !ledger_.replaced.insert(rev).second) {
+  ++ledger_.swaps[rev];
+  const bool is_written = Write(fiber, ledger_token_, "/v1/put", body).has_value();
+  if (is_written && !ledger_.replaced.insert(rev).second)
     Fail(absl::StrCat("two writes have replaced the expected revision ", rev));
-  }
+  if (!is_written && !has_given_up_ && ledger_.swaps[rev] == 1)
+    Fail(absl::StrCat("a write was refused, although no other has expected its revision: ", rev));
 }
 
 void HubWriter::ReadPages(Fiber& fiber) {

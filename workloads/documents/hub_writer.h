@@ -23,7 +23,8 @@ struct HubLedger final {
   Counts begun;
   Counts acknowledged;
   bool has_older_members = false;
-  std::set<std::string> replaced;  // revisions that a write with expect_rev has replaced
+  std::set<std::string> replaced;    // revisions that a write with expect_rev has replaced
+  std::map<std::string, int> swaps;  // how many writes have expected each revision of the lock
 };
 
 // Writes the documents that the stores write, which SyncOracle judges. If `keeps_ledger`, it also
