@@ -22,6 +22,14 @@ constexpr char kPrivate[] = "private";
 constexpr int kDeeper = 103;  // than the hub takes
 constexpr int kDeep = 97;     // as documents may be, but for JSON with what is around them
 
+// A disk has refused a call for lack of space, or the store has found too little for a rewrite.
+bool RanOutOfSpace(sim::World& world, const std::string& error) {
+  using enum sim::FaultClass;
+  const sim::FaultCounters& faults = world.faults();
+  return faults.of(kNoSpace) + faults.of(kQuotaReached) + faults.of(kNoSpaceAtSync) > 0 ||
+         absl::StrContains(error, "free bytes");
+}
+
 // Whether it says clearly that the medium is what is wrong.
 bool SaysDamaged(const std::string& text) {
   return absl::StrContains(text, "DATA_LOSS") || absl::StrContains(text, "unreadable sector") ||
@@ -137,7 +145,8 @@ void SyncEdge::Fail(const std::string& text) {
 // (What is damaged says so, also on a full disk.)
 void SyncEdge::FailUnlessInTrouble(const std::string& text) {
   const bool is_full = absl::StrContains(text, "space") || absl::StrContains(text, "full");
-  if (!sim::Exempts(has_trouble_ && (media_ == Media::kWell || is_full),
+  if (!sim::Exempts(has_trouble_ && RanOutOfSpace(stage_.world(), text) &&
+                        (media_ == Media::kWell || is_full),
                     {"exemption.edge_disk_full"}))
     Fail(text);
 }
@@ -306,9 +315,11 @@ absl::Status SyncEdge::SetRules(Fiber& fiber, Store& store) const {
 }
 
 bool SyncEdge::Excuses(const absl::Status& status) const {
-  return sim::Exempts(Is(status, ErrorCode::kReadOnly) && has_trouble_,
+  return sim::Exempts(Is(status, ErrorCode::kReadOnly) && has_trouble_ &&
+                          RanOutOfSpace(stage_.world(), status.ToString()),
                       {"exemption.edge_disk_full"}) ||
-         (Is(status, ErrorCode::kSchema) && plan_.n_max != 0);
+         sim::Exempts(Is(status, ErrorCode::kSchema) && plan_.n_max != 0,
+                      {"exemption.edge_schema"});
 }
 
 void SyncEdge::Act(Fiber& fiber, Store& store) {
@@ -326,7 +337,7 @@ void SyncEdge::WritePrivately(Fiber& fiber, Store& store) {
     Operation write = InsertOp(kPrivate, {Draw(absl::StrCat(plan_.name, "-", writes_), false)});
     write.options.durability = Durability::kAsync;
     const absl::Status written = store.Write(fiber, std::move(write)).status();
-    if (!written.ok() && !(Is(written, ErrorCode::kReadOnly) && has_trouble_))
+    if (!written.ok() && !(Is(written, ErrorCode::kReadOnly) && Excuses(written)))
       Fail(absl::StrCat("a private write failed: ", written.ToString()));
   }
 }
