@@ -3,6 +3,7 @@
 #include <map>
 #include <set>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "docs-memory/bson/error.h"
@@ -20,6 +21,14 @@
 
 namespace lockstep::docs {
 namespace {
+
+// The syncer also calls a hub unavailable that answers wrongly. No fault here explains that.
+bool SaysHubIsAway(const absl::Status& status) {
+  const auto says = [&](const char* words) { return absl::StrContains(status.message(), words); };
+  return (absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status)) &&
+         IsHubFailure(status) && !says("makes no progress") && !says("processed nothing") &&
+         !says("has omitted");
+}
 
 class DevicesUniverse final {
  public:
@@ -130,9 +139,7 @@ class DevicesUniverse final {
         device.user == "ann" && device.writing.empty() && values_.contains(kLastingId);
     Syncer syncer(store, store.environment(), store.environment().network, sync);
     absl::Status status = syncer.Once(fiber);
-    while (sim::Exempts(absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status),
-                        {"exemption.devices_hub_away"}) &&
-           IsHubFailure(status))
+    while (sim::Exempts(SaysHubIsAway(status), {"exemption.devices_hub_away"}))
       status = syncer.Once(fiber);
     hub_has_lasting_ = hub_has_lasting_ || (has_lasting && status.ok());
     return status;
