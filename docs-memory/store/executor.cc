@@ -150,7 +150,9 @@ absl::Status Executor::Dispatch(Fiber& fiber, const Operation& operation, WriteR
     case Kind::kSyncEnqueue:
       return SyncWriter(work_).Enqueue(fiber, result);
     case Kind::kSyncApply:
-      return SyncWriter(work_).Take(fiber, *operation.sync_input, result);
+      // A lost version needs the pull that follows it, and a page needs its checkpoint.
+      return UndoOnFailure(
+          work_, [&] { return SyncWriter(work_).Take(fiber, *operation.sync_input, result); });
     case Kind::kSyncRestamp:
       return SyncWriter(work_).Restamp(fiber, operation.hub_ms, result);
     case Kind::kSyncRejoin:

@@ -124,6 +124,22 @@ TEST_F(SyncQueue, AFailedChangeOfScopeQueuesNothing) {
   });
 }
 
+TEST_F(SyncQueue, AFailedPageChangesNothing) {
+  Live([&] {
+    MustEnable(fiber(), *store_);
+    const Head lost = Remote(5, R"({"_id": 1})");
+    Do(PullOp(1, {lost}));
+    SyncInput page = *PullOp(1, {Remote(4, R"({"_id": 1})")}).sync_input;
+    page.documents[0].lost = {Edit{lost, {}, {}}};
+    const Sequence before = sequence();
+    FailEachRead([&] {
+      EXPECT_EQ(sequence(), before);
+      return Try(ApplyOp(page));
+    });
+    EXPECT_EQ(sync().queued, 1u);
+  });
+}
+
 TEST_F(SyncQueue, ADocumentThatLeavesTheScopeIsToldAsDeleted) {
   device_.options.history_ms = 10;
   Live([&] {
