@@ -281,8 +281,11 @@ absl::Status SyncWriter::Rejoin(Fiber& fiber, WriteResult& result) {
   RETURN_IF_ERROR(CheckIsSynced());
   uint64_t node = 0;
   while (node == 0) node = work_.random().Draw("docs.node");
-  work_.clock() = HybridClock(node, work_.state().last_rev);
-  return Apply(fiber, MutationOp::kSyncRejoin, Document(), result);
+  const HybridClock before =
+      std::exchange(work_.clock(), HybridClock(node, work_.state().last_rev));
+  absl::Status status = Apply(fiber, MutationOp::kSyncRejoin, Document(), result);
+  if (!status.ok()) work_.clock() = before;  // the store is still the old node
+  return status;
 }
 
 }  // namespace lockstep::docs

@@ -140,6 +140,19 @@ TEST_F(SyncQueue, AFailedPageChangesNothing) {
   });
 }
 
+TEST_F(SyncQueue, AFailedRejoinKeepsTheAuthorOfWrites) {
+  Live([&] {
+    MustEnable(fiber(), *store_);
+    Do(InsertOp("c", Numbered(2)));
+    rows_.reads = 0;
+    rows_.failing_read = 1;
+    EXPECT_EQ(Try(Op(Kind::kSyncRejoin)), FaultyRows::Fault());
+    rows_.failing_read = 0;
+    const Revision rev = Set(1, R"({"n": 5})").rev;
+    EXPECT_EQ(StoreOf(rev.node), StoreOf(state().state.node));
+  });
+}
+
 TEST_F(SyncQueue, ADocumentThatLeavesTheScopeIsToldAsDeleted) {
   device_.options.history_ms = 10;
   Live([&] {
