@@ -66,6 +66,23 @@ void Audit(const PushChange& change, const ChangeVerdict& verdict, PushOutcome& 
   if (verdict.detail == kPurgedDetail) outcome.audited.back().what = "erase";
 }
 
+// `purge` drops versions with greater revisions too. Among them may be a purge that was applied
+// only as a deletion, or the erasure that has covered one. A copy of its store must not repeat it.
+absl::Status NoteOvertakenPurges(Fiber& fiber, const machine::StoreView& view,
+                                 const std::string& key, const Revision& purge,
+                                 HubDocument& document) {
+  const std::string prefix = HubVersionPrefix(key);
+  const auto row = view.NewIterator(Column::kHistory);
+  for (row->Seek(fiber, HubVersionKey(key, purge)); row->Valid() && row->key().starts_with(prefix);
+       row->Next(fiber)) {
+    ASSIGN_OR_RETURN(const HubVersion version, DecodeHubVersion(row->value()));
+    if (IsPurge({version.head, version.base, version.resolves}) ||
+        version.head.rev == document.heads.erased)
+      document.forgotten = std::max(document.forgotten, version.head.rev);
+  }
+  return row->status();
+}
+
 }  // namespace
 
 absl::StatusOr<PushOutcome> HubPush::Run(Fiber& fiber, const PushRequest& request,
@@ -264,6 +281,7 @@ absl::Status HubPush::Purge(Fiber& fiber, const PushChange& change, const std::s
   verdict.detail = kPurgedDetail;
   verdict.sequence = ++counts_.last;
   needs_file_purge_ = true;
+  RETURN_IF_ERROR(NoteOvertakenPurges(fiber, store_, key, rev, document));
   return changes_.Erase(fiber, scope_, key, change.edit, counts_.last, document);
 }
 

@@ -97,6 +97,21 @@ TEST_F(HubQuotaTest, ACopyDoesNotRepeatAPurgeAfterOneWithASlowerClock) {
   });
 }
 
+TEST_F(HubQuotaTest, ACopyDoesNotRepeatAPurgeThatWasOnlyADeletion) {
+  hub_.Run([&] {
+    const HubReply filter =
+        hub_.Apply("filter", {{"tenant", "t"}, {"ns", "n"}, {"filter", Document{{"_id", 1}}}});
+    SetClaims({"t", {"n"}, kMayPush, 0, 0, 0, {*FromHex("id", filter.body.Find("id")->string())}});
+    EXPECT_EQ(Send(Delete(1, 600, {kPurgeMark})).detail, "");
+    SetClaims({"t", {"n"}, kMayPush, 0, 0, 0, {}});
+    EXPECT_EQ(Send(Delete(1, 500, {kPurgeMark})).detail, kPurgedDetail);
+    Send(Write(1, 700, 500));
+    const ChangeVerdict verdict = Send(Delete(1, 600, {kPurgeMark}), kCopy);
+    EXPECT_EQ(verdict.code, "E_FORGOTTEN");
+    EXPECT_EQ(verdict.winner.ms, 700U);
+  });
+}
+
 TEST_F(HubQuotaTest, TrimsALongListOfAncestors) {
   hub_.Run([&] {
     PushChange change = Write(1, 5000);

@@ -180,6 +180,10 @@ ChangeVerdict SpaceModel::Decide(const HubRules& rules, const Pushed& pushed) {
     if (const std::string late = LatenessOf(pushed, document, edit); !late.empty())
       return reject(late);
   }
+  for (const auto& [other, version] : document.versions) {
+    if (edit.erases && other > rev && (IsPurge(version.edit) || other == document.heads.erased))
+      documents.at(id).forgotten = std::max(document.forgotten, other);
+  }
   Write(rules, id, edit);
   applied.push_back(pushed.change);
   ChangeVerdict verdict = VerdictOf(Verdict::kApplied, last);
