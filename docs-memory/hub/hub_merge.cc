@@ -67,7 +67,7 @@ class MergePlanner final {
     if (!merge_.is_on_winner) RETURN_IF_ERROR(LoadHistory(fiber));
     if (merge_.is_upload && IsLoserOfEarlierMerge()) return plan_;
     RETURN_IF_ERROR(LoadSeen(fiber));
-    if (merge_.is_upload && merge_.seen.empty()) DoWithoutAncestor();
+    if (merge_.is_upload && merge_.seen.empty()) RETURN_IF_ERROR(DoWithoutAncestor(fiber));
     if (merge_.seen.empty()) {
       // Nothing tells a tag from a correction, so the deletion shows as a conflict.
       if (heads_.all.empty() && !edit_.head.deleted && input_.has_missed_tombstones)
@@ -130,8 +130,9 @@ class MergePlanner final {
   }
 
   // As a whole version, the upload would win or lose by the last change of any field.
-  void DoWithoutAncestor() {
-    if (heads_.winner() == nullptr || edit_.head.deleted || FollowsLostErasure()) return;
+  absl::Status DoWithoutAncestor(Fiber& fiber) {
+    if (heads_.winner() == nullptr || edit_.head.deleted || FollowsLostErasure())
+      return absl::OkStatus();
     const FieldDigest own(merge_.rules, edit_.head);
     const auto has_text = [&](const FieldDigest& past) {
       return past.Of({"text"}) == own.Of({"text"});
@@ -141,8 +142,18 @@ class MergePlanner final {
       merge_.seen.emplace_back();
     } else if (merge_.rules == MergeRules::kMemory && merge_.history.FirstWith(has_text)) {
       // The same text of the same date: only metadata has changed, so forgetting wins.
-      merge_.seen.push_back(own);
+      ASSIGN_OR_RETURN(const bool is_recreated, FollowsDeletion(fiber));
+      if (!is_recreated) merge_.seen.push_back(own);
     }
+    return absl::OkStatus();
+  }
+
+  // The hub had a user's deletion before the upload was written, and yet confirmed that version. So
+  // somebody has inserted the document again.
+  absl::StatusOr<bool> FollowsDeletion(Fiber& fiber) const {
+    ASSIGN_OR_RETURN(const auto deletion, FindVersion(fiber, heads_.winner()->rev));
+    return edit_.base.none() && deletion && !IsSameWrite(deletion->head.rev, deletion->base) &&
+           std::cmp_less(deletion->time_ms, edit_.head.rev.ms);
   }
 
   bool FollowsLostErasure() const {

@@ -269,6 +269,21 @@ TEST_F(HubMergeTest, AnUploadedCorrectionWinsWithoutAncestorsAndFromAnyAuthor) {
   }
 }
 
+TEST_F(HubMergeTest, AnUploadOfAMemoryThatWasInsertedAgainSurvives) {
+  request_ = Document{{"rules", "memory"}};
+  Head ancestor;
+  int64_t after_deletion_ms = -1;
+  before_push_ = [&](ApiHub& hub) { ancestor = HeadsAt(hub).at(0); };
+  after_pushes_ = [&](ApiHub& hub) {
+    PushChange upload = Change(ancestor, "{'$set': {'n': 2}}", 7, hub.now_ms + after_deletion_ms);
+    upload.edit.base = {};
+    Send(hub, upload, uint64_t{50} << 32);
+  };
+  EXPECT_EQ(InAnyOrder("{'text': 'a'}", {Deletes()}), Texts{"deleted"});
+  after_deletion_ms = 1;
+  EXPECT_EQ(InAnyOrder("{'text': 'a'}", {Deletes()}), (Texts{"{text:a,n:2}", "deleted"}));
+}
+
 TEST_F(HubMergeTest, AValueThatReturnsIsAWrite) {
   const Device returns{
       {"{'$set': {'text': 'b', 'tags': []}}", "{'$set': {'text': 'a', 'tags': [1]}}"}, 2000};
