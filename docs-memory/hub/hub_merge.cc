@@ -135,7 +135,7 @@ class MergePlanner final {
       return absl::OkStatus();
     const FieldDigest own(merge_.rules, edit_.head);
     const auto has_text = [&](const FieldDigest& past) {
-      return past.Of({"text"}) == own.Of({"text"});
+      return past.Of({"text"}) == own.Of({"text"}) && past.content() == own.content();
     };
     if (!heads_.winner()->deleted) {
       merge_.lacks_ancestor = true;

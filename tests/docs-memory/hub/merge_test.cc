@@ -284,6 +284,18 @@ TEST_F(HubMergeTest, AnUploadOfAMemoryThatWasInsertedAgainSurvives) {
   EXPECT_EQ(InAnyOrder("{'text': 'a'}", {Deletes()}), (Texts{"{text:a,n:2}", "deleted"}));
 }
 
+TEST_F(HubMergeTest, AnUploadedEditWithoutTextConflictsWithADeletion) {
+  request_ = Document{{"rules", "memory"}};
+  Head ancestor;
+  before_push_ = [&](ApiHub& hub) { ancestor = HeadsAt(hub).at(0); };
+  after_pushes_ = [&](ApiHub& hub) {
+    PushChange upload = Change(ancestor, "{'$set': {'n': 2}}", 7, 600);
+    upload.edit.base = {};
+    Send(hub, upload, uint64_t{50} << 32);
+  };
+  EXPECT_EQ(InAnyOrder("{'n': 1}", {Deletes()}), (Texts{"{n:2}", "deleted"}));
+}
+
 TEST_F(HubMergeTest, AValueThatReturnsIsAWrite) {
   const Device returns{
       {"{'$set': {'text': 'b', 'tags': []}}", "{'$set': {'text': 'a', 'tags': [1]}}"}, 2000};
