@@ -72,14 +72,18 @@ void ShiftWeights(Fraction of_words, Fraction of_vector, Signals& weights) {
 }
 
 // Pseudo-relevance feedback: the best candidates show how this scope words the topic, so those that
-// resemble them rise. They keep their own signals, because two of them could outvote the best.
+// resemble them rise. One rule applies to all, so equal vectors keep equal signals, and time orders
+// an event's recurrences. Nothing changes if the best candidate would be outvoted.
 void FavourTopic(const std::vector<VectorComponents>& directions, Shortlist& list) {
+  const auto total_of = [&](size_t i, Fraction of_vector) {
+    Signals signals = list.candidates[i].signals;
+    signals[kVector] = of_vector;
+    return std::inner_product(signals.begin(), signals.end(), list.weights.begin(), int64_t{0});
+  };
   std::vector<std::pair<int64_t, size_t>> order;  // the best first
   for (size_t i = 0; i < directions.size(); ++i) {
-    const Signals& signals = list.candidates[i].signals;
     if (!directions[i].empty())
-      order.emplace_back(
-          -std::inner_product(signals.begin(), signals.end(), list.weights.begin(), int64_t{0}), i);
+      order.emplace_back(-total_of(i, list.candidates[i].signals[kVector]), i);
   }
   if (order.size() <= kTopicExamples) return;
   std::ranges::sort(order);
@@ -87,14 +91,20 @@ void FavourTopic(const std::vector<VectorComponents>& directions, Shortlist& lis
   for (const auto& [score, i] : std::span(order).first(kTopicExamples))
     examples.push_back(directions[i]);
   const VectorComponents topic = MeanDirection(examples);
+  const auto lift_of = [&](size_t i) {
+    return ScaleUp(std::max<Fraction>(CosineBetween(topic, directions[i]), 0), kTopicWeight);
+  };
+  const size_t best = order.front().second;
+  const Fraction lift_max = lift_of(best);
   std::vector<Fraction> raised(directions.size());
+  for (const auto& [score, i] : order)
+    raised[i] = list.candidates[i].signals[kVector] + std::min(lift_of(i), lift_max);
+  const Fraction highest = std::max(kOne, std::ranges::max(raised));
+  for (Fraction& one : raised) one = one * kOne / highest;
   for (const auto& [score, i] : order) {
-    raised[i] = list.candidates[i].signals[kVector] +
-                ScaleUp(std::max<Fraction>(CosineBetween(topic, directions[i]), 0), kTopicWeight);
+    if (total_of(i, raised[i]) > total_of(best, raised[best])) return;
   }
-  const Fraction best = std::max(kOne, std::ranges::max(raised));
-  for (const auto& [score, i] : std::span(order).subspan(kTopicExamples))
-    list.candidates[i].signals[kVector] = raised[i] * kOne / best;
+  for (const auto& [score, i] : order) list.candidates[i].signals[kVector] = raised[i];
 }
 
 }  // namespace

@@ -233,13 +233,24 @@ class ScoreModel final {
   bool FeedBack(std::vector<RankedNote*> near) const {
     std::ranges::stable_sort(near, std::greater(),
                              [&](const RankedNote* note) { return Mean(*note); });
-    if (Mean(*near[2]) - Mean(*near[3]) < 0.01) return false;
+    if (Mean(*near[0]) - Mean(*near[1]) < 0.01 || Mean(*near[2]) - Mean(*near[3]) < 0.01)
+      return false;
     const Reals topic = near[0]->vector + near[1]->vector + near[2]->vector;
+    const Real of_best = std::max(0.0, Cosine(topic, near[0]->vector));
     Reals raised(near.size());
     for (size_t i = 0; i < near.size(); ++i)
-      raised[i] = near[i]->signals[kVector] + std::max(0.0, Cosine(topic, near[i]->vector)) / 2;
-    for (size_t i = 3; i < near.size(); ++i) near[i]->signals[kVector] = raised[i] / raised.max();
-    return true;
+      raised[i] =
+          near[i]->signals[kVector] + std::clamp(Cosine(topic, near[i]->vector), 0.0, of_best) / 2;
+    const auto mean_after = [&](size_t i) {
+      RankedNote note = *near[i];
+      note.signals[kVector] = raised[i] / raised.max();
+      return Mean(note);
+    };
+    Real lead = 1;
+    for (size_t i = 1; i < near.size(); ++i) lead = std::min(lead, mean_after(0) - mean_after(i));
+    for (size_t i = 0; lead > 0 && i < near.size(); ++i)
+      near[i]->signals[kVector] = raised[i] / raised.max();
+    return std::abs(lead) >= 0.01;
   }
 
   std::vector<RankedNote> notes_;

@@ -139,6 +139,19 @@ TEST_F(MemoryTest, TheStrongerEvidenceDecidesBetweenWordsAndVectors) {
   }
 }
 
+TEST_F(MemoryTest, TimeOrdersRecurrencesThatHaveEqualVectors) {
+  Put("g", "My gym is FitX", {{"vector", Value::Array({1, 0, 0})}});
+  for (int64_t week = 1; week <= 5; ++week) {
+    Put(std::to_string(week), "Went to the gym with Bob",
+        {{"at", InDays(-7 * week)}, {"vector", Value::Array({1, 2, 0})}});
+  }
+  const auto answer = [&](const char* query) {
+    return Ids({{"query", query}, {"vector", Value::Array({1, 0, 0})}});
+  };
+  EXPECT_EQ(answer("When was I last at the gym?"), "g12345");
+  EXPECT_EQ(answer("When was I first at the gym?"), "g54321");
+}
+
 TEST_F(MemoryTest, KeepsTheBudgetInCodePoints) {
   Put("a", "äöü", {{"importance", 1}});
   Put("b", "a text that is too long", {{"importance", 0.8}});
