@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -67,7 +68,7 @@ class MergePlanner final {
     if (!merge_.is_on_winner) RETURN_IF_ERROR(LoadHistory(fiber));
     if (merge_.is_upload && IsLoserOfEarlierMerge()) return plan_;
     RETURN_IF_ERROR(LoadSeen(fiber));
-    if (merge_.is_upload && merge_.seen.empty()) RETURN_IF_ERROR(DoWithoutAncestor(fiber));
+    if (merge_.is_upload && merge_.seen.empty()) DoWithoutAncestor();
     if (merge_.seen.empty()) {
       // Nothing tells a tag from a correction, so the deletion shows as a conflict.
       if (heads_.all.empty() && !edit_.head.deleted && input_.has_missed_tombstones)
@@ -130,30 +131,42 @@ class MergePlanner final {
   }
 
   // As a whole version, the upload would win or lose by the last change of any field.
-  absl::Status DoWithoutAncestor(Fiber& fiber) {
-    if (heads_.winner() == nullptr || edit_.head.deleted || FollowsLostErasure())
-      return absl::OkStatus();
-    const FieldDigest own(merge_.rules, edit_.head);
-    const auto has_text = [&](const FieldDigest& past) {
-      return past.Of({"text"}) == own.Of({"text"}) && past.content() == own.content();
-    };
-    if (!heads_.winner()->deleted) {
-      merge_.lacks_ancestor = true;
-      merge_.seen.emplace_back();
-    } else if (merge_.rules == MergeRules::kMemory && merge_.history.FirstWith(has_text)) {
-      // The same text of the same date: only metadata has changed, so forgetting wins.
-      ASSIGN_OR_RETURN(const bool is_recreated, FollowsDeletion(fiber));
-      if (!is_recreated) merge_.seen.push_back(own);
-    }
-    return absl::OkStatus();
+  void DoWithoutAncestor() {
+    const Head* const winner = heads_.winner();
+    if (winner == nullptr || winner->deleted || edit_.head.deleted || FollowsLostErasure()) return;
+    merge_.lacks_ancestor = true;
+    merge_.seen.emplace_back();
   }
 
-  // The hub had a user's deletion before the upload was written, and yet confirmed that version. So
-  // somebody has inserted the document again.
-  absl::StatusOr<bool> FollowsDeletion(Fiber& fiber) const {
-    ASSIGN_OR_RETURN(const auto deletion, FindVersion(fiber, heads_.winner()->rev));
-    return edit_.base.none() && deletion && !IsSameWrite(deletion->head.rev, deletion->base) &&
-           std::cmp_less(deletion->time_ms, edit_.head.rev.ms);
+  // Whether a restore has lost that version. Bookkeeping differs from its write only in the node.
+  bool IsLost(const Revision& rev) const {
+    const Revision first{rev.ms, rev.counter, 0};
+    return first > forgotten_ && (first > input_.document.grave || !heads_.erased.none()) &&
+           std::ranges::none_of(known_, [&](const Revision& one) { return IsSameWrite(one, rev); });
+  }
+
+  // An edit that seems to change only metadata may belong to a later insertion of the same content.
+  bool MayFollowInsertion() const {
+    return merge_.is_upload || heads_.Find(edit_.base) != nullptr || IsLost(edit_.base);
+  }
+
+  enum class Insertion { kNone, kPossible, kCertain };
+
+  // Whether the document was inserted again, unseen by the author of this deletion.
+  Insertion FindUnseenInsertion() const {
+    std::vector<Revision> named = edit_.resolves;
+    named.push_back(edit_.base);
+    bool is_possible = merge_.is_upload && edit_.head.rev < forgotten_;
+    for (const auto& [rev, write] : merge_.history.writes()) {
+      // An upload may descend from any older version.
+      if (merge_.is_upload ? rev < edit_.head.rev : merge_.history.MayDescend(named, rev)) continue;
+      const Revision& base = write.parents.back();
+      const bool is_merged = StoreOf(rev.node) == 0 && write.parents.size() > 1;
+      if (!is_merged && deletions_.contains(base)) return Insertion::kCertain;
+      is_possible = is_possible || write.is_upload || IsLost(base) ||
+                    (base.none() && write.parents.size() == 1);
+    }
+    return is_possible ? Insertion::kPossible : Insertion::kNone;
   }
 
   bool FollowsLostErasure() const {
@@ -224,6 +237,8 @@ class MergePlanner final {
   }
 
   absl::Status LoadHistory(Fiber& fiber) {
+    ASSIGN_OR_RETURN(const HubScope scope, ReadScope(fiber, view_, input_.scope));
+    forgotten_ = std::max(scope.forgotten, input_.document.forgotten);
     const std::string prefix = HubVersionPrefix(key_);
     const auto row = view_.NewIterator(machine::Column::kHistory);
     std::map<Revision, PastWrite> writes;
@@ -233,13 +248,20 @@ class MergePlanner final {
       bytes += row->value().size();
       ASSIGN_OR_RETURN(HubVersion version, DecodeHubVersion(row->value()));
       version.resolves.push_back(version.base);
-      if (const Head& head = version.head; !head.deleted) {
+      known_.insert(version.head.rev);
+      if (const Head& head = version.head; head.deleted) {
+        // A mere refresh may be stored with an expiry as its base.
+        if (!IsSameWrite(head.rev, version.base)) deletions_.insert(head.rev);
+        known_.insert(version.resolves.begin(), version.resolves.end());
+      } else {
         ASSIGN_OR_RETURN(const bool is_upload, WasUploaded(fiber, head.rev));
         writes[head.rev] = {
             {merge_.rules, head}, head.time_ms, std::move(version.resolves), is_upload};
       }
       row->Previous(fiber);
     }
+    if (row->Valid() && row->key().starts_with(prefix))
+      forgotten_ = std::max(forgotten_, RevisionIn(row->key()));
     std::vector<Revision> seen = edit_.resolves;
     // An upload may descend from any older version.
     seen.push_back(merge_.is_upload ? edit_.head.rev : edit_.base);
@@ -273,6 +295,14 @@ class MergePlanner final {
     for (const Head& head : heads_.all) {
       if (!head.deleted || edit_.head.deleted) replaced.push_back(head.rev);
     }
+    if (edit_.head.deleted && std::ranges::any_of(merge_.versions, was_seen)) {
+      if (const Insertion insertion = FindUnseenInsertion(); insertion != Insertion::kNone) {
+        // In doubt the revisions choose the winner: an insertion's is above its deletion's.
+        const bool must_win = insertion == Insertion::kCertain || !deletes;
+        if (must_win && merge_.versions.size() < kHeadsMax) Replace(replaced, merge_.versions);
+        return;
+      }
+    }
     if (deletes || !edit_.head.deleted) replaced.push_back(edit_.head.rev);
     Replace(replaced, deletes ? std::vector{Tombstone()} : Merge());
   }
@@ -297,7 +327,7 @@ class MergePlanner final {
     } else if (ContentOf(edit_.head) != base.content()) {
       if (heads_.all.empty()) merged.push_back(Tombstone());
       Replace({edit_.head.rev}, std::move(merged));
-    } else {
+    } else if (!MayFollowInsertion()) {
       // The merged fields go into the history, for a correction that may still arrive.
       Replace(replaced, {merged[0]});
       Replace({plan_.back().head.rev}, {Tombstone()});
@@ -346,6 +376,10 @@ class MergePlanner final {
   HubSchemas schemas_;
   const Schema* hub_schema_ = nullptr;
   FieldMerge merge_;
+  // From LoadHistory.
+  std::set<Revision> deletions_;
+  std::set<Revision> known_;  // kept, or named by a deletion
+  Revision forgotten_;        // versions up to it may be trimmed or unread
   std::vector<Edit> plan_;
 };
 

@@ -19,7 +19,7 @@ namespace lockstep::docs {
 struct PastWrite final {
   FieldDigest fields;
   int64_t time_ms = 0;
-  std::vector<Revision> parents;
+  std::vector<Revision> parents;  // the base comes last
   // A store gave it to a restored hub. Its values may come from lost versions of any age.
   bool is_upload = false;
 };
@@ -41,9 +41,10 @@ class WriteHistory final {
   // Whether a write that the edit's author had not seen set the value, and no later one replaced
   // it.
   bool HasUnseenWrite(HasValue has) const;
+  // False only if the history proves that a version with these parents lacks that ancestor.
+  bool MayDescend(const std::vector<Revision>& parents, const Revision& ancestor) const;
 
  private:
-  bool MayDescend(const std::vector<Revision>& parents, const Revision& ancestor) const;
   bool AnyParentHas(const PastWrite& write, HasValue has) const;
 
   std::map<Revision, PastWrite> writes_;

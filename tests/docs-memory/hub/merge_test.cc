@@ -271,17 +271,49 @@ TEST_F(HubMergeTest, AnUploadedCorrectionWinsWithoutAncestorsAndFromAnyAuthor) {
 
 TEST_F(HubMergeTest, AnUploadOfAMemoryThatWasInsertedAgainSurvives) {
   request_ = Document{{"rules", "memory"}};
-  Head ancestor;
-  int64_t after_deletion_ms = -1;
-  before_push_ = [&](ApiHub& hub) { ancestor = HeadsAt(hub).at(0); };
+  for (const bool is_deletion_first : {true, false}) {
+    for (const std::string ancestor_is : {"base", "named", "unknown"}) {
+      after_pushes_ = [&](ApiHub& hub) {
+        const Head ancestor = HeadsAt(hub).at(0);
+        PushChange first = Change(ancestor, kDelete, 6, 600);
+        PushChange second = Change(ancestor, "{'$set': {'n': 2}}", 7, 700);
+        if (!is_deletion_first) std::swap(first, second);
+        if (ancestor_is != "base") second.edit.base = {};
+        if (ancestor_is == "named") second.edit.resolves = {ancestor.rev};
+        Send(hub, first, uint64_t{50} << 32);
+        Send(hub, second, uint64_t{51} << 32);
+      };
+      EXPECT_EQ(InAnyOrder("{'text': 'a'}", {}), (Texts{"{text:a,n:2}", "deleted"}))
+          << is_deletion_first << ancestor_is;
+    }
+  }
+}
+
+TEST_F(HubMergeTest, AnEditOfALostVersionSurvivesUnlessTheDeletionNamesIt) {
+  bool is_named = false;
   after_pushes_ = [&](ApiHub& hub) {
-    PushChange upload = Change(ancestor, "{'$set': {'n': 2}}", 7, hub.now_ms + after_deletion_ms);
-    upload.edit.base = {};
-    Send(hub, upload, uint64_t{50} << 32);
+    const Head ancestor = HeadsAt(hub).at(0);
+    const Head lost = Change(ancestor, "{'$set': {'n': 1}}", 7, 700).edit.head;
+    PushChange deletion = Change(ancestor, kDelete, 6, is_named ? 750 : 600);
+    if (is_named) deletion.edit.resolves = {lost.rev};
+    Send(hub, deletion);
+    Send(hub, Change(lost, "{'$set': {'n': 2}}", 8, 800));
   };
-  EXPECT_EQ(InAnyOrder("{'text': 'a'}", {Deletes()}), Texts{"deleted"});
-  after_deletion_ms = 1;
-  EXPECT_EQ(InAnyOrder("{'text': 'a'}", {Deletes()}), (Texts{"{text:a,n:2}", "deleted"}));
+  EXPECT_EQ(InAnyOrder("{'text': 'a'}", {}), (Texts{"{text:a,n:2}", "deleted"}));
+  is_named = true;
+  EXPECT_EQ(InAnyOrder("{'text': 'a'}", {}), Texts{"deleted"});
+}
+
+TEST_F(HubMergeTest, ALateDeletionConflictsWithAnInsertionOfTheSameText) {
+  request_ = Document{{"rules", "memory"}};
+  after_pushes_ = [&](ApiHub& hub) {
+    const Head ancestor = HeadsAt(hub).at(0);
+    PushChange insertion = Change(ancestor, "{'$set': {'n': 2}}", 6, 700);
+    insertion.edit.base = Send(hub, Change(ancestor, kDelete, 6, 600)).rev;
+    Send(hub, insertion);
+    Send(hub, Change(ancestor, kDelete, 7, 800));
+  };
+  EXPECT_EQ(InAnyOrder("{'text': 'a'}", {}), (Texts{"{text:a,n:2}", "deleted"}));
 }
 
 TEST_F(HubMergeTest, AnUploadedEditWithoutTextConflictsWithADeletion) {
