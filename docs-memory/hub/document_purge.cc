@@ -1,5 +1,6 @@
 #include "docs-memory/hub/document_purge.h"
 
+#include <algorithm>
 #include <optional>
 #include <string>
 
@@ -27,6 +28,21 @@ absl::StatusOr<std::optional<Edit>> FindPurgeAmong(Fiber& fiber, const machine::
 
 }  // namespace
 
+absl::Status NoteOvertakenPurges(Fiber& fiber, const machine::StoreView& view,
+                                 const std::string& key, const Revision& purge,
+                                 HubDocument& document) {
+  const std::string prefix = HubVersionPrefix(key);
+  const auto row = view.NewIterator(Column::kHistory);
+  for (row->Seek(fiber, HubVersionKey(key, purge) + '\0');
+       row->Valid() && row->key().starts_with(prefix); row->Next(fiber)) {
+    ASSIGN_OR_RETURN(const HubVersion version, DecodeHubVersion(row->value()));
+    if (IsPurge({version.head, version.base, version.resolves}) ||
+        version.head.rev == document.heads.erased)
+      document.forgotten = std::max(document.forgotten, version.head.rev);
+  }
+  return row->status();
+}
+
 absl::Status FinishEarlierPurges(Fiber& fiber, machine::StoreTransaction& store,
                                  HubChanges& changes) {
   const std::string prefix = HubDocumentPrefix("");
@@ -38,6 +54,7 @@ absl::Status FinishEarlierPurges(Fiber& fiber, machine::StoreTransaction& store,
     if (!purge) continue;
     const std::string scope = ScopeOfKey(key);
     ASSIGN_OR_RETURN(HubScope counts, ReadScope(fiber, store, scope));
+    RETURN_IF_ERROR(NoteOvertakenPurges(fiber, store, key, purge->head.rev, document));
     // It keeps its revision, on which a store may have queued a new version.
     RETURN_IF_ERROR(changes.Forget(fiber, scope, key, document));
     document.heads = Heads();

@@ -11,6 +11,12 @@ namespace lockstep::docs {
 absl::Status FinishEarlierPurges(Fiber& fiber, machine::StoreTransaction& store,
                                  HubChanges& changes);
 
+// `purge` drops versions with greater revisions too. Among them may be a purge that was applied
+// only as a deletion, or the erasure that has covered one. A copy of its store must not repeat it.
+absl::Status NoteOvertakenPurges(Fiber& fiber, const machine::StoreView& view,
+                                 const std::string& key, const Revision& purge,
+                                 HubDocument& document);
+
 }  // namespace lockstep::docs
 
 #endif  // LOCKSTEP_DOCS_MEMORY_HUB_DOCUMENT_PURGE_H_

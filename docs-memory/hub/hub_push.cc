@@ -7,6 +7,7 @@
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/bson/parse.h"
+#include "docs-memory/hub/document_purge.h"
 #include "docs-memory/hub/hub_merge.h"
 #include "docs-memory/hub/mutants.h"
 #include "docs-memory/hub/tombstone_marks.h"
@@ -64,23 +65,6 @@ void Audit(const PushChange& change, const ChangeVerdict& verdict, PushOutcome& 
                              change.edit.head.deleted ? "delete" : "put",
                              std::string(NameOf(verdict.verdict)), verdict.code});
   if (verdict.detail == kPurgedDetail) outcome.audited.back().what = "erase";
-}
-
-// `purge` drops versions with greater revisions too. Among them may be a purge that was applied
-// only as a deletion, or the erasure that has covered one. A copy of its store must not repeat it.
-absl::Status NoteOvertakenPurges(Fiber& fiber, const machine::StoreView& view,
-                                 const std::string& key, const Revision& purge,
-                                 HubDocument& document) {
-  const std::string prefix = HubVersionPrefix(key);
-  const auto row = view.NewIterator(Column::kHistory);
-  for (row->Seek(fiber, HubVersionKey(key, purge)); row->Valid() && row->key().starts_with(prefix);
-       row->Next(fiber)) {
-    ASSIGN_OR_RETURN(const HubVersion version, DecodeHubVersion(row->value()));
-    if (IsPurge({version.head, version.base, version.resolves}) ||
-        version.head.rev == document.heads.erased)
-      document.forgotten = std::max(document.forgotten, version.head.rev);
-  }
-  return row->status();
 }
 
 }  // namespace
@@ -238,8 +222,10 @@ absl::StatusOr<bool> HubPush::MayBeForgottenPurge(Fiber& fiber, const Edit& edit
                                                   const HubDocument& document) {
   if (document.heads.all.empty()) return false;
   const Revision& rev = edit.head.rev;
-  if (rev <= std::max(document.forgotten, counts_.forgotten)) return true;
-  if (rev > document.grave || !document.heads.erased.none()) return false;
+  const Revision& erased = document.heads.erased;
+  if (rev <= std::max({document.forgotten, counts_.forgotten, erased})) return true;
+  // An erasure overwrites the document's grave. The scope's is at least what that was.
+  if (rev > (erased.none() ? document.grave : counts_.grave)) return false;
   return MayHaveDroppedTombstone(fiber, store_, key, rev);
 }
 

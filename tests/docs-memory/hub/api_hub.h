@@ -46,6 +46,11 @@ class ApiHub final : private machine::ApplyContext {
     CHECK_OK(group_->Commit(*fiber_, std::move(transaction_)));
     return reply;
   }
+  void Upgrade() {
+    transaction_ = group_->Begin();
+    CHECK_OK(machine_.MigrateToMachineVersion(*fiber_, ++version, *this));
+    CHECK_OK(group_->Commit(*fiber_, std::move(transaction_)));
+  }
   // A read, or the plan of a write and its commit.
   HubReply Call(const std::string& what, const Document& body) {
     HubReply reply = Query(what, body);

@@ -1,6 +1,7 @@
 // What a quota trims and counts, and purges beside it.
 #include <gtest/gtest.h>
 
+#include "docs-memory/hub/hub_keys.h"
 #include "docs-memory/hub/hub_usage.h"
 #include "docs-memory/store/synced_purge.h"
 #include "tests/docs-memory/hub/api_hub.h"
@@ -61,7 +62,7 @@ TEST_F(HubQuotaTest, ManyDeletionsCostNoOlderWriteButTheOldestAuditRecords) {
     EXPECT_EQ(Send(Write(2, 1500, 1002)).code, "");
     EXPECT_EQ(pull(mark).status, 200);
     EXPECT_EQ(pull("2.0000000000000001-0000000000000001").status, 409);
-    SetClaims({"t", {"n"}, kMayAudit, 0, 0, 0, {}});
+    SetClaims({"t", {"n"}, kMayAudit | kMayPush, 0, 0, 0, {}});
     const auto last_of = [&](int limit) {
       return hub_.Query("audit", {{"tenant", "t"}, {"limit", limit}}).body.Find("last")->int64();
     };
@@ -109,6 +110,45 @@ TEST_F(HubQuotaTest, ACopyDoesNotRepeatAPurgeThatWasOnlyADeletion) {
     const ChangeVerdict verdict = Send(Delete(1, 600, {kPurgeMark}), kCopy);
     EXPECT_EQ(verdict.code, "E_FORGOTTEN");
     EXPECT_EQ(verdict.winner.ms, 700U);
+  });
+}
+
+TEST_F(HubQuotaTest, ACopyDoesNotRepeatAPurgeWhoseTombstoneWasDropped) {
+  hub_.version = 4;
+  hub_.Run([&] {
+    Send(Delete(1, 600, {kPurgeMark}));
+    hub_.now_ms += 2 * HubPolicy::kDefaultRetentionMs;
+    EXPECT_EQ(hub_.Apply("retention", {}).body.Find("purged")->int64(), 1);
+    hub_.Upgrade();
+    EXPECT_EQ(Send(Delete(1, 500, {kPurgeMark})).detail, kPurgedDetail);
+    Send(Write(1, 700, 500));
+    const ChangeVerdict verdict = Send(Delete(1, 600, {kPurgeMark}), kCopy);
+    EXPECT_EQ(verdict.code, "E_FORGOTTEN");
+    EXPECT_EQ(verdict.winner.ms, 700U);
+  });
+}
+
+TEST_F(HubQuotaTest, ACopyDoesNotRepeatAPurgeThatTheUpgradeDropped) {
+  hub_.version = 4;
+  hub_.Run([&] {
+    Send(Delete(1, 600, {kPurgeMark}));
+    Send(Write(1, 650, 600));
+    Send(Delete(1, 500, {kPurgeMark}));
+    hub_.Upgrade();
+    Send(Write(1, 700, 500));
+    const ChangeVerdict verdict = Send(Delete(1, 600, {kPurgeMark}), kCopy);
+    EXPECT_EQ(verdict.code, "E_FORGOTTEN");
+    EXPECT_EQ(verdict.winner.ms, 700U);
+  });
+}
+
+TEST_F(HubQuotaTest, ACopyDoesNotRepeatAPurgeOverAnInsertWithASlowerClock) {
+  hub_.version = 4;
+  hub_.Run([&] {
+    for (const uint64_t ms : {500, 600}) Send(Delete(1, ms, {kPurgeMark}));
+    hub_.Upgrade();
+    EXPECT_EQ(Send(Write(1, 400)).code, "");
+    EXPECT_EQ(Send(Delete(1, 500, {kPurgeMark}), kCopy).code, "E_FORGOTTEN");
   });
 }
 

@@ -25,6 +25,13 @@ ChangeVerdict VerdictOf(Verdict kind, uint64_t sequence, const std::string& code
   return verdict;
 }
 
+void ForgetPurgesAbove(const Revision& rev, DocumentModel& document) {
+  for (const auto& [other, version] : document.versions) {
+    if (other > rev && (IsPurge(version.edit) || other == document.heads.erased))
+      document.forgotten = std::max(document.forgotten, other);
+  }
+}
+
 }  // namespace
 
 bool IsMine(const Head& head) {
@@ -144,8 +151,11 @@ bool SpaceModel::MayRepeatPurge(const Pushed& pushed, const DocumentModel& docum
       HeadOfWrite(document.heads, edit.base) != nullptr)
     return false;
   if (rev <= document.forgotten || (pushed.is_called_forgotten && rev <= aged)) return true;
-  return document.heads.erased.none() &&
-         LatenessOf(pushed, document, {edit.head, {}, {}}) == "E_DELETED";
+  if (document.heads.erased.none())
+    return LatenessOf(pushed, document, {edit.head, {}, {}}) == "E_DELETED";
+  return rev < document.heads.erased || std::ranges::any_of(dropped, [&](const Dropped& one) {
+           return rev <= one.rev && (one.is_aged || one.id == IdOf(pushed.change));
+         });
 }
 
 ChangeVerdict SpaceModel::Decide(const HubRules& rules, const Pushed& pushed) {
@@ -180,10 +190,7 @@ ChangeVerdict SpaceModel::Decide(const HubRules& rules, const Pushed& pushed) {
     if (const std::string late = LatenessOf(pushed, document, edit); !late.empty())
       return reject(late);
   }
-  for (const auto& [other, version] : document.versions) {
-    if (edit.erases && other > rev && (IsPurge(version.edit) || other == document.heads.erased))
-      documents.at(id).forgotten = std::max(document.forgotten, other);
-  }
+  if (edit.erases && documents.contains(id)) ForgetPurgesAbove(rev, documents.at(id));
   Write(rules, id, edit);
   applied.push_back(pushed.change);
   ChangeVerdict verdict = VerdictOf(Verdict::kApplied, last);
@@ -270,6 +277,7 @@ void SpaceModel::FinishPurges(const HubRules& rules) {
       Edit edit = document.versions[head.rev].edit;
       edit.erases = IsPurge(edit);
       if (!edit.erases) continue;
+      ForgetPurgesAbove(head.rev, document);
       document.heads = {};
       Write(rules, id, edit);
       break;
