@@ -231,6 +231,7 @@ absl::StatusOr<HubReply> RevokeToken(Fiber& fiber, const HubCall& call, int64_t 
   store.Delete(Column::kPrimary, key);
   ASSIGN_OR_RETURN(const Document document, ParseDocument(*row));
   ASSIGN_OR_RETURN(const Claims claims, DecodeClaims(document.view()));
+  RETURN_IF_ERROR(DropAuditQueue(fiber, store, claims.tenant, hash.ref().bytes.substr(5)));
   AuditedAct act = ActOf(now_ms, "administrator", "revoke");
   act.token = Hint(hash.ref().bytes.substr(5));
   RETURN_IF_ERROR(AppendAudit(fiber, store, claims.tenant, act));

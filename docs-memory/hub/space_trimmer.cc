@@ -9,6 +9,7 @@
 #include "docs-memory/hub/hub_change.h"
 #include "docs-memory/hub/hub_keys.h"
 #include "docs-memory/hub/hub_lineage.h"
+#include "docs-memory/hub/token_list.h"
 #include "docs-memory/hub/tombstone_marks.h"
 #include "docs-memory/store/synced_purge.h"
 #include "framework/base/costly_checks.h"
@@ -221,6 +222,16 @@ absl::StatusOr<uint64_t> UpdateSpaceLimit(Fiber& fiber, machine::StoreTransactio
 }  // namespace
 
 std::string TrimQueuePrefix(std::string_view scope) { return std::string("b").append(scope); }
+
+absl::Status DropAuditQueue(Fiber& fiber, machine::StoreTransaction& store, std::string_view tenant,
+                            std::string_view token_hash) {
+  const std::string key =
+      TrimQueuePrefix(ScopeOf(tenant, "#" + TokenIdOf(token_hash))).append(kHubAuditPrefix);
+  // Before kHubTrimVersion there is none, and nothing may be written.
+  ASSIGN_OR_RETURN(const auto queue, store.Get(fiber, Column::kIndex, key));
+  if (queue) store.DeleteRange(Column::kIndex, key, KeyAfterPrefix(key));
+  return absl::OkStatus();
+}
 
 void SpaceTrimmer::Put(Column column, std::string_view key, std::string_view value) {
   store_.Put(column, key, value);

@@ -28,6 +28,9 @@ inline constexpr limits::Tunable<uint64_t> kMarkShareMin{"hub.mark_share", 1 << 
 
 // Of Column::kIndex.
 std::string TrimQueuePrefix(std::string_view scope);
+// For a token that has ended. Its audit records stay. Suspends in the store.
+absl::Status DropAuditQueue(Fiber& fiber, machine::StoreTransaction& store, std::string_view tenant,
+                            std::string_view token_hash);
 
 // The transaction of one command. It notes the rows that can be trimmed, whatever writes them.
 class SpaceTrimmer final : public machine::StoreTransaction {

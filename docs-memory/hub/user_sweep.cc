@@ -69,7 +69,7 @@ absl::Status SweepToken(Fiber& fiber, const std::string& scope, const machine::R
   store.Put(Column::kPrimary, ErasedTokenKey(scope, hash), "");
   if (claims.spaces.empty()) {
     store.Delete(Column::kPrimary, row.key);
-    return absl::OkStatus();
+    return DropAuditQueue(fiber, store, claims.tenant, hash);
   }
   store.Put(Column::kPrimary, row.key, Encode(claims).bytes());
   return IsSuspended(stored) ? SetSuspended(fiber, hash, true, store).status() : absl::OkStatus();
@@ -122,6 +122,8 @@ absl::StatusOr<bool> SweepUser(Fiber& fiber, UserSweep& sweep, machine::StoreTra
     }
     RETURN_IF_ERROR(at->status());
   }
+  // All JWTs of a user have this hash.
+  RETURN_IF_ERROR(DropAuditQueue(fiber, store, TenantOf(sweep.scope), TokenHash(sweep.scope)));
   return true;
 }
 

@@ -46,6 +46,12 @@ class ApiHub final : private machine::ApplyContext {
     CHECK_OK(group_->Commit(*fiber_, std::move(transaction_)));
     return reply;
   }
+  bool HasRow(machine::Column column, const std::string& prefix) {
+    const auto view = group_->Snapshot();
+    const auto row = view->NewIterator(column);
+    row->Seek(*fiber_, prefix);
+    return row->Valid() && row->key().starts_with(prefix);
+  }
   void Upgrade() {
     transaction_ = group_->Begin();
     CHECK_OK(machine_.MigrateToMachineVersion(*fiber_, ++version, *this));

@@ -152,6 +152,19 @@ TEST_F(HubQuotaTest, ACopyDoesNotRepeatAPurgeOverAnInsertWithASlowerClock) {
   });
 }
 
+TEST_F(HubQuotaTest, TheAuditQueueOfATokenGoesWithItOrItsUser) {
+  hub_.Run([&] {
+    for (const char* command : {"revoke", "erase-user"}) {
+      SetClaims({"t", {"n"}, kMayPush, 0, 0, 0, {}});
+      hub_.Apply("push", Encode(PushRequest{"t", "other", kAuthor, 0, 0, 0, {}}));
+      EXPECT_TRUE(hub_.HasRow(machine::Column::kIndex, "b"));
+      hub_.Apply(command, {{"hash", Value::Binary(0, "hash")}, {"tenant", "t"}, {"ns", "n"}});
+      hub_.Apply("erase-step", {});
+      EXPECT_FALSE(hub_.HasRow(machine::Column::kIndex, "b")) << command;
+    }
+  });
+}
+
 TEST_F(HubQuotaTest, TrimsALongListOfAncestors) {
   hub_.Run([&] {
     PushChange change = Write(1, 5000);
