@@ -223,6 +223,11 @@ absl::StatusOr<bool> HubPush::MayBeForgottenPurge(Fiber& fiber, const Edit& edit
   if (document.heads.all.empty()) return false;
   const Revision& rev = edit.head.rev;
   const Revision& erased = document.heads.erased;
+  // A restore may have lost it, and stores repeat only the last purge before their writes.
+  const auto is_later = [&](const Head& head) { return !head.deleted && head.rev > rev; };
+  if (!erased.none() && std::ranges::any_of(document.heads.all, is_later)) return true;
+  // An earlier application would have replaced its base.
+  if (HeadOfWrite(document.heads, edit.base) != nullptr) return false;
   if (rev <= std::max({document.forgotten, counts_.forgotten, erased})) return true;
   // An erasure overwrites the document's grave. The scope's is at least what that was.
   if (rev > (erased.none() ? document.grave : counts_.grave)) return false;
@@ -249,8 +254,7 @@ absl::Status HubPush::Purge(Fiber& fiber, const PushChange& change, const std::s
     verdict.sequence = document.heads.sequence;
     return absl::OkStatus();
   }
-  // An earlier application would have replaced its base.
-  if (has_copies && HeadOfWrite(document.heads, change.edit.base) == nullptr) {
+  if (has_copies) {
     ASSIGN_OR_RETURN(const bool may_repeat, MayBeForgottenPurge(fiber, change.edit, key, document));
     if (may_repeat) {
       verdict.verdict = Verdict::kRejected;

@@ -91,10 +91,10 @@ TEST_F(HubQuotaTest, ManyPurgesCountAndAFullUserStillPurges) {
 TEST_F(HubQuotaTest, ACopyDoesNotRepeatAPurgeAfterOneWithASlowerClock) {
   hub_.Run([&] {
     for (const uint64_t ms : {600, 500}) Send(Delete(1, ms, {kPurgeMark}));
-    Send(Write(1, 700, 500));
+    Send(Write(1, 550, 500));
     const ChangeVerdict verdict = Send(Delete(1, 600, {kPurgeMark}), kCopy);
     EXPECT_EQ(verdict.code, "E_FORGOTTEN");
-    EXPECT_EQ(verdict.winner.ms, 700U);
+    EXPECT_EQ(verdict.winner.ms, 550U);
   });
 }
 
@@ -106,10 +106,10 @@ TEST_F(HubQuotaTest, ACopyDoesNotRepeatAPurgeThatWasOnlyADeletion) {
     EXPECT_EQ(Send(Delete(1, 600, {kPurgeMark})).detail, "");
     SetClaims({"t", {"n"}, kMayPush, 0, 0, 0, {}});
     EXPECT_EQ(Send(Delete(1, 500, {kPurgeMark})).detail, kPurgedDetail);
-    Send(Write(1, 700, 500));
+    Send(Write(1, 550, 500));
     const ChangeVerdict verdict = Send(Delete(1, 600, {kPurgeMark}), kCopy);
     EXPECT_EQ(verdict.code, "E_FORGOTTEN");
-    EXPECT_EQ(verdict.winner.ms, 700U);
+    EXPECT_EQ(verdict.winner.ms, 550U);
   });
 }
 
@@ -121,10 +121,10 @@ TEST_F(HubQuotaTest, ACopyDoesNotRepeatAPurgeWhoseTombstoneWasDropped) {
     EXPECT_EQ(hub_.Apply("retention", {}).body.Find("purged")->int64(), 1);
     hub_.Upgrade();
     EXPECT_EQ(Send(Delete(1, 500, {kPurgeMark})).detail, kPurgedDetail);
-    Send(Write(1, 700, 500));
+    Send(Write(1, 550, 500));
     const ChangeVerdict verdict = Send(Delete(1, 600, {kPurgeMark}), kCopy);
     EXPECT_EQ(verdict.code, "E_FORGOTTEN");
-    EXPECT_EQ(verdict.winner.ms, 700U);
+    EXPECT_EQ(verdict.winner.ms, 550U);
   });
 }
 
@@ -135,10 +135,10 @@ TEST_F(HubQuotaTest, ACopyDoesNotRepeatAPurgeThatTheUpgradeDropped) {
     Send(Write(1, 650, 600));
     Send(Delete(1, 500, {kPurgeMark}));
     hub_.Upgrade();
-    Send(Write(1, 700, 500));
+    Send(Write(1, 550, 500));
     const ChangeVerdict verdict = Send(Delete(1, 600, {kPurgeMark}), kCopy);
     EXPECT_EQ(verdict.code, "E_FORGOTTEN");
-    EXPECT_EQ(verdict.winner.ms, 700U);
+    EXPECT_EQ(verdict.winner.ms, 550U);
   });
 }
 
@@ -162,6 +162,15 @@ TEST_F(HubQuotaTest, TheAuditQueueOfATokenGoesWithItOrItsUser) {
       hub_.Apply("erase-step", {});
       EXPECT_FALSE(hub_.HasRow(machine::Column::kIndex, "b")) << command;
     }
+  });
+}
+
+TEST_F(HubQuotaTest, ACopyDoesNotRepeatAPurgeThatARestoreHasLost) {
+  hub_.Run([&] {
+    Send(Delete(1, 500, {kPurgeMark}));
+    Send(Write(1, 700, 500));
+    EXPECT_EQ(Send(Delete(1, 600, {kPurgeMark}), kCopy).code, "E_FORGOTTEN");
+    EXPECT_EQ(Send(Delete(1, 800, {kPurgeMark}), kCopy).detail, kPurgedDetail);
   });
 }
 

@@ -147,9 +147,11 @@ bool SpaceModel::MayRepeatPurge(const Pushed& pushed, const DocumentModel& docum
   const Edit& edit = pushed.change.edit;
   const Revision& rev = edit.head.rev;
   if (document.purges.contains(rev)) return true;
-  if (!copied_stores.contains(rev.node) || document.versions.empty() ||
-      HeadOfWrite(document.heads, edit.base) != nullptr)
-    return false;
+  if (!copied_stores.contains(rev.node) || document.versions.empty()) return false;
+  for (const Head& head : document.heads.all) {
+    if (!document.heads.erased.none() && !head.deleted && head.rev > rev) return true;
+  }
+  if (HeadOfWrite(document.heads, edit.base) != nullptr) return false;
   if (rev <= document.forgotten || (pushed.is_called_forgotten && rev <= aged)) return true;
   if (document.heads.erased.none())
     return LatenessOf(pushed, document, {edit.head, {}, {}}) == "E_DELETED";
