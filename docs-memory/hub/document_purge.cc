@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "docs-memory/hub/user_erasure.h"
+#include "docs-memory/store/bookkeeping.h"
 #include "docs-memory/store/synced_purge.h"
 #include "framework/base/status_macros.h"
 
@@ -12,6 +14,24 @@ namespace lockstep::docs {
 namespace {
 
 using machine::Column;
+
+// An insertion replaces at most one tombstone, so a purge may stay a head beside it.
+absl::StatusOr<bool> WasInsertedAfter(Fiber& fiber, const machine::StoreView& view,
+                                      const std::string& key, uint64_t sequence) {
+  const std::string prefix = HubVersionPrefix(key);
+  std::set<Revision> deletions;  // without expiries
+  const auto row = view.NewIterator(Column::kHistory);
+  for (row->Seek(fiber, prefix); row->Valid() && row->key().starts_with(prefix); row->Next(fiber)) {
+    ASSIGN_OR_RETURN(const HubVersion version, DecodeHubVersion(row->value()));
+    const Head& head = version.head;
+    if (head.deleted && !IsSameWrite(head.rev, version.base)) deletions.insert(head.rev);
+    const bool is_first =
+        version.base.none() ? version.resolves.empty() : deletions.contains(version.base);
+    if (!head.deleted && is_first && version.sequence > sequence) return true;
+  }
+  RETURN_IF_ERROR(row->status());
+  return false;
+}
 
 absl::StatusOr<std::optional<Edit>> FindPurgeAmong(Fiber& fiber, const machine::StoreView& view,
                                                    const std::string& key, const Heads& heads) {
@@ -21,7 +41,10 @@ absl::StatusOr<std::optional<Edit>> FindPurgeAmong(Fiber& fiber, const machine::
                      view.Get(fiber, Column::kHistory, HubVersionKey(key, head.rev)));
     if (!row) continue;
     ASSIGN_OR_RETURN(const HubVersion version, DecodeHubVersion(*row));
-    if (Edit edit{head, version.base, version.resolves}; IsPurge(edit)) return edit;
+    Edit edit{head, version.base, version.resolves};
+    if (!IsPurge(edit)) continue;
+    ASSIGN_OR_RETURN(const bool is_inserted, WasInsertedAfter(fiber, view, key, version.sequence));
+    if (!is_inserted) return edit;
   }
   return std::nullopt;
 }

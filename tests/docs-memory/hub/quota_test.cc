@@ -174,6 +174,25 @@ TEST_F(HubQuotaTest, ACopyDoesNotRepeatAPurgeThatARestoreHasLost) {
   });
 }
 
+TEST_F(HubQuotaTest, TheUpgradeErasesAConcurrentEditButNoLaterInsertion) {
+  hub_.version = 4;
+  hub_.Run([&] {
+    for (const int id : {1, 2, 3}) {
+      Send(Write(id, 400));
+      for (const uint64_t ms : {500, 600}) Send(Delete(id, ms, {kPurgeMark}));
+    }
+    Send(Write(1, 700));
+    Send(Write(2, 700, 600));
+    Send(Write(3, 700, 400));
+    hub_.Upgrade();
+    const auto page =
+        DecodePullAnswer(hub_.Query("pull", {{"tenant", "t"}, {"ns", "n"}}).body.view());
+    EXPECT_EQ(page->changes.at(0).heads.winner()->rev.ms, 700U);
+    EXPECT_EQ(page->changes.at(1).heads.winner()->rev.ms, 700U);
+    EXPECT_EQ(page->changes.at(2).heads.erased.ms, 600U);
+  });
+}
+
 TEST_F(HubQuotaTest, TrimsALongListOfAncestors) {
   hub_.Run([&] {
     PushChange change = Write(1, 5000);

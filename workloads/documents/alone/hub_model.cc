@@ -25,6 +25,20 @@ ChangeVerdict VerdictOf(Verdict kind, uint64_t sequence, const std::string& code
   return verdict;
 }
 
+uint64_t LastInsertionOf(const DocumentModel& document) {
+  uint64_t last = 0;
+  for (const auto& [rev, version] : document.versions) {
+    const Edit& edit = version.edit;
+    const auto base = document.versions.find(edit.base);
+    const bool follows_deletion = base != document.versions.end() &&
+                                  base->second.edit.head.deleted &&
+                                  !IsSameWrite(edit.base, base->second.edit.base);
+    if (!edit.head.deleted && (follows_deletion || (edit.base.none() && edit.resolves.empty())))
+      last = std::max(last, version.sequence);
+  }
+  return last;
+}
+
 void ForgetPurgesAbove(const Revision& rev, DocumentModel& document) {
   for (const auto& [other, version] : document.versions) {
     if (other > rev && (IsPurge(version.edit) || other == document.heads.erased))
@@ -278,7 +292,8 @@ void SpaceModel::FinishPurges(const HubRules& rules) {
     for (const Head& head : document.heads.all) {
       Edit edit = document.versions[head.rev].edit;
       edit.erases = IsPurge(edit);
-      if (!edit.erases) continue;
+      if (!edit.erases || LastInsertionOf(document) > document.versions[head.rev].sequence)
+        continue;
       ForgetPurgesAbove(head.rev, document);
       document.heads = {};
       Write(rules, id, edit);
