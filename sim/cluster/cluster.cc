@@ -118,6 +118,22 @@ struct Cluster::Member final {
            Exempts(is_old, {"exemption.exit_of_old_program"});
   }
 
+  // It was not added, or a fault may have kept it from the members that know.
+  static bool MayFailToJoin(Cluster& cluster, NodeId id) {
+    using enum FaultClass;
+    constexpr FaultClass kObstacles[] = {
+        kLatencyTail, kReset,          kSilentReset,      kPartition,
+        kClog,        kConnectRefused, kConnectBlackHole, kAcceptError,
+        kSlowDisk,    kHungDisk,       kMonotonicFreeze,  kKill,
+        kPowerLoss,   kPause};
+    World& world = cluster.world_;
+    const auto list = cluster.Members();
+    return list == nullptr || list->Find(id) == nullptr || CountDiskErrors(world) > 0 ||
+           WasReached(world, {"disk.was_filled"}) ||
+           std::ranges::any_of(kObstacles,
+                               [&](FaultClass fault) { return world.faults().of(fault) > 0; });
+  }
+
   void LookForRepair(Cluster& cluster, SimNode& node) {
     // A hosted group may be dormant or not yet open, and then does not show what it has lost.
     if (!disk.AwaitsRepair() || cluster.workloads_.front()->HostsGroups()) return;
@@ -186,7 +202,10 @@ Cluster::Cluster(World& world, const ClusterShape& shape, std::vector<Workload*>
     (i <= shape_.busy_groups ? served_ : idle_).push_back(kGroup + i);
   }
   KeepClockBudget();
-  if (shape_.peer_tls) certificates_ = std::make_unique<PeerCertificates>(world);
+  if (shape_.peer_tls) {
+    certificates_ = std::make_unique<PeerCertificates>(world);
+    ++world.marks()["tls.short_certificates"];
+  }
   std::vector<SimNode*> targets;
   for (uint32_t i = 0; i < shape_.nodes + shape_.spares; ++i) {
     nodes_.push_back(
@@ -578,7 +597,8 @@ void Cluster::Boot(SimNode& node) {
   SimNode* self = &node;
   node.Boot([this, borrowed, self](Fiber& fiber, runtime::Environment& environment) {
     absl::Status status = AwaitAdmission(fiber, environment);
-    const bool is_outside = Exempts(!status.ok(), {"exemption.exit_before_joining"});
+    const bool is_outside = Exempts(!status.ok() && Member::MayFailToJoin(*this, self->id()),
+                                    {"exemption.exit_before_joining"});
     // A server always checks. Here its reads would change the events of all recorded tapes.
     if (status.ok() && world_.rates().moved_directory_every_ns + world_.rates().server_checks > 0) {
       status = replica::CheckLogIsPresent(fiber, environment.disk,
