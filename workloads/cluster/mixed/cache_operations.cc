@@ -66,8 +66,8 @@ class CacheUser final {
       return;
     const auto is_corrupt = [](const State& state) { return state.model.HasAlarm(pb::CORRUPT); };
     Require(ledger_.Any({called, ledger_.position()}, is_corrupt) ||
-                sim::Exempts(absl::StrContains(status.message(), "too many requests"),
-                             {"exemption.kv_cache_was_refused"}),
+                (absl::StrContains(status.message(), "too many requests") &&
+                 turn_.MayMeetLimit({"exemption.kv_cache_was_refused"})),
             "Sync hung in a run without faults: " + status.ToString());
   }
 

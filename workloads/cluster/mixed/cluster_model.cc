@@ -130,6 +130,7 @@ void ClusterModel::OnApplied(GroupId group, const raft::Entry& entry, std::strin
              replica::DecodeRefusal(result) == replica::MemberRefusal::kNone) {
     ledger.OnMembers(index, replica::DecodeMemberChange(envelope.command).value());
   }
+  marks::Sometimes(ledger.model().auth().is_enabled(), {"kv.auth_was_enabled"});
   if (group != system::kSystemGroup) return;
   for (auto at = ledger.events().upper_bound(revision); at != ledger.events().end(); ++at) {
     OnSystemRow(at->second);

@@ -23,6 +23,7 @@
 #include "workloads/cluster/mixed/operations.h"
 #include "workloads/cluster/mixed/ranges_json.h"
 #include "workloads/cluster/mixed/tracing.h"
+#include "workloads/kv/delay_witness.h"
 #include "workloads/kv/kube_api_server.h"
 #include "workloads/kv/prediction_checker.h"
 
@@ -32,15 +33,6 @@ namespace {
 constexpr size_t kOperationsPerClientMax = 5;
 constexpr Duration kRetryPause = Milliseconds(100);
 constexpr Duration kProbePause = Milliseconds(20);
-
-// Such a cluster may lose its leader or fall behind without any fault.
-bool HasSlowDevices(const sim::FaultRates& rates) {
-  constexpr uint64_t kMillisecond = 1'000'000;
-  return rates.link_delay_ns > 2 * kMillisecond || rates.sync_ns > 5 * kMillisecond ||
-         std::max({rates.link_jitter_ns, rates.offload_ns, rates.read_ns, rates.write_ns}) >
-             kMillisecond ||
-         rates.tick_ns < 20 * kMillisecond || rates.overload != 0;
-}
 
 // The same on all nodes of a run.
 kv::KvNodeOptions DrawKvOptions(base::SequentialRandom& random, Features features) {
@@ -126,7 +118,8 @@ class MixedWorkload final : public sim::Workload {
         stage_(features, {.world = world,
                           .now_ns = [&world] { return world.now().ns; },
                           .is_patient = is_calm}) {
-    if (HasSlowDevices(world.rates())) stage_.referee.disturbance = {"exemption.kv_slow_devices"};
+    if (kv::HasSlowDevices(world.rates()))
+      stage_.referee.disturbance = {"exemption.kv_slow_devices"};
     base::SequentialRandom random(base::KeyedDraw(seed_, "mixed.operations", 0, 0));
     stage_.keys = 6 << random.Below(4);
     stage_.partitions.set_connect(std::bind_front(ConnectAsRoot, std::ref(stage_)));

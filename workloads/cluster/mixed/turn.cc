@@ -24,6 +24,10 @@ constexpr int kLeaseIds = 4;
 constexpr Duration kCalmTimeout = Seconds(6);
 // No node concludes sooner that it has no quorum.
 constexpr Duration kQuorumWaitMin = Milliseconds(250);
+// For so long after an election or a change of the catalog, a node may still be acting on it.
+constexpr Duration kSettlingTime = Seconds(2);
+// A call may share a dial that began so much earlier.
+constexpr Duration kDialTimeMax = Milliseconds(100);
 
 Answer Lost(absl::string_view why) {
   return {static_cast<int>(edge::GrpcCode::kUnavailable), std::string(why)};
@@ -49,9 +53,71 @@ void JudgeOverload(Turn& turn, const Reply& reply, const OverloadWitness& overlo
   referee.disturbance = {"exemption.kv_limit_was_met"};
 }
 
+// The catalog has turned the port off at some time.
+bool WasPortWithdrawn(const Turn& turn) {
+  const std::string setting = "_/config/keyspaces/" + turn.keyspace.name + "/port-offset";
+  return std::ranges::any_of(turn.stage.cluster.system().ledger.events(), [&](const auto& event) {
+    return event.second.kv().key() == setting && event.second.kv().value() == "0";
+  });
+}
+
+// Methods outside the KV service may also need a settled leader, the main keyspace or all groups.
+bool MayWaitForOthers(const Turn& turn, const Reply& reply) {
+  ClusterModel& cluster = turn.stage.cluster;
+  const int64_t since_ns = reply.called_ns - kSettlingTime.count();
+  if (turn.ledger.SawElection(since_ns) || cluster.main().ledger.SawElection(since_ns)) return true;
+  const bool needs_catalog = reply.method.starts_with("/lockstep.admin.") ||
+                             reply.method.starts_with("/lockstep.ranges.") ||
+                             reply.method.ends_with("Backup");
+  if (!needs_catalog) return false;
+  // No ledger follows the elections of partitions.
+  const Ledger& catalog = cluster.system().ledger;
+  return catalog.at(catalog.position()).applied_ns >= since_ns ||
+         !catalog.model().Rows(PrefixRange("_/partitions/")).empty() ||
+         std::ranges::any_of(cluster.keyspaces(), [&](const auto& keyspace) {
+           return keyspace.second.ledger.SawElection(since_ns);
+         });
+}
+
+bool ExplainsUnavailable(const Turn& turn, const Reply& reply, Duration took) {
+  const Referee& referee = turn.stage.referee;
+  const bool is_kv = reply.method.starts_with("/etcdserverpb.KV/");
+  const bool was_replaced = sim::WasReached(referee.world, {"upgrade.old_program_replaced"});
+  return referee.IsExempt({"exemption.kv_unavailable"}) ||
+         (!reply.answer.body.starts_with("etcdserver: ") &&
+          turn.MayFindPortClosed(reply.called_ns)) ||
+         sim::Exempts(took >= turn.timeout / 2, {"exemption.kv_short_timeout"}) ||
+         sim::Exempts(turn.ledger.SawElection(reply.called_ns), {"exemption.kv_election"}) ||
+         sim::Exempts(sim::WasReached(referee.world, {"raft.snapshot_needed"}),
+                      {"exemption.kv_snapshot"}) ||
+         sim::Exempts((!turn.host.plan.go_on() && reply.answer == Refuse(kv::kStopped)) ||
+                          (!is_kv && was_replaced),
+                      {"exemption.kv_old_program_replaced"}) ||
+         sim::Exempts(!is_kv && MayWaitForOthers(turn, reply), {"exemption.kv_method_waits"});
+}
+
+// Lockstep's own methods keep the codes that etcd's turn into UNAVAILABLE.
+bool ExplainsOwnError(const Turn& turn, const Reply& reply, Duration took) {
+  using enum edge::GrpcCode;
+  if (turn.stage.referee.IsExempt({"exemption.kv_own_method_failed"})) return true;
+  switch (static_cast<edge::GrpcCode>(reply.answer.code)) {
+    case kUnknown:
+    case kInternal:
+      return false;
+    // Clients also send requests that must be refused.
+    case kAborted:
+    case kFailedPrecondition:
+    case kResourceExhausted:
+      return sim::Exempts(true, {"exemption.kv_own_method_refused"});
+    default:
+      return ExplainsUnavailable(turn, reply, took);
+  }
+}
+
 // An error that says nothing about the state needs a cause of its kind.
 bool HasCause(const Turn& turn, const Reply& reply, Duration took) {
   using enum edge::GrpcCode;
+  if (reply.method.starts_with("/lockstep.")) return ExplainsOwnError(turn, reply, took);
   const Referee& referee = turn.stage.referee;
   const bool is_kv = reply.method.starts_with("/etcdserverpb.KV/");
   const auto is_corrupt = [](const State& state) { return state.model.HasAlarm(pb::CORRUPT); };
@@ -63,18 +129,7 @@ bool HasCause(const Turn& turn, const Reply& reply, Duration took) {
       return is_kv ? kv::IsExemptByStorageFault(referee.world)
                    : referee.IsExempt({"exemption.kv_internal_error"});
     case kUnavailable:
-      // Other methods wait by design, and a port may not be open yet.
-      if (sim::Exempts(!is_kv, {"exemption.kv_method_waits"}) ||
-          sim::Exempts(!reply.answer.body.starts_with("etcdserver: "),
-                       {"exemption.kv_port_not_open"}))
-        return true;
-      return referee.IsExempt({"exemption.kv_unavailable"}) ||
-             sim::Exempts(took >= turn.timeout / 2, {"exemption.kv_short_timeout"}) ||
-             sim::Exempts(turn.ledger.SawElection(reply.called_ns), {"exemption.kv_election"}) ||
-             sim::Exempts(sim::WasReached(referee.world, {"raft.snapshot_needed"}),
-                          {"exemption.kv_snapshot"}) ||
-             sim::Exempts(!turn.host.plan.go_on() && reply.answer == Refuse(kv::kStopped),
-                          {"exemption.kv_old_program_replaced"});
+      return ExplainsUnavailable(turn, reply, took);
     default:
       return true;
   }
@@ -249,14 +304,14 @@ Reply Turn::Exchange(const std::string& method, const std::string& request,
   reply.freshest = took < std::min(timeout / 4, kQuorumWaitMin) ? reply.fresh : reply.local;
   if (reply.is_definite) {
     ++stage.completed;
+    stage.first_answer_ns.emplace(Address(), stage.referee.now_ns());
     host.node = node;
   } else if (took >= timeout && !(stage.referee.is_patient && stage.referee.IsUndisturbed())) {
     host.channels.erase(Address());
   }
   Require(took < kCalmTimeout * 9 / 10 || stage.referee.IsExempt({"exemption.kv_call_hung"}), reply,
           "hung in a run without faults");
-  Require(reply.is_definite || method.starts_with("/lockstep.") || HasCause(*this, reply, took),
-          reply, "failed without a cause");
+  Require(reply.is_definite || HasCause(*this, reply, took), reply, "failed without a cause");
   if (reply.ok() && reply.messages.empty() && method.starts_with("/etcdserverpb.KV/"))
     Require(IsOwn(HeaderOf(reply.answer), called_ns), reply, "has a wrong header");
   return reply;
@@ -335,6 +390,25 @@ bool Turn::IsOwn(const pb::ResponseHeader& header, int64_t called_ns) const {
          (header.raft_term() > 0 ||
           sim::Exempts(ledger.SawElection(called_ns), {"exemption.kv_election"}) ||
           stage.referee.IsExempt({"exemption.kv_term_unknown"}));
+}
+
+bool Turn::MayFindPortClosed(int64_t called_ns) const {
+  const auto first = stage.first_answer_ns.find(Address());
+  const bool was_open =
+      first != stage.first_answer_ns.end() && first->second + kDialTimeMax.count() < called_ns;
+  return sim::Exempts(!was_open, {"exemption.kv_port_not_open"}) ||
+         sim::Exempts(sim::WasReached(stage.referee.world, {"upgrade.old_program_replaced"}),
+                      {"exemption.kv_old_program_replaced"}) ||
+         sim::Exempts(WasPortWithdrawn(*this), {"exemption.kv_keyspace_port_may_move"});
+}
+
+// The limits of these features have oracles of their own.
+bool Turn::MayMeetLimit(const marks::Mark& exemption) const {
+  const Features& features = stage.features;
+  return sim::Exempts(features.Has(Feature::kStreamLimit) || features.Has(Feature::kWatchLimit) ||
+                          features.Has(Feature::kUserRate) || !host.plan.has_room ||
+                          OverloadWitness(stage.referee.world).HasMetAnyLimit(),
+                      exemption);
 }
 
 bool Turn::ExplainsRefusal(const Answer& refusal, Window local, Expected expected) const {

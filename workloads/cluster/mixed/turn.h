@@ -42,7 +42,8 @@ struct Stage final {
   ClusterModel cluster{referee};
   system::RangesSimWorkload partitions;
   int keys = 0;
-  std::set<std::string> created;  // keyspaces whose creation was acknowledged
+  std::set<std::string> created;                        // keyspaces whose creation was acknowledged
+  std::map<runtime::Address, int64_t> first_answer_ns;  // by port
   std::optional<gateway::MessageJson> json;
   Quota quota;
   kv::UserRateMonitor rates;
@@ -133,6 +134,10 @@ class Turn final {
 
   // It must name the node, a cluster and a term.
   bool IsOwn(const pb::ResponseHeader& header, int64_t called_ns) const;
+
+  // These count their uses, so ask them last.
+  bool MayFindPortClosed(int64_t called_ns) const;
+  bool MayMeetLimit(const marks::Mark& exemption) const;
 
   // These call and judge.
   Reply Read(const std::string& method, CommandKind kind, const Message& request,

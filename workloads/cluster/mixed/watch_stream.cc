@@ -91,6 +91,12 @@ class WatchStream final {
     Await(stream, [&] { return notified_ >= revision; });
   }
 
+  void JudgeUnopened(const absl::Status& status) {
+    Require(sim::Exempts(MayBeUnavailable(), {"exemption.kv_watch_node_is_down"}) ||
+                turn_.MayFindPortClosed(opened_ns_),
+            "a port has closed without a cause: " + status.ToString());
+  }
+
   // Leaves the open watches to the client's next stream.
   void Interrupt() {
     count_.ended += creating_.size() + watches_.size();
@@ -118,17 +124,27 @@ class WatchStream final {
     const Referee& referee = turn_.stage.referee;
     return !referee.IsUndisturbed() || ledger_.SawElection(opened_ns_) ||
            sim::WasReached(referee.world, {"raft.snapshot_needed"}) ||
-           sim::WasReached(referee.world, {"upgrade.old_program_replaced"}) ||
-           sim::Exempts(turn_.keyspace.port_offset != 0, {"exemption.kv_keyspace_port_may_move"});
+           sim::WasReached(referee.world, {"upgrade.old_program_replaced"});
   }
 
   bool MayFailWith(edge::GrpcCode code) const {
     using enum edge::GrpcCode;
-    // For a limit, a login or an alarm.
-    constexpr edge::GrpcCode kRefusals[] = {kResourceExhausted, kUnauthenticated, kPermissionDenied,
-                                            kInvalidArgument, kDataLoss};
-    return MayBeUnavailable() ||
-           sim::Exempts(std::ranges::count(kRefusals, code) > 0, {"exemption.kv_watch_refused"});
+    constexpr marks::Mark kRefused{"exemption.kv_watch_refused"};
+    if (MayBeUnavailable()) return true;
+    const auto is_corrupt = [](const State& state) { return state.model.HasAlarm(pb::CORRUPT); };
+    switch (code) {
+      case kResourceExhausted:
+        return turn_.MayMeetLimit(kRefused);
+      case kUnauthenticated:
+      case kPermissionDenied:
+      case kInvalidArgument:
+        return sim::Exempts(sim::WasReached(turn_.stage.referee.world, {"kv.auth_was_enabled"}),
+                            kRefused);
+      case kDataLoss:
+        return sim::Exempts(ledger_.Any({0, ledger_.position()}, is_corrupt), kRefused);
+      default:
+        return false;
+    }
   }
 
   bool HasEndedWithCause(const edge::GrpcClientStream& stream) const {
@@ -386,7 +402,7 @@ void RunWatchStream(Turn& turn) {
   const edge::Metadata metadata = turn.Metadata();
   const auto channel = turn.Channel();
   const auto stream = channel->OpenStream(turn.fiber, kWatchMethod, {kNoDeadline, &metadata});
-  if (sim::Exempts(!stream.ok(), {"exemption.kv_port_not_open"})) return;
+  if (!stream.ok()) return watches.JudgeUnopened(stream.status());
   watches.Run(**stream);
   if (!turn.stage.features.Has(Feature::kLastingWatches)) return;
   if (!turn.host.plan.go_on()) watches.CatchUp(*channel, **stream);
