@@ -16,7 +16,7 @@
 #include "framework/node/admin_service.h"
 #include "sim/cluster/exemptions.h"
 #include "sim/scenario/scenario_workload.h"
-#include "workloads/kv/exemptions.h"
+#include "workloads/kv/delay_witness.h"
 #include "workloads/simulator/troubled_receivers.h"
 
 namespace lockstep::cli {
@@ -258,7 +258,7 @@ Operation DrawQueueOperation(Turn& turn) {
 
 runtime::Address AnyFirstNode(Turn& turn) { return absl::StrCat("n", 1 + turn.Below(3), ":2379"); }
 
-// Judges calls that have no retries: a port that has answered once fails only for a cause.
+// Judges calls that have no retries: each failure needs a cause.
 class RawCalls final {
  public:
   RawCalls(sim::World& world, Scenario& run) : world_(world), run_(run) {}
@@ -268,19 +268,37 @@ class RawCalls final {
   bool HasAnswered(const runtime::Address& node) const { return answered_.contains(node); }
 
   void JudgeFailure(bool had_answered, Duration time_left, const std::string& error) {
-    // A member may leave long before the operator hears of its removal and counts it.
-    const bool was_disrupted =
-        kv::WasFaultInjected(world_) || world_.rates().member_change_every_ns > 0;
-    if (!sim::Exempts(!had_answered, {"exemption.raw_call_before_start"}) &&
-        !sim::Exempts(was_disrupted, {"exemption.raw_call_after_fault"}) &&
-        !sim::Exempts(world_.rates().overload != 0, {"exemption.raw_call_in_overload"}) &&
-        !sim::Exempts(time_left < kRawCallTimeout / 2, {"exemption.raw_call_timed_out"}))
+    // Some clusters have fewer than three nodes.
+    const bool may_be_absent = delays_.MayBeStarting() || absl::StrContains(error, "no such host");
+    // A call with a key waits until the members have agreed on a protocol that has keys.
+    const bool may_be_late = delays_.MayBeLate() || !HadTakenKeys();
+    if (!sim::Exempts(!had_answered && may_be_absent, {"exemption.raw_call_before_start"}) &&
+        !sim::Exempts(delays_.MayBeDown(), {"exemption.raw_call_after_fault"}) &&
+        !sim::Exempts(time_left < kRawCallTimeout / 2 && may_be_late,
+                      {"exemption.raw_call_timed_out"}))
       run_.Fail("a call has failed without a cause: " + error);
   }
 
+  void NoteKeyedAnswer(const runtime::Address& node) {
+    NoteAnswer(node);
+    first_keyed_answer_ = std::min(first_keyed_answer_, world_.now());
+  }
+
+  void JudgeKeyedFailure(bool had_answered, const absl::Status& status) {
+    const bool has_cause = !had_answered || !HadTakenKeys() || delays_.MayBeLate() ||
+                           sim::WasReached(world_, {"idempotency.session_expired"});
+    if (!sim::Exempts(has_cause, {"exemption.keyed_call_failed"}))
+      run_.Fail("a call with a key has failed without a cause: " + status.ToString());
+  }
+
  private:
+  // Before any call that ends now began.
+  bool HadTakenKeys() const { return world_.now() - first_keyed_answer_ > 2 * kRawCallTimeout; }
+
   sim::World& world_;
   Scenario& run_;
+  const kv::DelayWitness delays_{world_};
+  sim::VirtualTime first_keyed_answer_ = sim::kEndOfTime;
   std::set<runtime::Address> answered_;
 };
 
@@ -312,15 +330,17 @@ void EnqueueAsJson(Scenario& run, RawCalls& raw, Turn& turn) {
 }
 
 // A key comes again after any number of others, before or after its eviction.
-void CallWithOldKeys(Turn& turn, int calls) {
-  Client client(
-      turn.environment(),
-      {.endpoints = {AnyFirstNode(turn)}, .timeout = kRawCallTimeout, .token = kQueueToken});
+void CallWithOldKeys(RawCalls& raw, Turn& turn, int calls) {
+  const runtime::Address node = AnyFirstNode(turn);
+  Client client(turn.environment(),
+                {.endpoints = {node}, .timeout = kRawCallTimeout, .token = kQueueToken});
   for (int left = calls; left > 0; --left) {
     const uint64_t key = turn.Below(80);
-    if (!client.Call(turn.fiber(), kKeyedCall(key), {.idempotency_key = absl::StrCat(key, "-old")})
-             .ok())
-      return marks::Reach({"exemption.keyed_call_failed"});
+    const bool had_answered = raw.HasAnswered(node);
+    const auto result =
+        client.Call(turn.fiber(), kKeyedCall(key), {.idempotency_key = absl::StrCat(key, "-old")});
+    if (!result.ok()) return raw.JudgeKeyedFailure(had_answered, result.status());
+    raw.NoteKeyedAnswer(node);
   }
 }
 
@@ -383,7 +403,7 @@ void SetUpQueue(sim::World& world, TroubledReceivers& receivers, bool forgets_ke
     const uint64_t dice = turn.Below(100);
     if (dice < 25) return WorkOnJob(turn);
     if (dice < 32 && !forgets_keys) return EnqueueAsJson(run, raw, turn);
-    if (dice < 32 || dice >= 94) return CallWithOldKeys(turn, forgets_keys ? 30 : 8);
+    if (dice < 32 || dice >= 94) return CallWithOldKeys(raw, turn, forgets_keys ? 30 : 8);
     if (dice < 37) return AskStandardService(run, raw, turn);
     if (dice < 39) return receivers.SendBatch(turn);
     turn.Send(DrawQueueOperation(turn)).IgnoreError();
