@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "framework/base/random.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/grpc/grpc_client.h"
@@ -13,6 +15,7 @@
 #include "sim/cluster/recovery_drill.h"
 #include "workloads/cluster/memory_restore.h"
 #include "workloads/cluster/ranges_sim_client.h"
+#include "workloads/kv/delay_witness.h"
 #include "workloads/kv/exemptions.h"
 
 namespace lockstep::system {
@@ -20,29 +23,97 @@ namespace {
 
 constexpr uint64_t kAuditPauseMsMax = 1500;
 
-void JudgeFailedBackup(const edge::GrpcStatus& status, RangesHistory& history) {
-  using enum edge::GrpcCode;
-  // Partitions move all the time, and the cluster may have users.
-  const bool is_refusal = status.code != kInternal && status.code != kUnknown &&
-                          status.code != kDataLoss && status.code != kUnimplemented;
-  if (!sim::Exempts(kv::WasFaultInjected(history.world), {"exemption.backup_after_fault"}) &&
-      !sim::Exempts(is_refusal, {"exemption.backup_refused"}))
-    history.Report({"backup", "it fails without a fault: " + status.message, "a backup"});
-}
+// Demands a cause for each backup that cannot be audited.
+class BackupExemptions final {
+ public:
+  BackupExemptions(RangesHistory& history, const sim::ClockBudget& clocks)
+      : history_(history), clocks_(clocks) {}
+
+  void JudgeOpening(const runtime::Address& address, const absl::Status& status) {
+    if (status.ok()) {
+      opened_.insert(address);
+    } else if (!sim::Exempts(!opened_.contains(address), {"exemption.kv_port_not_open"}) &&
+               !sim::Exempts(delays_.MayBeDown(), {"exemption.backup_after_fault"})) {
+      history_.Report(
+          {"backup", "a port has closed without a fault: " + status.ToString(), "a backup"});
+    }
+  }
+
+  void JudgeFailure(const edge::GrpcStatus& status) {
+    if (!sim::Exempts(kv::WasFaultInjected(world_), {"exemption.backup_after_fault"}) &&
+        !sim::Exempts(ExplainsRefusal(status), {"exemption.backup_refused"}))
+      history_.Report({"backup", "it fails without a fault: " + status.message, "a backup"});
+  }
+
+  // Only a backup from before the first partition has none.
+  absl::Status JudgeMissingTimestamp(bool had_partitions) const {
+    return sim::Exempts(!had_partitions, {"exemption.backup_without_timestamp"}) || MayBeStale()
+               ? absl::OkStatus()
+               : absl::InternalError("it has no timestamp, although there were partitions");
+  }
+
+  // Keys must have changed their owner since so many transfers were finished.
+  bool ExplainsGap(uint64_t transfers) const {
+    return sim::Exempts(Releases() > transfers, {"exemption.late_pins_leave_gap"}) || MayBeStale();
+  }
+
+ private:
+  bool ExplainsRefusal(const edge::GrpcStatus& status) const {
+    using enum edge::GrpcCode;
+    switch (status.code) {
+      case kInternal:
+      case kUnknown:
+      case kDataLoss:
+      case kUnimplemented:
+        return false;
+      case kUnauthenticated:
+      case kPermissionDenied:
+      case kInvalidArgument:
+        return sim::WasReached(world_, {"kv.auth_was_enabled"});
+      default:
+        // Other clients may take backups, too.
+        return delays_.MayBeLate() || history_.acknowledged.empty() ||
+               history_.moves + Releases() > 0 || absl::StrContains(status.message, "two backups");
+    }
+  }
+
+  // LockMonitor counts them from the log.
+  uint64_t Releases() const {
+    uint64_t count = 0;
+    for (const char* const mark : {"ranges.split", "ranges.merged"}) {
+      if (const auto found = world_.marks().find(mark); found != world_.marks().end())
+        count += found->second;
+    }
+    return count;
+  }
+
+  bool MayBeStale() const {
+    return kv::IsExemptByDrift(world_, clocks_) || kv::IsExemptByFrozenClock(world_) ||
+           kv::IsExemptByLastingFault(world_);
+  }
+
+  RangesHistory& history_;
+  const sim::ClockBudget clocks_;
+  sim::World& world_ = history_.world;
+  const kv::DelayWitness delays_{world_};
+  std::set<runtime::Address> opened_;
+};
 
 // Nothing if the call fails.
 std::optional<std::string> DownloadBackup(Fiber& fiber, runtime::Environment& environment,
-                                          const runtime::Address& address, RangesHistory& history) {
+                                          const runtime::Address& address,
+                                          BackupExemptions& exemptions) {
   edge::GrpcChannel channel(environment.scheduler, environment.network, address);
   const auto opened = channel.OpenStream(fiber, replica::kBackupMethod, {fiber.now() + Seconds(5)});
-  if (sim::Exempts(!opened.ok(), {"exemption.kv_port_not_open"})) return std::nullopt;
+  exemptions.JudgeOpening(address, opened.status());
+  if (!opened.ok()) return std::nullopt;
   edge::GrpcClientStream& stream = **opened;
   stream.Write(fiber, "");
   stream.EndWrites();
   std::string bytes;
   for (std::string message; stream.Read(fiber, &message);) bytes += message;
   if (stream.status().code == edge::GrpcCode::kOk) return bytes;
-  JudgeFailedBackup(stream.status(), history);
+  exemptions.JudgeFailure(stream.status());
   return std::nullopt;
 }
 
@@ -126,13 +197,17 @@ void AuditBackups(Fiber& fiber, runtime::Environment& environment, const sim::Cl
   if (!plan.turns->TakesStep(kBackupSteps, kBackupSteps)) return;
   ranges::Client client(ranges::Connect(environment.scheduler, environment.network, plan.endpoints),
                         environment.random, {Milliseconds(600), Duration()});
+  BackupExemptions exemptions(history, plan.clocks);
   std::string previous;
+  uint64_t previous_transfers = 0;
   ranges::Stamp previous_stamp = 0;
   while (plan.go_on()) {
     fiber.SleepFor(Milliseconds(static_cast<int64_t>(1 + random.Below(kAuditPauseMsMax))));
     const int64_t call = plan.universe_ns();
+    const uint64_t transfers = history.votes().transfers();
+    const bool had_partitions = previous_stamp != 0 || !history.acknowledged.empty();
     const std::optional<std::string> bytes = DownloadBackup(
-        fiber, environment, plan.endpoints[random.Below(plan.endpoints.size())], history);
+        fiber, environment, plan.endpoints[random.Below(plan.endpoints.size())], exemptions);
     if (!bytes) continue;
     const int64_t returned = plan.universe_ns();
     ranges::Stamp stamp = 0;
@@ -148,8 +223,7 @@ void AuditBackups(Fiber& fiber, runtime::Environment& environment, const sim::Cl
                 options.partitions_at.value_or(groups.manifest().timestamp),
                 {{}}};
             if (kind == Kind::kFreshRead) stamp = read.stamp;
-            if (sim::Exempts(read.stamp == 0, {"exemption.backup_without_timestamp"}))
-              return absl::OkStatus();
+            if (read.stamp == 0) return exemptions.JudgeMissingTimestamp(had_partitions);
             RETURN_IF_ERROR(CheckRestoredLayout(fiber, groups));
             RETURN_IF_ERROR(ReadRestoredPartitions(fiber, groups, read.reads[0].rows));
             ASSIGN_OR_RETURN(const bool was_swept, WasSwept(fiber, groups));
@@ -163,8 +237,7 @@ void AuditBackups(Fiber& fiber, runtime::Environment& environment, const sim::Cl
       status = audit(*bytes, Kind::kPastRead, {.partitions_at = previous_stamp});
       if (status.ok()) {
         status = audit(WithLatePins(fiber, previous, *bytes, random).value(), Kind::kPastRead, {});
-        // These pins may leave a gap.
-        if (sim::Exempts(absl::IsFailedPrecondition(status), {"exemption.late_pins_leave_gap"}))
+        if (absl::IsFailedPrecondition(status) && exemptions.ExplainsGap(previous_transfers))
           status = absl::OkStatus();
       }
       history.JudgeRefusal(fiber, client, status, previous_stamp, history.length);
@@ -174,6 +247,7 @@ void AuditBackups(Fiber& fiber, runtime::Environment& environment, const sim::Cl
       return history.Report({"backup", "it does not restore: " + status.ToString(), "a backup"});
     previous = *bytes;
     previous_stamp = stamp;
+    previous_transfers = transfers;
   }
 }
 
