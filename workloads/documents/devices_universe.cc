@@ -61,6 +61,7 @@ class DevicesUniverse final {
   // Never deleted, because any token may take the id of a deleted document.
   static constexpr char kLastingId[] = "ann0";
   static constexpr int64_t kTrespass = -1;
+  static constexpr int kSyncRetries = 5;
 
   struct Device final {
     std::string user;
@@ -139,8 +140,11 @@ class DevicesUniverse final {
         device.user == "ann" && device.writing.empty() && values_.contains(kLastingId);
     Syncer syncer(store, store.environment(), store.environment().network, sync);
     absl::Status status = syncer.Once(fiber);
-    while (sim::Exempts(SaysHubIsAway(status), {"exemption.devices_hub_away"}))
+    // No fault strikes the hub, so its nodes only lag for a moment. The caller judges the last try.
+    for (int left = kSyncRetries; left > 0 && SaysHubIsAway(status); --left) {
+      marks::Reach({"exemption.devices_hub_away"});
       status = syncer.Once(fiber);
+    }
     hub_has_lasting_ = hub_has_lasting_ || (has_lasting && status.ok());
     return status;
   }
