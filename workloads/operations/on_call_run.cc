@@ -95,10 +95,22 @@ class OnCallOperator final {
     RETURN_IF_ERROR(AwaitService(fiber, kShiftLength, "the cluster has started"));
     while (!desk_->CallAdmin(fiber, "Split", split.SerializeAsString()).ok() && fiber.now() < end)
       fiber.SleepFor(kRoundPause);
-    desk_->Run(fiber, "lockstep admin config set partitions/replication-factor " + factor)
-        .IgnoreError();
+    if (fiber.now() >= end) return absl::DeadlineExceededError("a new cluster accepts no split");
+    JudgeAdminCall(
+        desk_->Run(fiber, "lockstep admin config set partitions/replication-factor " + factor)
+            .status());
     fiber.SleepFor(Seconds(4));
     return FollowDoctor(fiber).status();
+  }
+
+  // Without a trouble, a valid call can only meet the splits and moves that SetUp has begun.
+  void JudgeAdminCall(const absl::Status& status) {
+    if (status.ok()) return;
+    if (!DescribeTroubles().empty()) return stage_.Count({"exemption.admin_call_in_trouble"});
+    if (absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status) ||
+        absl::IsAborted(status) || absl::IsFailedPrecondition(status))
+      return stage_.Count({"exemption.admin_call_met_move"});
+    stage_.Fail("a healthy cluster refuses an admin call: " + status.ToString());
   }
 
   // Replicas may still be moving after the change of the replication factor.
@@ -121,10 +133,9 @@ class OnCallOperator final {
     admin::v1::SplitRequest split;
     split.add_keys("k3");
     const bool merges = Below(3) != 0;
-    desk_
-        ->CallAdmin(fiber, merges ? "Merge" : "Split",
-                    merges ? merge.SerializeAsString() : split.SerializeAsString())
-        .IgnoreError();
+    JudgeAdminCall(
+        desk_->CallAdmin(fiber, merges ? "Merge" : "Split",
+                         merges ? merge.SerializeAsString() : split.SerializeAsString()));
     Pause(fiber, merges ? Milliseconds(300) : Milliseconds(1500));
   }
 
@@ -138,7 +149,9 @@ class OnCallOperator final {
       stage_.network().CutBoth(pods_[pod]->host(), pods_[other]->host());
       stage_.Count({"on_call.link_cut"});
     } else if (kind == 1) {
-      has_quota_ |= desk_->Run(fiber, "lockstep admin config set partitions/quota-bytes 1").ok();
+      const auto set = desk_->Run(fiber, "lockstep admin config set partitions/quota-bytes 1");
+      JudgeAdminCall(set.status());
+      has_quota_ |= set.ok();
     } else if (kind <= 4) {
       Afflict(fiber, pod, static_cast<Trouble>(kind - 1));
     } else if (kind == 5) {
