@@ -160,7 +160,9 @@ absl::StatusOr<bool> LogBacklog::Compact(Fiber& fiber, LogPressure pressure, boo
   const bool needed = IsNeeded(flushed.index);
   const bool is_too_much = retained > limits::kLogKeptForFollowers * bytes_retained_ ||
                            pressure >= LogPressure::kTooHigh;
-  if (flushed.index > raft.snapshot().index && (!needed || eager || is_too_much)) {
+  // A batch can be flushed before the applier returns from its commit and tells Raft.
+  const bool can_cut = flushed.index > raft.snapshot().index && flushed.index <= raft.applied();
+  if (can_cut && (!needed || eager || is_too_much)) {
     marks::Sometimes(needed, kMarkCompactedPastFollower);
     std::deque<raft::Entry> dropped = raft.CompactAndTake(flushed);
     parts_.log.Compact(parts_.group, flushed);

@@ -66,12 +66,13 @@ class LogBacklogTest : public testing::Test, protected ApplySink {
   }
   // With the leader's first entry that makes 100 bytes.
   void RoundUp() { cluster_.Propose(1, "xxxx"); }
-  // What node 1 has applied is durable.
-  void Flush() {
-    RunInFiber([this](Fiber& fiber) {
+  // What node 1 has applied is durable, and so are `unreported` entries after it.
+  void Flush(uint64_t unreported = 0) {
+    raft::SnapshotMeta flushed = cluster_.node(1).machine.Describe();
+    flushed.index = flushed.index + unreported;
+    RunInFiber([&](Fiber& fiber) {
       auto rows = group_->Begin();
-      rows->Put(machine::Column::kSystem, kAppliedKey,
-                wire::EncodeSnapshotMeta(cluster_.node(1).machine.Describe()));
+      rows->Put(machine::Column::kSystem, kAppliedKey, wire::EncodeSnapshotMeta(flushed));
       CHECK_OK(group_->Commit(fiber, std::move(rows)));
       CHECK_OK(store_.Flush(fiber));
     });
@@ -106,6 +107,18 @@ class LogBacklogTest : public testing::Test, protected ApplySink {
       Meta(0, 0).configuration};
   raft::testing::Cluster cluster_{3};
 };
+
+TEST_F(LogBacklogTest, AFlushedBatchIsCutOnlyOnceRaftKnowsThatItIsApplied) {
+  LogBacklog backlog = Make(cluster_.raft(1));
+  Commit(15);
+  Append(1);
+  Flush(/*unreported=*/1);
+  Compact(backlog, LogPressure::kTooHigh);
+  EXPECT_EQ(Forgotten(), 0U);
+  cluster_.Settle();
+  Compact(backlog, LogPressure::kTooHigh);
+  EXPECT_EQ(Forgotten(), 17U);
+}
 
 TEST_F(LogBacklogTest, WhatIsNotFlushedFillsItAndAFlushMakesRoom) {
   LogBacklog backlog = Make(cluster_.raft(1));
