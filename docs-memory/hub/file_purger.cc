@@ -39,8 +39,9 @@ void FilePurger::Run(Fiber& fiber) {
     }
     const MonoTime begun = fiber.now();
     failure_ = PurgeFiles(fiber, group_, begun + kPurgeTimeout);
-    if (failure_.ok()) Report(fiber, due);
+    // The report may wait for a quorum. An outage must not lengthen the rest before the next purge.
     const Duration took = fiber.now() - begun;
+    if (failure_.ok()) Report(fiber, due);
     environment_.trace.Emit(
         failure_.ok() ? runtime::TraceLevel::kInfo : runtime::TraceLevel::kWarning, "hub.purge",
         {{"status", failure_.ToString()}, {"ms", took / Milliseconds(1)}});
