@@ -41,6 +41,7 @@ std::optional<int64_t> EventDate(const Memory& memory) {
   const auto at_ms = DateField(memory, "at");
   if (!at_ms || !memory.String("key").empty() || DateField(memory, kClockAt) == at_ms)
     return std::nullopt;
+  if (DateField(memory, "timedAt") == at_ms) return at_ms;
   // Releases up to 0.5 set `clockAt` only with a key.
   const int64_t written_ms = TimeOfChange(memory.stored.meta.rev, memory.stored.meta.updated_ms);
   return std::abs(written_ms - *at_ms) <= kWriteDelayMsMax ? std::nullopt : at_ms;

@@ -1,6 +1,7 @@
 #include "docs-memory/memory/memory_writer.h"
 
 #include <algorithm>
+#include <cstdlib>
 
 #include "absl/strings/str_cat.h"
 #include "docs-memory/bson/compare.h"
@@ -87,6 +88,15 @@ absl::Status DateNewText(Fiber& fiber, const MemoryView& view, const Draft& draf
   return absl::OkStatus();
 }
 
+// EventDate would otherwise take a caller's date near the present for an older release's default.
+// Midnight stays a day without a time.
+void MarkPresentEvent(Memory& memory, int64_t now_ms) {
+  const int64_t at_ms = memory.at_ms();
+  if (memory.String("key").empty() && at_ms % kDayMs != 0 &&
+      std::abs(at_ms - now_ms) <= kClockErrorMsMax)
+    memory.stored.document = Overlay(memory.stored.document, {{"timedAt", Value::Date(at_ms)}});
+}
+
 absl::Status CheckPeriod(const Draft& draft, const Memory& memory, int64_t now_ms) {
   if (!draft.content.Find("at") && !draft.content.Find(kValidUntil)) return absl::OkStatus();
   // A date from a clock that is ahead must not keep the caller from ending the fact.
@@ -103,6 +113,7 @@ absl::StatusOr<Memory> ApplyDraft(Fiber& fiber, const MemoryView& view, Memory m
                                   const Draft& draft) {
   const bool has_new_text =
       draft.content.Find("text") && StringField(draft.content, "text") != memory.text();
+  const auto old_at_ms = DateField(memory, "at");
   Document& document = memory.stored.document;
   if (has_new_text) document = Overlay(document, {{"vector", Value()}, {"vectorLength", Value()}});
   if ((has_new_text || draft.content.Find("vector")) && !draft.content.Find("vectorModel"))
@@ -122,6 +133,8 @@ absl::StatusOr<Memory> ApplyDraft(Fiber& fiber, const MemoryView& view, Memory m
       memory.at_ms() - kClockErrorMsMax > view.now_ms) {
     document = Overlay(document, {{kClockAt, Value::Date(view.now_ms)}});
   }
+  if (draft.content.Find("at") && memory.at_ms() != old_at_ms)
+    MarkPresentEvent(memory, view.now_ms);
   RETURN_IF_ERROR(CheckPeriod(draft, memory, view.now_ms));
   if (draft.expires_at_ms) memory.stored.meta.expires_ms = *draft.expires_at_ms;
   return memory;

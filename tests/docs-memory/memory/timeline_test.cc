@@ -281,6 +281,13 @@ TEST_F(TimelineTest, AnEventThatRecursIsNotARepeat) {
   EXPECT_NE(Result("When did I have a headache?", "1"), "none");
 }
 
+TEST_F(TimelineTest, AnEventThatIsDatedAsItHappensIsNotARepeat) {
+  const int64_t now_ms = InDays(0).ref().int64();
+  Put("a", "Took a pill", {{"at", Value::Date(now_ms - 2)}});
+  Put("b", "Took a pill", {{"at", Value::Date(now_ms - 1)}});
+  EXPECT_EQ(Ids({{"query", "pill"}}), "ba");
+}
+
 TEST_F(TimelineTest, ATextWithManyDatesLeavesRoomForOthers) {
   Put("x", "Ann likes old maps", {{"at", InDays(-400)}});
   for (int day = 1; day <= 250; ++day)
