@@ -10,9 +10,11 @@
 namespace lockstep::docs::memory {
 namespace {
 
-// A call costs a little for each segment, which shows only in a smaller scope. That gets an index
-// in RAM once its calls have lost as much as reading it takes.
-constexpr limits::Tunable<uint64_t> kRamScopeMax{"memory.ram_scope_max", 16'384, 0, 8};
+// A call costs a little for each segment, which shows only in a smaller scope. A call after a write
+// also builds a segment. A scope gets an index in RAM once its calls have lost as much as reading
+// it takes, unless that would be a pause of seconds.
+constexpr limits::Tunable<uint64_t> kRamScopeMax{"memory.ram_scope_max", 65'536, 0, 8};
+constexpr uint64_t kUnchangedRamScopeMax = 16'384;
 constexpr uint64_t kMemoriesReadPerUse = 32;
 constexpr limits::Tunable<uint64_t> kReadsPerEviction{"memory.reads_per_eviction", 16, 1, 4};
 
@@ -48,7 +50,8 @@ absl::StatusOr<bool> SegmentCache::TryRead(Fiber& fiber, const MemoryView& view,
   const uint64_t memories = known.SlotsOfScope(scope).back()->memories;
   RETURN_IF_ERROR(known.status());
   const Sequence lag = state.state.sequence - index->sequence;
-  if (lag > memories || IsBetterInRam(collection.id, scope, memories)) return false;
+  const bool loses_time = lag > 0 || memories < kUnchangedRamScopeMax;
+  if (lag > memories || (loses_time && IsBetterInRam(collection.id, scope, memories))) return false;
   if (lag > 0) {
     ASSIGN_OR_RETURN(auto extended,
                      ExtendIndex(fiber, state, collection, *index, loaded->saved.segments.size()));
