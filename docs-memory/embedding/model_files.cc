@@ -54,6 +54,8 @@ absl::StatusOr<const StaticModel*> ModelCache::Load(runtime::WholeFiles& files,
   const std::lock_guard lock(mutex_);
   if (const auto known = by_directory_.find(directory); known != by_directory_.end())
     return &known->second;
+  if (files.List(directory).empty())
+    return absl::InvalidArgumentError("the directory is missing, empty or unreadable");
   ASSIGN_OR_RETURN(std::string weights,
                    ReadModelFile(files, directory, "weights", "", ".safetensors"));
   ASSIGN_OR_RETURN(const std::string tokenizer,

@@ -355,6 +355,7 @@ class Collections(StoreCase):
 
     def test_a_broken_local_model_is_refused(self):
         self.fails("E_COMMAND", self.store.memory, embedder=self.directory)
+        self.assertIn("is missing", str(self.fails("E_COMMAND", self.store.memory, embedder=self.directory + "-none")))
         faults = [("tokenizer.json", b"BPE", b"WordPiece"), ("tokenizer.json", b": 255", b": 999"), ("tokenizer.json", b"v e", b"v x"),
                   ("weights/toy.safetensors", b"F16", b"F32")]
         for number, (name, old, new) in enumerate(faults):
