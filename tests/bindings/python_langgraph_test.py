@@ -588,6 +588,16 @@ class Devices(StoreCase):
         talk()
         self.assertRaisesRegex(NotImplementedError, "layout 3; upgrade lockstep-docs", said, older)
 
+    def test_blocks_that_are_left_do_not_lock_release_0_5_out(self):
+        older, newer = saver_of_0_5(self, self.laptop), LockstepSaver(self.laptop)
+        for make_readable in lambda: newer.delete_thread("t"), lambda: say(LockstepSaver(self.laptop, layout=2), "back"):
+            say(LockstepSaver(self.laptop, layout=3), os.urandom(2000).hex())
+            self.sync(self.laptop)
+            make_readable()
+            say(older, "old")
+            say(newer, "new")
+            self.assertEqual(said(older)[-2:], ["old", "new"])
+
     def test_release_0_5_neither_misreads_nor_harms_a_newer_thread(self):
         older, newer = saver_of_0_5(self, self.laptop, offline_grace=timedelta(microseconds=1)), LockstepSaver(self.phone, layout=3)
         texts = [os.urandom(2000).hex() for _ in range(4)]

@@ -50,6 +50,8 @@ def _has_older_writer(records: Records, thread: str) -> bool:
 
 def layout_of(records: Records, thread: str, ns: str, write: bytes = b"", repeats: bool = False) -> int:
     if records.has(thread, ANCHOR):
-        return 3
+        # The blocks may be left from a deleted thread, or from before a turn in layout 2. Only then is the whole thread searched.
+        latest = records.collection.find_one({"thread": thread, "kind": "checkpoint", "ns": ""}, ["body.type"], sort={"position": -1})
+        return 3 if (latest and latest.get("body")) or not _has_older_writer(records, thread) else 2
     repeats = repeats or (len(write) >= _COMPARED_BYTES_MIN and _repeats_writes(records, thread, ns, write))
     return 3 if repeats and not _has_older_writer(records, thread) else 2

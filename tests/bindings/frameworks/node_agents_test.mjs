@@ -222,6 +222,18 @@ test("simultaneous turns on one checkpointer are a reported fork", async (t) => 
   assert.match((await warned)[0].message, /"t" has forked/);
 });
 
+test("blocks that a deleted thread left do not lock an older package out", async (t) => {
+  const store = await fresh(t);
+  const [saver, records] = [new LockstepSaver(store), store.collection("checkpoints")];
+  await say(new LockstepSaver(store, { layout: 3 }), randomBytes(1000).toString("hex"));
+  await sync(store, "left-blocks");
+  await saver.deleteThread("t");
+  await say(new LockstepSaver(store, { layout: 2 }), "old");
+  await records.updateMany({ kind: "checkpoint" }, { $unset: { reads: 1 } });
+  await say(saver, "new");
+  assert.equal(await records.countDocuments({ body: { $exists: true } }), 0);
+});
+
 test("a turn stores only what it adds, also in a thread that began in older layouts", async (t) => {
   const store = await fresh(t);
   const texts = Array.from({ length: 20 }, () => randomBytes(1000).toString("hex")).concat("hi", "hi");

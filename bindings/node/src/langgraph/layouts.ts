@@ -38,7 +38,10 @@ async function hasOlderWriter(records: Records, thread: string): Promise<boolean
 }
 
 export async function layoutOf(records: Records, thread: string, ns: string, write?: Uint8Array, repeats = false): Promise<number> {
-  if (await records.get(thread, ANCHOR_CHANNELS[0].piece)) return 3;
+  if (await records.get(thread, ANCHOR_CHANNELS[0].piece)) {
+    const [latest] = await records.newest({ thread, kind: "checkpoint", ns: "" }, 1, { "body.type": 1 });
+    return latest?.body || !(await hasOlderWriter(records, thread)) ? 3 : 2;
+  }
   const gains = repeats || (write && write.length >= COMPARED_BYTES_MIN && (await repeatsWrites(records, thread, ns, write)));
   return gains && !(await hasOlderWriter(records, thread)) ? 3 : 2;
 }
