@@ -223,6 +223,12 @@ void CheckInsertedMemories(Session& session) {
   trial.Expect(
       session.Ask(Document{{"forget", "i"}, {"id", "1"}})["warning"].text().ends_with(": 2"),
       "a repeat remains without a warning");
+  // Odd, so that neither date is midnight.
+  const int64_t now_ms = session.core.now_ms() | 1;
+  for (const int64_t at_ms : {now_ms - 2, now_ms})
+    session.Ask(Document{{"remember", "i"}, {"text", "pill"}, {"at", Value::Date(at_ms)}});
+  trial.Expect(session.Ask(Document{{"recall", "i"}, {"query", "pill"}})["results"]["1"].exists(),
+               "an event that was dated as it happened is hidden as a repeat");
 }
 
 void CheckSummary(Session& session) {
