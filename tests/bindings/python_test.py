@@ -260,6 +260,7 @@ class Collections(StoreCase):
         now = now.astimezone(timezone.utc)
         self.assertEqual(memory.recall(question, now=now)[0]["id"], "Ann")
         self.assertEqual(self.store.memory(time_zone=zone).recall(question, now=now)[0]["id"], "Bob")
+        self.assertEqual(memory.recall(question, now=datetime(2024, 3, 10, 1), time_zone=zone)[0]["id"], "Bob")
         for day in 1, 2:
             memory.remember("Tom called", id=str(day), at=datetime(2024, 6, day))
         with mock.patch.dict("os.environ", TZ=zone.key):

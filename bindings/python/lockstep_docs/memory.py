@@ -127,6 +127,8 @@ class Memory:
 
         Days such as "yesterday" are those of `time_zone`, here or in store.memory(), or else of `now`, `as_of` or the machine.
         """
+        if "now" in options:
+            options["now"] = _in_zone(options["now"], time_zone)
         zone = _zone_name(time_zone or self._time_zone, options.get("now") or as_of)
         return list(self._run_embedded("recall", query=query, vector=vector, limit=limit, max_chars=max_chars, as_of=as_of,
                                        time_zone=zone, **options)["results"])
