@@ -1,3 +1,4 @@
+// Also has ReadSyncMark of sync_mark.h.
 #include "framework/log/log_recovery.h"
 
 #include <algorithm>
@@ -17,6 +18,7 @@
 #include "framework/log/marks.h"
 #include "framework/log/mutants.h"
 #include "framework/log/sync_mark.h"
+#include "framework/runtime/file_origin.h"
 #include "framework/wire/codec.h"
 
 namespace lockstep::replica {
@@ -24,6 +26,56 @@ namespace {
 
 absl::Status Damaged(absl::string_view path, uint64_t offset, absl::string_view what) {
   return absl::DataLossError(absl::StrCat(path, " at offset ", offset, ": ", what));
+}
+
+bool HasOtherOrigin(Fiber& fiber, runtime::Disk& disk, const std::string& path, uint64_t origin) {
+  if (origin == 0) return false;
+  const auto file = disk.Open(fiber, path, runtime::OpenMode::kRead);
+  const uint64_t found = file.ok() ? runtime::OriginOf(fiber, **file) : 0;
+  return found != 0 && found != origin;
+}
+
+// Without its mark, a log that has lost its end passes for intact. One failed call must not do
+// that.
+absl::StatusOr<SegmentBytes> ReadMarkFile(Fiber& fiber, runtime::Disk& disk,
+                                          const std::string& path) {
+  constexpr int kMarkReadAttempts = 3;
+  for (int attempt = 1;; ++attempt) {
+    absl::StatusOr<SegmentBytes> file = ReadSegmentFile(fiber, disk, path);
+    if (file.ok() || absl::IsNotFound(file.status()) || attempt == kMarkReadAttempts) return file;
+  }
+}
+
+struct MarkReading final {
+  SyncMark newest;
+  // The path of a file that may hold a newer mark, or "". A wrong checksum does not count, because
+  // one power loss can tear both the mark and the log.
+  std::string unreadable;
+};
+
+MarkReading ReadMarkFiles(Fiber& fiber, runtime::Disk& disk, const std::string& directory,
+                          const LogIdentity& identity) {
+  MarkReading found;
+  for (const char* name : kSyncMarkNames) {
+    const std::string path = PathIn(directory, name);
+    const absl::StatusOr<SegmentBytes> file = ReadMarkFile(fiber, disk, path);
+    if (absl::IsNotFound(file.status())) continue;
+    std::optional<SyncMark> mark = file.ok() ? DecodeSyncMark(identity, file->bytes) : std::nullopt;
+    if (!mark && (!file.ok() || !file->unreadable.empty())) found.unreadable = path;
+    if (!mark || mark->batch <= found.newest.batch) continue;
+    found.newest = *std::move(mark);
+    found.newest.is_copy = HasOtherOrigin(fiber, disk, path, found.newest.origin);
+  }
+  return found;
+}
+
+// Whether a batch was begun after the intact ones. What a recycled file held before does not count.
+bool EndsInBrokenBatch(const ScannedSegment& segment, std::string_view bytes) {
+  if (segment.batches.empty()) return segment.begun || segment.holds_batches || segment.garbled;
+  BatchHeader header{};
+  bytes.copy(reinterpret_cast<char*>(&header), sizeof(header), segment.end);
+  const bool is_older = header.batch > 0 && header.batch < segment.first_batch;
+  return (header.magic == kBatchMagic || header.magic == kSealedBatchMagic) && !is_older;
 }
 
 // Whether what follows the intact batches could come from copying the file while it was written.
@@ -67,6 +119,16 @@ class Recovery final {
 
   absl::StatusOr<RecoveredLog> Run(Fiber& fiber, bool seals) {
     ASSIGN_OR_RETURN(std::vector<uint64_t> sequences, ListSegments(fiber));
+    const absl::Status read = ReadSegments(fiber, sequences);
+    RETURN_IF_ERROR(CheckMarkIsKnown(read));
+    RETURN_IF_ERROR(read);
+    if (seals) RETURN_IF_ERROR(Seal(fiber, sequences));
+    return std::move(log_);
+  }
+
+ private:
+  // Takes the outdated ones out of `sequences`.
+  absl::Status ReadSegments(Fiber& fiber, std::vector<uint64_t>& sequences) {
     ASSIGN_OR_RETURN(const size_t restart, FindRestart(fiber, sequences));
     log_.outdated.assign(sequences.begin(), sequences.begin() + static_cast<ptrdiff_t>(restart));
     sequences.erase(sequences.begin(), sequences.begin() + static_cast<ptrdiff_t>(restart));
@@ -82,6 +144,7 @@ class Recovery final {
       RETURN_IF_ERROR(CheckDamage(sequences[i], segment, file));
       may_end_as_copied_ &=
           MayEndAsCopied(PlaceSeed(identity_, sequences[i], segment.end), segment, bytes);
+      ends_broken_ = EndsInBrokenBatch(segment, bytes) || (ends_broken_ && !segment.begun);
       // A header without a batch is where a crash left the first write of a segment. Keeping it
       // would leave a log that begins with nothing, once the older segments are dropped.
       const bool is_empty = segment.batches.empty() && i > 0 && i + 1 == sequences.size();
@@ -103,18 +166,27 @@ class Recovery final {
                      "the medium does not give back what may be there");
     }
     RETURN_IF_ERROR(CheckEnd());
-    RETURN_IF_ERROR(replay_.Finish());
-    if (seals) RETURN_IF_ERROR(Seal(fiber, sequences));
-    return std::move(log_);
+    return replay_.Finish();
   }
 
- private:
+  // The error is not DATA_LOSS, which would start a repair: that needs the mark's votes.
+  absl::Status CheckMarkIsKnown(const absl::Status& read) const {
+    const bool needs_mark = read.ok() ? ends_broken_ : absl::IsDataLoss(read);
+    if (mark_.unreadable.empty() || !needs_mark) return absl::OkStatus();
+    marks::Reach({"log.unreadable_mark_refused"});
+    return absl::FailedPreconditionError(absl::StrCat(
+        mark_.unreadable, " cannot be read, and the log may have lost acknowledged writes (",
+        read.ok() ? "its last batch is torn or corrupt" : read.message(),
+        "); make that file readable, replace the member or restore a backup: see "
+        "docs/operations/storage.md, \"The end of the log\""));
+  }
+
   std::string Path(uint64_t sequence) const { return PathIn(directory_, SegmentName(sequence)); }
 
   absl::StatusOr<std::vector<uint64_t>> ListSegments(Fiber& fiber) {
     ASSIGN_OR_RETURN(std::vector<std::string> names, disk_.List(fiber, directory_));
     if (std::ranges::any_of(names, IsSyncMarkName)) {
-      mark_ = ReadSyncMark(fiber, disk_, directory_, identity_);
+      mark_ = ReadMarkFiles(fiber, disk_, directory_, identity_);
       // If a writer is running, the mark must be older than the list.
       ASSIGN_OR_RETURN(names, disk_.List(fiber, directory_));
     }
@@ -166,12 +238,13 @@ class Recovery final {
   }
 
   absl::Status CheckEnd() const {
-    if (log_.last_batch >= mark_.batch) return absl::OkStatus();
-    if (mark_.is_copy && may_end_as_copied_ && log_.last_batch > 0) return absl::OkStatus();
+    const SyncMark& mark = mark_.newest;
+    if (log_.last_batch >= mark.batch) return absl::OkStatus();
+    if (mark.is_copy && may_end_as_copied_ && log_.last_batch > 0) return absl::OkStatus();
     if (mutant::Enabled(mutant::kM22DamageTakenForTornTail)) return absl::OkStatus();
     marks::Reach({"log.lost_end_found"});
     return absl::DataLossError(absl::StrCat(
-        directory_, " has lost its end: batches ", log_.last_batch + 1, " to ", mark_.batch,
+        directory_, " has lost its end: batches ", log_.last_batch + 1, " to ", mark.batch,
         " were synced, but are damaged or missing (only without peers, deleting SYNCED.* there "
         "accepts the loss: see docs/operations/storage.md, \"The end of the log\")"));
   }
@@ -273,10 +346,16 @@ class Recovery final {
   std::string newest_bytes_;  // of that segment, up to there
   bool tail_unreadable_ = false;
   bool may_end_as_copied_ = true;
-  SyncMark mark_;
+  bool ends_broken_ = false;
+  MarkReading mark_;
 };
 
 }  // namespace
+
+SyncMark ReadSyncMark(Fiber& fiber, runtime::Disk& disk, const std::string& directory,
+                      const LogIdentity& identity) {
+  return ReadMarkFiles(fiber, disk, directory, identity).newest;
+}
 
 absl::Status WriteWholeSegment(Fiber& fiber, runtime::Disk& disk, const std::string& directory,
                                uint64_t sequence, absl::string_view bytes) {

@@ -16,6 +16,7 @@
 #include "framework/log/log_repair.h"
 #include "framework/log/log_scrub.h"
 #include "framework/log/sealed_repair.h"
+#include "framework/log/sync_mark.h"
 #include "sim/cluster/exemptions.h"
 #include "sim/cluster/log_damage.h"
 #include "sim/failing_disk.h"
@@ -298,7 +299,38 @@ class LogUniverse final {
     log.RecordCompactions();
     while (SegmentPaths().size() > kSegmentsAtRest || log.stats().segments > 1)
       fiber.SleepFor(Milliseconds(5));
+    if (!damage_) CheckUnreadableMark(fiber, log);
     is_over_ = true;
+  }
+
+  // Reads a copy of the log. An unreadable mark must neither stop it nor hide a corrupt end.
+  void CheckUnreadableMark(Fiber& fiber, const replica::Log& log) {
+    fiber.SleepFor(Milliseconds(100));  // until no batch is being written
+    SimDiskCore copy(world_, node_.id());
+    copy.CopyContents(node_.disk());
+    const replica::SegmentExtent last = log.segments().back();
+    bool has_mark = false;
+    for (const char* name : replica::kSyncMarkNames) {
+      const InodeRef file = copy.Find(replica::PathIn(options_.directory, name));
+      if (file == nullptr || file->image.size() == 0) continue;
+      file->damage.MakeUnreadable(0);
+      has_mark = true;
+    }
+    if (!has_mark) return;
+    SimDisk disk(copy, node_.process());
+    const auto examine = [&] {
+      return replica::ExamineLog(fiber, disk, options_.directory, Identity(), options_.cipher)
+          .status();
+    };
+    if (const absl::Status found = examine(); !found.ok())
+      Fail("an unreadable mark stops an intact log: " + found.ToString());
+    // One flipped bit would be corrected.
+    for (const uint32_t bit : {0u, 1u}) {
+      copy.Spoil(replica::PathIn(options_.directory, replica::SegmentName(last.sequence)),
+                 last.used_bytes - 1, SimDiskCore::Damage::kFlipBit, bit);
+    }
+    if (const absl::Status found = examine(); !absl::IsFailedPrecondition(found))
+      Fail("an unreadable mark hides a corrupt end: " + found.ToString());
   }
 
   void CheckStats(const replica::Log& log) {

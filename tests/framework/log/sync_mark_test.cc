@@ -84,6 +84,33 @@ TEST_F(SyncMarkTest, OneFailedCallDoesNotHideIt) {
   });
 }
 
+TEST_F(SyncMarkTest, AnUnreadableMarkRefusesABrokenEnd) {
+  for (const bool begins_segment : {false, true}) {
+    const uint64_t number = begins_segment ? 3 : 2;
+    if (!begins_segment) Write(1);
+    Write(number);
+    bench_.Kill();
+    const auto intact = bench_.disk.Contents();
+    std::string& segment = SegmentAt(number - 1);
+    segment.replace(segment.size() - 8, 8, "????????");
+    const auto broken = bench_.disk.Contents();
+    for (const char* name : kSyncMarkNames) {
+      bench_.disk.hook = [name](const std::string&, const std::string& path) {
+        return path.ends_with(name) ? absl::PermissionDeniedError("EACCES") : absl::OkStatus();
+      };
+      EXPECT_TRUE(absl::IsFailedPrecondition(bench_.Open())) << name;
+    }
+    bench_.disk.hook = nullptr;
+    bench_.disk.unreadable = {PathIn("wal", kSyncMarkNames[0]), 0};
+    EXPECT_TRUE(absl::IsFailedPrecondition(bench_.Open()));
+    EXPECT_EQ(bench_.disk.Contents(), broken);
+    // The mark alone stops nothing.
+    bench_.disk.SetContents(intact);
+    ASSERT_EQ(bench_.Start(), absl::OkStatus());
+    bench_.disk.unreadable = {};
+  }
+}
+
 TEST_F(SyncMarkTest, AMissingLastSegmentIsRepaired) {
   Write(1);
   CHECK_OK(bench_.Start());
