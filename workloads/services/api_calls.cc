@@ -195,8 +195,8 @@ absl::Status ApiCalls::StallSubscriber(Fiber& fiber) {
     RETURN_IF_ERROR(Check(fiber, Routed({kAppend.name, call.note})));
   edge::Metadata metadata;
   metadata.Add("authorization", "Bearer ann");
-  edge::GrpcChannel channel(fiber.scheduler(), cluster_.environment().network,
-                            cluster_.AnyAddress(),
+  const std::string address = cluster_.AnyAddress();
+  edge::GrpcChannel channel(fiber.scheduler(), cluster_.environment().network, address,
                             {.limits = {.stream_window_bytes = dice_.Pick({16, 48})}});
   ASSIGN_OR_RETURN(const auto stream, channel.OpenStream(fiber, "/" + std::string(call.method),
                                                          {kNoDeadline, &metadata}));
