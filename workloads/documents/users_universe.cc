@@ -1,4 +1,5 @@
 // UsersRun of runs.h.
+#include <algorithm>
 #include <deque>
 #include <set>
 
@@ -352,7 +353,18 @@ class UsersUniverse final {
   void CheckPurges(sim::Cluster& hub) {
     if (purged_.empty()) return;
     stage_.Count({"edge.synced_purge"});
-    stage_.RunFor(Seconds(20));  // members rewrite their files in the background
+    // Members rewrite their files in the background. After each purge they rest four times as long
+    // as it took, and faults may have drawn it out over the whole run.
+    const Duration rest_max = 4 * Nanoseconds(stage_.world().now().ns);
+    stage_.RunFor(Seconds(20));
+    const auto is_purged = [&](int64_t id) {
+      return std::ranges::all_of(hub.nodes(), [&](const auto& node) {
+        return FileWithText(node->disk(), "", SecretOf(id).c_str()).empty();
+      });
+    };
+    stage_.RunUntil(
+        stage_.world().now() + rest_max, [&] { return std::ranges::all_of(purged_, is_purged); },
+        Seconds(5));
     for (const int64_t id : purged_) {
       for (const auto& node : hub.nodes()) ExpectNoTrace(*node, SecretOf(id));
       for (const Device& device : devices_) ExpectNoTrace(*fleet_.host(device.node), SecretOf(id));
