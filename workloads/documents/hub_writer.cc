@@ -1,5 +1,6 @@
 #include "workloads/documents/hub_writer.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/match.h"
@@ -31,11 +32,12 @@ int64_t CounterIn(const Document& document, std::string_view field) {
 }  // namespace
 
 HubWriter::HubWriter(sim::Stage& stage, std::string name, uint64_t seed, bool keeps_ledger,
-                     SyncOracle& oracle, HubLedger& ledger)
+                     SyncOracle& oracle, const HubWatch& watch, HubLedger& ledger)
     : stage_(stage),
       name_(std::move(name)),
       keeps_ledger_(keeps_ledger),
       oracle_(oracle),
+      watch_(watch),
       ledger_(ledger),
       random_(seed),
       http_(stage, random_) {}
@@ -60,16 +62,32 @@ void HubWriter::Live(Fiber& fiber, runtime::Environment& environment, const std:
 }
 
 // No attempt waits long enough for E_CONTENDED, E_TIMEOUT or E_QUERY_LIMIT.
-bool HubWriter::HasCause(const std::string& code, const std::string& fields) const {
+bool HubWriter::HasCause(const std::string& code, const std::string& fields,
+                         const IsOutdated& is_outdated) const {
   if (code == "E_UPGRADE") return sim::Exempts(!is_agreed_, {"exemption.hub_not_agreed"});
   if (code == "E_SCHEMA" && absl::StrContains(fields, "a.Fact"))
     return sim::Exempts(oracle_.has_schemas(), {"exemption.hub_schema"});
-  return sim::Exempts(code == "E_REV_MISMATCH" && absl::StrContains(fields, "expect_rev"),
+  return sim::Exempts(code == "E_REV_MISMATCH" && is_outdated && is_outdated(),
                       {"exemption.hub_expected_rev"});
 }
 
+bool HubWriter::MayBeReplaced(const std::string& id, const Revision& rev) const {
+  if (watch_.restored() > 0) return true;
+  const auto& versions = watch_.ever().at("ours").documents.at(id).versions;
+  const auto read = versions.find(rev);
+  if (read == versions.end()) return false;
+  // The hub's time may have been ahead and have returned since.
+  const int64_t latest_ms = watch_.times().last_ms + watch_.times().revision_lead_ms;
+  const int64_t expires_ms = read->second.head.expires_ms;
+  return (expires_ms != 0 && expires_ms <= latest_ms) ||
+         std::ranges::any_of(versions, [&](const auto& other) {
+           return other.second.sequence > read->second.sequence;
+         });
+}
+
 std::optional<Document> HubWriter::Post(Fiber& fiber, const std::string& token,
-                                        const std::string& path, const std::string& fields) {
+                                        const std::string& path, const std::string& fields,
+                                        const IsOutdated& is_outdated) {
   for (;; fiber.SleepFor(Milliseconds(50))) {
     // Short timeouts leave attempts under way while their retries run.
     const Duration timeout = Milliseconds(random_.Below(8) == 0 ? 3000 : 300);
@@ -79,7 +97,7 @@ std::optional<Document> HubWriter::Post(Fiber& fiber, const std::string& token,
       continue;
     if (answer->first == 200) return answer->second;
     const std::string code = CodeIn({answer->first, answer->second});
-    if (!HasCause(code, fields))
+    if (!HasCause(code, fields, is_outdated))
       Fail(absl::StrCat(path, " ", fields,
                         " was refused without a cause: ", ToJson(answer->second)));
     // Some universes end with older members.
@@ -92,10 +110,11 @@ std::optional<Document> HubWriter::Post(Fiber& fiber, const std::string& token,
 }
 
 std::optional<Document> HubWriter::Write(Fiber& fiber, const std::string& token,
-                                         const std::string& path, const std::string& fields) {
+                                         const std::string& path, const std::string& fields,
+                                         const IsOutdated& is_outdated) {
   const std::string body = absl::StrCat(fields, R"(, "request_id": ")", name_, ++requests_, "\"");
-  if (random_.Below(8) == 0) Post(fiber, token, path, body);
-  auto answer = Post(fiber, token, path, body);
+  if (random_.Below(8) == 0) Post(fiber, token, path, body, is_outdated);
+  auto answer = Post(fiber, token, path, body, is_outdated);
   is_agreed_ = is_agreed_ || answer.has_value();
   if (answer) marks::Reach(kMarkApiWrite);
   if (answer && answer->Find("replayed")->boolean()) marks::Reach({"hub.api_write_replayed"});
@@ -115,22 +134,27 @@ void HubWriter::ChangeFact(Fiber& fiber, const std::string& token) {
                       {"_class", "a.Fact"}};
   std::string put = absl::StrCat(R"("coll": "facts", "doc": )", ToCanonicalJson(fact));
   const auto found = random_.Below(2) == 0 ? Post(fiber, token, "/v1/find", by_id) : std::nullopt;
+  IsOutdated is_outdated;
   for (const Document& entry : found ? DocumentsOfAnswer(*found) : std::vector<Document>()) {
     absl::StrAppend(&put, R"(, "expect_rev": )", ToText(*entry.Find("rev")));
+    is_outdated = std::bind_front(&HubWriter::MayBeReplaced, this, id,
+                                  Revision::FromText(entry.Find("rev")->string()).value());
     if (const auto conflicts = entry.Find("conflicts"))
       absl::StrAppend(&put, R"(, "resolves": )", ToText(*conflicts));
   }
   oracle_.WillWriteAtHub("ours", fact);
-  if (Write(fiber, token, "/v1/put", put)) oracle_.Acknowledged(fact);
+  if (Write(fiber, token, "/v1/put", put, is_outdated)) oracle_.Acknowledged(fact);
 }
 
 void HubWriter::OpenLedger(Fiber& fiber) {
   const auto made = Post(fiber, HubOperator::kToken, "/v1/tokens",
                          R"("tenant": "ours", "ns": ["ledger"], "perms": ["push", "read"])");
   if (made) ledger_token_ = made->Find("token")->string();
+  ++ledger_.openers;
   Write(fiber, ledger_token_, "/v1/put",
         R"("coll": "counters", "expect_rev": null,
-           "docs": [{"_id": "c0"}, {"_id": "c1"}, {"_id": "c2"}, {"_id": "c3"}])");
+           "docs": [{"_id": "c0"}, {"_id": "c1"}, {"_id": "c2"}, {"_id": "c3"}])",
+        [this] { return ledger_.openers > 1; });
 }
 
 void HubWriter::UseLedger(Fiber& fiber) {
@@ -173,11 +197,10 @@ void HubWriter::CompareAndSwap(Fiber& fiber) {
   const std::string body = absl::StrCat(R"("coll": "locks", "expect_rev": )", rev,
                                         R"(, "doc": {"_id": 1, "by": ")", name_, requests_, "\"}");
   ++ledger_.swaps[rev];
-  const bool is_written = Write(fiber, ledger_token_, "/v1/put", body).has_value();
+  const auto has_rival = [&] { return ledger_.swaps[rev] > 1; };
+  const bool is_written = Write(fiber, ledger_token_, "/v1/put", body, has_rival).has_value();
   if (is_written && !ledger_.replaced.insert(rev).second)
     Fail(absl::StrCat("two writes have replaced the expected revision ", rev));
-  if (!is_written && !has_given_up_ && ledger_.swaps[rev] == 1)
-    Fail(absl::StrCat("a write was refused, although no other has expected its revision: ", rev));
 }
 
 void HubWriter::ReadPages(Fiber& fiber) {

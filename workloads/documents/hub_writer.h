@@ -3,6 +3,7 @@
 #define LOCKSTEP_WORKLOADS_DOCUMENTS_HUB_WRITER_H_
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -10,6 +11,7 @@
 #include <vector>
 
 #include "workloads/documents/hub_operator.h"
+#include "workloads/documents/hub_watch.h"
 #include "workloads/documents/sync_oracle.h"
 
 namespace lockstep::docs {
@@ -23,6 +25,7 @@ struct HubLedger final {
   Counts begun;
   Counts acknowledged;
   bool has_older_members = false;
+  int openers = 0;                   // writers that have tried to insert the counters
   std::set<std::string> replaced;    // revisions that a write with expect_rev has replaced
   std::map<std::string, int> swaps;  // how many writes have expected each revision of the lock
 };
@@ -33,20 +36,25 @@ struct HubLedger final {
 class HubWriter final {
  public:
   HubWriter(sim::Stage& stage, std::string name, uint64_t seed, bool keeps_ledger,
-            SyncOracle& oracle, HubLedger& ledger);
+            SyncOracle& oracle, const HubWatch& watch, HubLedger& ledger);
 
   // Returns after healing, once the last request is answered. `token` is filled in at some time.
   void Live(Fiber& fiber, runtime::Environment& environment, const std::string& token);
   bool is_done() const { return is_done_; }
 
  private:
+  // Whether something may have replaced the revision that a write expects. Null if it expects none.
+  using IsOutdated = std::function<bool()>;
+
   // The final answer. Nullopt: a refusal that has a cause, or a failure.
   std::optional<Document> Post(Fiber& fiber, const std::string& token, const std::string& path,
-                               const std::string& fields);
+                               const std::string& fields, const IsOutdated& is_outdated = {});
   // The same with a request id, and sometimes twice, as if the answer had been lost.
   std::optional<Document> Write(Fiber& fiber, const std::string& token, const std::string& path,
-                                const std::string& fields);
-  bool HasCause(const std::string& code, const std::string& fields) const;
+                                const std::string& fields, const IsOutdated& is_outdated = {});
+  bool HasCause(const std::string& code, const std::string& fields,
+                const IsOutdated& is_outdated) const;
+  bool MayBeReplaced(const std::string& id, const Revision& rev) const;
   void ChangeFact(Fiber& fiber, const std::string& token);
   void OpenLedger(Fiber& fiber);
   void UseLedger(Fiber& fiber);
@@ -61,6 +69,7 @@ class HubWriter final {
   const std::string name_;
   const bool keeps_ledger_;
   SyncOracle& oracle_;
+  const HubWatch& watch_;
   HubLedger& ledger_;
   base::SequentialRandom random_;
   HubOperator http_;

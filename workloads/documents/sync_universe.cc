@@ -193,7 +193,7 @@ class Universe final {
       const std::string name = absl::StrCat("h", i, "_");
       // A restore takes acknowledged increments back.
       HubWriter& writer = writers_.emplace_back(stage_, name, situation_ * 37 + i, restore_at_ == 0,
-                                                oracle_, ledger_);
+                                                oracle_, watch_, ledger_);
       AddMachine(180 + i, name)->Boot([this, &writer](Fiber& fiber, runtime::Environment& env) {
         writer.Live(fiber, env, admin_.TokenOf("ours"));
         fiber::Event().Wait(fiber);
