@@ -96,6 +96,43 @@ bool ExplainsUnavailable(const Turn& turn, const Reply& reply, Duration took) {
          sim::Exempts(!is_kv && MayWaitForOthers(turn, reply), {"exemption.kv_method_waits"});
 }
 
+// The catalog had no row with that prefix shortly before the call.
+bool CatalogLacked(const Turn& turn, const Reply& reply, const std::string& prefix) {
+  const Ledger& catalog = turn.stage.cluster.system().ledger;
+  size_t position = catalog.position();
+  while (position > 0 && catalog.at(position).applied_ns >= reply.called_ns - kSettlingTime.count())
+    --position;
+  return catalog.at(position).model.Rows(PrefixRange(prefix)).empty();
+}
+
+// In a run without faults, what a refusal says must be true.
+bool ExplainsOwnRefusal(const Turn& turn, const Reply& reply) {
+  const auto says = [&](const char* words) { return absl::StrContains(reply.answer.body, words); };
+  // JudgeOverload and JudgeRate have judged these.
+  if (reply.answer == Refuse(kv::kTooManyRequests) || says("--user-rate-limit")) return true;
+  if (reply.answer.code == static_cast<int>(edge::GrpcCode::kResourceExhausted)) {
+    return says(" backups") ? reply.method.ends_with("Backup")
+                            : turn.MayMeetLimit({"exemption.kv_limit_was_met"});
+  }
+  // Clients ask only for repairs that must be refused.
+  if (says(" is not lost") || says("taken over this repair"))
+    return reply.method.ends_with("Repair");
+  if (says("no system group")) return CatalogLacked(turn, reply, "_/");
+  if (says("has no partitions")) return CatalogLacked(turn, reply, "_/partitions/");
+  if (says("copies the user root")) {
+    return turn.ledger.Any(reply.local, [](const State& state) {
+      return state.model.auth().PasswordOf(kRoot).empty();
+    });
+  }
+  const bool is_unsettled = turn.ledger.SawElection(reply.called_ns - kSettlingTime.count());
+  if (says("does not lead")) return !turn.ledger.progress(turn.node).leads || is_unsettled;
+  if (says("did not report its")) return turn.timeout < kCalmTimeout || is_unsettled;
+  // A new cluster agrees on its versions after its first election.
+  return (says("upgrade") || says("version") || says("too old")) &&
+         (turn.stage.features.Has(Feature::kOldMembers) ||
+          turn.stage.referee.world.rates().upgrades != 0 || is_unsettled);
+}
+
 // Lockstep's own methods keep the codes that etcd's turn into UNAVAILABLE.
 bool ExplainsOwnError(const Turn& turn, const Reply& reply, Duration took) {
   using enum edge::GrpcCode;
@@ -104,11 +141,10 @@ bool ExplainsOwnError(const Turn& turn, const Reply& reply, Duration took) {
     case kUnknown:
     case kInternal:
       return false;
-    // Clients also send requests that must be refused.
     case kAborted:
     case kFailedPrecondition:
     case kResourceExhausted:
-      return sim::Exempts(true, {"exemption.kv_own_method_refused"});
+      return sim::Exempts(ExplainsOwnRefusal(turn, reply), {"exemption.kv_own_method_refused"});
     default:
       return ExplainsUnavailable(turn, reply, took);
   }
