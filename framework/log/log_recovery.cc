@@ -1,4 +1,3 @@
-// Also has ReadSyncMark of sync_mark.h.
 #include "framework/log/log_recovery.h"
 
 #include <algorithm>
@@ -18,7 +17,6 @@
 #include "framework/log/marks.h"
 #include "framework/log/mutants.h"
 #include "framework/log/sync_mark.h"
-#include "framework/runtime/file_origin.h"
 #include "framework/wire/codec.h"
 
 namespace lockstep::replica {
@@ -26,47 +24,6 @@ namespace {
 
 absl::Status Damaged(absl::string_view path, uint64_t offset, absl::string_view what) {
   return absl::DataLossError(absl::StrCat(path, " at offset ", offset, ": ", what));
-}
-
-bool HasOtherOrigin(Fiber& fiber, runtime::Disk& disk, const std::string& path, uint64_t origin) {
-  if (origin == 0) return false;
-  const auto file = disk.Open(fiber, path, runtime::OpenMode::kRead);
-  const uint64_t found = file.ok() ? runtime::OriginOf(fiber, **file) : 0;
-  return found != 0 && found != origin;
-}
-
-// Without its mark, a log that has lost its end passes for intact. One failed call must not do
-// that.
-absl::StatusOr<SegmentBytes> ReadMarkFile(Fiber& fiber, runtime::Disk& disk,
-                                          const std::string& path) {
-  constexpr int kMarkReadAttempts = 3;
-  for (int attempt = 1;; ++attempt) {
-    absl::StatusOr<SegmentBytes> file = ReadSegmentFile(fiber, disk, path);
-    if (file.ok() || absl::IsNotFound(file.status()) || attempt == kMarkReadAttempts) return file;
-  }
-}
-
-struct MarkReading final {
-  SyncMark newest;
-  // The path of a file that may hold a newer mark, or "". A wrong checksum does not count, because
-  // one power loss can tear both the mark and the log.
-  std::string unreadable;
-};
-
-MarkReading ReadMarkFiles(Fiber& fiber, runtime::Disk& disk, const std::string& directory,
-                          const LogIdentity& identity) {
-  MarkReading found;
-  for (const char* name : kSyncMarkNames) {
-    const std::string path = PathIn(directory, name);
-    const absl::StatusOr<SegmentBytes> file = ReadMarkFile(fiber, disk, path);
-    if (absl::IsNotFound(file.status())) continue;
-    std::optional<SyncMark> mark = file.ok() ? DecodeSyncMark(identity, file->bytes) : std::nullopt;
-    if (!mark && (!file.ok() || !file->unreadable.empty())) found.unreadable = path;
-    if (!mark || mark->batch <= found.newest.batch) continue;
-    found.newest = *std::move(mark);
-    found.newest.is_copy = HasOtherOrigin(fiber, disk, path, found.newest.origin);
-  }
-  return found;
 }
 
 // Whether a batch was begun after the intact ones. What a recycled file held before does not count.
@@ -186,7 +143,7 @@ class Recovery final {
   absl::StatusOr<std::vector<uint64_t>> ListSegments(Fiber& fiber) {
     ASSIGN_OR_RETURN(std::vector<std::string> names, disk_.List(fiber, directory_));
     if (std::ranges::any_of(names, IsSyncMarkName)) {
-      mark_ = ReadMarkFiles(fiber, disk_, directory_, identity_);
+      mark_ = ReadSyncMark(fiber, disk_, directory_, identity_);
       // If a writer is running, the mark must be older than the list.
       ASSIGN_OR_RETURN(names, disk_.List(fiber, directory_));
     }
@@ -238,13 +195,12 @@ class Recovery final {
   }
 
   absl::Status CheckEnd() const {
-    const SyncMark& mark = mark_.newest;
-    if (log_.last_batch >= mark.batch) return absl::OkStatus();
-    if (mark.is_copy && may_end_as_copied_ && log_.last_batch > 0) return absl::OkStatus();
+    if (log_.last_batch >= mark_.batch) return absl::OkStatus();
+    if (mark_.is_copy && may_end_as_copied_ && log_.last_batch > 0) return absl::OkStatus();
     if (mutant::Enabled(mutant::kM22DamageTakenForTornTail)) return absl::OkStatus();
     marks::Reach({"log.lost_end_found"});
     return absl::DataLossError(absl::StrCat(
-        directory_, " has lost its end: batches ", log_.last_batch + 1, " to ", mark.batch,
+        directory_, " has lost its end: batches ", log_.last_batch + 1, " to ", mark_.batch,
         " were synced, but are damaged or missing (only without peers, deleting SYNCED.* there "
         "accepts the loss: see docs/operations/storage.md, \"The end of the log\")"));
   }
@@ -347,15 +303,10 @@ class Recovery final {
   bool tail_unreadable_ = false;
   bool may_end_as_copied_ = true;
   bool ends_broken_ = false;
-  MarkReading mark_;
+  SyncMark mark_;
 };
 
 }  // namespace
-
-SyncMark ReadSyncMark(Fiber& fiber, runtime::Disk& disk, const std::string& directory,
-                      const LogIdentity& identity) {
-  return ReadMarkFiles(fiber, disk, directory, identity).newest;
-}
 
 absl::Status WriteWholeSegment(Fiber& fiber, runtime::Disk& disk, const std::string& directory,
                                uint64_t sequence, absl::string_view bytes) {

@@ -73,6 +73,7 @@ class LogMender final {
     for (const uint64_t sequence : sequences_) RETURN_IF_ERROR(ReadOne(sequence));
     if (std::ranges::any_of(names, IsSyncMarkName))
       mark_ = ReadSyncMark(fiber_, disk_, directory_, identity_);
+    if (!mark_.unreadable.empty()) return Unknown(mark_.unreadable + " cannot be read");
     if (sequences_.empty() || LastKnown() == 0)
       return absl::DataLossError("the log holds no intact batch");
     // Peers refuse a member whose batch numbers go back.

@@ -6,6 +6,7 @@
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "framework/log/log_names.h"
+#include "framework/log/log_read.h"
 #include "framework/runtime/file_origin.h"
 
 namespace lockstep::replica {
@@ -29,6 +30,24 @@ struct StoredBallot final {
 
 // No segment has the sequence 0.
 uint64_t SyncMarkSeed(const LogIdentity& identity) { return PlaceSeed(identity, 0, 0); }
+
+bool HasOtherOrigin(Fiber& fiber, runtime::Disk& disk, const std::string& path, uint64_t origin) {
+  if (origin == 0) return false;
+  const auto file = disk.Open(fiber, path, runtime::OpenMode::kRead);
+  const uint64_t found = file.ok() ? runtime::OriginOf(fiber, **file) : 0;
+  return found != 0 && found != origin;
+}
+
+// Without its mark, a log that has lost its end passes for intact. One failed call must not do
+// that.
+absl::StatusOr<SegmentBytes> ReadMarkFile(Fiber& fiber, runtime::Disk& disk,
+                                          const std::string& path) {
+  constexpr int kMarkReadAttempts = 3;
+  for (int attempt = 1;; ++attempt) {
+    absl::StatusOr<SegmentBytes> file = ReadSegmentFile(fiber, disk, path);
+    if (file.ok() || absl::IsNotFound(file.status()) || attempt == kMarkReadAttempts) return file;
+  }
+}
 
 }  // namespace
 
@@ -56,6 +75,24 @@ std::optional<SyncMark> DecodeSyncMark(const LogIdentity& identity, std::string_
     ballot.vote = NodeId(stored.vote);
   }
   return mark;
+}
+
+SyncMark ReadSyncMark(Fiber& fiber, runtime::Disk& disk, const std::string& directory,
+                      const LogIdentity& identity) {
+  SyncMark newest;
+  std::string unreadable;
+  for (const char* name : kSyncMarkNames) {
+    const std::string path = PathIn(directory, name);
+    const absl::StatusOr<SegmentBytes> file = ReadMarkFile(fiber, disk, path);
+    if (absl::IsNotFound(file.status())) continue;
+    std::optional<SyncMark> mark = file.ok() ? DecodeSyncMark(identity, file->bytes) : std::nullopt;
+    if (!mark && (!file.ok() || !file->unreadable.empty())) unreadable = path;
+    if (!mark || mark->batch <= newest.batch) continue;
+    newest = *std::move(mark);
+    newest.is_copy = HasOtherOrigin(fiber, disk, path, newest.origin);
+  }
+  newest.unreadable = std::move(unreadable);
+  return newest;
 }
 
 absl::Status FlushSyncMark(Fiber& fiber, runtime::Disk& disk, const std::string& directory) {

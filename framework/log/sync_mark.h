@@ -33,6 +33,9 @@ struct SyncMark final {
   uint64_t origin = 0;                         // runtime::OriginOf the file to which it was written
   // It was read from another file. A copy of a running log may have a mark that is ahead of it.
   bool is_copy = false;
+  // The path of a file that may hold a newer mark, or "". A wrong checksum does not count, because
+  // one power loss can tear both the mark and the log.
+  std::string unreadable;
 };
 
 bool IsSyncMarkName(std::string_view name);
