@@ -32,8 +32,34 @@ void Act(lockstep::Turn& turn) {
     turn.Send(kCapture(*hold)).IgnoreError();
 }
 
+using Payments = std::map<string, int64_t>;  // by idempotency key
+
+// Until all is settled, money may be held or in transit. But none may appear.
+absl::Status CheckBalances(lockstep::Scenario& run, const Payments& paid, bool is_settled) {
+  int64_t paid_out = 0;
+  for (const auto& [key, amount] : paid) paid_out += amount;
+  int64_t missing = -paid_out;
+  string balances;
+  for (const char* id : {"0", "1", "2", "3"}) {
+    Account account;
+    account.set_id(id);
+    const auto now = run.Peek(kGet(account), "acme");
+    if (!now.ok()) continue;
+    const string balance = "account '" + account.id() + "' has " + std::to_string(now->balance());
+    if (now->held() < 0 || now->held() > (is_settled ? 0 : now->balance()))
+      return absl::InternalError(balance + ", of which " + std::to_string(now->held()) +
+                                 " is held");
+    missing += 1000 - now->balance();
+    balances += ", " + balance;
+  }
+  if (is_settled ? missing == 0 : missing >= 0) return absl::OkStatus();
+  return absl::InternalError("the money does not add up: " + std::to_string(missing) +
+                             " is missing; each account began with 1000, the provider paid " +
+                             std::to_string(paid_out) + balances);
+}
+
 void AddsUp(lockstep::Scenario& run) {
-  auto& paid = run.Make<std::map<string, int64_t>>();  // by idempotency key
+  auto& paid = run.Make<Payments>();
   run.client_options().token = "secret";
   run.AddAction(Act);
   run.AllowDroppedMessages();
@@ -42,28 +68,8 @@ void AddsUp(lockstep::Scenario& run) {
     if (amount <= 15) paid[string(*request.headers.Find("Idempotency-Key"))] = amount;
     return lockstep::edge::HttpResponse{.headers = {}, .body = amount <= 15 ? "paid" : "declined"};
   });
-  run.Eventually([&] {
-    int64_t paid_out = 0;
-    for (const auto& [key, amount] : paid) paid_out += amount;
-    int64_t missing = -paid_out;
-    string balances;
-    for (const char* id : {"0", "1", "2", "3"}) {
-      Account account;
-      account.set_id(id);
-      const auto now = run.Peek(kGet(account), "acme");
-      if (!now.ok()) continue;
-      const string name = "account '" + account.id() + "'";
-      if (now->held() != 0)
-        return absl::InternalError("money is still held: " + std::to_string(now->held()) + " in " +
-                                   name);
-      missing += 1000 - now->balance();
-      balances += ", " + name + " has " + std::to_string(now->balance());
-    }
-    if (missing == 0) return absl::OkStatus();
-    return absl::InternalError("the money does not add up: " + std::to_string(missing) +
-                               " is missing; each account began with 1000, the provider paid " +
-                               std::to_string(paid_out) + balances);
-  });
+  run.Always([&] { return CheckBalances(run, paid, /*is_settled=*/false); });
+  run.Eventually([&] { return CheckBalances(run, paid, /*is_settled=*/true); });
 }
 
 SIM_TEST(Ledger, AddsUp, 10, lockstep::Simulation(TestBook(2)).Setup(AddsUp))
