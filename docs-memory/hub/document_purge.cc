@@ -4,7 +4,9 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 
+#include "docs-memory/hub/hub_epoch.h"
 #include "docs-memory/hub/user_erasure.h"
 #include "docs-memory/store/bookkeeping.h"
 #include "docs-memory/store/synced_purge.h"
@@ -44,12 +46,64 @@ absl::StatusOr<std::optional<Edit>> FindPurgeAmong(Fiber& fiber, const machine::
     Edit edit{head, version.base, version.resolves};
     if (!IsPurge(edit)) continue;
     ASSIGN_OR_RETURN(const bool is_inserted, WasInsertedAfter(fiber, view, key, version.sequence));
-    if (!is_inserted) return edit;
+    ASSIGN_OR_RETURN(const bool is_written, WouldEraseLaterWrite(fiber, view, key, edit));
+    if (!is_inserted && !is_written) return edit;
   }
   return std::nullopt;
 }
 
+// A slow clock gives a new write an old revision, so the time of its arrival counts. That time says
+// nothing about an upload or a merge, which bring older writes.
+absl::StatusOr<bool> WasWrittenSince(Fiber& fiber, const machine::StoreView& view,
+                                     const std::string& key, const HubVersion& version,
+                                     uint64_t ms) {
+  if (std::cmp_less(version.time_ms, ms)) return false;
+  if (version.head.rev.ms >= ms) return true;
+  const uint64_t author = StoreOf(version.head.rev.node);
+  if (author == 0) return false;
+  ASSIGN_OR_RETURN(const auto has_uploads,
+                   view.Get(fiber, Column::kPrimary, CopiedKey(ScopeOfKey(key), author)));
+  return !has_uploads;
+}
+
 }  // namespace
+
+absl::StatusOr<bool> WouldEraseLaterWrite(Fiber& fiber, const machine::StoreView& view,
+                                          const std::string& key, const Edit& purge) {
+  if (!IsPurgeAfterRestore(purge)) return false;
+  const Revision& rev = purge.head.rev;
+  uint64_t since_ms = rev.ms + 1;
+  // The purge's clock may have been so fast that the restore seems to precede it.
+  ASSIGN_OR_RETURN(const uint64_t restored_ms, ReadEpochStart(fiber, view));
+  if (rev.ms <= RevisionMsLimit(static_cast<int64_t>(restored_ms)))
+    since_ms = std::min(since_ms, restored_ms);
+  Revision previous;
+  const std::string prefix = HubVersionPrefix(key);
+  const auto row = view.NewIterator(Column::kHistory);
+  for (row->Seek(fiber, prefix); row->Valid() && row->key().starts_with(prefix); row->Next(fiber)) {
+    ASSIGN_OR_RETURN(const HubVersion version, DecodeHubVersion(row->value()));
+    const Head& head = version.head;
+    const bool is_bookkeeping = IsSameWrite(head.rev, std::exchange(previous, head.rev));
+    if (head.deleted || is_bookkeeping) continue;
+    if (head.rev > rev) return true;
+    // The revisions of one store are in order.
+    if (StoreOf(head.rev.node) == StoreOf(rev.node)) continue;
+    ASSIGN_OR_RETURN(const bool is_later, WasWrittenSince(fiber, view, key, version, since_ms));
+    if (is_later) return true;
+  }
+  RETURN_IF_ERROR(row->status());
+  return false;
+}
+
+void ResendDocument(machine::StoreTransaction& store, const std::string& key, HubScope& counts,
+                    HubDocument& document) {
+  if (std::ranges::all_of(document.heads.all, &Head::deleted)) return;
+  const std::string scope = ScopeOfKey(key);
+  store.Delete(Column::kIndex, ChangeKey(scope, document.heads.sequence));
+  document.heads.sequence = ++counts.last;
+  store.Put(Column::kIndex, ChangeKey(scope, counts.last), key);
+  store.Put(Column::kPrimary, key, EncodeHubDocument(document));
+}
 
 absl::Status NoteOvertakenPurges(Fiber& fiber, const machine::StoreView& view,
                                  const std::string& key, const Revision& purge,

@@ -1,4 +1,4 @@
-// Purges that stores have pushed (docs-memory/store/synced_purge.h) before the hub took them.
+// Purges that stores have pushed (docs-memory/store/synced_purge.h), when they come late or again.
 #ifndef LOCKSTEP_DOCS_MEMORY_HUB_DOCUMENT_PURGE_H_
 #define LOCKSTEP_DOCS_MEMORY_HUB_DOCUMENT_PURGE_H_
 
@@ -16,6 +16,16 @@ absl::Status FinishEarlierPurges(Fiber& fiber, machine::StoreTransaction& store,
 absl::Status NoteOvertakenPurges(Fiber& fiber, const machine::StoreView& view,
                                  const std::string& key, const Revision& purge,
                                  HubDocument& document);
+
+// Whether a purge that is repeated after a restore would erase a version that may have been written
+// after it. False for other purges. Suspends in the store.
+absl::StatusOr<bool> WouldEraseLaterWrite(Fiber& fiber, const machine::StoreView& view,
+                                          const std::string& key, const Edit& purge);
+
+// The store of a refused purge has erased its copy of the document. The next sequence of the scope
+// makes it pull the document again.
+void ResendDocument(machine::StoreTransaction& store, const std::string& key, HubScope& counts,
+                    HubDocument& document);
 
 }  // namespace lockstep::docs
 

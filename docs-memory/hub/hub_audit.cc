@@ -94,6 +94,7 @@ Document Describe(const AuditedAct& act) {
   writer.AppendString("ns", act.space);
   writer.AppendString("decision", act.code.empty() ? "allow" : "reject");
   if (!act.code.empty()) writer.AppendString("code", act.code);
+  if (act.is_again) writer.AppendBool("again", true);
   writer.AppendInt64("count", static_cast<int64_t>(act.count));
   const size_t changes = writer.Begin("changes", Type::kArray);
   for (size_t i = 0; i < std::min(act.changes.size(), kChangesMax); ++i) {
@@ -157,16 +158,28 @@ std::optional<std::string> RedactAuditRow(std::string_view row, std::string_view
   return std::string(row.substr(0, kHashBytes)) + RedactedRecord(record);
 }
 
+absl::Status RedactLastAuditRow(Fiber& fiber, machine::StoreTransaction& store,
+                                std::string_view tenant, std::string_view space) {
+  ASSIGN_OR_RETURN(const auto head, store.Get(fiber, Column::kPrimary, HubAuditHeadKey(tenant)));
+  const std::string key = HubAuditKey(tenant, FromBigEndian(head.value_or("").substr(0, 8)));
+  ASSIGN_OR_RETURN(const auto row, store.Get(fiber, Column::kHistory, key));
+  if (const auto redacted = RedactAuditRow(row.value_or(""), space))
+    store.Put(Column::kHistory, key, *redacted);
+  return absl::OkStatus();
+}
+
 std::string OwnerOfAuditRow(const machine::Row& row) {
   const Document record = RecordOfRow(row.value);
   Fields fields(record.view());
   if (fields.StringOr("actor", "administrator") == "administrator") return "";
   const std::string action = fields.String("action");
+  if ((action == "erase" || action == "purge") && !fields.Has("again")) return "";
+  const bool is_of_admin = action == "erase" || action == "schema" || action == "filter";
   // A refusal may also name another's namespace, or a made-up one.
-  const bool is_of_token =
-      fields.Has("code") || action == "erase" || action == "schema" || action == "filter";
+  const bool is_of_token = is_of_admin || fields.Has("code");
   return ScopeOf(TenantOf(row.key.substr(kHubAuditPrefix.size())),
-                 is_of_token ? "#" + fields.String("token") : fields.String("ns"));
+                 is_of_token ? "#" + fields.String("token") : fields.String("ns")) +
+         (is_of_admin || action == "purge" ? kSensitiveAuditShare : "");
 }
 
 absl::Status TrimAuditRow(Fiber& fiber, machine::StoreTransaction& store, const machine::Row& row) {

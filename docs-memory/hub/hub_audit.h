@@ -27,6 +27,11 @@ struct AuditedChange final {
   std::string code;
 };
 
+struct AuditedPurge final {
+  AuditedChange change;
+  bool is_again = false;
+};
+
 // What one command did, or was refused.
 struct AuditedAct final {
   int64_t time_ms = 0;  // of the hub
@@ -38,10 +43,11 @@ struct AuditedAct final {
   uint64_t count = 0;  // documents
 
   std::vector<AuditedChange> changes;
+  bool is_again = false;  // it erases an id that was erased before
 };
 
-// {time, actor, token, action, ns, decision, code?, count, changes: [{coll, id, rev, op, status?,
-// code?}]}. `changes` are the first 100.
+// {time, actor, token, action, ns, decision, code?, again?, count, changes: [{coll, id, rev, op,
+// status?, code?}]}. `changes` are the first 100.
 Document Describe(const AuditedAct& act);
 
 // The next record of the tenant's chain. The tenant of what concerns all of them is "".
@@ -53,8 +59,14 @@ absl::StatusOr<Document> ReadHubAudit(Fiber& fiber, const machine::StoreView& vi
                                       std::string_view tenant, uint64_t after, uint64_t count_max);
 // The row with only its time and hash left, if its record is about that namespace.
 std::optional<std::string> RedactAuditRow(std::string_view row, std::string_view space);
-// The scope whose share of a quota the row takes, or "" if the administrator has caused it.
-// Refusals and acts of `admin` have one for each token, so that writes cannot push them out.
+// Likewise for the tenant's last record.
+absl::Status RedactLastAuditRow(Fiber& fiber, machine::StoreTransaction& store,
+                                std::string_view tenant, std::string_view space);
+// After a scope, it names the share for records that neither writes nor refusals may push out.
+inline constexpr char kSensitiveAuditShare[] = "!";
+// The share of a quota that the row takes. "": it is never trimmed, because it is the
+// administrator's, or the first erasure of an id, whose tombstone the quota counts. Refusals and
+// acts of `admin` have shares for each token.
 std::string OwnerOfAuditRow(const machine::Row& row);
 // Adjacent trimmed records become one {action: "trimmed", count} with the number and the hash of
 // the last. So the gap shows, and the next record can still be verified.

@@ -458,7 +458,8 @@ absl::StatusOr<HubReply> PutSchema(Fiber& fiber, const HubCall& call, const Clai
 
 // Stores that pull the deletion forget the document's history, too.
 absl::StatusOr<HubReply> EraseDocument(Fiber& fiber, const HubCall& call, const Claims& claims,
-                                       int64_t now_ms, machine::StoreTransaction& store) {
+                                       int64_t now_ms, uint32_t version,
+                                       machine::StoreTransaction& store) {
   Fields fields(call.body.view());
   const std::string tenant = fields.String("tenant");
   const std::string space = fields.String("ns");
@@ -474,12 +475,14 @@ absl::StatusOr<HubReply> EraseDocument(Fiber& fiber, const HubCall& call, const 
   ASSIGN_OR_RETURN(HubScope counts, ReadScope(fiber, store, scope));
   ASSIGN_OR_RETURN(const HubPolicy policy, ReadPolicy(fiber, store));
   HubChanges changes(store, policy, now_ms);
+  const bool was_erased = !document.heads.erased.none();
   RETURN_IF_ERROR(changes.Erase(fiber, scope, key, ++counts.last, document));
   store.Put(Column::kPrimary, ScopeKey(scope), EncodeHubScope(counts));
   AuditedAct act = ActOf(now_ms, "token", "erase");
   act.token = Hint(call.token_hash);
   act.space = space;
   act.count = 1;
+  act.is_again = was_erased && version >= kHubTrimVersion;
   act.changes = {{collection, id, document.heads.winner()->rev, "erase", "", ""}};
   RETURN_IF_ERROR(AppendAudit(fiber, store, tenant, act));
   return HubReply{200, Document{{"seq", Value(static_cast<int64_t>(counts.last))}}};
@@ -543,6 +546,33 @@ absl::StatusOr<Document> QueryApi(Fiber& fiber, const HubCall& call, const Claim
   return ApiAggregate(fiber, view, context, request);
 }
 
+// Each gets a record of its own: that of the push lists only its first changes, and may be trimmed.
+absl::Status AuditPurges(Fiber& fiber, machine::StoreTransaction& store, std::string_view tenant,
+                         AuditedAct act, const std::vector<AuditedPurge>& purges) {
+  act.action = "purge";
+  act.count = 1;
+  for (const AuditedPurge& purge : purges) {
+    act.changes = {purge.change};
+    act.is_again = purge.is_again;
+    RETURN_IF_ERROR(AppendAudit(fiber, store, tenant, act));
+  }
+  return absl::OkStatus();
+}
+
+// After a push or a commit. A refusal is redacted only now, so that its token has been charged.
+absl::Status FinishWrite(Fiber& fiber, const HubCall& call, const HubReply& reply,
+                         machine::ApplyContext& context) {
+  machine::StoreTransaction& store = context.store();
+  if (reply.status == 200) {
+    ASSIGN_OR_RETURN(const uint64_t epoch, EpochOf(fiber, store));
+    return NoteEpochStart(fiber, store, epoch, context.time().ns / kNanosecondsPerMs);
+  }
+  ASSIGN_OR_RETURN(const bool is_erased, IsErasedUser(fiber, store, call.body));
+  if (!is_erased) return absl::OkStatus();
+  Fields fields(call.body.view());
+  return RedactLastAuditRow(fiber, store, fields.String("tenant"), fields.String("ns"));
+}
+
 }  // namespace
 
 std::optional<HubReply> CheckScope(const Claims& claims, Permission permission,
@@ -599,6 +629,15 @@ absl::StatusOr<std::string> HubMachine::Apply(Fiber& fiber, std::string_view com
   if (!call.ok()) return Encode(Malformed(call.status()));
   if (context.machine_version() < kHubUsersVersion) call->vouched = Document();
   RETURN_IF_ERROR(BeginEpoch(fiber, call->salt, context.store()));
+  if (const auto user = UserOutsideOwnSpace(*call);
+      user && context.machine_version() >= kHubTrimVersion) {
+    ASSIGN_OR_RETURN(const bool is_erased, IsErasedUser(fiber, context.store(), *user));
+    if (is_erased) {
+      RETURN_IF_ERROR(PurgeAgain(fiber, *user, context.store()));
+      recent_.Note(context.index(), "");
+      return Encode(RefusalOfErasedJwt());
+    }
+  }
   SpaceTrimmer store(context.store(), context.term());
   ASSIGN_OR_RETURN(const HubReply reply, Execute(fiber, *call, context, store));
   if (context.machine_version() >= kHubTrimVersion) {
@@ -606,6 +645,8 @@ absl::StatusOr<std::string> HubMachine::Apply(Fiber& fiber, std::string_view com
     std::optional<uint64_t> limit;
     if (call->what != "retention") limit = Fields(command).NumberOr("space_limit", 0);
     RETURN_IF_ERROR(store.Trim(fiber, limit));
+    if (call->what == "push" || call->what == "commit")
+      RETURN_IF_ERROR(FinishWrite(fiber, *call, reply, context));
   }
   if (CodeIn(reply) == "E_ERASED") RETURN_IF_ERROR(PurgeAgain(fiber, call->body, context.store()));
   NoteChange(*call, reply, context.index());
@@ -671,7 +712,8 @@ absl::StatusOr<HubReply> HubMachine::Execute(Fiber& fiber, const HubCall& call,
     // (The tombstone falls due like any other.)
     NoteDue(0);
     RETURN_IF_ERROR(NoteOwnRevision(fiber, context, now_ms));
-    ASSIGN_OR_RETURN(HubReply reply, EraseDocument(fiber, call, admission.claims, now_ms, store));
+    ASSIGN_OR_RETURN(HubReply reply, EraseDocument(fiber, call, admission.claims, now_ms,
+                                                   context.machine_version(), store));
     if (reply.status == 200 && context.machine_version() >= kHubTrimVersion)
       RETURN_IF_ERROR(RequestFilePurge(fiber, store).status());
     return reply;
@@ -722,6 +764,8 @@ absl::StatusOr<HubReply> HubMachine::Push(Fiber& fiber, const HubCall& call,
   act.count = outcome.processed;
   act.changes = std::move(outcome.audited);
   if (act.count > 0) RETURN_IF_ERROR(AppendAudit(fiber, store, admission.claims.tenant, act));
+  RETURN_IF_ERROR(
+      AuditPurges(fiber, store, admission.claims.tenant, std::move(act), push.purges()));
   return HubReply{200, Encode(outcome.answer)};
 }
 

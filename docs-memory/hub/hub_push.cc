@@ -254,17 +254,22 @@ absl::Status HubPush::Purge(Fiber& fiber, const PushChange& change, const std::s
     verdict.sequence = document.heads.sequence;
     return absl::OkStatus();
   }
-  if (has_copies) {
-    ASSIGN_OR_RETURN(const bool may_repeat, MayBeForgottenPurge(fiber, change.edit, key, document));
-    if (may_repeat) {
-      verdict.verdict = Verdict::kRejected;
-      verdict.code = kForgotten;
-      verdict.detail =
-          "a copy of this store may have pushed this purge before, and the document has changed "
-          "since: purge it again if it must go";
-      return absl::OkStatus();
-    }
+  ASSIGN_OR_RETURN(bool is_unsafe, WouldEraseLaterWrite(fiber, store_, key, change.edit));
+  if (has_copies && !is_unsafe) {
+    ASSIGN_OR_RETURN(is_unsafe, MayBeForgottenPurge(fiber, change.edit, key, document));
   }
+  if (is_unsafe) {
+    verdict.verdict = Verdict::kRejected;
+    verdict.code = kForgotten;
+    verdict.detail =
+        "this purge may be a repetition, after a restore or by a copied store, and the document "
+        "may have changed since. "
+        "The hub keeps it with its history: purge it again if it must go";
+    ResendDocument(store_, key, counts_, document);
+    return absl::OkStatus();
+  }
+  purges_.push_back(
+      {{change.collection, change.id, rev, "erase", "", ""}, !document.heads.erased.none()});
   document.collection = change.collection;
   document.id = change.id;
   verdict.verdict = Verdict::kApplied;

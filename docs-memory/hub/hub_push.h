@@ -63,6 +63,7 @@ class HubPush final {
   void RejectNewIds() { rejects_new_ids_ = true; }
   // After Run: whether the files, or this push in the log, may hold an erased document.
   bool needs_file_purge() const { return needs_file_purge_; }
+  const std::vector<AuditedPurge>& purges() const { return purges_; }
 
  private:
   absl::Status LoadNode(Fiber& fiber, const PushRequest& request);
@@ -102,6 +103,7 @@ class HubPush final {
   bool allows_purges_ = false;
   bool rejects_new_ids_ = false;
   bool needs_file_purge_ = false;
+  std::vector<AuditedPurge> purges_;
   HubNode node_;
   HubScope counts_;
   HubChanges changes_;

@@ -14,6 +14,7 @@
 #include "docs-memory/hub/openapi.h"
 #include "docs-memory/hub/space_trimmer.h"
 #include "docs-memory/hub/token_list.h"
+#include "docs-memory/hub/user_erasure.h"
 #include "docs-memory/sync/fields.h"
 #include "framework/access/credentials.h"
 #include "framework/access/web_policy.h"
@@ -194,6 +195,11 @@ HubReply HubService::Route(Fiber& fiber, const edge::HttpRequest& request,
 }
 
 HubReply HubService::Propose(Fiber& fiber, const HubCall& call) {
+  // The command would take the name of an erased user into the log.
+  if (const auto user = UserOutsideOwnSpace(call)) {
+    HubReply own = AskClaims(fiber, {call.token_hash, call.vouched}, *user);
+    if (own.status != 200) return CodeIn(own) == "E_ERASED" ? RefusalOfErasedJwt() : own;
+  }
   const auto result = group_.Propose(fiber, EncodeCommand(call, options_.SpaceLimit()),
                                      fiber.now() + options_.push_timeout);
   if (!result.ok()) return Unavailable(result.status());

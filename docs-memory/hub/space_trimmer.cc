@@ -225,11 +225,13 @@ std::string TrimQueuePrefix(std::string_view scope) { return std::string("b").ap
 
 absl::Status DropAuditQueue(Fiber& fiber, machine::StoreTransaction& store, std::string_view tenant,
                             std::string_view token_hash) {
-  const std::string key =
-      TrimQueuePrefix(ScopeOf(tenant, "#" + TokenIdOf(token_hash))).append(kHubAuditPrefix);
-  // Before kHubTrimVersion there is none, and nothing may be written.
-  ASSIGN_OR_RETURN(const auto queue, store.Get(fiber, Column::kIndex, key));
-  if (queue) store.DeleteRange(Column::kIndex, key, KeyAfterPrefix(key));
+  const std::string scope = ScopeOf(tenant, "#" + TokenIdOf(token_hash));
+  for (const char* share : {"", kSensitiveAuditShare}) {
+    const std::string key = TrimQueuePrefix(scope + share).append(kHubAuditPrefix);
+    // Before kHubTrimVersion there is none, and nothing may be written.
+    ASSIGN_OR_RETURN(const auto queue, store.Get(fiber, Column::kIndex, key));
+    if (queue) store.DeleteRange(Column::kIndex, key, KeyAfterPrefix(key));
+  }
   return absl::OkStatus();
 }
 

@@ -144,6 +144,26 @@ absl::StatusOr<std::optional<HubReply>> RefuseFormerDevice(Fiber& fiber,
   return Fail(403, "E_ERASED", kErasedUserText);
 }
 
+std::optional<Document> UserOutsideOwnSpace(const HubCall& call) {
+  if (call.vouched.empty()) return std::nullopt;
+  const Claims claims = DecodeClaims(call.vouched.view()).value_or(Claims());
+  if (ScopeOfUser(call.body).value_or("") == ScopeOf(claims.tenant, claims.DefaultSpace()))
+    return std::nullopt;
+  return Document{{"tenant", claims.tenant}, {"ns", claims.DefaultSpace()}};
+}
+
+HubReply RefusalOfErasedJwt() {
+  return Fail(403, "E_FORBIDDEN", "the user of this JWT was erased");
+}
+
+absl::StatusOr<bool> IsErasedUser(Fiber& fiber, const machine::StoreView& view,
+                                  const Document& user) {
+  const auto scope = ScopeOfUser(user);
+  if (!scope.ok()) return false;
+  ASSIGN_OR_RETURN(const auto erased, ReadErasedUser(fiber, view, *scope));
+  return erased.has_value();
+}
+
 absl::StatusOr<uint64_t> RequestFilePurge(Fiber& fiber, machine::StoreTransaction& store) {
   ASSIGN_OR_RETURN(const uint64_t last, ReadWantedPurge(fiber, store));
   store.Put(Column::kPrimary, kWantedPurgeKey, BigEndian64(last + 1));

@@ -37,6 +37,15 @@ absl::StatusOr<std::optional<HubReply>> RefuseFormerDevice(Fiber& fiber,
                                                            const machine::StoreView& view,
                                                            const HubCall& call);
 
+// The user of the call's JWT as {tenant, ns}, unless the call is about that namespace.
+std::optional<Document> UserOutsideOwnSpace(const HubCall& call);
+// For such a call, if that user was erased. It is not E_ERASED, on which a store of the other
+// namespace would erase itself.
+HubReply RefusalOfErasedJwt();
+// `user`: {tenant, ns}. False if it is malformed.
+absl::StatusOr<bool> IsErasedUser(Fiber& fiber, const machine::StoreView& view,
+                                  const Document& user);
+
 // Makes every member rewrite its files. Returns the number of that purge.
 absl::StatusOr<uint64_t> RequestFilePurge(Fiber& fiber, machine::StoreTransaction& store);
 

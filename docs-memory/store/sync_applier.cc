@@ -103,6 +103,17 @@ absl::StatusOr<std::vector<QueuedChange>> AllQueued(Fiber& fiber, const machine:
   return all;
 }
 
+absl::Status MarkQueuedPurges(Fiber& fiber, const machine::StoreView& view, Change& change) {
+  ASSIGN_OR_RETURN(std::vector<QueuedChange> queued, AllQueued(fiber, view));
+  for (QueuedChange& one : queued) {
+    const Edit edit = EditOf(one.mutation);
+    if (!IsPurge(edit) || IsPurgeAfterRestore(edit)) continue;
+    one.mutation.resolves.push_back(kRepeatMark);
+    RETURN_IF_ERROR(PutQueuedAs(fiber, view, one.number, one, change));
+  }
+  return absl::OkStatus();
+}
+
 // The document's queued changes may replace the lost versions, so they move after them. The syncer
 // tells the hub to skip the numbers that they leave.
 absl::Status PrepareRequeue(Fiber& fiber, const machine::StoreView& view, SyncState sync,
@@ -259,6 +270,7 @@ absl::Status Applier::PrepareProgress(Fiber& fiber, const machine::StoreView& vi
         {Column::kHistory, std::string(kSharedCatalogKey), std::string(catalog->bytes)});
   }
   if (!FindField(document, "restarts")->boolean()) return absl::OkStatus();
+  if (change.sync->lineage.is_broken) RETURN_IF_ERROR(MarkQueuedPurges(fiber, view, change));
   const auto iterator = view.NewIterator(Column::kHistory);
   for (iterator->Seek(fiber, kBasePrefix); iterator->Valid(); iterator->Next(fiber)) {
     if (iterator->key().substr(0, kBasePrefix.size()) != kBasePrefix) break;

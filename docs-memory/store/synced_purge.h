@@ -14,11 +14,29 @@ namespace lockstep::docs {
 
 // No version has this revision.
 inline constexpr Revision kPurgeMark{1, 0, UINT64_MAX};
+// Of a purge that was queued when its store heard of a restore, so the lost hub may have applied
+// it.
+inline constexpr Revision kRepeatMark{2, 0, UINT64_MAX};
 // The detail of the hub's verdict, if it has done more than delete.
 inline constexpr std::string_view kPurgedDetail = "purged";
 
+// An upload to a restored hub names the last erasure that its store knows in this way.
+inline Revision MarkOfErasure(const Revision& erased) {
+  return {erased.ms, erased.counter, kPurgeMark.node};
+}
+
+// Stores of 0.5.0 upload a purge's tombstone without kPurgeMark. The hub's own erasures, of node 0,
+// are for the administrator to repeat.
+inline bool IsPurgeAfterRestore(const Edit& edit) {
+  return edit.head.deleted && edit.head.rev.node != 0 &&
+         std::ranges::any_of(edit.resolves, [&](const Revision& rev) {
+           return rev == kRepeatMark || rev == MarkOfErasure(edit.head.rev);
+         });
+}
+
 inline bool IsPurge(const Edit& edit) {
-  return edit.head.deleted && std::ranges::count(edit.resolves, kPurgeMark) > 0;
+  return (edit.head.deleted && std::ranges::count(edit.resolves, kPurgeMark) > 0) ||
+         IsPurgeAfterRestore(edit);
 }
 
 // Takes the content of the change's document out of the queue, its base and the dead letters.

@@ -16,8 +16,6 @@ namespace {
 // An upload names this many of the versions that it replaces, besides the hub's heads, so that
 // stores that are further behind do not upload them as conflicts.
 constexpr size_t kAncestorsMax = 32;
-// An upload that names a revision of this node tells other stores of an erasure at that time.
-constexpr uint64_t kErasureNode = UINT64_MAX;
 
 class VersionComparison final {
  public:
@@ -25,7 +23,7 @@ class VersionComparison final {
                     PulledDocument& pulled)
       : rules_(rules), known_(known), past_(past), pulled_(pulled) {
     for (const Revision& rev : known.revs) {
-      if (rev.node == kErasureNode) {
+      if (rev.node == kPurgeMark.node) {
         erased_before_ = std::max(erased_before_, rev);
       } else {
         at_hub_.insert(rev);
@@ -48,14 +46,35 @@ class VersionComparison final {
            !IsQueued(head.rev);
   }
 
+  // A purge that the hub has lost goes before the document's other uploads. It keeps its revision,
+  // by which the hub judges what it has covered.
+  void PlanPurge() {
+    const Revision& rev = past_.erased;
+    if (!rules_.may_push || rev.node == 0 || pulled_.heads.erased >= rev || IsQueued(rev)) return;
+    const Head* const kept = past_.confirmed.Find(rev);
+    const Head purge{rev, true, kept != nullptr ? kept->time_ms : static_cast<int64_t>(rev.ms), 0,
+                     ""};
+    pulled_.lost.emplace_back(UploadOf(purge, {})).resolves.push_back(kPurgeMark);
+    repeats_purge_ = true;
+  }
+
+  // An erasure that is news to the store covers every version here. But a purge that was repeated
+  // after a restore may be older than they are.
+  bool IsCoveredByNewErasure() const {
+    const Revision& erased = pulled_.heads.erased;
+    if (erased <= past_.erased) return false;
+    const Head* const own = past_.confirmed.winner();
+    return own == nullptr || own->deleted || own->rev < erased ||
+           !IsPurgeAfterRestore({{erased, true, 0, 0, ""}, {}, known_.revs});
+  }
+
   // `seen`: the revisions in the local history. False: the user must decide.
   bool PlanUploads(std::set<Revision> seen) {
     std::erase_if(seen, [&](const Revision& rev) {
       return past_.confirmed.Find(rev) != nullptr || IsQueued(rev) || rules_.rejected.contains(rev);
     });
-    PlanHiddenPurge(seen);
     for (const Head& head : past_.confirmed.all) {
-      if (!IsMissing(head)) continue;
+      if (!IsMissing(head) || (repeats_purge_ && head.rev == past_.erased)) continue;
       if (HubKnowsWriteOf(head)) {
         PlanBookkeeping(head);
         continue;
@@ -77,20 +96,6 @@ class VersionComparison final {
   }
 
  private:
-  // The document was written again after a purge that the hub has lost. The purge goes first: the
-  // hub would keep the purged versions, and another store's later upload of it would erase the new.
-  void PlanHiddenPurge(const std::set<Revision>& seen) {
-    const Revision& rev = past_.erased;
-    const Head purge{rev, true, static_cast<int64_t>(rev.ms), 0, ""};
-    if (!rules_.may_push || rev.node == 0 || pulled_.heads.erased == rev || !IsMissing(purge))
-      return;
-    const auto follows = [&](const Head& head) { return head.rev > rev && IsMissing(head); };
-    Edit edit = UploadOf(purge, seen);
-    if (!absl::c_all_of(past_.confirmed.all, follows) || MayHaveBeenForgotten(edit)) return;
-    pulled_.lost.push_back(std::move(edit));
-    repeats_purge_ = true;
-  }
-
   bool HubKnowsWriteOf(const Head& head) const {
     return absl::c_any_of(at_hub_, [&](const Revision& rev) { return IsSameWrite(rev, head.rev); });
   }
@@ -124,12 +129,12 @@ class VersionComparison final {
       named.insert(theirs.rev);
       edit.base = std::max(edit.base, theirs.rev);
     }
-    if (repeats_purge_) edit.base = past_.erased;
+    const bool hub_has_purge =
+        repeats_purge_ || (edit.base.none() && pulled_.heads.Find(past_.erased) != nullptr);
+    if (hub_has_purge && head.rev > past_.erased) edit.base = past_.erased;
     named.erase(edit.base);
     named.erase(kPurgeMark);
-    // A store's purge is repeated. The hub's own erasures, of node 0, are the administrator's.
-    if (head.rev == past_.erased && head.rev.node != 0) named.insert(kPurgeMark);
-    if (!past_.erased.none()) named.insert({past_.erased.ms, past_.erased.counter, kErasureNode});
+    if (!past_.erased.none()) named.insert(MarkOfErasure(past_.erased));
     edit.resolves.assign(named.begin(), named.end());
     return edit;
   }
@@ -184,9 +189,9 @@ absl::StatusOr<RefillVerdict> FindLostVersions(Fiber& fiber, const ReadState& st
   const CollectionInfo* const info = state.catalog->Find(pulled.collection);
   if (info == nullptr) return verdict;
   ASSIGN_OR_RETURN(const DocumentPast past, ReadDocumentPast(fiber, state, *info, pulled.id));
-  // An erasure that is news to the store covers every version here.
-  if (pulled.heads.erased > past.erased) return verdict;
   VersionComparison comparison(rules, known, past, pulled);
+  if (comparison.IsCoveredByNewErasure()) return verdict;
+  comparison.PlanPurge();
   if (absl::c_any_of(past.confirmed.all,
                      [&](const Head& head) { return comparison.IsMissing(head); })) {
     ASSIGN_OR_RETURN(std::set<Revision> seen, ReadSeenRevisions(fiber, state, *info, pulled.id));

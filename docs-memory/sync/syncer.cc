@@ -111,7 +111,8 @@ absl::Status CheckPurgesDone(const PushRequest& request, const PushAnswer& answe
     return absl::FailedPreconditionError(absl::StrCat(
         "E_UPGRADE: the hub has deleted ", ToText(change.id), " in ", change.collection,
         ", but has not purged it. It does so when its upgrade is finished, unless a version is "
-        "outside this token's filters. Its administrator can also POST /v1/erase. Sync again to "
+        "outside this token's filters or later than the purge. Its administrator can also POST "
+        "/v1/erase. Sync again to "
         "continue"));
   }
   return absl::OkStatus();
