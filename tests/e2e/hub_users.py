@@ -550,6 +550,28 @@ def a_purged_memory_leaves_the_hub_and_all_devices(tools, directory):
         check("another life" in phone.docs("find", "memories", "{}"), "the id cannot be used again")
 
 
+def a_repeated_purge_spares_a_later_write(tools, directory):
+    with users_hub(tools, 1, directory) as (hub, login):
+        node, ann = hub.nodes[0], login.token("ann")
+        laptop = Device(hub, directory, "laptop", "ann", ann)
+        for name in "synced", "queued":
+            laptop.docs("put", "memories", json.dumps({"_id": name, "text": "secret"}))
+        laptop.sync()
+        backup = hub.back_up(node)
+        laptop.tool("forget", id="synced", purge=True)
+        laptop.sync()
+        laptop.tool("forget", id="queued", purge=True)
+        hub.restore(node, backup)
+        Api(hub).ok("put", ann, coll="memories", docs=[{"_id": name, "text": "later"} for name in ("synced", "queued")])
+        run(laptop.sync_command())  # reports the dead letters
+        same(laptop.docs("rejected").count("purge it again"), 2)
+        same(laptop.docs("find", "memories", "{}").count("later"), 2)
+        for name in "synced", "queued":
+            laptop.tool("forget", id=name, purge=True)
+        laptop.sync()
+        same(len(Api(hub).documents("memories", ann)), 0)
+
+
 def a_purge_waits_for_the_upgrade(tools, directory):
     secret = secrets.token_hex(12)
     with users_hub(tools, 1, directory, "--max-protocol-version", "6") as (hub, _):
@@ -578,6 +600,6 @@ if __name__ == "__main__":
           deletions_behind_a_long_queue_free_a_quota, erasure_reaches_all_files_and_devices, a_restored_backup_is_erased_again,
           a_restore_suspends_jwts_and_an_erasure_reaches_later_devices, what_a_user_leaves_behind_is_trimmed,
           trimming_spares_the_edits_of_a_restored_device, a_restored_device_keeps_new_inserts_and_revives_none,
-          a_purge_needs_no_tombstone,
+          a_purge_needs_no_tombstone, a_repeated_purge_spares_a_later_write,
           a_purged_id_merges_again_without_its_history,
           receipts_count_for_their_user, a_purged_memory_leaves_the_hub_and_all_devices, a_purge_waits_for_the_upgrade])

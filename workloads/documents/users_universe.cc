@@ -254,6 +254,11 @@ class UsersUniverse final {
       if (status == 200) break;
       if (fiber.now() > until) return absl::InternalError("the erasure hangs: " + ToJson(answer));
     }
+    // The JWT is still valid. No file may get what it sends, to whichever namespace.
+    const std::string trespass =
+        absl::StrCat(R"({"tenant": "ours", "ns": "ann", "note": ")", kConfided, "\"}");
+    if (Post(fiber, environment, JwtOf(kErased), "/v1/push", trespass).first != 403)
+      return absl::InternalError("an erased user's JWT is not refused");
     is_operator_done_ = true;
     return absl::OkStatus();
   }

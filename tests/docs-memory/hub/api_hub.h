@@ -68,7 +68,8 @@ class ApiHub final : private machine::ApplyContext {
   int64_t now_ms = 1'000'000;
   uint32_t version = machine::kFirstMachineVersion;
   int64_t space_limit = 0;
-  int pauses = 0;  // times that the machine has let other fibers run
+  Document vouched;  // the claims of a JWT, instead of the token
+  int pauses = 0;    // times that the machine has let other fibers run
   Duration pause_length = Milliseconds(1);
 
  private:
@@ -80,7 +81,9 @@ class ApiHub final : private machine::ApplyContext {
   void Publish(std::string /*event*/) override {}
 
   std::string CallOf(const std::string& what, const Document& body) {
-    return EncodeCommand(HubCall{what, "hash", ++salt_, now_ms, body}, space_limit);
+    HubCall call{what, "hash", ++salt_, now_ms, body};
+    call.vouched = vouched;
+    return EncodeCommand(call, space_limit);
   }
   static HubReply Decoded(const absl::StatusOr<std::string>& result) {
     CHECK_OK(result.status());

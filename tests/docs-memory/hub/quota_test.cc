@@ -45,6 +45,11 @@ class HubQuotaTest : public testing::Test {
     return hub_.Query("usage", {{"owner", owner}}).body.Find("bytes")->int64();
   }
 
+  bool TrailHas(const std::string& text) {
+    SetClaims({"t", {"other"}, kMayAudit, 0, 0, 0, {}});
+    return hub_.Query("audit", {{"tenant", "t"}}).body.bytes().find(text) != std::string::npos;
+  }
+
   ApiHub hub_;
   std::map<uint64_t, uint64_t> numbers_;
 };
@@ -190,6 +195,72 @@ TEST_F(HubQuotaTest, TheUpgradeErasesAConcurrentEditButNoLaterInsertion) {
     EXPECT_EQ(page->changes.at(0).heads.winner()->rev.ms, 700U);
     EXPECT_EQ(page->changes.at(1).heads.winner()->rev.ms, 700U);
     EXPECT_EQ(page->changes.at(2).heads.erased.ms, 600U);
+  });
+}
+
+TEST_F(HubQuotaTest, APurgeAfterARestoreSparesLaterWritesWhateverTheClocksSay) {
+  hub_.Run([&] {
+    int id = 0;
+    // The hub's time is 1,000,000.
+    for (const auto& [purge_ms, write_ms] :
+         {std::pair(600, 700), {600, 500}, {1'060'000, 1'000'000}}) {
+      PushChange write = Write(++id, write_ms);
+      write.edit.head.rev.node = kCopy;
+      const uint64_t sequence = Send(write, kCopy).sequence;
+      EXPECT_EQ(Send(Delete(id, purge_ms, {kPurgeMark, kRepeatMark})).code, "E_FORGOTTEN");
+      EXPECT_EQ(Send(Delete(id, 1'070'000, {kPurgeMark})).sequence, sequence + 2)
+          << "the refusal resends the document";
+    }
+  });
+}
+
+TEST_F(HubQuotaTest, AnOlderStoreRepeatsAPurgeToo) {
+  hub_.Run([&] {
+    Send(Write(1, 500));
+    EXPECT_EQ(Send(Delete(1, 600, {MarkOfErasure({600, 0, kAuthor})}), kCopy).detail,
+              kPurgedDetail);
+  });
+}
+
+TEST_F(HubQuotaTest, TheUpgradeSparesAnEditAfterARepeatedPurge) {
+  hub_.version = 4;
+  hub_.Run([&] {
+    Send(Write(1, 400));
+    Send(Write(1, 700, 400));
+    Send(Delete(1, 600, {kPurgeMark, kRepeatMark}));
+    hub_.Upgrade();
+    EXPECT_GT(Usage("t"), 0);
+  });
+}
+
+TEST_F(HubQuotaTest, WritesAndRefusalsPushOutNoRecordOfAnErasure) {
+  hub_.Run([&] {
+    for (const uint64_t ms : {500, 600}) Send(Delete(1, ms, {kPurgeMark}));
+    Send(Write(2, 700));
+    for (const char* command : {"erase", "filter"})
+      hub_.Apply(command, {{"tenant", "t"}, {"ns", "n"}, {"coll", "c"}, {"id", 2}});
+    for (int id = 3; id < 6000; ++id) {
+      Send(Delete(id, 1000 + id));
+      hub_.Apply("push", Encode(PushRequest{"t", "other", kAuthor, 0, 0, 0, {}}));
+    }
+    for (const char* action : {"trimmed", "purge", "erase", "filter"}) {
+      const std::string field = Document{{"action", action}}.bytes();
+      EXPECT_TRUE(TrailHas(field.substr(4, field.size() - 5))) << action;
+    }
+    EXPECT_TRUE(TrailHas("again"));
+  });
+}
+
+TEST_F(HubQuotaTest, RefusalsStoreNothingInTheNameOfAnErasedUser) {
+  hub_.Run([&] {
+    hub_.Apply("erase-user", {{"tenant", "t"}, {"ns", "robert"}});
+    hub_.Apply("erase-step", {});
+    hub_.vouched = Encode(Claims{"t", {"robert"}, kMayPush, 0, 0, 0, {}});
+    EXPECT_EQ(hub_.Apply("push", Encode(PushRequest{"t", "n", kAuthor, 0, 0, 0, {}})).status, 403);
+    EXPECT_FALSE(hub_.HasRow(machine::Column::kIndex, "b"));
+    hub_.vouched = Document();
+    hub_.Apply("push", Encode(PushRequest{"t", "robert", kAuthor, 0, 0, 0, {}}));
+    EXPECT_FALSE(TrailHas("robert"));
   });
 }
 

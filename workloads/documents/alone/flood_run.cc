@@ -4,6 +4,7 @@
 #include <set>
 
 #include "absl/strings/str_cat.h"
+#include "docs-memory/bson/json.h"
 #include "docs-memory/hub/hub_keys.h"
 #include "docs-memory/hub/hub_usage.h"
 #include "docs-memory/hub/space_trimmer.h"
@@ -28,6 +29,7 @@ class FloodRun final {
     turns_.Take(100, {{"delete", 4, [this] { RemoveAbsent(false); }},
                       {"purge", 4, [this] { RemoveAbsent(true); }},
                       {"write and purge", 2, [this] { WriteAndPurge(); }},
+                      {"purge again", 2, [this] { Push({Purge(-2)}); }},
                       {"trespass", 2, [this] { Trespass(); }},
                       {"lineage", 2, [this] { CheckLineage(); }},
                       {"rollback", 1, [this] { RollBack(); }}});
@@ -35,6 +37,7 @@ class FloodRun final {
     last.edit.base = own.edit.head.rev;
     turns_.Expect(Push({Purge(-1), last}).ends_with(" applied "), "a full user cannot delete");
     CheckAudit();
+    EraseUser();
   }
 
  private:
@@ -63,6 +66,9 @@ class FloodRun final {
       const PushAnswer answer = turns_.Must(DecodePushAnswer(reply.body.view()));
       for (const ChangeVerdict& verdict : answer.verdicts)
         absl::StrAppend(&outcome, verdict.code.empty() ? "applied" : verdict.code, " ");
+      for (size_t i = 0; i < answer.verdicts.size(); ++i) {
+        if (answer.verdicts[i].detail == kPurgedDetail) purged_.insert(ToText(changes[i].id));
+      }
       number_ = answer.last_number;
       changes.erase(changes.begin(), changes.begin() + std::ssize(answer.verdicts));
     }
@@ -86,12 +92,12 @@ class FloodRun final {
   // A kind of row that is not named here must stay small.
   void CheckSizes() {
     const int64_t documents = kFreeErasedBytes() + 2 * quota_;
-    const int64_t audit = 2 * ShareOf(kAuditShareMin());
+    const int64_t audit = 3 * ShareOf(kAuditShareMin());
     const int64_t marks = ShareOf(kMarkShareMin()) / 2;
     std::map<char, int64_t> most = {{'d', documents},
                                     {'v', 2 * documents},
                                     {'c', documents},
-                                    {'a', audit},
+                                    {'a', audit + 4 * documents},
                                     {'G', marks},
                                     {'m', marks},
                                     {'b', quota_ + marks + audit / 4}};
@@ -156,13 +162,38 @@ class FloodRun final {
         hub_.Granted(hub_.Get(owner_, "/v1/audit", {{"tenant", "t"}, {"limit", 1000}}));
     for (const Document& record : ListAt(page, "records")) {
       const Document act = Inner(record, "act");
-      if (!act.Find("code")) ++counts[TextAt(act, "action")];
+      if (!act.Find("code") && !act.Find("again")) ++counts[TextAt(act, "action")];
     }
     turns_.Expect(counts["token"] == 2 && counts["put"] == 1,
                   "a user trims the audit records of others");
+    turns_.Same(counts["purge"], std::ssize(purged_), "number of records of first purges");
     turns_.Expect(counts["push"] >=
                       std::min(static_cast<int64_t>(number_) - 1, ShareOf(kAuditShareMin()) / 600),
                   "audit records are trimmed early");
+  }
+
+  // A JWT outlives its user, and a member that lags still proposes its pushes.
+  void EraseUser() {
+    const std::string stranger = hub_.MakeToken({{"ns", Value::Array({"ann"})}});
+    const auto push_to = [](const char* space) {
+      return Encode(PushRequest{"t", space, 2 * kNode, 0, 0, 0, {}});
+    };
+    HubCall call{"push", TokenHash(ScopeOf("t", "bob")), 0, 0, push_to("ann")};
+    call.vouched = Encode(Claims{"t", {"bob"}, kMayPush, 0, 0, 0, {}});
+    hub_.trim_limit = quota_;
+    turns_.Same(OutcomeOf(hub_.Apply(call)), "403 E_FORBIDDEN", "answer to a trespass");
+    hub_.Command("erase-user", {{"tenant", "t"}, {"ns", "bob"}});
+    hub_.Retain();
+    const std::map<char, int64_t> before = BytesOfRows();
+    turns_.Same(OutcomeOf(hub_.Apply(call)), "403 E_FORBIDDEN",
+                "answer to an erased user's trespass");
+    turns_.Expect(BytesOfRows() == before, "an erased user's JWT adds rows");
+    turns_.Same(OutcomeOf(hub_.Post(stranger, "/v1/push", push_to("bob"))), "403 E_FORBIDDEN",
+                "answer to a trespass");
+    // With its length, so that no hash spells it by chance.
+    turns_.Same(RowWith(hub_.Rows(), std::string("\4\0\0\0bob", 7)), "",
+                "record of an erased user");
+    turns_.Same(RowWith(hub_.Rows(), ScopeOf("t", "bob")), "", "row of an erased user");
   }
 
   Turns& turns_;
@@ -171,6 +202,7 @@ class FloodRun final {
   const std::string token_ = hub_.MakeToken({{"ns", Value::Array({"bob"})}});
   const int64_t quota_ = 1000 + turns_.Below(1000);
   std::map<std::string, std::string> outcomes_;  // of a pull, by its lineage mark
+  std::set<std::string> purged_;
   uint64_t number_ = 0;
   int id_ = 0;
 };

@@ -198,7 +198,11 @@ ChangeVerdict SpaceModel::Decide(const HubRules& rules, const Pushed& pushed) {
                 });
   if (edit.erases && copied_stores.contains(rev.node) && IsRepeatedPurge(id, rev))
     return VerdictOf(Verdict::kDuplicate, document.heads.sequence);
-  if (edit.erases && MayRepeatPurge(pushed, document)) return reject("E_FORGOTTEN");
+  if (edit.erases && MayRepeatPurge(pushed, document)) {
+    if (!std::ranges::all_of(document.heads.all, &Head::deleted))
+      documents.at(id).heads.sequence = ++last;
+    return reject("E_FORGOTTEN");
+  }
   if (!edit.erases) {
     if (rules.version >= 3 && pushed.is_filtered && IsForbidden(pushed.change))
       return reject("E_FORBIDDEN");

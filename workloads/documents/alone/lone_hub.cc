@@ -131,10 +131,13 @@ std::string LoneHub::MakeToken(const Document& claims) {
   return TextAt(Granted(Post(kAdmin, "/v1/tokens", all)), "token");
 }
 
+HubReply LoneHub::Apply(const HubCall& call) {
+  const auto result = Propose(turns_.fiber, Encode(call), kNoDeadline, machine::Purpose::kUpkeep);
+  return turns_.Must(DecodeReply(turns_.Must(result)));
+}
+
 Document LoneHub::Command(const std::string& what, const Document& body) {
-  const auto result = Propose(turns_.fiber, Encode(HubCaller().Call(what, body)), kNoDeadline,
-                              machine::Purpose::kUpkeep);
-  return Granted(turns_.Must(DecodeReply(turns_.Must(result))));
+  return Granted(Apply(HubCaller().Call(what, body)));
 }
 
 Document LoneHub::Read(const std::string& what, const Document& body, const std::string& token) {

@@ -43,6 +43,7 @@ class LoneHub final : private replica::GroupClient, private runtime::Clock {
   // For everything in the tenant "t", unless `claims` say otherwise.
   std::string MakeToken(const Document& claims = {});
   // These bypass the service.
+  HubReply Apply(const HubCall& call);
   Document Command(const std::string& what, const Document& body = {});
   Document Read(const std::string& what, const Document& body, const std::string& token = "");
   // Runs retention until nothing is due. Returns its `wait_ms`.

@@ -212,8 +212,9 @@ void ProtocolRun::ReadAudit() {
   std::vector<std::string> kept;
   for (const std::string& act : state_.audit) {
     const bool is_next = kept.size() < found.size() && found[kept.size()] == act;
-    if (is_next ||
-        !sim::Exempts(rules().quota > 0 && trimmed-- > 0, {"exemption.hub_audit_over_quota"}))
+    if (is_next || !sim::Exempts(rules().quota > 0 && !act.starts_with("token") &&
+                                     !act.starts_with("erase-user") && trimmed-- > 0,
+                                 {"exemption.hub_audit_over_quota"}))
       kept.push_back(act);
   }
   turns_.Same(absl::StrJoin(found, ", "), absl::StrJoin(kept, ", "), "audit trail");

@@ -138,6 +138,9 @@ void ProtocolRun::Push() {
   device.checkpoint = std::max(device.checkpoint, request.checkpoint);
   device.seen_ms = hub_.now_ms;
   if (device.sent.size() > known) Audit("push", space, device.sent.size() - known);
+  for (size_t i = known; i < device.sent.size(); ++i) {
+    if (device.sent[i].second.detail == kPurgedDetail) Audit("purge", space, 1);
+  }
   Compare(space);
 }
 

@@ -7,7 +7,7 @@ namespace lockstep::docs::alone {
 sim::RunOptions ChooseRun(uint64_t seed) {
   constexpr void (*kRuns[])(Turns&) = {RunProtocol, RunProtocol,    RunProtocol,     RunProtocol,
                                        RunMerges,   RunRoutes,      RunRoutes,       RunDevices,
-                                       RunDevices,  RunDevices,     RunRefusedSyncs, RunGuests,
+                                       RunDevices,  RunLostPurges,  RunRefusedSyncs, RunGuests,
                                        RunMerges,   RunCorrections, RunFloods,       RunLimits};
   const auto run = kRuns[base::KeyedDraw(seed, "hub.run", 0, 0) % std::size(kRuns)];
   return sim::Directed(

@@ -19,6 +19,8 @@ void RunProtocol(Turns& turns);
 void RunMerges(Turns& turns);
 // Stores correct texts and change other fields, while their hub is restored.
 void RunCorrections(Turns& turns);
+// A restore loses a purge, and the document is written again before stores repeat it.
+void RunLostPurges(Turns& turns);
 // One user tries to fill the hub with what deletions and refusals leave behind.
 void RunFloods(Turns& turns);
 // Each turn has a new hub, and tries its settings over their ranges or one of its limits.
