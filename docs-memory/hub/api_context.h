@@ -22,6 +22,7 @@ struct ApiContext final {
   int64_t now_ms = 0;            // the entry's time in a command, the voters' clocks in a query
   uint64_t salt = 0;             // random; new ids are derived from it
   int64_t revision_lead_ms = 0;  // of a command; see RevisionClock
+  bool stamps_fields = false;    // from kHubMergeVersion on
 };
 
 // An error for the client. Any status whose message begins with a code ("E_...: ") is one; other

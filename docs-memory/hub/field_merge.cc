@@ -40,7 +40,7 @@ class FieldMerger final {
  private:
   using Slot = std::optional<Value>;  // nothing: the field is missing
   using Slots = std::vector<Slot>;
-  using Origin = WriteHistory::Origin;
+  using Origin = std::pair<int64_t, Revision>;
   struct Field final {
     Slots values;  // one for each version and for the edit; after the merge, the distinct ones
     std::vector<MergePath> children;
@@ -58,13 +58,40 @@ class FieldMerger final {
     const auto text = dated ? FindField(dated->ref(), "text") : std::nullopt;
     return text ? Slot(*text) : std::nullopt;
   }
-  static auto Holds(const MergePath& path, const Slot& value) {
-    return [&path, hash = Hash(value)](const FieldDigest& version) {
-      return version.Of(path) == hash;
-    };
+  static FieldValue Stamped(const MergePath& path, const Slot& value) {
+    return {FieldDigest::KeyOfPath(path), Hash(value)};
   }
-  bool WasSetUnseen(const MergePath& path, const Slot& value) const {
-    return merge_.history.HasUnseenWrite(Holds(path, value));
+  // Unless the user gives a date, a store dates each new text after all that it has pulled. Such a
+  // date identifies the write. 0: there is none.
+  int64_t DateOfWrite(const MergePath& path, const Slot& value) const {
+    if (!value || !IsMemoryField(path, "text")) return 0;
+    const auto at = FindField(value->ref(), "clockAt");
+    return at && at->is(Type::kDate) && at == FindField(value->ref(), "at") ? at->int64() : 0;
+  }
+  // Of a value that is equal to one that the author had.
+  Sight SightOf(const MergePath& path, const Slot& value) const {
+    Sight sight = merge_.stamps.SightOf(merge_.viewpoint, Stamped(path, value));
+    // Equal corrections keep only one of their dates.
+    const Slot text = IsMemoryField(path, "text") ? TextOf(value) : std::nullopt;
+    if (text && FindField(merge_.edited.document, "text") != text->ref())
+      sight = std::max(sight, SightOfText(Hash(text)));
+    return sight == Sight::kDoubtful && DateOfWrite(path, value) != 0 ? Sight::kSeen : sight;
+  }
+  Sight SightOfText(uint64_t text) const {
+    return merge_.stamps.SightOf(merge_.viewpoint, {FieldDigest::kContent, text});
+  }
+  bool HasSeenText(uint64_t text) const {
+    return std::ranges::count(merge_.seen, text, &FieldDigest::content) > 0 &&
+           SightOfText(text) == Sight::kSeen;
+  }
+  // Conflicting values are ordered by their last writes. So those of one write stay together, and
+  // the order of the pushes does not choose the winner.
+  Origin OriginOf(const MergePath& path, const Slot& value) const {
+    Origin last;
+    const FieldValue stamped = Stamped(path, value);
+    for (const FieldWrite* write : merge_.stamps.WritesOf(stamped))
+      last = std::max(last, Origin(write->time_ms, write->rev));
+    return last;
   }
   bool IsMemoryField(const MergePath& path, std::string_view name) const {
     return merge_.rules == MergeRules::kMemory && path[0] == name;
@@ -89,7 +116,7 @@ class FieldMerger final {
     for (size_t i = 0; i < merge_.versions.size(); ++i) {
       if (!Has(values, Hash(loaded[i]))) values.push_back(loaded[i]);
     }
-    if (merge_.lacks_ancestor) {
+    if (merge_.lacks_ancestor && !merge_.edited.deleted) {
       AddUploaded(path, loaded.back(), values);
     } else if (IsMemoryField(path, "text")) {
       MergeText(path, loaded.back(), values);
@@ -107,45 +134,67 @@ class FieldMerger final {
       if (&version == &base_ || !version.is_deleted()) seen.insert(version.Of(path));
     }
     const bool is_seen = seen.contains(Hash(edited));
-    if (is_seen && seen.size() == 1) return;
+    if (is_seen && seen.size() == 1) return KeepUnchanged(path, edited, values);
     const bool is_tag = IsMemoryField(path, "tags");
     if (is_tag && Hash(edited) == base_.Of(path) && values.size() == 1) return;
     // Two authors who resolve one conflict in opposite ways still disagree.
     const bool is_contested = is_seen && !is_tag && !std::ranges::all_of(seen, [&](uint64_t hash) {
                                 return Has(values, hash);
                               });
-    // Adding a tag wins over a concurrent removal.
-    if (is_tag && !edited && values[0] && WasSetUnseen(path, values[0])) return;
-    const auto is_replaced = [&](const Slot& value) {
-      return !is_contested && seen.contains(Hash(value)) && (is_tag || !WasSetUnseen(path, value));
+    const auto sight = [&](const Slot& value) {
+      if (is_contested || !seen.contains(Hash(value))) return Sight::kUnseen;
+      return is_tag && !value ? Sight::kSeen : SightOf(path, value);
     };
-    const bool replaces_winner = values.empty() || is_replaced(values[0]);
-    std::erase_if(values, is_replaced);
-    if (merge_.is_upload && !replaces_winner) return AddUploaded(path, edited, values);
+    // Adding a tag wins over a concurrent removal.
+    if (is_tag && !edited && values[0] && SightOf(path, values[0]) == Sight::kUnseen) return;
+    const bool follows_winner = values.empty() || sight(values[0]) != Sight::kUnseen;
+    const bool was_held = Has(values, Hash(edited));
+    std::erase_if(values, [&](const Slot& value) { return sight(value) == Sight::kSeen; });
+    if (merge_.is_upload() && !follows_winner) return AddUploaded(path, edited, values);
     std::erase_if(values, [&](const Slot& value) { return Hash(value) == Hash(edited); });
     values.insert(values.begin(), edited);
-    if (merge_.is_on_winner || merge_.is_upload) return;
+    if (merge_.is_on_winner || merge_.is_upload()) return;
+    Origin own = was_held ? OriginOf(path, edited) : Origin();
+    if (!is_seen) own = std::max(own, {merge_.edited.time_ms, merge_.edited.rev});
     std::ranges::sort(values, Outranks);
+    // The first resolution has dropped the writes of the other value.
+    if (is_contested && !was_held) return;
     std::ranges::stable_sort(values, std::greater(), [&](const Slot& value) {
-      const Origin past = merge_.history.OriginOf(Holds(path, value));
-      const Origin now(merge_.edited.time_ms, merge_.edited.rev);
-      return Hash(value) == Hash(edited) && !is_seen ? std::max(past, now) : past;
+      if (Hash(value) == Hash(edited)) return own;
+      return sight(value) == Sight::kDoubtful ? Origin() : OriginOf(path, value);
     });
   }
 
-  // An upload does not tell when its values were written. One that the hub has seen replaced loses,
-  // and so does one of a version from before the winning value appeared.
+  // The lost versions before an upload may have changed the field and changed it back.
+  void KeepUnchanged(const MergePath& path, const Slot& value, Slots& values) const {
+    if (merge_.is_upload() && value && DateOfWrite(path, value) == 0 && !Has(values, Hash(value)) &&
+        merge_.stamps.OpaqueAfter(merge_.edited.rev).empty())
+      values.push_back(value);
+  }
+
+  // An upload's value wins only if it can have replaced the winning one before the restore.
   void AddUploaded(const MergePath& path, const Slot& uploaded, Slots& values) const {
     if (Has(values, Hash(uploaded))) return;
-    const bool wins = !merge_.history.FirstWith(Holds(path, uploaded)) &&
-                      merge_.history.FirstWith(Holds(path, values[0])) < merge_.edited.rev;
+    const int64_t own = DateOfWrite(path, uploaded);
+    const int64_t other = DateOfWrite(path, values[0]);
+    // Revisions do not order two lost histories. Dates do, unless a clock was ahead of the hub's.
+    const uint64_t newest_ms = std::max(merge_.edited.rev.ms, merge_.versions[0].rev.ms);
+    const bool are_dated = own != other && std::min(own, other) > 0 &&
+                           std::cmp_less_equal(std::max(own, other), newest_ms);
+    const auto follows = [&](const FieldWrite* write) {
+      const Viewpoint& viewpoint = merge_.viewpoint;
+      if (!are_dated || viewpoint.Of(*write) == Sight::kSeen) return viewpoint.MayFollow(*write);
+      return own > other && !viewpoint.Predates(write->arrived_ms);
+    };
+    const bool wins =
+        std::ranges::any_of(merge_.stamps.WritesOf(Stamped(path, values[0])), follows);
     values.insert(wins ? values.begin() : values.end(), uploaded);
   }
 
   void MergeText(const MergePath& path, const Slot& edited, Slots& values) const {
     if (merge_.edited.deleted) {
       std::erase_if(values, [&](const Slot& value) {
-        return TextOf(value) && HasSeenContent(merge_, Hash(TextOf(value)));
+        return TextOf(value) && HasSeenText(Hash(TextOf(value)));
       });
       return;
     }
@@ -163,10 +212,10 @@ class FieldMerger final {
       // Assign replaces the undated text itself.
       std::erase_if(values, [&](const Slot& value) {
         return is_undated_base(value) && Hash(value) != base_.Of(path) &&
-               HasSeenContent(merge_, base_.content());
+               HasSeenText(base_.content());
       });
     } else if (std::ranges::none_of(values, is_undated_base)) {
-      return;
+      return KeepUnchanged(path, edited, values);
     }
     Assign(path, edited, values);
     // The same correction on two devices differs only in its date.
@@ -248,11 +297,6 @@ class FieldMerger final {
 };
 
 }  // namespace
-
-bool HasSeenContent(const FieldMerge& merge, uint64_t content) {
-  const auto has = [content](const FieldDigest& version) { return version.content() == content; };
-  return std::ranges::any_of(merge.seen, has) && !merge.history.HasUnseenWrite(has);
-}
 
 std::optional<std::vector<Head>> MergeFields(const FieldMerge& merge) {
   CHECK(!merge.versions.empty() && !merge.seen.empty());

@@ -8,7 +8,7 @@
 #include <optional>
 #include <vector>
 
-#include "docs-memory/hub/write_history.h"
+#include "docs-memory/hub/field_stamps.h"
 #include "docs-memory/store/field_digest.h"
 #include "docs-memory/store/heads.h"
 
@@ -22,15 +22,13 @@ struct FieldMerge final {
   std::vector<FieldDigest> seen = {};
   bool is_on_winner = false;       // the author saw all conflicts, so the edit's values win
   bool is_text_forgotten = false;  // the text of `versions` must not return
-  bool is_upload = false;          // see PastWrite
   bool lacks_ancestor = false;     // so the edit replaces no value
-  // Tells which write set a value. Conflicting values are ordered by their writes, so those of one
-  // write stay together, and the order of the pushes does not choose the winner.
-  WriteHistory history = {};
-};
+  FieldStamps stamps = {};
+  Viewpoint viewpoint = {};
 
-// Whether the author saw that FieldDigest::content, and nobody has written it again since.
-bool HasSeenContent(const FieldMerge& merge, uint64_t content);
+  // A store gave the edit to a restored hub. Its values may come from lost versions of any age.
+  bool is_upload() const { return !viewpoint.upload.none(); }
+};
 
 // The merged versions without revisions, the winner first. They differ only in conflicting fields.
 // Nothing if one side changed a part of what the other side gave another type.

@@ -145,6 +145,7 @@ absl::Status HubChanges::Erase(Fiber& fiber, std::string_view scope, const std::
     document.forgotten = std::max(document.forgotten, document.heads.erased);
   RETURN_IF_ERROR(DropVersions(fiber, key));
   document.versions = 0;
+  document.stamps.clear();
   document.grave = {kRevisionMsMax, UINT16_MAX, UINT64_MAX};
   return Apply(fiber, scope, key, edit, sequence, document);
 }

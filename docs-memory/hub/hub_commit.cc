@@ -8,6 +8,7 @@
 #include "docs-memory/bson/error.h"
 #include "docs-memory/hub/hub_audit.h"
 #include "docs-memory/hub/hub_catalog.h"
+#include "docs-memory/hub/hub_merge.h"
 #include "docs-memory/hub/hub_receipt.h"
 #include "docs-memory/hub/hub_schema.h"
 #include "docs-memory/hub/mutants.h"
@@ -211,6 +212,11 @@ absl::Status Committer::Write(Fiber& fiber, Target& target) {
   audited_.push_back({commit_.collection, target.stored.id, head.rev,
                       head.deleted ? "delete" : "put", "applied", ""});
   store_.Put(machine::Column::kPrimary, ScopeKey(scope_), EncodeHubScope(counts_));
+  if (context_.stamps_fields) {
+    ASSIGN_OR_RETURN(target.stored.stamps,
+                     StampOwnEdit(fiber, store_, scope_, target.stored, target.edit, context_.epoch,
+                                  context_.now_ms));
+  }
   return changes_.Apply(fiber, scope_, target.key, target.edit, sequence, target.stored);
 }
 

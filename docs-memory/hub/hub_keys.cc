@@ -205,9 +205,10 @@ std::string EncodeHubDocument(const HubDocument& document) {
   PutCounted(document.id.ref().bytes, row);
   EncodeHeads(document.heads, row);
   row += BigEndian32(static_cast<uint32_t>(document.versions));
-  const bool has_forgotten = !document.forgotten.none();
+  const bool has_forgotten = !document.forgotten.none() || !document.stamps.empty();
   if (!document.grave.none() || has_forgotten) document.grave.AppendTo(row);
   if (has_forgotten) document.forgotten.AppendTo(row);
+  if (!document.stamps.empty()) PutCounted(document.stamps, row);
   return row;
 }
 
@@ -229,6 +230,7 @@ absl::StatusOr<HubDocument> DecodeHubDocument(std::string_view row) {
   for (Revision* const rev : {&document.grave, &document.forgotten}) {
     if (more.ok() && !more.at_end()) *rev = more.Rev();
   }
+  if (!more.at_end()) document.stamps = more.Counted();
   if (!more.ok() || !more.at_end()) return Damaged("document");
   return document;
 }

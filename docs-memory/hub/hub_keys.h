@@ -113,7 +113,8 @@ struct HubDocument final {
   uint64_t versions = 0;  // in the history, or a few less
   // The scope's when the document began: whatever it was before was deleted by then.
   Revision grave;
-  Revision forgotten;  // the greatest of its versions that went because there were too many
+  Revision forgotten;       // the greatest of its versions that went because there were too many
+  std::string stamps = {};  // FieldStamps, if it merges
 };
 std::string EncodeHubDocument(const HubDocument& document);
 absl::StatusOr<HubDocument> DecodeHubDocument(std::string_view row);

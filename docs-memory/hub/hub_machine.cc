@@ -783,6 +783,7 @@ absl::StatusOr<HubReply> HubMachine::ExecuteApi(Fiber& fiber, const HubCall& cal
   HubChanges changes(store, policy, now_ms);
   ASSIGN_OR_RETURN(RevisionClock revisions, RevisionClock::Open(fiber, context));
   api.revision_lead_ms = revisions.lead_ms();
+  api.stamps_fields = context.machine_version() >= kHubMergeVersion;
   const auto answer = ApplyCommit(fiber, store, changes, api, *commit);
   if (answer.ok()) revisions.Note(revisions.now_ms());
   NoteDue(changes.due_ms());

@@ -1,9 +1,7 @@
 #include "docs-memory/hub/hub_merge.h"
 
 #include <algorithm>
-#include <map>
 #include <optional>
-#include <set>
 #include <string>
 #include <utility>
 
@@ -12,6 +10,7 @@
 #include "docs-memory/hub/hub_catalog.h"
 #include "docs-memory/hub/hub_change.h"
 #include "docs-memory/hub/hub_schema.h"
+#include "docs-memory/hub/tombstone_marks.h"
 #include "docs-memory/store/bookkeeping.h"
 #include "docs-memory/store/merge_request.h"
 #include "docs-memory/store/portable.h"
@@ -22,9 +21,8 @@
 namespace lockstep::docs {
 namespace {
 
-// Of the history that a merge reads.
-constexpr size_t kPastWritesMax = 64;
-constexpr size_t kPastBytesMax = size_t{1} << 20;
+// Of an upload's ancestors, so many are looked up.
+constexpr size_t kAncestorLookupsMax = 64;
 
 // LangGraph's store replaces an item whole, and derives its text from its value.
 bool IsFrameworkItem(const Head& head) {
@@ -37,8 +35,6 @@ bool IsNamedBy(const Edit& edit, const Head& head) {
 }
 
 bool MayNeedMerge(const HubDocument& document, const Edit& edit) {
-  // Node 0 is the hub's, for erasures.
-  if (IsSameWrite(edit.head.rev, edit.base) || edit.head.rev.node == 0) return false;
   const Head* const winner = document.heads.winner();
   if (winner == nullptr) return !edit.base.none() && edit.base < document.grave;
   if (winner->rev != edit.base) return true;
@@ -59,46 +55,77 @@ class MergePlanner final {
         heads_(input.document.heads),
         key_(HubDocumentKey(input.scope, input.document.collection, KeyOf(input.document.id))) {}
 
-  absl::StatusOr<std::vector<Edit>> Run(Fiber& fiber) {
-    ASSIGN_OR_RETURN(const bool merges, LoadRules(fiber));
-    if (!merges) return plan_;
-    ASSIGN_OR_RETURN(const bool is_uploaded, WasUploaded(fiber, edit_.head.rev));
-    merge_.is_upload = is_uploaded && !input_.request.Find("base");
+  absl::StatusOr<MergePlan> Run(Fiber& fiber, bool is_pushed) {
+    if (IsSameWrite(edit_.head.rev, edit_.base)) return MergePlan{{}, input_.document.stamps};
+    ASSIGN_OR_RETURN(const auto rules, LoadRules(fiber));
+    // Node 0 is the hub's, for erasures.
+    if ((!rules && input_.document.stamps.empty()) || edit_.head.rev.node == 0) return MergePlan();
+    RETURN_IF_ERROR(LoadStamps(fiber, rules));
+    if (merge_.rules == MergeRules::kMemory &&
+        (IsFrameworkItem(edit_.head) || std::ranges::any_of(heads_.all, IsFrameworkItem)))
+      return MergePlan();
+    if (is_pushed && !input_.request.Find("base")) {
+      ASSIGN_OR_RETURN(const bool is_upload, WasUploaded(fiber, edit_.head.rev));
+      if (is_upload) merge_.viewpoint = {.doubt = TickOf(edit_.head.rev), .upload = edit_.head.rev};
+    }
+    merge_.viewpoint.versions = edit_.resolves;
+    merge_.viewpoint.versions.push_back(edit_.base);
     merge_.is_on_winner = heads_.winner() != nullptr && heads_.winner()->rev == edit_.base;
-    if (!merge_.is_on_winner) RETURN_IF_ERROR(LoadHistory(fiber));
-    if (merge_.is_upload && IsLoserOfEarlierMerge()) return plan_;
     RETURN_IF_ERROR(LoadSeen(fiber));
-    if (merge_.is_upload && merge_.seen.empty()) DoWithoutAncestor();
-    if (merge_.seen.empty()) {
-      // Nothing tells a tag from a correction, so the deletion shows as a conflict.
-      if (heads_.all.empty() && !edit_.head.deleted && input_.has_missed_tombstones)
-        Replace({edit_.head.rev}, {edit_.head, Tombstone()});
-      return plan_;
+    bool is_concurrent = MayNeedMerge(input_.document, edit_);
+    // An upload has no base that would show it to be from before a trimmed tombstone.
+    if (!is_concurrent && merge_.is_upload() && heads_.all.empty()) {
+      ASSIGN_OR_RETURN(is_concurrent, HasTombstoneMark(fiber, view_, key_));
+      if (is_concurrent) merge_.seen.clear();
     }
-    merge_.edited = edit_.head;
-    if (heads_.winner() == nullptr || heads_.winner()->deleted) {
-      RETURN_IF_ERROR(PlanOnDeleted(fiber));
-    } else {
-      PlanOnLive();
-    }
-    return plan_;
+    if (is_pushed && rules && is_concurrent && !IsLoserOfEarlierMerge())
+      RETURN_IF_ERROR(Plan(fiber));
+    merge_.stamps.Record({edit_, merge_.viewpoint, merge_.seen, heads_, plan_, input_.now_ms});
+    return MergePlan{std::move(plan_), EncodeFieldStamps(merge_.stamps)};
   }
 
  private:
-  absl::StatusOr<bool> LoadRules(Fiber& fiber) {
+  absl::StatusOr<std::optional<MergeRules>> LoadRules(Fiber& fiber) {
     const std::string& collection = input_.document.collection;
-    ASSIGN_OR_RETURN(auto policy, ReadSharedPolicy(fiber, view_, input_.scope, collection));
+    ASSIGN_OR_RETURN(policy_, ReadSharedPolicy(fiber, view_, input_.scope, collection));
+    if (const auto asked = RulesOfRequest(input_.request)) return asked;
     ASSIGN_OR_RETURN(const bool has_memories,
                      HasSharedIndex(fiber, view_, input_.scope, collection, kMemoryScopeIndex));
-    const auto asked = RulesOfRequest(input_.request);
-    if (!asked && !has_memories && !policy.merge_fields) return false;
-    merge_.rules = asked.value_or(has_memories ? MergeRules::kMemory : MergeRules::kFields);
-    if (merge_.rules == MergeRules::kMemory &&
-        (IsFrameworkItem(edit_.head) || std::ranges::any_of(heads_.all, IsFrameworkItem)))
-      return false;
-    shared_.SetPolicy(std::move(policy));
-    ASSIGN_OR_RETURN(hub_schema_, schemas_.Of(fiber, view_, input_.scope, collection));
-    return true;
+    if (has_memories) return std::optional(MergeRules::kMemory);
+    return policy_.merge_fields ? std::optional(MergeRules::kFields) : std::nullopt;
+  }
+
+  // A change without rules is stamped too, if other stores merge the document.
+  absl::Status LoadStamps(Fiber& fiber, std::optional<MergeRules> rules) {
+    const HubDocument& document = input_.document;
+    FieldStamps& stamps = merge_.stamps;
+    if (!document.stamps.empty()) {
+      ASSIGN_OR_RETURN(stamps, DecodeFieldStamps(document.stamps));
+      stamps.EnterEpoch(input_.epoch, heads_, input_.now_ms);
+    }
+    merge_.rules = rules.value_or(stamps.rules);
+    if (document.stamps.empty() || stamps.rules != merge_.rules)
+      stamps = FieldStamps::Begin(merge_.rules, input_.epoch, heads_);
+    if (!heads_.all.empty() || edit_.head.rev > document.grave) return absl::OkStatus();
+    // An earlier document with this id may have had greater revisions.
+    ASSIGN_OR_RETURN(const bool had_id,
+                     MayHaveDroppedTombstone(fiber, view_, key_, edit_.head.rev));
+    if (had_id) stamps.NoteLost(0, TickOf(document.grave));
+    return absl::OkStatus();
+  }
+
+  absl::Status Plan(Fiber& fiber) {
+    shared_.SetPolicy(policy_);
+    ASSIGN_OR_RETURN(hub_schema_,
+                     schemas_.Of(fiber, view_, input_.scope, input_.document.collection));
+    merge_.edited = edit_.head;
+    const Head* const winner = heads_.winner();
+    if (winner == nullptr || winner->deleted) return PlanOnDeleted(fiber);
+    // As a whole version, an upload would win or lose by the last change of any field.
+    merge_.lacks_ancestor = merge_.seen.empty() && merge_.is_upload() && !FollowsLostErasure();
+    if (merge_.lacks_ancestor) merge_.seen.emplace_back();
+    if (!merge_.seen.empty()) PlanOnLive();
+    return absl::OkStatus();
   }
 
   // For bookkeeping that the hub has refused, finds the version that it was made on.
@@ -123,50 +150,11 @@ class MergePlanner final {
   // A store uploads the winner first. A loser names the same ancestors, but has not replaced the
   // winner's values.
   bool IsLoserOfEarlierMerge() const {
-    const auto& writes = merge_.history.writes();
-    return std::any_of(writes.upper_bound(edit_.head.rev), writes.end(), [this](const auto& later) {
-      return later.second.is_upload && StoreOf(later.first.node) == 0 &&
-             (edit_.head.deleted || later.first.node == edit_.head.rev.node);
-    });
-  }
-
-  // As a whole version, the upload would win or lose by the last change of any field.
-  void DoWithoutAncestor() {
-    const Head* const winner = heads_.winner();
-    if (winner == nullptr || winner->deleted || edit_.head.deleted || FollowsLostErasure()) return;
-    merge_.lacks_ancestor = true;
-    merge_.seen.emplace_back();
-  }
-
-  // Whether a restore has lost that version. Bookkeeping differs from its write only in the node.
-  bool IsLost(const Revision& rev) const {
-    const Revision first{rev.ms, rev.counter, 0};
-    return first > forgotten_ && (first > input_.document.grave || !heads_.erased.none()) &&
-           std::ranges::none_of(known_, [&](const Revision& one) { return IsSameWrite(one, rev); });
-  }
-
-  // An edit that seems to change only metadata may belong to a later insertion of the same content.
-  bool MayFollowInsertion() const {
-    return merge_.is_upload || heads_.Find(edit_.base) != nullptr || IsLost(edit_.base);
-  }
-
-  enum class Insertion { kNone, kPossible, kCertain };
-
-  // Whether the document was inserted again, unseen by the author of this deletion.
-  Insertion FindUnseenInsertion() const {
-    std::vector<Revision> named = edit_.resolves;
-    named.push_back(edit_.base);
-    bool is_possible = merge_.is_upload && edit_.head.rev < forgotten_;
-    for (const auto& [rev, write] : merge_.history.writes()) {
-      // An upload may descend from any older version.
-      if (merge_.is_upload ? rev < edit_.head.rev : merge_.history.MayDescend(named, rev)) continue;
-      const Revision& base = write.parents.back();
-      const bool is_merged = StoreOf(rev.node) == 0 && write.parents.size() > 1;
-      if (!is_merged && deletions_.contains(base)) return Insertion::kCertain;
-      is_possible = is_possible || write.is_upload || IsLost(base) ||
-                    (base.none() && write.parents.size() == 1);
-    }
-    return is_possible ? Insertion::kPossible : Insertion::kNone;
+    const auto is_its_winner = [this](const Revision& later) {
+      return StoreOf(later.node) == 0 && (edit_.head.deleted || later.node == edit_.head.rev.node);
+    };
+    return merge_.is_upload() &&
+           std::ranges::any_of(merge_.stamps.OpaqueAfter(edit_.head.rev), is_its_winner);
   }
 
   bool FollowsLostErasure() const {
@@ -187,12 +175,16 @@ class MergePlanner final {
     }
     if (auto sent = BaseOfRequest(input_.request, edit_.head); sent && !merge_.is_on_winner) {
       merge_.seen.push_back(*std::move(sent));
+      RETURN_IF_ERROR(See(fiber, edit_.base));
     } else {
       RETURN_IF_ERROR(AddSeen(fiber, edit_.base));
     }
     if (merge_.seen.empty()) return absl::OkStatus();
-    for (size_t i = 0; i < std::min(edit_.resolves.size(), kHeadsMax); ++i)
-      RETURN_IF_ERROR(AddSeen(fiber, edit_.resolves[i]));
+    for (size_t i = 0; i < std::min(edit_.resolves.size(), kHeadsMax); ++i) {
+      // An upload also names the ancestors of its base.
+      if (!merge_.is_upload() || heads_.Find(edit_.resolves[i]) != nullptr)
+        RETURN_IF_ERROR(AddSeen(fiber, edit_.resolves[i]));
+    }
     return absl::OkStatus();
   }
 
@@ -204,15 +196,34 @@ class MergePlanner final {
       return absl::OkStatus();
     std::vector<Revision> named = edit_.resolves;
     std::ranges::sort(named, std::greater());
-    for (size_t i = 0; i < std::min(named.size(), kPastWritesMax) && merge_.seen.empty(); ++i)
+    for (size_t i = 0; i < std::min(named.size(), kAncestorLookupsMax) && merge_.seen.empty(); ++i)
       RETURN_IF_ERROR(AddSeen(fiber, named[i]));
     return absl::OkStatus();
   }
 
   absl::Status AddSeen(Fiber& fiber, const Revision& rev) {
-    ASSIGN_OR_RETURN(const auto version, FindVersion(fiber, rev));
-    if (version && input_.may_access(version->head))
-      merge_.seen.emplace_back(merge_.rules, version->head);
+    const Head* head = heads_.Find(rev);
+    std::optional<HubVersion> version;
+    if (head == nullptr) {
+      ASSIGN_OR_RETURN(version, FindVersion(fiber, rev));
+      if (version) head = &version->head;
+    }
+    if (head == nullptr || !input_.may_access(*head)) return absl::OkStatus();
+    merge_.seen.emplace_back(merge_.rules, *head);
+    return See(fiber, rev);
+  }
+
+  absl::Status See(Fiber& fiber, const Revision& rev) {
+    const Head* const winner = heads_.winner();
+    // No version of this trunk is above its winner.
+    if (winner == nullptr || TickOf(rev) > TickOf(winner->rev)) return absl::OkStatus();
+    bool is_known = rev == winner->rev;
+    if (!is_known && TickOf(rev) <= merge_.stamps.lost_until) {
+      ASSIGN_OR_RETURN(const auto version, FindVersion(fiber, rev));
+      ASSIGN_OR_RETURN(const bool was_lost, WasUploaded(fiber, rev));
+      is_known = version && !was_lost;
+    }
+    merge_.stamps.See(rev, edit_.head.rev.node, is_known, merge_.viewpoint);
     return absl::OkStatus();
   }
 
@@ -236,39 +247,6 @@ class MergePlanner final {
             shared_.schema->Check(FromPortable(head.document)).ok());
   }
 
-  absl::Status LoadHistory(Fiber& fiber) {
-    ASSIGN_OR_RETURN(const HubScope scope, ReadScope(fiber, view_, input_.scope));
-    forgotten_ = std::max(scope.forgotten, input_.document.forgotten);
-    const std::string prefix = HubVersionPrefix(key_);
-    const auto row = view_.NewIterator(machine::Column::kHistory);
-    std::map<Revision, PastWrite> writes;
-    row->SeekBefore(fiber, KeyAfterPrefix(prefix));
-    for (size_t count = 0, bytes = 0; count < kPastWritesMax && bytes < kPastBytesMax; ++count) {
-      if (!row->Valid() || !row->key().starts_with(prefix)) break;
-      bytes += row->value().size();
-      ASSIGN_OR_RETURN(HubVersion version, DecodeHubVersion(row->value()));
-      version.resolves.push_back(version.base);
-      known_.insert(version.head.rev);
-      if (const Head& head = version.head; head.deleted) {
-        // A mere refresh may be stored with an expiry as its base.
-        if (!IsSameWrite(head.rev, version.base)) deletions_.insert(head.rev);
-        known_.insert(version.resolves.begin(), version.resolves.end());
-      } else {
-        ASSIGN_OR_RETURN(const bool is_upload, WasUploaded(fiber, head.rev));
-        writes[head.rev] = {
-            {merge_.rules, head}, head.time_ms, std::move(version.resolves), is_upload};
-      }
-      row->Previous(fiber);
-    }
-    if (row->Valid() && row->key().starts_with(prefix))
-      forgotten_ = std::max(forgotten_, RevisionIn(row->key()));
-    std::vector<Revision> seen = edit_.resolves;
-    // An upload may descend from any older version.
-    seen.push_back(merge_.is_upload ? edit_.head.rev : edit_.base);
-    merge_.history = WriteHistory(std::move(writes), seen);
-    return row->status();
-  }
-
   // Empty if the versions cannot be merged.
   std::vector<Head> Merge() const {
     if (merge_.versions.empty()) return {};
@@ -285,33 +263,87 @@ class MergePlanner final {
       if (!head.deleted && !MayMix(head)) return;
       if (!head.deleted) merge_.versions.push_back(head);
     }
-    const auto was_seen = [this](const Head& head) {
-      return HasSeenContent(merge_, ContentOf(head));
-    };
-    const bool deletes = edit_.head.deleted &&
-                         (merge_.is_on_winner || std::ranges::all_of(merge_.versions, was_seen));
-    // A deletion of changed content stays as a conflict. One tombstone is enough to show that.
+    if (edit_.head.deleted) return PlanDeletion();
+    std::vector<Revision> replaced = RevisionsOfHeads(/*deleted=*/false);
+    replaced.push_back(edit_.head.rev);
+    Replace(replaced, Merge());
+  }
+
+  std::vector<Revision> RevisionsOfHeads(bool deleted) const {
+    std::vector<Revision> revs;
+    for (const Head& head : heads_.all) {
+      if (head.deleted == deleted) revs.push_back(head.rev);
+    }
+    return revs;
+  }
+
+  // A memory that was inserted again has another date.
+  static bool HasSameContentAndDate(const FieldDigest& a, const FieldDigest& b) {
+    return a.content() == b.content() && a.Of({"text"}) == b.Of({"text"});
+  }
+
+  // Whether the author of the deletion saw what it would take from that version.
+  Sight SightOfContent(const Head& version) const {
+    const Viewpoint& viewpoint = merge_.viewpoint;
+    const FieldDigest digest(merge_.rules, version);
+    Sight sight = Sight::kSeen;
+    bool may_follow = true;
+    for (const FieldWrite* write : merge_.stamps.WritesOfContent(version)) {
+      sight = std::max(sight, viewpoint.Of(*write));
+      may_follow = may_follow && viewpoint.MayFollow(*write);
+    }
+    if (sight == Sight::kSeen &&
+        std::ranges::count(merge_.seen, digest.content(), &FieldDigest::content) > 0)
+      return sight;
+    if (merge_.is_upload()) return may_follow ? Sight::kDoubtful : Sight::kUnseen;
+    if (version.rev != heads_.winner()->rev) {
+      // A loser that was kept only in doubt must not bring the document back.
+      const bool had_doubts = merge_.stamps.lost_until != 0 || merge_.stamps.writes[0].is_opaque;
+      if (sight != Sight::kSeen) return sight;
+      return had_doubts ? Sight::kDoubtful : Sight::kUnseen;
+    }
+    return HasSameContentAndDate(digest, merge_.seen[0]) ? sight : Sight::kUnseen;
+  }
+
+  // A deletion of changed content stays as a conflict. One tombstone is enough to show that. In
+  // doubt the deletion wins, and the live versions stay as the conflict.
+  void PlanDeletion() {
+    Sight sight = Sight::kSeen;
+    for (const Head& version : merge_.versions) {
+      if (!merge_.is_on_winner) sight = std::max(sight, SightOfContent(version));
+    }
     std::vector<Revision> replaced;
     for (const Head& head : heads_.all) {
-      if (!head.deleted || edit_.head.deleted) replaced.push_back(head.rev);
+      if (head.deleted || sight != Sight::kDoubtful) replaced.push_back(head.rev);
     }
-    if (edit_.head.deleted && std::ranges::any_of(merge_.versions, was_seen)) {
-      if (const Insertion insertion = FindUnseenInsertion(); insertion != Insertion::kNone) {
-        // In doubt the revisions choose the winner: an insertion's is above its deletion's.
-        const bool must_win = insertion == Insertion::kCertain || !deletes;
-        if (must_win && merge_.versions.size() < kHeadsMax) Replace(replaced, merge_.versions);
-        return;
-      }
-    }
-    if (deletes || !edit_.head.deleted) replaced.push_back(edit_.head.rev);
-    Replace(replaced, deletes ? std::vector{Tombstone()} : Merge());
+    if (sight == Sight::kUnseen) return Replace(replaced, Merge());
+    replaced.push_back(edit_.head.rev);
+    Replace(replaced, {Tombstone()});
+  }
+
+  // An upload may be a new insertion, so it stays. But it cannot follow a deletion that arrived
+  // after the restore, and wins over that only if it is known to have other content.
+  absl::Status PlanUploadOnDeleted(Fiber& fiber) {
+    if (!merge_.viewpoint.Predates(merge_.stamps.deleted_ms) || merge_.rules != MergeRules::kMemory)
+      return absl::OkStatus();
+    ASSIGN_OR_RETURN(const bool has_expired, LoadLastLive(fiber));
+    const auto is_same = [this](const Head& last) {
+      return HasSameContentAndDate({merge_.rules, last}, {merge_.rules, edit_.head});
+    };
+    if (!has_expired && std::ranges::all_of(merge_.versions, is_same))
+      Replace(RevisionsOfHeads(/*deleted=*/true), {Tombstone()});
+    return absl::OkStatus();
   }
 
   absl::Status PlanOnDeleted(Fiber& fiber) {
-    std::vector<Revision> replaced;
-    for (const Head& head : heads_.all) {
-      if (head.deleted) replaced.push_back(head.rev);
+    if (merge_.seen.empty()) {
+      if (edit_.head.deleted) return absl::OkStatus();
+      if (!heads_.all.empty()) return PlanUploadOnDeleted(fiber);
+      // Nothing tells a tag from a correction, so the deletion shows as a conflict.
+      if (input_.has_missed_tombstones) Replace({edit_.head.rev}, {edit_.head, Tombstone()});
+      return absl::OkStatus();
     }
+    std::vector<Revision> replaced = RevisionsOfHeads(/*deleted=*/true);
     replaced.push_back(edit_.head.rev);
     const FieldDigest& base = merge_.seen[0];
     if (edit_.head.deleted || base.is_deleted()) {
@@ -327,7 +359,13 @@ class MergePlanner final {
     } else if (ContentOf(edit_.head) != base.content()) {
       if (heads_.all.empty()) merged.push_back(Tombstone());
       Replace({edit_.head.rev}, std::move(merged));
-    } else if (!MayFollowInsertion()) {
+    } else if (merge_.is_upload()) {
+      return PlanUploadOnDeleted(fiber);
+    } else if (heads_.Find(edit_.base) != nullptr) {
+      // The base has lost against the deletion, and metadata does not change that.
+      Replace(RevisionsOfHeads(/*deleted=*/true), {Tombstone()});
+    } else if (heads_.all.empty() || TickOf(edit_.base) <= TickOf(heads_.winner()->rev)) {
+      // A later base was lost in a restore, and may belong to a new insertion.
       // The merged fields go into the history, for a correction that may still arrive.
       Replace(replaced, {merged[0]});
       Replace({plan_.back().head.rev}, {Tombstone()});
@@ -372,23 +410,29 @@ class MergePlanner final {
   const Edit& edit_;
   const Heads& heads_;
   const std::string key_;
+  CollectionPolicy policy_;
   CollectionInfo shared_;
   HubSchemas schemas_;
   const Schema* hub_schema_ = nullptr;
   FieldMerge merge_;
-  // From LoadHistory.
-  std::set<Revision> deletions_;
-  std::set<Revision> known_;  // kept, or named by a deletion
-  Revision forgotten_;        // versions up to it may be trimmed or unread
   std::vector<Edit> plan_;
 };
 
 }  // namespace
 
-absl::StatusOr<std::vector<Edit>> PlanMerge(Fiber& fiber, const machine::StoreView& view,
-                                            const MergeInput& input) {
-  if (!MayNeedMerge(input.document, input.edit)) return std::vector<Edit>();
-  return MergePlanner(view, input).Run(fiber);
+absl::StatusOr<MergePlan> PlanMerge(Fiber& fiber, const machine::StoreView& view,
+                                    const MergeInput& input) {
+  return MergePlanner(view, input).Run(fiber, /*is_pushed=*/true);
+}
+
+absl::StatusOr<std::string> StampOwnEdit(Fiber& fiber, const machine::StoreView& view,
+                                         std::string_view scope, const HubDocument& document,
+                                         const Edit& edit, uint64_t epoch, int64_t now_ms) {
+  const Document request;
+  const auto may_access = [](const Head&) { return true; };
+  const MergeInput input{scope, document, edit, request, 0, epoch, now_ms, false, may_access};
+  ASSIGN_OR_RETURN(MergePlan plan, MergePlanner(view, input).Run(fiber, /*is_pushed=*/false));
+  return std::move(plan.stamps);
 }
 
 }  // namespace lockstep::docs

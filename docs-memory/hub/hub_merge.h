@@ -6,6 +6,7 @@
 #define LOCKSTEP_DOCS_MEMORY_HUB_HUB_MERGE_H_
 
 #include <cstdint>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -25,16 +26,27 @@ struct MergeInput final {
   const Edit& edit;             // after FollowBookkeeping
   const Document& request;      // PushChange::merge
   uint64_t writer;              // the node of the new revisions
+  uint64_t epoch;
   int64_t now_ms;
   bool has_missed_tombstones;  // the hub has dropped some that the author had not pulled
   // Whether the change's token may read and write that version.
   absl::FunctionRef<bool(const Head&)> may_access;
 };
 
-// The edits to apply right after the change. None if there is nothing to merge, or if the change
-// cannot be merged and stays a whole version. Deterministic.
-absl::StatusOr<std::vector<Edit>> PlanMerge(Fiber& fiber, const machine::StoreView& view,
-                                            const MergeInput& input);
+struct MergePlan final {
+  // To apply right after the change. None if there is nothing to merge, or if the change cannot be
+  // merged and stays a whole version.
+  std::vector<Edit> edits;
+  std::string stamps;  // HubDocument::stamps afterwards
+};
+
+// Both are deterministic, and suspend in the store.
+absl::StatusOr<MergePlan> PlanMerge(Fiber& fiber, const machine::StoreView& view,
+                                    const MergeInput& input);
+// HubDocument::stamps after the hub's own edit of the winner.
+absl::StatusOr<std::string> StampOwnEdit(Fiber& fiber, const machine::StoreView& view,
+                                         std::string_view scope, const HubDocument& document,
+                                         const Edit& edit, uint64_t epoch, int64_t now_ms);
 
 }  // namespace lockstep::docs
 

@@ -430,9 +430,12 @@ absl::Status HubPush::Apply(Fiber& fiber, const PushChange& change, const std::s
       return !filters_->RefusalOf({head, {}, {}}, {});
     };
     const uint64_t writer = WriterOf(1, epoch_ + counts_.last + 1);  // as for the JSON API
-    ASSIGN_OR_RETURN(merged, PlanMerge(fiber, store_,
-                                       {scope_, document, edit, change.merge, writer, now_ms_,
-                                        node_.checkpoint < counts_.floor, may_access}));
+    ASSIGN_OR_RETURN(MergePlan plan,
+                     PlanMerge(fiber, store_,
+                               {scope_, document, edit, change.merge, writer, epoch_, now_ms_,
+                                node_.checkpoint < counts_.floor, may_access}));
+    merged = std::move(plan.edits);
+    document.stamps = std::move(plan.stamps);
     if (!merged.empty()) verdict.code.clear();
   }
   if (!verdict.code.empty()) {

@@ -31,7 +31,6 @@ int64_t TimeIn(std::string_view bytes) { return static_cast<int64_t>(FromBigEndi
 absl::StatusOr<RetentionOutcome> HubRetention::Run(Fiber& fiber, int64_t receipt_horizon_ms) {
   RETURN_IF_ERROR(Expire(fiber));
   RETURN_IF_ERROR(TrimVersions(fiber));
-  RETURN_IF_ERROR(DropMarks(fiber));
   RETURN_IF_ERROR(Purge(fiber));
   RETURN_IF_ERROR(Finish(fiber));
   NoteDue(changes_.due_ms());
@@ -105,23 +104,6 @@ absl::Status HubRetention::TrimVersions(Fiber& fiber) {
     counts->forgotten = std::max(counts->forgotten, RevisionIn(version));
     store_.Delete(Column::kIndex, row);
     ++outcome_.trimmed;
-  }
-  return iterator->status();
-}
-
-absl::Status HubRetention::DropMarks(Fiber& fiber) {
-  const auto iterator = store_.NewIterator(Column::kIndex);
-  iterator->Seek(fiber, kMarkTimePrefix);
-  for (uint64_t dropped = 0; IsWithin(*iterator, kMarkTimePrefix); iterator->Next(fiber)) {
-    const std::string row(iterator->key());
-    const int64_t due = TimeIn(std::string_view(row).substr(1, 8)) + policy_.tombstones_ms;
-    if (due > now_ms_ || dropped++ == kStepMax()) {
-      NoteDue(due);
-      outcome_.more = outcome_.more || due <= now_ms_;
-      break;
-    }
-    RETURN_IF_ERROR(DropTombstoneMark(fiber, store_, row.substr(9)));
-    store_.Delete(Column::kIndex, row);
   }
   return iterator->status();
 }

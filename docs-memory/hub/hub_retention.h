@@ -51,7 +51,6 @@ class HubRetention final {
   absl::Status Expire(Fiber& fiber);
   absl::Status ExpireOne(Fiber& fiber, const std::string& key, int64_t expiry);
   absl::Status TrimVersions(Fiber& fiber);
-  absl::Status DropMarks(Fiber& fiber);
   absl::Status Purge(Fiber& fiber);
   // The tombstones of one scope.
   absl::Status PurgeScope(Fiber& fiber, const std::string& scope);

@@ -23,7 +23,7 @@ using machine::Column;
 constexpr std::string_view kSpaceLimitKey = "B";
 // After the quota was lowered, a command frees so much more than it adds.
 constexpr uint64_t kTrimCatchUpBytes = uint64_t{256} * 1024;
-// Of a ReplacedKey or the time of a mark, before the key that it names.
+// Of a ReplacedKey, before the key that it names.
 constexpr size_t kReplacedHeadBytes = 9;
 
 struct TrimCharge final {
@@ -78,8 +78,9 @@ absl::Status TrimTombstone(Fiber& fiber, machine::StoreTransaction& store,
   ASSIGN_OR_RETURN(const HubDocument document,
                    changes.DropTombstone(fiber, scope, SequenceOfGrave(entry.key), counts));
   store.Put(Column::kPrimary, ScopeKey(scope), EncodeHubScope(counts));
+  ASSIGN_OR_RETURN(const auto quota, store.Get(fiber, Column::kPrimary, kSpaceLimitKey));
   return MarkTombstone(fiber, store, row.key, document.heads.winner()->rev, grave,
-                       FromBigEndian(entry.value));
+                       FromBigEndian(quota.value_or("")) / 2);
 }
 
 absl::StatusOr<TrimCharge> ChargeAncestors(Fiber&, const machine::StoreView&,
@@ -118,16 +119,6 @@ absl::Status TrimRefusal(Fiber&, machine::StoreTransaction& store, const machine
   return absl::OkStatus();
 }
 
-absl::StatusOr<TrimCharge> ChargeMark(Fiber&, const machine::StoreView&, const machine::Row& row) {
-  const std::string mark = row.key.substr(kReplacedHeadBytes);
-  return TrimCharge{ScopeOfKey(mark), mark.size()};
-}
-
-absl::Status TrimMark(Fiber& fiber, machine::StoreTransaction& store, const machine::Row& row) {
-  store.Delete(Column::kIndex, row.key);
-  return DropTombstoneMark(fiber, store, row.key.substr(kReplacedHeadBytes));
-}
-
 absl::StatusOr<TrimCharge> ChargeAudit(Fiber&, const machine::StoreView&, const machine::Row& row) {
   return TrimCharge{OwnerOfAuditRow(row)};
 }
@@ -143,10 +134,9 @@ struct TrimKind final {
 uint64_t NoShareMin() { return 0; }
 
 // What trimming one kind writes is charged to the later kinds.
-constexpr std::array<TrimKind, 6> kTrimKinds = {{
+constexpr std::array<TrimKind, 5> kTrimKinds = {{
     {Column::kIndex, kReplacedPrefix, ChargeVersion, TrimVersion, NoShareMin},
     {Column::kIndex, kGravePrefix, ChargeTombstone, TrimTombstone, NoShareMin},
-    {Column::kIndex, kMarkTimePrefix, ChargeMark, TrimMark, [] { return kMarkShareMin(); }},
     {Column::kHistory, "v", ChargeAncestors, TrimAncestors, NoShareMin},
     // A mark must outlast a whole push, which its store has yet to hear of.
     {Column::kPrimary, kRefusedPrefix, ChargeRefusal, TrimRefusal,

@@ -1,5 +1,5 @@
 // Bounds what the writes of a namespace leave behind: replaced versions, tombstones, long lists
-// of ancestors, marks of tombstones and of refused changes, and audit records (decision 135).
+// of ancestors, marks of refused changes, and audit records (decision 135).
 //
 // Each kind has a queue per namespace, in the order of writing. When a queue exceeds its share of
 // the quota, its oldest rows go. So the work is in proportion to the command, not to the namespace.
@@ -22,9 +22,8 @@ namespace lockstep::docs {
 // The state machine version that trims, and that takes purges from stores.
 inline constexpr uint32_t kHubTrimVersion = 5;
 
-// The least shares of audit records and of marks of tombstones, however small the quota is.
+// The least share of audit records, however small the quota is.
 inline constexpr limits::Tunable<uint64_t> kAuditShareMin{"hub.audit_share", 1 << 20, 1, 8000};
-inline constexpr limits::Tunable<uint64_t> kMarkShareMin{"hub.mark_share", 1 << 20, 1, 2000};
 
 // Of Column::kIndex.
 std::string TrimQueuePrefix(std::string_view scope);

@@ -9,24 +9,26 @@
 #include <string_view>
 
 #include "docs-memory/store/revision.h"
+#include "framework/base/tunable.h"
 #include "framework/machine/ordered_store.h"
 
 namespace lockstep::docs {
 
 inline constexpr std::string_view kTombstoneMarkPrefix = "G";
-// Before the time of the deletion and the key of its mark, which lasts for `tombstones_ms`.
-inline constexpr std::string_view kMarkTimePrefix = "m";
+// The bytes that the marks of a namespace may take, however small the quota is.
+inline constexpr limits::Tunable<uint64_t> kMarkShareMin{"hub.mark_share", 1 << 20, 1, 2000};
 // The newest tombstone that went without a mark. The row exists from the scope's first mark on.
 std::string UnmarkedTombstoneKey(std::string_view scope);
 
-// `grave`: the scope's, before this tombstone was dropped.
+// `grave`: the scope's, before this tombstone was dropped. Beyond `share` bytes the oldest marks
+// go.
 absl::Status MarkTombstone(Fiber& fiber, machine::StoreTransaction& store,
                            std::string_view document_key, const Revision& rev,
-                           const Revision& grave, uint64_t deleted_ms);
-absl::Status DropTombstoneMark(Fiber& fiber, machine::StoreTransaction& store,
-                               const std::string& key);
+                           const Revision& grave, uint64_t share);
 absl::Status NoteUnmarkedTombstone(Fiber& fiber, machine::StoreTransaction& store,
                                    std::string_view scope, const Revision& rev);
+absl::StatusOr<bool> HasTombstoneMark(Fiber& fiber, const machine::StoreView& view,
+                                      std::string_view document_key);
 // False only if the marks prove that no dropped tombstone of the document was as new as `rev`.
 absl::StatusOr<bool> MayHaveDroppedTombstone(Fiber& fiber, const machine::StoreView& view,
                                              std::string_view document_key, const Revision& rev);

@@ -54,7 +54,6 @@ std::vector<SweepPhase> SweepPhasesOf(const std::string& scope) {
   const std::string marks = std::string(kTombstoneMarkPrefix) + scope;
   for (const std::string& prefix : {TrimQueuePrefix(scope), UnmarkedTombstoneKey(scope), marks})
     phases.push_back({Swept::kRow, Column::kIndex, prefix});
-  phases.push_back({Swept::kTimedEntry, Column::kIndex, std::string(kMarkTimePrefix), marks});
   return phases;
 }
 

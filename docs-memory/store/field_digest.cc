@@ -18,12 +18,6 @@ constexpr size_t kDigestEntryBytes = 16;
 constexpr std::string_view kTextFields[] = {"at", "text", "clockAt"};
 constexpr std::string_view kVectorFields[] = {"vector", "vectorLength", "vectorModel"};
 
-uint64_t HashOfPath(const MergePath& path) {
-  uint64_t hash = 0;
-  for (const std::string& name : path) hash = base::Checksum64(name, hash);
-  return hash;
-}
-
 Document GroupOfFields(std::string_view document, std::span<const std::string_view> names) {
   DocumentBuilder group;
   for (const std::string_view name : names) {
@@ -81,8 +75,8 @@ FieldDigest::FieldDigest(MergeRules rules, const Head& version) {
   const SplitVersion split = SplitForMerge(rules, version.document);
   uint64_t whole = 0;  // independent of the order of fields, which a merge may change
   for (const auto& [path, value] : split.fields) {
-    const uint64_t hash = hashes_[HashOfPath(path)] = HashOfField(value);
-    whole += base::Checksum64(BigEndian64(hash), HashOfPath(path));
+    const uint64_t hash = hashes_[KeyOfPath(path)] = HashOfField(value);
+    whole += base::Checksum64(BigEndian64(hash), KeyOfPath(path));
   }
   const auto text = FindField(version.document, "text");
   hashes_[kContent] = rules == MergeRules::kMemory && text ? HashOfField(*text) : whole | 1;
@@ -90,7 +84,21 @@ FieldDigest::FieldDigest(MergeRules rules, const Head& version) {
   hashes_[kExpiry] = static_cast<uint64_t>(version.expires_ms);
 }
 
-uint64_t FieldDigest::Of(const MergePath& path) const { return At(HashOfPath(path)); }
+uint64_t FieldDigest::KeyOfPath(const MergePath& path) {
+  uint64_t hash = 0;
+  for (const std::string& name : path) hash = base::Checksum64(name, hash);
+  return hash;
+}
+
+uint64_t FieldDigest::KeyOfTag(uint64_t hash) { return KeyOfPath({"tags", BigEndian64(hash)}); }
+
+std::vector<std::pair<uint64_t, uint64_t>> FieldDigest::Values() const {
+  std::vector<std::pair<uint64_t, uint64_t>> values;
+  for (const auto& [key, hash] : hashes_) {
+    if (key != kVector && key != kExpiry && hash != kNoFieldHash) values.emplace_back(key, hash);
+  }
+  return values;
+}
 
 uint64_t FieldDigest::At(uint64_t key) const {
   const auto found = hashes_.find(key);
@@ -98,7 +106,11 @@ uint64_t FieldDigest::At(uint64_t key) const {
 }
 
 std::optional<std::string> FieldDigest::EncodeBase(const FieldDigest& base) const {
-  if (is_deleted()) return BigEndian64(kContent) + BigEndian64(base.content());
+  if (is_deleted()) {
+    const uint64_t text = KeyOfPath({"text"});
+    return BigEndian64(kContent) + BigEndian64(base.content()) + BigEndian64(text) +
+           BigEndian64(base.At(text));
+  }
   std::map<uint64_t, uint64_t> all = base.hashes_;
   for (const auto& [key, hash] : hashes_) all.try_emplace(key, kNoFieldHash);
   std::erase_if(all, [this](const auto& entry) { return At(entry.first) == entry.second; });

@@ -37,6 +37,10 @@ uint64_t HashOfField(ValueRef value);
 class FieldDigest final {
  public:
   static constexpr size_t kChangesMax = 1024;
+  static constexpr uint64_t kContent = 1;  // the key of content()
+
+  static uint64_t KeyOfPath(const MergePath& path);
+  static uint64_t KeyOfTag(uint64_t hash);
 
   // Of a deleted document.
   FieldDigest() = default;
@@ -48,19 +52,19 @@ class FieldDigest final {
   uint64_t content() const { return At(kContent); }
   uint64_t vector() const { return At(kVector); }
   int64_t expires_ms() const { return static_cast<int64_t>(At(kExpiry)); }
-  uint64_t Of(const MergePath& path) const;
+  uint64_t Of(const MergePath& path) const { return At(KeyOfPath(path)); }
+  uint64_t At(uint64_t key) const;
+  // The keys and hashes of the fields and of the content.
+  std::vector<std::pair<uint64_t, uint64_t>> Values() const;
 
   // The hashes in which `base` differs. Nothing if there are more than kChangesMax.
   std::optional<std::string> EncodeBase(const FieldDigest& base) const;
-  // Nothing if the bytes are malformed. Of a deletion's base, only content() is known.
+  // Nothing if the bytes are malformed. Of a deletion's base, only content() and `text` are known.
   std::optional<FieldDigest> DecodeBase(std::string_view bytes) const;
 
  private:
-  static constexpr uint64_t kContent = 1;
   static constexpr uint64_t kVector = 2;
   static constexpr uint64_t kExpiry = 3;
-
-  uint64_t At(uint64_t key) const;
 
   std::map<uint64_t, uint64_t> hashes_;  // by the hash of the path, or by one of the keys above
 };

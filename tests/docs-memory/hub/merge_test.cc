@@ -14,6 +14,7 @@
 #include "docs-memory/update/update.h"
 #include "framework/base/random.h"
 #include "tests/docs-memory/hub/api_hub.h"
+#include "workloads/documents/alone/causal_model.h"
 
 namespace lockstep::docs {
 namespace {
@@ -109,6 +110,16 @@ class HubMergeTest : public testing::Test {
   static Device Sets(const std::string& fields, int64_t clock_ms = 1000) {
     return {{"{'$set': {" + fields + "}}"}, clock_ms};
   }
+  static void TrimHistory(ApiHub& hub) {
+    hub.Apply("policy", {{"history_ms", 1}});
+    hub.now_ms += 2;
+    hub.Apply("retention", {});
+    EXPECT_FALSE(hub.HasRow(machine::Column::kIndex, "w"));
+  }
+  static std::string Dated(const std::string& text, int ms) {
+    const std::string date = absl::StrCat("{'$date': {'$numberLong': '", ms, "'}}");
+    return absl::StrCat("'at': ", date, ", 'text': '", text, "', 'clockAt': ", date);
+  }
   static Device Deletes() { return {{kDelete}, 0}; }
 
   MergeRules rules_ = MergeRules::kMemory;
@@ -158,6 +169,121 @@ TEST_F(HubMergeTest, ThreeDevicesWithWrongClocksLoseNoEditInAnyOrder) {
   }
 }
 
+TEST_F(HubMergeTest, ThreeDevicesReplaceOnlyWhatTheySawWithoutAnyHistory) {
+  for (uint64_t seed = 1; seed <= 400 && !HasFailure(); ++seed) {
+    SCOPED_TRACE(seed);
+    base::SequentialRandom random(seed);
+    rules_ = seed % 2 == 0 ? MergeRules::kMemory : MergeRules::kFields;
+    after_pushes_ = [&](ApiHub& hub) {
+      const Head first = HeadsAt(hub).at(0);
+      std::vector<Head> views(3, first);
+      alone::CausalModel model(rules_ == MergeRules::kMemory);
+      model.Push(0, {{}, true, 0, 0, ""}, first, false);
+      for (const size_t device : {1, 2}) model.Pull(device);
+      for (int step = 0; step < 30; ++step) {
+        const size_t device = random.Below(3);
+        const Head winner = HeadsAt(hub).at(0);
+        Head& view = views[device];
+        if (random.Below(4) == 0) {
+          view = winner;
+          model.Pull(device);
+        }
+        const char* const field = alone::CausalModel::kFields[random.Below(2)];
+        std::string update = absl::StrCat("{'$set': {'", field, "': '", random.Below(3), "'}}");
+        if (!view.deleted && random.Below(5) == 0) update = kDelete;
+        Head from = view;
+        if (view.deleted) from.document = first.document;
+        PushChange change = Change(from, update, device, static_cast<int64_t>(random.Below(2000)));
+        if (change.edit.head.document == view.document) continue;
+        model.Push(device, view, change.edit.head, view.rev == winner.rev);
+        view = Send(hub, change);
+        if (seed % 8 > 1) TrimHistory(hub);
+        ASSERT_EQ(model.Judge(HeadsAt(hub), true), "") << step;
+      }
+    };
+    Outcome("{'text': '0', 'n': '0'}", {}, {});
+  }
+}
+
+TEST_F(HubMergeTest, KeepsBothSidesOfADocumentFromBeforeTheUpgrade) {
+  version_ = kHubMergeVersion - 1;
+  Head ancestor;
+  std::string update = "{'$set': {'text': 'c'}}";
+  before_push_ = [&](ApiHub& hub) { ancestor = HeadsAt(hub).at(0); };
+  after_pushes_ = [&](ApiHub& hub) {
+    hub.Upgrade();
+    Send(hub, Change(ancestor, update, 7, 600));
+  };
+  const Device returns{{"{'$set': {'text': 'b'}}", "{'$set': {'text': 'a'}}"}, 2000};
+  EXPECT_EQ(InAnyOrder("{'text': 'a'}", {returns}), (Texts{"{text:c}", "{text:a}"}));
+  update = kDelete;
+  EXPECT_EQ(InAnyOrder("{'text': 'a'}", {returns}), (Texts{"deleted", "{text:a}"}));
+  after_pushes_ = [&](ApiHub& hub) {
+    hub.Upgrade();
+    Send(hub, Change(ancestor, "{'$set': {'text': 'c'}}", 7, 600));
+    const Head own = Send(hub, Change(HeadsAt(hub).at(0), "{'$set': {'n': 1}}", 7, 600));
+    Send(hub, Change(own, kDelete, 7, 600));
+  };
+  EXPECT_EQ(InAnyOrder("{'text': 'a'}", {returns}).at(0), "deleted");
+}
+
+TEST_F(HubMergeTest, AnUploadedTagUndoesNeitherACorrectionNorAForgetting) {
+  for (const bool trims : {false, true}) {
+    Head ancestor;
+    before_push_ = [&](ApiHub& hub) {
+      ancestor = HeadsAt(hub).at(0);
+      hub.Apply("epoch", {});
+    };
+    after_pushes_ = [&](ApiHub& hub) {
+      if (trims) TrimHistory(hub);
+      PushChange upload = Change(ancestor, "{'$set': {'n': 2}}", 7, 5000);
+      upload.edit.resolves = {std::exchange(upload.edit.base, {})};
+      upload.merge = Document{{"rules", "memory"}};
+      Send(hub, upload, uint64_t{50} << 32);
+    };
+    const std::string first = "{" + Dated("5mg", 1) + "}";
+    const Texts heads = InAnyOrder(first, {Sets(Dated("2mg", 2))});
+    EXPECT_THAT(heads.at(0), testing::ContainsRegex("2mg.*n:2"));
+    EXPECT_EQ(heads.size(), trims ? 2U : 1U);
+    EXPECT_THAT(InAnyOrder(first, {Deletes()}),
+                testing::ElementsAre("deleted", testing::HasSubstr("5mg")));
+  }
+}
+
+TEST_F(HubMergeTest, DatesOrderTheTextsOfTwoLostHistories) {
+  request_ = Document{{"rules", "memory"}};
+  after_pushes_ = [&](ApiHub& hub) {
+    const Head ancestor = HeadsAt(hub).at(0);
+    Send(hub, Change(ancestor, "{'$set': {" + Dated("2mg", 700) + "}}", 6, 700),
+         uint64_t{50} << 32);
+    Send(hub, Change(ancestor, "{'$set': {" + Dated("5mg", 600) + "}}", 7, 800),
+         uint64_t{51} << 32);
+  };
+  EXPECT_THAT(InAnyOrder("{'text': 'a'}", {}).at(0), testing::HasSubstr("2mg"));
+}
+
+TEST_F(HubMergeTest, StampsAreBoundedAndGoWithAnErasure) {
+  after_pushes_ = [&](ApiHub& hub) {
+    const auto usage = [&] {
+      return hub.Query("usage", {{"owner", "t"}}).body.Find("bytes")->int64();
+    };
+    EXPECT_LT(usage(), 250);
+    const Head first = HeadsAt(hub).at(0);
+    for (uint64_t i = 100; i < 300; ++i) {
+      const Head added =
+          Send(hub, Change(first, absl::StrCat("{'$set': {'f", i, "': 1}}"), i, 600));
+      Send(hub, Change(added, absl::StrCat("{'$unset': {'f", i, "': 1}}"), i, 600));
+    }
+    EXPECT_LT(usage(), 3000);
+    hub.Apply("erase", {{"tenant", "t"}, {"ns", "n"}, {"coll", "c"}, {"id", 1}});
+    PushChange insertion = Change(first, "{'$set': {'n': 1}}", 1, hub.now_ms + 1);
+    insertion.edit.base = HeadsAt(hub).at(0).rev;
+    Send(hub, insertion);
+    EXPECT_LT(usage(), 250);
+  };
+  Outcome("{'text': 'a'}", {}, {});
+}
+
 TEST_F(HubMergeTest, ForgettingWinsOverMetadataAndConflictsWithANewText) {
   const std::string first = "{'text': 'a', 'n': 1}";
   EXPECT_EQ(InAnyOrder(first, {Deletes(), Sets("'n': 2"), Sets("'n': 3"), Deletes()}),
@@ -175,6 +301,9 @@ TEST_F(HubMergeTest, ATextKeepsItsDateAndVector) {
             Texts{"{at:2,text:b,vector:[2]}"});
   EXPECT_EQ(InAnyOrder(first, {corrects, Sets("'at': 3, 'text': 'b', 'vector': [2]")}),
             Texts{"{at:3,text:b,vector:[2]}"});
+  const Device goes_on{{"{'$set': {'at': 3, 'text': 'b'}}", "{'$set': {'at': 4, 'text': 'c'}}"},
+                       2000};
+  EXPECT_EQ(Outcome(first, {corrects, goes_on}, {0, 1}).size(), 2U);
   EXPECT_EQ(InAnyOrder("{'text': 'a'}", {corrects, Sets("'at': 9")}),
             Texts{"{at:2,text:b,vector:[2]}"});
 }
@@ -257,7 +386,10 @@ TEST_F(HubMergeTest, AnUploadAfterARestoreMergesWithALaterChange) {
 TEST_F(HubMergeTest, AnUploadedCorrectionWinsWithoutAncestorsAndFromAnyAuthor) {
   request_ = Document{{"rules", "memory"}};
   Head ancestor;
-  before_push_ = [&](ApiHub& hub) { ancestor = HeadsAt(hub).at(0); };
+  before_push_ = [&](ApiHub& hub) {
+    ancestor = HeadsAt(hub).at(0);
+    hub.Apply("epoch", {});
+  };
   for (const bool is_of_hub : {false, true}) {
     after_pushes_ = [&](ApiHub& hub) {
       PushChange upload = Change(ancestor, "{'$set': {'text': '2mg'}}", 7, 600);
@@ -289,7 +421,7 @@ TEST_F(HubMergeTest, AnUploadOfAMemoryThatWasInsertedAgainSurvives) {
   }
 }
 
-TEST_F(HubMergeTest, AnEditOfALostVersionSurvivesUnlessTheDeletionNamesIt) {
+TEST_F(HubMergeTest, AnEditOfALostVersionSurvivesUnlessTheDeletionFollowsIt) {
   bool is_named = false;
   after_pushes_ = [&](ApiHub& hub) {
     const Head ancestor = HeadsAt(hub).at(0);
@@ -305,12 +437,12 @@ TEST_F(HubMergeTest, AnEditOfALostVersionSurvivesUnlessTheDeletionNamesIt) {
 }
 
 TEST_F(HubMergeTest, ALateDeletionConflictsWithAnInsertionOfTheSameText) {
-  request_ = Document{{"rules", "memory"}};
   after_pushes_ = [&](ApiHub& hub) {
     const Head ancestor = HeadsAt(hub).at(0);
     PushChange insertion = Change(ancestor, "{'$set': {'n': 2}}", 6, 700);
     insertion.edit.base = Send(hub, Change(ancestor, kDelete, 6, 600)).rev;
     Send(hub, insertion);
+    TrimHistory(hub);
     Send(hub, Change(ancestor, kDelete, 7, 800));
   };
   EXPECT_EQ(InAnyOrder("{'text': 'a'}", {}), (Texts{"{text:a,n:2}", "deleted"}));
@@ -329,6 +461,7 @@ TEST_F(HubMergeTest, AnUploadedEditWithoutTextConflictsWithADeletion) {
 }
 
 TEST_F(HubMergeTest, AValueThatReturnsIsAWrite) {
+  before_push_ = TrimHistory;
   const Device returns{
       {"{'$set': {'text': 'b', 'tags': []}}", "{'$set': {'text': 'a', 'tags': [1]}}"}, 2000};
   const std::string first = "{'text': 'a', 'tags': [1]}";

@@ -74,7 +74,8 @@ TEST_F(HubQuotaTest, ManyDeletionsCostNoOlderWriteButTheOldestAuditRecords) {
     EXPECT_EQ(last_of(1), 1);  // the administrator's
     EXPECT_GT(last_of(2), 3000);
     for (int id = 7001; id <= 10'000; ++id) Send(Delete(id, 1000 + id));
-    EXPECT_EQ(Send(Write(-2, 500), kCopy).code, "E_DELETED") << "the oldest marks are gone";
+    EXPECT_EQ(Send(Write(-2, 500), kCopy).code, "");
+    EXPECT_EQ(Send(Write(3, 600), kCopy).code, "E_DELETED");
   });
 }
 

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "docs-memory/hub/field_stamps.h"
 #include "docs-memory/hub/hub_keys.h"
 
 namespace lockstep::docs {
@@ -54,6 +55,12 @@ TEST(HubRows, AnOlderNodeMayHaveHadRefusals) {
   EXPECT_EQ(DecodeHubNode(EncodeHubNode(node).substr(0, 32)).value().refused, 1U);
 }
 
+TEST(HubRows, FieldStampsCannotBeCut) {
+  const FieldStamps stamps{.writes = {{{1, 2, 3}, 4, {}, -5, 6, true, {{7, 8}}}},
+                           .branches = {{{1, 2, 3}, {4, 5, 6}, {7, 8, 9}, 10, 11}}};
+  EXPECT_EQ(ReadableCuts(stamps, EncodeFieldStamps, DecodeFieldStamps), Cuts{});
+}
+
 TEST(HubRows, ADocumentEndsWithItsLastFieldThatIsSet) {
   HubDocument document{"c", 1, {{SomeHead()}, 2, 3, {}}, 4, {}, {}};
   const auto cuts = [&] { return ReadableCuts(document, EncodeHubDocument, DecodeHubDocument); };
@@ -64,6 +71,8 @@ TEST(HubRows, ADocumentEndsWithItsLastFieldThatIsSet) {
   EXPECT_EQ(cuts(), (Cuts{16, 20}));
   std::swap(document.grave, document.forgotten);
   EXPECT_EQ(cuts(), (Cuts{16, 32, 36}));
+  document.stamps = "s";
+  EXPECT_EQ(cuts(), (Cuts{5, 21, 37, 41}));
   EXPECT_TRUE(absl::IsDataLoss(DecodeHubDocument(EncodeHubDocument(document) + "x").status()));
 }
 

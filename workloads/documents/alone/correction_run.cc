@@ -19,12 +19,11 @@ class CorrectionRun final {
   explicit CorrectionRun(Turns& turns) : turns_(turns) {}
 
   void Run() {
-    const bool is_memory = turns_.OneIn(2);
     for (const char* name : {"a", "b", "c"}) {
       Device& device = devices_.emplace_back(turns_, wire_, name, token_, "n");
       if (turns_.OneIn(3)) Restrict(device);
-      device.Write(is_memory ? *CreateIndexOp("c", {{"user", 1}}, {.name = kMemoryScopeIndex})
-                             : *SetPolicyOp("c", {.schema = {}, .merge_fields = true}));
+      device.Write(is_memory_ ? *CreateIndexOp("c", {{"user", 1}}, {.name = kMemoryScopeIndex})
+                              : *SetPolicyOp("c", {.schema = {}, .merge_fields = true}));
     }
     hub_.Granted(hub_.Post(LoneHub::kAdmin, "/v1/retention", {{"versions_max", 1000}}));
     backup_ = hub_.Rows();
@@ -36,10 +35,11 @@ class CorrectionRun final {
   }
 
  private:
-  // Versions of two lost histories have no order, so there the newest text may lose a conflict.
+  // Versions of two lost histories have no order, so there the newest text may lose a conflict,
+  // unless it has a date as a memory's does.
   void CheckTexts(Device& device) {
     const Texts shown = device.Read();
-    if (!sim::Exempts(shown != texts_ && do_restores_overlap_,
+    if (!sim::Exempts(shown != texts_ && do_restores_overlap_ && !is_memory_,
                       {"exemption.hub_restored_during_refill"})) {
       turns_.Same(Show(shown), Show(texts_), "texts after all have synced");
       return;
@@ -80,11 +80,15 @@ class CorrectionRun final {
     Device& device = devices_[index];
     const int id = turns_.Below(5);
     const std::string value = absl::StrCat("v", ++serial_);
-    if (!texts_.contains(id)) return device.Put(id, texts_[id] = value);
+    const Value now = Value::Date(device.store().now_ms());
+    Document fields{{"text", value}, {"mine", true}};
+    if (is_memory_) fields = With(With(fields, "at", now), "clockAt", now);
+    if (texts_.try_emplace(id, value).second)
+      return device.Write(ReplaceOp("c", {{"_id", id}}, fields, {.upsert = true}));
     const bool corrects = device.Read()[id] == texts_[id] && turns_.OneIn(2);
     if (corrects) texts_[id] = value;
-    const std::string field = corrects ? "text" : absl::StrCat("note", index);
-    device.Write(UpdateOp("c", {{"_id", id}}, {{"$set", Document{{field, value}}}}, false));
+    if (!corrects) fields = Document{{absl::StrCat("note", index), value}};
+    device.Write(UpdateOp("c", {{"_id", id}}, {{"$set", fields}}, false));
   }
 
   void Restore() {
@@ -98,6 +102,7 @@ class CorrectionRun final {
   LoneHub hub_{turns_, 5};
   Wire wire_{turns_, hub_};
   const std::string token_ = hub_.MakeToken();
+  const bool is_memory_ = turns_.OneIn(2);
   std::deque<Device> devices_;
   AllRows backup_;
   std::vector<Device*> unsynced_;  // since a restore

@@ -5,7 +5,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "docs-memory/bson/error.h"
-#include "docs-memory/hub/space_trimmer.h"
 #include "docs-memory/store/sync_reader.h"
 #include "docs-memory/store/violations.h"
 #include "workloads/documents/alone/damaged_store.h"
@@ -25,9 +24,6 @@ class DeviceRun final {
       devices_.emplace_back(turns_, wire_, name, token, "somebody");
     // After a restore, a dropped tombstone or version needs a decision (RunRefusedSyncs).
     if (!restores_) hub_.trim_limit = turns_.Pick({0, 600});
-    // Once the marks of tombstones are trimmed too, a store that has lost its log gets dead
-    // letters. The hub's model judges that; here every write must arrive.
-    if (kMarkShareMin() < 100'000) hub_.trim_limit = 0;
     if (turns_.OneIn(2)) ChangePolicy();
     backup_ = hub_.Rows();
     turns_.Take(60, {{"write", 16, [this] { Write(); }},

@@ -8,6 +8,7 @@
 #include "docs-memory/hub/hub_keys.h"
 #include "docs-memory/hub/hub_usage.h"
 #include "docs-memory/hub/space_trimmer.h"
+#include "docs-memory/hub/tombstone_marks.h"
 #include "docs-memory/store/synced_purge.h"
 #include "workloads/documents/alone/lone_hub.h"
 #include "workloads/documents/alone/runs.h"
@@ -37,6 +38,7 @@ class FloodRun final {
     last.edit.base = own.edit.head.rev;
     turns_.Expect(Push({Purge(-1), last}).ends_with(" applied "), "a full user cannot delete");
     CheckAudit();
+    CheckMarks();
     EraseUser();
   }
 
@@ -56,7 +58,7 @@ class FloodRun final {
   }
 
   // The refusal, or the verdicts.
-  std::string Push(std::vector<PushChange> changes) {
+  std::string Send(std::vector<PushChange> changes) {
     std::string outcome;
     while (!changes.empty() && !turns_.has_failed()) {
       for (size_t i = 0; i < changes.size(); ++i) changes[i].number = number_ + 1 + i;
@@ -72,6 +74,11 @@ class FloodRun final {
       number_ = answer.last_number;
       changes.erase(changes.begin(), changes.begin() + std::ssize(answer.verdicts));
     }
+    return outcome;
+  }
+
+  std::string Push(std::vector<PushChange> changes) {
+    std::string outcome = Send(std::move(changes));
     turns_.fiber.SleepFor(Seconds(2));  // the quota counts in the background
     CheckSizes();
     return outcome;
@@ -93,14 +100,10 @@ class FloodRun final {
   void CheckSizes() {
     const int64_t documents = kFreeErasedBytes() + 2 * quota_;
     const int64_t audit = 3 * ShareOf(kAuditShareMin());
-    const int64_t marks = ShareOf(kMarkShareMin()) / 2;
-    std::map<char, int64_t> most = {{'d', documents},
-                                    {'v', 2 * documents},
-                                    {'c', documents},
-                                    {'a', audit + 4 * documents},
-                                    {'G', marks},
-                                    {'m', marks},
-                                    {'b', quota_ + marks + audit / 4}};
+    const int64_t marks = ShareOf(kMarkShareMin());
+    std::map<char, int64_t> most = {{'d', documents}, {'v', 2 * documents},
+                                    {'c', documents}, {'a', audit + 4 * documents},
+                                    {'G', marks},     {'b', quota_ + audit / 4}};
     for (const auto& [kind, bytes] : BytesOfRows())
       turns_.Expect(bytes <= most[kind] + 1500, "a user's rows grow without bound",
                     std::string(1, kind));
@@ -124,6 +127,18 @@ class FloodRun final {
   void WriteAndPurge() {
     if (Push({Change(++id_, false)}) == "507 E_QUOTA") return ExpectFull(quota_);
     turns_.Same(Push({Purge(id_)}), "applied ", "outcome of a purge");
+  }
+
+  // However many marks have gone, an edit from before a deletion does not bring its document back.
+  void CheckMarks() {
+    hub_.Serve();
+    hub_.trim_limit = 1;
+    PushChange late = Change(++id_, false);
+    late.edit.base = {1, 0, kNode};
+    std::vector<PushChange> deletions(1 + turns_.Below(100));
+    for (PushChange& deletion : deletions) deletion = Change(id_++, true);
+    Send(deletions);
+    turns_.Same(Send({late}), "E_DELETED ", "outcome of an edit from before a deletion");
   }
 
   void Trespass() {

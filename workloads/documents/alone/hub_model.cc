@@ -236,7 +236,7 @@ ChangeVerdict SpaceModel::Push(const HubRules& rules, const Pushed& pushed) {
 
 void SpaceModel::Drop(const std::string& id, bool is_aged) {
   const DocumentModel& document = documents.at(id);
-  dropped.push_back({id, document.heads.all[0].rev, document.changed_ms, is_aged});
+  dropped.push_back({id, document.heads.all[0].rev, is_aged});
   floor = std::max(floor, document.heads.sequence);
   grave = std::max(grave, dropped.back().rev);
   documents.erase(id);
@@ -286,8 +286,6 @@ int64_t SpaceModel::Retain(const HubRules& rules) {
       return goes;
     });
   }
-  for (Dropped& one : dropped)
-    one.is_aged = one.is_aged || is_due(one.deleted_ms + rules.policy.tombstones_ms);
   return std::min(next, DropOldTombstones(rules));
 }
 

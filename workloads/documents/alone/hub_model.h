@@ -65,7 +65,6 @@ struct SpaceModel final {
   struct Dropped final {
     std::string id;
     Revision rev;
-    int64_t deleted_ms;
     bool is_aged;  // the hub no longer knows the id
   };
 

@@ -1,5 +1,4 @@
-// RunMerges of runs.h. Every value is written once, so a field is a set: an edit replaces the
-// values that its author saw.
+// RunMerges of runs.h. A field is a set of values: an edit replaces those that its author saw.
 #include <algorithm>
 #include <map>
 #include <set>
@@ -7,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "docs-memory/store/merge_request.h"
+#include "workloads/documents/alone/causal_model.h"
 #include "workloads/documents/alone/lone_hub.h"
 #include "workloads/documents/alone/runs.h"
 
@@ -20,7 +20,8 @@ class MergeRun final {
   explicit MergeRun(Turns& turns) : turns_(turns) {}
 
   void Run() {
-    if (sends_base_) hub_.trim_limit = turns_.Pick({0, 1});
+    // The larger quota has room for the newest tombstone.
+    if (sends_base_) hub_.trim_limit = turns_.Pick({0, 1, 4000});
     if (!sends_base_) {
       const char* const shared =
           is_memory_ ? "{'coll': 'c', 'index': 'memory_scope', 'spec': {'fields': {'user': 1}}}"
@@ -33,6 +34,9 @@ class MergeRun final {
     turns_.Take(100, {{"edit", 12, [this] { EditField(); }},
                       {"pull", 4, [this] { Pull(turns_.Among(views_)); }},
                       {"repeated values", 2, [this] { RepeatValues(); }},
+                      {"reinsertions", 1, [this] { Reinsert(); }},
+                      {"restore", 3, [this] { Restore(); }},
+                      {"crowd", 1, [this] { Crowd(); }},
                       {"resolve", 1, [this] { Resolve(); }},
                       {"late deletion", 1, [this] { DeleteLate(); }},
                       {"late edit", 2, [this] { EditDeleted(); }}});
@@ -73,26 +77,46 @@ class MergeRun final {
 
   void Pull(Head& view) { view = HeadsAtHub()[0]; }
 
-  // Replaces `view`. An upload after a restore names its base only among its ancestors.
-  void Push(Head& view, Head head, std::vector<Revision> resolves = {}, bool is_upload = false) {
-    head.time_ms = hub_.now_ms + turns_.Below(1000);
-    head.rev = {std::max<uint64_t>(head.time_ms, view.rev.ms + 1), 0, ++number_ << 32};
-    PushRequest request =
-        turns_.Must(DecodePushRequest(With(scope_, "node", HexOf(head.rev.node)).view()));
-    if (is_upload) resolves.push_back(view.rev);
-    PushChange change{1, "c", id_, {head, is_upload ? Revision() : view.rev, std::move(resolves)}};
-    if (sends_base_)
-      change.merge =
-          MakeMergeRequest(is_memory_ ? MergeRules::kMemory : MergeRules::kFields, view, head);
-    request.changes = {change};
+  // Each of `views_` is a store. Any other view is that of a new one.
+  uint64_t NodeOf(const Head& view) {
+    for (size_t i = 0; i < views_.size(); ++i) {
+      if (&view == &views_[i]) return (i + 1) << 32;
+    }
+    return NewNode();
+  }
+  uint64_t NewNode() { return ++stores_ << 32; }
+
+  // Returns the code of the verdict.
+  std::string Send(uint64_t node, const Edit& edit, const Document& merge) {
+    PushRequest request = turns_.Must(DecodePushRequest(With(scope_, "node", HexOf(node)).view()));
+    request.confirmed = numbers_[node]++;
+    request.changes = {{numbers_[node], "c", id_, edit}};
+    if (sends_base_) request.changes[0].merge = merge;
     const PushAnswer answer = turns_.Must(
         DecodePushAnswer(hub_.Granted(hub_.Post(token_, "/v1/push", Encode(request))).view()));
-    for (const ChangeVerdict& verdict : answer.verdicts) {
-      turns_.Same(verdict.code, "", "verdict");
-      newest_ = verdict.sequence;
-    }
+    if (answer.verdicts.empty()) return "no verdict";
+    newest_ = std::max(newest_, answer.verdicts[0].sequence);
     epoch_ = answer.epoch;
-    view = head;
+    return answer.verdicts[0].code;
+  }
+
+  // Replaces `view`. A version that is issued again names its base only among its ancestors.
+  std::string TryPush(Head& view, Head head, std::vector<Revision> resolves = {},
+                      bool is_reissued = false) {
+    const uint64_t node = NodeOf(view);
+    head.time_ms = hub_.now_ms + turns_.Below(1000);
+    uint64_t& clock = clocks_[node];
+    clock = std::max({static_cast<uint64_t>(head.time_ms), view.rev.ms + 1, clock + 1});
+    head.rev = {clock, 0, node};
+    if (is_reissued) resolves.push_back(view.rev);
+    const Head base = std::exchange(view, head);
+    return Send(
+        node, {head, is_reissued ? Revision() : base.rev, std::move(resolves)},
+        MakeMergeRequest(is_memory_ ? MergeRules::kMemory : MergeRules::kFields, base, head));
+  }
+
+  void Push(Head& view, Head head, std::vector<Revision> resolves = {}, bool is_reissued = false) {
+    turns_.Same(TryPush(view, std::move(head), std::move(resolves), is_reissued), "", "verdict");
   }
 
   void Begin() {
@@ -148,7 +172,6 @@ class MergeRun final {
 
   // Offline devices pass through the same values. Each one's last stays, in any order of pushes.
   void RepeatValues() {
-    if (hub_.trim_limit > 0) return;  // this takes the history
     Begin();
     const std::string path = turns_.Among(kMergedFields);
     const std::string pool[] = {Get(views_[0], path), "b", path == "text" ? "c" : ""};
@@ -169,6 +192,114 @@ class MergeRun final {
       Push(first, Tombstone());
       Compare(1);
     }
+    Begin();
+  }
+
+  // Devices edit, delete and insert again, with so few values that equal ones prove nothing.
+  void Reinsert() {
+    Begin();
+    const Head first = views_[0];
+    CausalModel model(is_memory_);
+    model.Push(0, Tombstone(), first, false);
+    for (const size_t device : {1, 2}) model.Pull(device);
+    std::vector<Head> heads = {first};
+    bool knows_past = true;
+    for (int i = 0; i < 20 && !turns_.has_failed(); ++i) {
+      const size_t device = turns_.Below(views_.size());
+      Head& view = views_[device];
+      if (turns_.OneIn(4)) {
+        view = heads[0];
+        model.Pull(device);
+      }
+      Head head = view.deleted ? first : Tombstone();
+      if (!view.deleted && !turns_.OneIn(4)) {
+        const std::string path = turns_.Among(CausalModel::kFields);
+        head =
+            Set(view, path,
+                Get(view, path) == Get(first, path) ? turns_.Pick({"b", "c"}) : Get(first, path));
+      }
+      model.Push(device, view, head, view.rev == heads[0].rev);
+      // A change from before a dropped tombstone may become a dead letter.
+      const std::string code = TryPush(view, head);
+      if (!knows_past && code == "E_DELETED") break;
+      turns_.Same(code, "", "verdict");
+      heads = HeadsAtHub();
+      knows_past = knows_past && !heads[0].rev.none();
+      turns_.Same(model.Judge(heads, knows_past), "", "result of a merge");
+    }
+    Begin();
+  }
+
+  static Head Dated(Head head, int at) {
+    for (const char* name : {"at", "clockAt"})
+      head.document = With(Document::FromBytes(head.document), name, Value::Date(at)).bytes();
+    return head;
+  }
+  bool IsKept(const std::string& path, const std::string& value) {
+    return std::ranges::any_of(
+        HeadsAtHub(), [&](const Head& head) { return !head.deleted && Get(head, path) == value; });
+  }
+
+  // One device corrects or forgets the text, and another changes metadata. A restore loses one of
+  // these, so a third store uploads it. For all that the hub knows, that one wrote every field.
+  void Restore() {
+    Begin();
+    const bool is_dated = is_memory_ && turns_.OneIn(2);
+    if (is_dated) Push(views_[0], Dated(views_[0], 1));
+    const Head ancestor = views_[0];
+    const bool forgets = is_memory_ && turns_.OneIn(2);
+    Head lost = Set(ancestor, "n", "tagged");
+    Head later = Set(is_dated ? Dated(ancestor, 2) : ancestor, "text", "corrected");
+    if (forgets) later = Tombstone();
+    const bool is_tag_lost = turns_.OneIn(2);
+    if (!is_tag_lost) std::swap(lost, later);
+    // The hub refuses uploads from before the versions that it has trimmed.
+    const bool is_newest = hub_.trim_limit > 0 || turns_.OneIn(2);
+    lost.rev = {is_newest ? hub_.now_ms + uint64_t{1500} : ancestor.rev.ms + 1, 0, NewNode()};
+    hub_.Granted(hub_.Post(LoneHub::kAdmin, "/v1/epoch", {}));
+    const bool is_upload_first = turns_.OneIn(2);
+    if (!is_upload_first) Push(views_[0], later);
+    const bool has_dropped_tombstone = !is_upload_first && HeadsAtHub()[0].rev.none();
+    Edit upload{lost, is_upload_first ? ancestor.rev : Revision(), {}};
+    if (!is_upload_first && turns_.OneIn(2)) upload.resolves = {ancestor.rev};
+    turns_.Same(Send(NewNode(), upload, {{"rules", is_memory_ ? "memory" : "fields"}}), "",
+                "verdict on an upload");
+    if (is_upload_first) Push(views_[0], later);
+    const std::vector<Head> heads = HeadsAtHub();
+    if (!forgets) {
+      turns_.Same(Get(heads[0], "text"), "corrected", "text after a restore");
+      turns_.Same(Get(heads[0], "n"), "tagged", "metadata after a restore");
+    } else if (!has_dropped_tombstone) {
+      turns_.Expect(heads[0].deleted, "a forgotten memory is back after a restore");
+    } else {
+      turns_.Expect(heads.back().deleted, "a forgotten memory is back without a conflict");
+    }
+    if (is_tag_lost && (forgets || !is_dated))
+      turns_.Expect(IsKept("text", Get(ancestor, "text")),
+                    "what an upload may have written is lost");
+    Begin();
+  }
+
+  // More stores and fields than the hub has stamps for must not hide that a value has returned.
+  void Crowd() {
+    if (std::exchange(was_crowded_, true)) return;
+    Begin();
+    const Head first = views_[0];
+    for (const std::string& text : {std::string("b"), Get(first, "text")}) {
+      const Document body = Document::FromBytes(Set(first, "text", text).document);
+      hub_.Granted(hub_.Post(token_, "/v1/put", {{"ns", "n"}, {"coll", "c"}, {"doc", body}}));
+    }
+    hub_.now_ms += 2000;
+    Push(views_[1], Set(first, "n", "late"));
+    for (int i = turns_.Pick({0, 20, 70}); i > 0; --i) {
+      Head view = first;
+      Push(view, Set(view, absl::StrCat("f", i), "x"));
+    }
+    Pull(views_[0]);
+    Push(views_[0], Set(first, "n", "late"));
+    Push(views_[1], Set(views_[1], "text", "c"));
+    turns_.Expect(IsKept("text", "c") && IsKept("text", Get(first, "text")),
+                  "a crowd hides a write");
     Begin();
   }
 
@@ -242,7 +373,10 @@ class MergeRun final {
   int id_ = 0;
   int serial_ = 0;
   int edits_ = 0;
-  uint64_t number_ = 0;
+  bool was_crowded_ = false;
+  uint64_t stores_ = 3;
+  std::map<uint64_t, uint64_t> numbers_;  // by node, as the next
+  std::map<uint64_t, uint64_t> clocks_;
   uint64_t epoch_ = 0;
   uint64_t newest_ = 0;  // the sequence of the last push
 };

@@ -55,7 +55,6 @@ void ProtocolRun::Compare(SpaceModel& space) {
     }
   }
   space.FollowTrimming(turns_, rules(), kept);
-  FollowMarks(space);
   PullRequest request = PullOf(space);
   for (bool more = true; more && !turns_.has_failed();) {
     const PullAnswer page =
@@ -64,19 +63,6 @@ void ProtocolRun::Compare(SpaceModel& space) {
     request.since = page.checkpoint;
     more = page.more;
   }
-}
-
-// A mark takes less than 200 bytes of its share.
-void ProtocolRun::FollowMarks(SpaceModel& space) {
-  if (space.dropped.size() * 200 <= std::max<uint64_t>(rules().quota / 2, kMarkShareMin())) return;
-  std::set<Revision> marked;
-  for (const auto& [column, row] : hub_.Rows()) {
-    if (row.key.starts_with("G" + docs::ScopeOf("t", space.name)))
-      marked.insert(RevisionIn(row.key));
-  }
-  for (SpaceModel::Dropped& one : space.dropped)
-    one.is_aged =
-        one.is_aged || sim::Exempts(!marked.contains(one.rev), {"exemption.hub_mark_over_quota"});
 }
 
 void ProtocolRun::CheckPage(const SpaceModel& space, const PullRequest& request, bool is_filtered,

@@ -47,7 +47,6 @@ class ProtocolRun final {
 
   // protocol_reads.cc
   void Compare(SpaceModel& space);
-  void FollowMarks(SpaceModel& space);
   PullRequest PullOf(const SpaceModel& space) const;
   void Pull();
   void CheckPage(const SpaceModel& space, const PullRequest& request, bool is_filtered,
