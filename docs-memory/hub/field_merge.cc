@@ -167,8 +167,7 @@ class FieldMerger final {
 
   // The lost versions before an upload may have changed the field and changed it back.
   void KeepUnchanged(const MergePath& path, const Slot& value, Slots& values) const {
-    if (merge_.is_upload() && value && DateOfWrite(path, value) == 0 && !Has(values, Hash(value)) &&
-        merge_.stamps.OpaqueAfter(merge_.edited.rev).empty())
+    if (merge_.is_upload() && value && DateOfWrite(path, value) == 0 && !Has(values, Hash(value)))
       values.push_back(value);
   }
 

@@ -102,17 +102,21 @@ class StampRecorder final {
 
   void Add(FieldWrite write) {
     const FieldDigest base = change_.seen.empty() ? FieldDigest() : change_.seen[0];
-    // A later upload stands for this one's changes too.
-    const bool is_covered = is_upload() && !stamps_.OpaqueAfter(write.rev).empty();
+    // A later upload may be of another lost history, so the values that both have are stamped
+    // again. They keep its tick, or an upload from between the two would win over them.
+    const auto later = is_upload() ? stamps_.OpaqueAfter(write.rev) : std::vector<Revision>();
+    FieldWrite shared = write;
+    if (!later.empty()) shared.rev = std::ranges::max(later);
+    shared.rev.node = write.rev.node;
     const auto add = [&](const FieldValue& value) {
       const bool is_held = AnyHolds(before_, value);
       // To choose among conflicting values writes none.
       const bool is_kept =
           is_held ? AnyHolds(change_.seen, value) : base.At(value.first) == value.second;
-      if (write.is_opaque ? is_covered && is_held : is_kept) return;
+      if (is_kept && !write.is_opaque) return;
       if (is_held && value.second != kNoFieldHash && stamps_.WritesOf(value)[0] == writes_.data())
         writes_[0].values.insert(value);
-      write.values.insert(value);
+      (is_held && !later.empty() ? shared : write).values.insert(value);
     };
     for (const FieldValue& value : edited_.Values()) add(value);
     for (const auto& [key, hash] : base.Values()) {
@@ -120,6 +124,7 @@ class StampRecorder final {
       if (edited_.At(key) == kNoFieldHash && key != FieldDigest::KeyOfTag(hash))
         add({key, kNoFieldHash});
     }
+    writes_.push_back(std::move(shared));
     writes_.push_back(std::move(write));
   }
 

@@ -72,12 +72,8 @@ class MergePlanner final {
     merge_.viewpoint.versions.push_back(edit_.base);
     merge_.is_on_winner = heads_.winner() != nullptr && heads_.winner()->rev == edit_.base;
     RETURN_IF_ERROR(LoadSeen(fiber));
-    bool is_concurrent = MayNeedMerge(input_.document, edit_);
-    // An upload has no base that would show it to be from before a trimmed tombstone.
-    if (!is_concurrent && merge_.is_upload() && heads_.all.empty()) {
-      ASSIGN_OR_RETURN(is_concurrent, HasTombstoneMark(fiber, view_, key_));
-      if (is_concurrent) merge_.seen.clear();
-    }
+    RETURN_IF_ERROR(LoadMissedDeletion(fiber));
+    const bool is_concurrent = has_missed_deletion_ || MayNeedMerge(input_.document, edit_);
     if (is_pushed && rules && is_concurrent && !IsLoserOfEarlierMerge())
       RETURN_IF_ERROR(Plan(fiber));
     merge_.stamps.Record({edit_, merge_.viewpoint, merge_.seen, heads_, plan_, input_.now_ms});
@@ -111,6 +107,18 @@ class MergePlanner final {
     ASSIGN_OR_RETURN(const bool had_id,
                      MayHaveDroppedTombstone(fiber, view_, key_, edit_.head.rev));
     if (had_id) stamps.NoteLost(0, TickOf(document.grave));
+    return absl::OkStatus();
+  }
+
+  // Uploads and the changes of older stores do not describe their base. Only the mark of a dropped
+  // tombstone shows that they missed it, because the store may have pulled everything since.
+  absl::Status LoadMissedDeletion(Fiber& fiber) {
+    const bool lacks_base = merge_.is_upload() || (merge_.seen.empty() && !edit_.base.none());
+    if (!heads_.all.empty() || !lacks_base) return absl::OkStatus();
+    ASSIGN_OR_RETURN(const uint64_t tick, ReadTombstoneMark(fiber, view_, key_));
+    has_missed_deletion_ =
+        tick > TickOf(edit_.base) && std::ranges::count(edit_.resolves, tick, TickOf) == 0;
+    if (has_missed_deletion_) merge_.seen.clear();
     return absl::OkStatus();
   }
 
@@ -340,7 +348,8 @@ class MergePlanner final {
       if (edit_.head.deleted) return absl::OkStatus();
       if (!heads_.all.empty()) return PlanUploadOnDeleted(fiber);
       // Nothing tells a tag from a correction, so the deletion shows as a conflict.
-      if (input_.has_missed_tombstones) Replace({edit_.head.rev}, {edit_.head, Tombstone()});
+      if (has_missed_deletion_ || input_.has_missed_tombstones)
+        Replace({edit_.head.rev}, {edit_.head, Tombstone()});
       return absl::OkStatus();
     }
     std::vector<Revision> replaced = RevisionsOfHeads(/*deleted=*/true);
@@ -415,6 +424,7 @@ class MergePlanner final {
   HubSchemas schemas_;
   const Schema* hub_schema_ = nullptr;
   FieldMerge merge_;
+  bool has_missed_deletion_ = false;
   std::vector<Edit> plan_;
 };
 

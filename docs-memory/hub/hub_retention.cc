@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "docs-memory/bson/compare.h"
 #include "docs-memory/hub/hub_receipt.h"
 #include "docs-memory/hub/mutants.h"
 #include "docs-memory/hub/tombstone_marks.h"
@@ -159,6 +160,10 @@ absl::Status HubRetention::PurgeScope(Fiber& fiber, const std::string& scope) {
     ASSIGN_OR_RETURN(const HubDocument document,
                      changes_.DropTombstone(fiber, scope, sequence, *counts));
     const Revision rev = document.heads.winner()->rev;
+    if (!document.stamps.empty()) {
+      const std::string key = HubDocumentKey(scope, document.collection, KeyOf(document.id));
+      RETURN_IF_ERROR(MarkTombstone(fiber, store_, key, rev, counts->grave));
+    }
     RETURN_IF_ERROR(NoteUnmarkedTombstone(fiber, store_, scope, rev));
     audited_[scope].push_back({document.collection, document.id, rev, "purge", "", ""});
     ++outcome_.purged;

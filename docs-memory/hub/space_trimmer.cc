@@ -20,7 +20,6 @@ namespace {
 
 using machine::Column;
 
-constexpr std::string_view kSpaceLimitKey = "B";
 // After the quota was lowered, a command frees so much more than it adds.
 constexpr uint64_t kTrimCatchUpBytes = uint64_t{256} * 1024;
 // Of a ReplacedKey, before the key that it names.
@@ -78,9 +77,7 @@ absl::Status TrimTombstone(Fiber& fiber, machine::StoreTransaction& store,
   ASSIGN_OR_RETURN(const HubDocument document,
                    changes.DropTombstone(fiber, scope, SequenceOfGrave(entry.key), counts));
   store.Put(Column::kPrimary, ScopeKey(scope), EncodeHubScope(counts));
-  ASSIGN_OR_RETURN(const auto quota, store.Get(fiber, Column::kPrimary, kSpaceLimitKey));
-  return MarkTombstone(fiber, store, row.key, document.heads.winner()->rev, grave,
-                       FromBigEndian(quota.value_or("")) / 2);
+  return MarkTombstone(fiber, store, row.key, document.heads.winner()->rev, grave);
 }
 
 absl::StatusOr<TrimCharge> ChargeAncestors(Fiber&, const machine::StoreView&,

@@ -29,9 +29,9 @@ class MarkBucket final {
     return absl::DataLossError("hub: the marks of trimmed tombstones are corrupt");
   }
 
-  bool HasMark() const { return Find() < row_.size(); }
+  uint64_t Mark() const { return TickAt(Find()); }
   // No trimmed tombstone of the document had a greater tick.
-  uint64_t Newest() const { return std::max(TickAt(0), TickAt(Find())); }
+  uint64_t Newest() const { return std::max(TickAt(0), Mark()); }
 
   void Add(uint64_t tick, uint64_t share, machine::StoreTransaction& store) {
     const size_t at = Find();
@@ -77,13 +77,14 @@ std::string UnmarkedTombstoneKey(std::string_view scope) { return std::string("U
 
 absl::Status MarkTombstone(Fiber& fiber, machine::StoreTransaction& store,
                            std::string_view document_key, const Revision& rev,
-                           const Revision& grave, uint64_t share) {
+                           const Revision& grave) {
   const std::string key = UnmarkedTombstoneKey(ScopeOfKey(document_key));
   ASSIGN_OR_RETURN(const auto unmarked, store.Get(fiber, Column::kIndex, key));
   if (!unmarked) store.Put(Column::kIndex, key, SortableRevision(grave));
   MarkBucket bucket(document_key);
   RETURN_IF_ERROR(bucket.Load(fiber, store));
-  bucket.Add(TickOf(rev), std::max(share, kMarkShareMin()), store);
+  ASSIGN_OR_RETURN(const auto quota, store.Get(fiber, Column::kPrimary, kSpaceLimitKey));
+  bucket.Add(TickOf(rev), std::max(FromBigEndian(quota.value_or("")) / 2, kMarkShareMin()), store);
   return absl::OkStatus();
 }
 
@@ -96,11 +97,11 @@ absl::Status NoteUnmarkedTombstone(Fiber& fiber, machine::StoreTransaction& stor
   return absl::OkStatus();
 }
 
-absl::StatusOr<bool> HasTombstoneMark(Fiber& fiber, const machine::StoreView& view,
-                                      std::string_view document_key) {
+absl::StatusOr<uint64_t> ReadTombstoneMark(Fiber& fiber, const machine::StoreView& view,
+                                           std::string_view document_key) {
   MarkBucket bucket(document_key);
   RETURN_IF_ERROR(bucket.Load(fiber, view));
-  return bucket.HasMark();
+  return bucket.Mark();
 }
 
 absl::StatusOr<bool> MayHaveDroppedTombstone(Fiber& fiber, const machine::StoreView& view,

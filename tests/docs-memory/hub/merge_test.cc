@@ -262,6 +262,58 @@ TEST_F(HubMergeTest, DatesOrderTheTextsOfTwoLostHistories) {
   EXPECT_THAT(InAnyOrder("{'text': 'a'}", {}).at(0), testing::HasSubstr("2mg"));
 }
 
+TEST_F(HubMergeTest, AnOlderUploadMayHaveWrittenAValueAgain) {
+  request_ = Document{{"rules", "memory"}};
+  std::vector<std::pair<std::string, int>> uploads;
+  bool edits_first = false;
+  after_pushes_ = [&](ApiHub& hub) {
+    const Head ancestor = HeadsAt(hub).at(0);
+    std::vector<Head> sent;
+    for (const auto& [text, ms] : uploads) {
+      const PushChange upload = Change(ancestor, "{'$set': {'text': '" + text + "'}}", ms, ms);
+      sent.push_back(Send(hub, upload, uint64_t{50} << 32));
+    }
+    if (edits_first) Send(hub, Change(sent[0], "{'$set': {'text': 'c'}}", 1, 900));
+  };
+  uploads = {{"c", 800}, {"a", 600}};
+  EXPECT_EQ(InAnyOrder("{'text': 'a'}", {}), (Texts{"{text:c}", "{text:a}"}));
+  uploads = {{"a", 600}, {"c", 800}};
+  EXPECT_EQ(InAnyOrder("{'text': 'a'}", {}), (Texts{"{text:c}", "{text:a}"}));
+  uploads = {{"c", 800}, {"c", 600}, {"b", 700}};
+  EXPECT_EQ(InAnyOrder("{'text': 'a'}", {}), (Texts{"{text:c}", "{text:b}"}));
+  uploads = {{"a", 800}, {"a", 600}};
+  edits_first = true;
+  EXPECT_EQ(InAnyOrder("{'text': 'a'}", {}), (Texts{"{text:c}", "{text:a}"}));
+}
+
+TEST_F(HubMergeTest, ADroppedTombstoneConflictsWithChangesThatMissedIt) {
+  request_ = Document{{"rules", "memory"}};
+  for (const bool is_upload : {true, false}) {
+    for (const bool saw_deletion : {true, false}) {
+      after_pushes_ = [&](ApiHub& hub) {
+        const Head ancestor = HeadsAt(hub).at(0);
+        const Head tombstone = Send(hub, Change(ancestor, kDelete, 6, 600));
+        hub.now_ms += int64_t{100} * 24 * 3600 * 1000;
+        for (int i = 0; i < 3; ++i) hub.Apply("retention", {});
+        EXPECT_FALSE(hub.HasRow(machine::Column::kPrimary, "d"));
+        PushChange late = Change(ancestor, "{'$set': {'n': 2}}", 7, 700);
+        if (saw_deletion) late.edit.base = tombstone.rev;
+        if (is_upload) late.edit.resolves = {std::exchange(late.edit.base, {})};
+        PushRequest report;
+        report.tenant = "t";
+        report.space = "n";
+        report.node = is_upload ? uint64_t{50} << 32 : late.edit.head.rev.node;
+        report.checkpoint = 2;
+        EXPECT_EQ(hub.Apply("push", Encode(report)).status, 200);
+        Send(hub, late, report.node);
+      };
+      EXPECT_EQ(InAnyOrder("{'text': 'a'}", {}),
+                (saw_deletion ? Texts{"{text:a,n:2}"} : Texts{"{text:a,n:2}", "deleted"}))
+          << is_upload;
+    }
+  }
+}
+
 TEST_F(HubMergeTest, StampsAreBoundedAndGoWithAnErasure) {
   after_pushes_ = [&](ApiHub& hub) {
     const auto usage = [&] {

@@ -240,6 +240,11 @@ class MergeRun final {
         HeadsAtHub(), [&](const Head& head) { return !head.deleted && Get(head, path) == value; });
   }
 
+  void Upload(const Edit& edit) {
+    turns_.Same(Send(NewNode(), edit, {{"rules", is_memory_ ? "memory" : "fields"}}), "",
+                "verdict on an upload");
+  }
+
   // One device corrects or forgets the text, and another changes metadata. A restore loses one of
   // these, so a third store uploads it. For all that the hub knows, that one wrote every field.
   void Restore() {
@@ -259,12 +264,23 @@ class MergeRun final {
     hub_.Granted(hub_.Post(LoneHub::kAdmin, "/v1/epoch", {}));
     const bool is_upload_first = turns_.OneIn(2);
     if (!is_upload_first) Push(views_[0], later);
-    const bool has_dropped_tombstone = !is_upload_first && HeadsAtHub()[0].rev.none();
+    const bool is_late = !is_upload_first && later.deleted && is_newest && id_ % 2 == 0;
+    const bool has_dropped_tombstone = is_late || (!is_upload_first && HeadsAtHub()[0].rev.none());
+    if (is_late) {
+      hub_.now_ms += int64_t{100} * 24 * 3600 * 1000;
+      hub_.Retain();
+    }
     Edit upload{lost, is_upload_first ? ancestor.rev : Revision(), {}};
     if (!is_upload_first && turns_.OneIn(2)) upload.resolves = {ancestor.rev};
-    turns_.Same(Send(NewNode(), upload, {{"rules", is_memory_ ? "memory" : "fields"}}), "",
-                "verdict on an upload");
+    Upload(upload);
     if (is_upload_first) Push(views_[0], later);
+    // An earlier restore has lost another history, which ended with the ancestor's values.
+    const bool has_rival = !forgets && is_newest && hub_.trim_limit == 0 && id_ % 2 == 0;
+    if (has_rival) {
+      Head rival = ancestor;
+      rival.rev = {ancestor.rev.ms + 1, 0, NewNode()};
+      Upload({rival, {}, {ancestor.rev}});
+    }
     const std::vector<Head> heads = HeadsAtHub();
     if (!forgets) {
       turns_.Same(Get(heads[0], "text"), "corrected", "text after a restore");
@@ -274,7 +290,7 @@ class MergeRun final {
     } else {
       turns_.Expect(heads.back().deleted, "a forgotten memory is back without a conflict");
     }
-    if (is_tag_lost && (forgets || !is_dated))
+    if ((is_tag_lost || has_rival) && (forgets || !is_dated))
       turns_.Expect(IsKept("text", Get(ancestor, "text")),
                     "what an upload may have written is lost");
     Begin();
