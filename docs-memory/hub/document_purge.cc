@@ -52,20 +52,6 @@ absl::StatusOr<std::optional<Edit>> FindPurgeAmong(Fiber& fiber, const machine::
   return std::nullopt;
 }
 
-// A slow clock gives a new write an old revision, so the time of its arrival counts. That time says
-// nothing about an upload or a merge, which bring older writes.
-absl::StatusOr<bool> WasWrittenSince(Fiber& fiber, const machine::StoreView& view,
-                                     const std::string& key, const HubVersion& version,
-                                     uint64_t ms) {
-  if (std::cmp_less(version.time_ms, ms)) return false;
-  if (version.head.rev.ms >= ms) return true;
-  const uint64_t author = StoreOf(version.head.rev.node);
-  if (author == 0) return false;
-  ASSIGN_OR_RETURN(const auto has_uploads,
-                   view.Get(fiber, Column::kPrimary, CopiedKey(ScopeOfKey(key), author)));
-  return !has_uploads;
-}
-
 }  // namespace
 
 absl::StatusOr<bool> WouldEraseLaterWrite(Fiber& fiber, const machine::StoreView& view,
@@ -86,10 +72,10 @@ absl::StatusOr<bool> WouldEraseLaterWrite(Fiber& fiber, const machine::StoreView
     const bool is_bookkeeping = IsSameWrite(head.rev, std::exchange(previous, head.rev));
     if (head.deleted || is_bookkeeping) continue;
     if (head.rev > rev) return true;
-    // The revisions of one store are in order.
-    if (StoreOf(head.rev.node) == StoreOf(rev.node)) continue;
-    ASSIGN_OR_RETURN(const bool is_later, WasWrittenSince(fiber, view, key, version, since_ms));
-    if (is_later) return true;
+    // A slow clock gives a new write an old revision, so that it looks like an upload. Only the
+    // revisions of one opening of a store are surely in order. A trimmed version needs no check,
+    // because what replaced it arrived no earlier.
+    if (head.rev.node != rev.node && std::cmp_greater_equal(version.time_ms, since_ms)) return true;
   }
   RETURN_IF_ERROR(row->status());
   return false;

@@ -125,7 +125,9 @@ class VersionComparison final {
          rev != replaced.begin() && named.size() < kAncestorsMax;)
       named.insert(*--rev);
     for (const Head& theirs : pulled_.heads.all) {
-      if (theirs.rev > head.rev || (!replaced.contains(theirs.rev) && !WasErased(theirs))) continue;
+      // If the hub refuses the purge, its versions may be later writes, and must stay.
+      const bool is_erased = !repeats_purge_ && WasErased(theirs);
+      if (theirs.rev > head.rev || (!replaced.contains(theirs.rev) && !is_erased)) continue;
       named.insert(theirs.rev);
       edit.base = std::max(edit.base, theirs.rev);
     }

@@ -215,6 +215,19 @@ TEST_F(HubQuotaTest, APurgeAfterARestoreSparesLaterWritesWhateverTheClocksSay) {
   });
 }
 
+TEST_F(HubQuotaTest, APurgeAfterARestoreSparesASlowWriteOfAnyAuthor) {
+  hub_.Run([&] {
+    int id = 0;
+    // A store that has rejoined, a copy of the purging store, and the hub's merge.
+    for (const uint64_t author : {2 * kCopy, WriterOf(kAuthor, 1), WriterOf(1, 1)}) {
+      PushChange write = Write(++id, 500);
+      write.edit.head.rev.node = author;
+      Send(write, kCopy);
+      EXPECT_EQ(Send(Delete(id, 600, {kPurgeMark, kRepeatMark})).code, "E_FORGOTTEN") << id;
+    }
+  });
+}
+
 TEST_F(HubQuotaTest, AnOlderStoreRepeatsAPurgeToo) {
   hub_.Run([&] {
     Send(Write(1, 500));

@@ -2,10 +2,12 @@
 // is known.
 #include <deque>
 #include <set>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/store/sync_reader.h"
+#include "docs-memory/store/synced_purge.h"
 #include "docs-memory/store/violations.h"
 #include "workloads/documents/alone/damaged_store.h"
 #include "workloads/documents/alone/device.h"
@@ -50,7 +52,28 @@ class DeviceRun final {
     if (turns_.has_failed()) return;
     turns_.Same(device.Sync(), "", "outcome of a sync");
     turns_.Same(device.store().state()->state.sync.queued, 0U, "length of the queue after a sync");
-    turns_.Same(device.CountDeadLetters(), 0U, "number of dead letters");
+    const ReadStateRef state = device.store().state();
+    const auto letters = turns_.Must(ReadRejected(turns_.fiber, *state, SIZE_MAX));
+    for (size_t& seen = letters_seen_[&device]; seen < letters.size(); ++seen) {
+      const Mutation& change = letters[seen].mutation;
+      const auto id = static_cast<int>(NumberAt(Document{{"id", change.id}}, "id"));
+      turns_.Expect(IsPurgeAfterRestore(EditOf(change)), "a change becomes a dead letter",
+                    letters[seen].why.code);
+      refused_.insert(id);
+    }
+  }
+
+  // An upload that precedes a repeated purge makes the hub refuse it. RunLostPurges checks the
+  // cause.
+  void RepeatRefusedPurges() {
+    if (refused_.empty()) return;
+    Device& device = devices_[0];
+    for (const int id : std::exchange(refused_, {})) {
+      const std::string text = device.Read()[id];
+      device.Write(PurgeOp("c", Value(id)));
+      if (texts_.contains(id)) device.Put(id, text);
+    }
+    for (Device& each : devices_) Sync(each);
   }
 
   void Write() {
@@ -76,6 +99,7 @@ class DeviceRun final {
 
   void Settle() {
     for (const int i : {0, 1, 2, 0, 1}) Sync(devices_[i]);
+    RepeatRefusedPurges();
     const auto expect_purged = [this](const AllRows& rows) {
       for (const std::string& word : purged_)
         turns_.Same(RowWith(rows, word), "", "row of a purged document");
@@ -189,6 +213,8 @@ class DeviceRun final {
   std::map<int, Device*> writers_;  // since all have synced
   std::map<int, std::set<std::string>> written_;
   std::set<std::string> purged_;
+  std::map<Device*, size_t> letters_seen_;
+  std::set<int> refused_;
   int serial_ = 0;
 };
 

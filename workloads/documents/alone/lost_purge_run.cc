@@ -1,8 +1,10 @@
 // RunLostPurges of runs.h. A write after the purge stays or becomes a dead letter. The purged text
-// goes, unless there is such a write and the purge has become a dead letter.
+// goes, unless such a write or an upload came first and the purge has become a dead letter.
 #include <deque>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "docs-memory/store/merge_request.h"
 #include "docs-memory/store/sync_reader.h"
 #include "docs-memory/store/synced_purge.h"
 #include "framework/base/marks.h"
@@ -71,14 +73,26 @@ class LostPurgeRun final {
     hub_.Granted(hub_.Post(token_, "/v1/put", {{"ns", "n"}, {"coll", "c"}, {"doc", document}}));
   }
 
-  void WriteWithSlowClock() {
+  void WriteWithSlowClock(const char* word) {
     const uint64_t node = static_cast<uint64_t>(id_) << 32;
-    const Document document{{"_id", id_}, {"text", Word("later")}};
-    const Head head{
-        {static_cast<uint64_t>(hub_.now_ms - 3'600'000), 0, node}, false, 0, 0, document.bytes()};
-    const PushChange change{1, "c", id_, {head, {}, {}}};
+    // The pusher itself, the store that it was before it rejoined, or a copy of the purging one.
+    const uint64_t author =
+        turns_.Pick<uint64_t>({node, node << 16, StoreOf(devices_[0].store().state()->state.node)});
+    const auto version = [&](int64_t age_ms, const char* kind) {
+      const Revision rev{static_cast<uint64_t>(hub_.now_ms - age_ms), 0, author};
+      return Head{rev, false, 0, 0, Document{{"_id", id_}, {"text", Word(kind)}}.bytes()};
+    };
+    PushChange change{1, "c", id_, {version(3'600'000, word), {}, {}}};
+    if (turns_.OneIn(2)) {
+      // The hub merges it, and the quota leaves only the result.
+      const Head base = version(3'600'001, "base");
+      change.edit.base = base.rev;
+      change.merge = MakeMergeRequest(MergeRules::kFields, base, change.edit.head);
+      hub_.trim_limit = 1;
+    }
     hub_.Granted(
         hub_.Post(token_, "/v1/push", Encode(PushRequest{"t", "n", node, 0, 0, 0, {change}})));
+    hub_.trim_limit = 0;
   }
 
   void WriteAfterRestore() {
@@ -89,12 +103,16 @@ class LostPurgeRun final {
     Restore();
     const int writer = turns_.Below(4);
     if (writer == 0) WriteAtHub();
-    if (writer == 1) WriteWithSlowClock();
+    if (writer == 1) WriteWithSlowClock("later");
     if (writer > 1) devices_[writer - 1].Put(id_, Word("later"));
     Settle();
     turns_.Expect(!RowWith(hub_.Rows(), Word("later")).empty() ||
                       (writer > 1 && FindDeadLetter(false) != nullptr),
                   "a repeated purge erases a later write");
+    FinishPurge();
+  }
+
+  void FinishPurge() {
     if (Device* const refused = FindDeadLetter(true)) {
       marks::Reach({"hub.repeated_purge_refused"});
       refused->Write(PurgeOp("c", Value(id_)));
@@ -113,8 +131,15 @@ class LostPurgeRun final {
     Sync(writer);
     if (turns_.OneIn(2)) Settle();
     Restore();
+    const bool has_rival = turns_.OneIn(3);
+    if (has_rival) WriteWithSlowClock("rival");
     Settle();
-    ExpectOnlyLaterWrite();
+    if (!has_rival) return ExpectOnlyLaterWrite();
+    const Document heads = hub_.Granted(
+        hub_.Get(token_, absl::StrCat("/v1/docs/c/", id_), {{"tenant", "t"}, {"ns", "n"}}));
+    for (const char* word : {"later", "rival"})
+      turns_.Expect(absl::StrContains(heads.bytes(), Word(word)), "a refused purge costs a write");
+    FinishPurge();
   }
 
   // The only store with the later write cannot tell whether the purge had covered it.
@@ -151,8 +176,13 @@ class LostPurgeRun final {
 
   void ExpectOnlyLaterWrite() {
     turns_.Same(devices_[0].Read()[id_], Word("later"), "text after a repeated purge");
-    turns_.Expect(FindDeadLetter(true) == nullptr, "a purge is refused without cause");
-    ExpectPurged();
+    const auto was_uploaded = [this](const std::string& text) {
+      return RowWith(backup_, text).empty() && !RowWith(hub_.Rows(), text).empty();
+    };
+    turns_.Expect(FindDeadLetter(true) == nullptr || was_uploaded(Word("secret") + "1") ||
+                      was_uploaded(Word("secret") + "2"),
+                  "a purge is refused without cause");
+    FinishPurge();
   }
 
   void ExpectPurged() {
