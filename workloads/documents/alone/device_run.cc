@@ -29,7 +29,7 @@ class DeviceRun final {
     if (turns_.OneIn(2)) ChangePolicy();
     backup_ = hub_.Rows();
     turns_.Take(60, {{"write", 16, [this] { Write(); }},
-                     {"sync", 5, [this] { Sync(turns_.Among(devices_)); }},
+                     {"sync", 5, [this] { Sync(turns_.Below(3)); }},
                      {"settle", 2, [this] { Settle(); }},
                      {"read", 4, [this] { Read(); }},
                      {"index", 3, [this] { ChangeIndex(); }},
@@ -48,13 +48,14 @@ class DeviceRun final {
   }
 
  private:
-  void Sync(Device& device) {
+  void Sync(int index) {
+    Device& device = devices_[index];
     if (turns_.has_failed()) return;
     turns_.Same(device.Sync(), "", "outcome of a sync");
     turns_.Same(device.store().state()->state.sync.queued, 0U, "length of the queue after a sync");
     const ReadStateRef state = device.store().state();
     const auto letters = turns_.Must(ReadRejected(turns_.fiber, *state, SIZE_MAX));
-    for (size_t& seen = letters_seen_[&device]; seen < letters.size(); ++seen) {
+    for (size_t& seen = letters_seen_[index]; seen < letters.size(); ++seen) {
       const Mutation& change = letters[seen].mutation;
       const auto id = static_cast<int>(NumberAt(Document{{"id", change.id}}, "id"));
       turns_.Expect(IsPurgeAfterRestore(EditOf(change)), "a change becomes a dead letter",
@@ -73,7 +74,7 @@ class DeviceRun final {
       device.Write(PurgeOp("c", Value(id)));
       if (texts_.contains(id)) device.Put(id, text);
     }
-    for (Device& each : devices_) Sync(each);
+    for (const int i : {0, 1, 2}) Sync(i);
   }
 
   void Write() {
@@ -98,7 +99,7 @@ class DeviceRun final {
   }
 
   void Settle() {
-    for (const int i : {0, 1, 2, 0, 1}) Sync(devices_[i]);
+    for (const int i : {0, 1, 2, 0, 1}) Sync(i);
     RepeatRefusedPurges();
     const auto expect_purged = [this](const AllRows& rows) {
       for (const std::string& word : purged_)
@@ -213,7 +214,7 @@ class DeviceRun final {
   std::map<int, Device*> writers_;  // since all have synced
   std::map<int, std::set<std::string>> written_;
   std::set<std::string> purged_;
-  std::map<Device*, size_t> letters_seen_;
+  size_t letters_seen_[3] = {};
   std::set<int> refused_;
   int serial_ = 0;
 };
