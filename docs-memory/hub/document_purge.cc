@@ -72,9 +72,11 @@ absl::StatusOr<bool> WouldEraseLaterWrite(Fiber& fiber, const machine::StoreView
     const bool is_bookkeeping = IsSameWrite(head.rev, std::exchange(previous, head.rev));
     if (head.deleted || is_bookkeeping) continue;
     if (head.rev > rev) return true;
-    // A slow clock gives a new write an old revision, so that it looks like an upload. Only the
-    // revisions of one opening of a store are surely in order. A trimmed version needs no check,
-    // because what replaced it arrived no earlier.
+    // A store that had pulled the purge would have repeated it first.
+    if (version.is_upload) continue;
+    // A slow clock gives a new write an old revision. Only the revisions of one opening of a store
+    // are surely in order. A trimmed version needs no check, because what replaced it arrived no
+    // earlier.
     if (head.rev.node != rev.node && std::cmp_greater_equal(version.time_ms, since_ms)) return true;
   }
   RETURN_IF_ERROR(row->status());

@@ -77,7 +77,8 @@ void HubChanges::Unlist(std::string_view scope, const std::string& key,
 }
 
 absl::Status HubChanges::Apply(Fiber& fiber, std::string_view scope, const std::string& key,
-                               const Edit& edit, uint64_t sequence, HubDocument& document) {
+                               const Edit& edit, uint64_t sequence, HubDocument& document,
+                               bool is_upload) {
   if (base::AreCostlyChecksOn()) {
     CHECK_GT(sequence, document.heads.sequence) << "pulls would miss this change";
   }
@@ -99,7 +100,7 @@ absl::Status HubChanges::Apply(Fiber& fiber, std::string_view scope, const std::
     NoteDue(now_ms_ + policy_.history_ms);
   }
   store_.Put(Column::kHistory, HubVersionKey(key, edit.head.rev),
-             EncodeHubVersion({sequence, now_ms_, edit.base, edit.resolves, edit.head}));
+             EncodeHubVersion({sequence, now_ms_, edit.base, edit.resolves, edit.head, is_upload}));
   if (++document.versions > policy_.versions_max + kVersionsSlack())
     RETURN_IF_ERROR(TrimVersions(fiber, key, document));
   List(scope, key, document);

@@ -31,7 +31,7 @@ class HubChanges final {
 
   // `document`: what is stored under `key`, or a new one; becomes what it is afterwards.
   absl::Status Apply(Fiber& fiber, std::string_view scope, const std::string& key, const Edit& edit,
-                     uint64_t sequence, HubDocument& document);
+                     uint64_t sequence, HubDocument& document, bool is_upload = false);
   // The document is deleted, and its history goes: nothing of it is left but that there was one.
   // That stays: what was made of its former versions is refused from now on, and whoever still has
   // them is told to forget them.

@@ -277,11 +277,15 @@ absl::StatusOr<HubVerdict> DecodeHubVerdict(std::string_view row, uint64_t numbe
   return verdict;
 }
 
+// In the count of the revisions that a version resolves.
+constexpr uint32_t kUploadBit = 1U << 31;
+
 std::string EncodeHubVersion(const HubVersion& version) {
   std::string row =
       BigEndian64(version.sequence) + BigEndian64(static_cast<uint64_t>(version.time_ms));
   version.base.AppendTo(row);
-  row += BigEndian32(static_cast<uint32_t>(version.resolves.size()));
+  row += BigEndian32(static_cast<uint32_t>(version.resolves.size()) |
+                     (version.is_upload ? kUploadBit : 0));
   for (const Revision& rev : version.resolves) rev.AppendTo(row);
   Heads one;
   one.all.push_back(version.head);
@@ -295,7 +299,9 @@ absl::StatusOr<HubVersion> DecodeHubVersion(std::string_view row) {
   version.sequence = rows.Number();
   version.time_ms = static_cast<int64_t>(rows.Number());
   version.base = rows.Rev();
-  const uint64_t resolves = FromBigEndian(rows.Bytes(4));
+  const uint64_t count = FromBigEndian(rows.Bytes(4));
+  version.is_upload = (count & kUploadBit) != 0;
+  const uint64_t resolves = count & ~kUploadBit;
   for (uint64_t i = 0; i < resolves && rows.ok(); ++i) version.resolves.push_back(rows.Rev());
   if (!rows.ok()) return Damaged("version");
   ASSIGN_OR_RETURN(Heads one, DecodeHeads(rows.rest()));

@@ -144,6 +144,7 @@ struct HubVersion final {
   Revision base;
   std::vector<Revision> resolves;
   Head head;
+  bool is_upload = false;  // its store said that the hub had it before a restore
 };
 std::string EncodeHubVersion(const HubVersion& version);
 absl::StatusOr<HubVersion> DecodeHubVersion(std::string_view row);

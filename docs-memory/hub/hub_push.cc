@@ -448,7 +448,8 @@ absl::Status HubPush::Apply(Fiber& fiber, const PushChange& change, const std::s
   }
   verdict.verdict = Verdict::kApplied;
   verdict.sequence = ++counts_.last;
-  RETURN_IF_ERROR(changes_.Apply(fiber, scope_, key, edit, counts_.last, document));
+  const bool is_upload = merges_ && change.merge.Find("upload").has_value();
+  RETURN_IF_ERROR(changes_.Apply(fiber, scope_, key, edit, counts_.last, document, is_upload));
   for (const Edit& next : merged)
     RETURN_IF_ERROR(changes_.Apply(fiber, scope_, key, next, ++counts_.last, document));
   if (base::AreCostlyChecksOn() && !merged.empty() && !merged.back().head.deleted) {

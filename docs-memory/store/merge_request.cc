@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "docs-memory/bson/compare.h"
+#include "docs-memory/bson/document_builder.h"
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/store/portable.h"
 #include "framework/base/status_macros.h"
@@ -36,11 +37,17 @@ absl::StatusOr<Document> ReadMergeRequest(Fiber& fiber, const ReadState& state,
                                           const QueuedChange& change) {
   const Mutation& mutation = change.mutation;
   const auto rules = MergeRulesOf(*state.catalog->Find(mutation.collection));
-  if (!rules) return Document();
   const std::string key = QueuedOfKey(mutation.collection, KeyOf(mutation.id), change.number);
   ASSIGN_OR_RETURN(const auto row, state.view->Get(fiber, machine::Column::kHistory, key));
-  if (row && !row->empty()) return ParseDocument(*row);
-  return Document{{"rules", NameOfRules(*rules)}};
+  Document queued;
+  if (row && !row->empty()) {
+    ASSIGN_OR_RETURN(queued, ParseDocument(*row));
+  }
+  if (queued.Find("rules")) return rules ? queued : Document();
+  DocumentBuilder request;
+  if (rules) request.Add("rules", NameOfRules(*rules));
+  request.AddAll(queued);
+  return request.Build();
 }
 
 std::optional<MergeRules> RulesOfRequest(const Document& request) {

@@ -1,4 +1,4 @@
-// What a pushed change tells the hub about merging it: {rules, base?, erased?}.
+// What a pushed change tells the hub about merging it: {rules?, base?, erased?, upload?}.
 //
 // A store records it when it queues the change. By the time of the push, both the store and the hub
 // may have trimmed the version that the change replaced.
@@ -22,7 +22,7 @@ inline constexpr char kMemoryScopeIndex[] = "memory_scope";
 std::optional<MergeRules> MergeRulesOf(const CollectionInfo& info);
 
 Document MakeMergeRequest(MergeRules rules, Head base, Head edited);
-// {} if the change is not to be merged.
+// It has no rules if the change is not to be merged.
 absl::StatusOr<Document> ReadMergeRequest(Fiber& fiber, const ReadState& state,
                                           const QueuedChange& change);
 

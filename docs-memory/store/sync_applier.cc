@@ -122,7 +122,9 @@ absl::Status PrepareRequeue(Fiber& fiber, const machine::StoreView& view, SyncSt
   const std::string id = KeyOf(change.mutation.id);
   ASSIGN_OR_RETURN(const std::vector<Mutation> versions, DecodeBatch(change.mutation.document));
   sync.queued += versions.size();
-  for (const Mutation& version : versions) PutQueued(sync.next_number++, version, change);
+  const Document upload{{"upload", true}};
+  for (const Mutation& version : versions)
+    PutQueued(sync.next_number++, version, change, upload.bytes());
   const std::string prefix = QueuedOfPrefix(collection, id);
   const auto queue = view.NewIterator(Column::kHistory);
   for (queue->Seek(fiber, prefix); queue->Valid() && queue->key().starts_with(prefix);

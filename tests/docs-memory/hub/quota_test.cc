@@ -228,6 +228,16 @@ TEST_F(HubQuotaTest, APurgeAfterARestoreSparesASlowWriteOfAnyAuthor) {
   });
 }
 
+TEST_F(HubQuotaTest, APurgeAfterARestoreErasesTheUploadOfAStaleStore) {
+  hub_.Run([&] {
+    PushChange upload = Write(1, 500);
+    upload.edit.head.rev.node = 2 * kCopy;
+    upload.merge = Document{{"upload", true}};
+    Send(upload, kCopy);
+    EXPECT_EQ(Send(Delete(1, 600, {kPurgeMark, kRepeatMark})).detail, kPurgedDetail);
+  });
+}
+
 TEST_F(HubQuotaTest, AnOlderStoreRepeatsAPurgeToo) {
   hub_.Run([&] {
     Send(Write(1, 500));

@@ -2,12 +2,10 @@
 // is known.
 #include <deque>
 #include <set>
-#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/store/sync_reader.h"
-#include "docs-memory/store/synced_purge.h"
 #include "docs-memory/store/violations.h"
 #include "workloads/documents/alone/damaged_store.h"
 #include "workloads/documents/alone/device.h"
@@ -29,7 +27,7 @@ class DeviceRun final {
     if (turns_.OneIn(2)) ChangePolicy();
     backup_ = hub_.Rows();
     turns_.Take(60, {{"write", 16, [this] { Write(); }},
-                     {"sync", 5, [this] { Sync(turns_.Below(3)); }},
+                     {"sync", 5, [this] { Sync(turns_.Among(devices_)); }},
                      {"settle", 2, [this] { Settle(); }},
                      {"read", 4, [this] { Read(); }},
                      {"index", 3, [this] { ChangeIndex(); }},
@@ -48,33 +46,11 @@ class DeviceRun final {
   }
 
  private:
-  void Sync(int index) {
-    Device& device = devices_[index];
+  void Sync(Device& device) {
     if (turns_.has_failed()) return;
     turns_.Same(device.Sync(), "", "outcome of a sync");
     turns_.Same(device.store().state()->state.sync.queued, 0U, "length of the queue after a sync");
-    const ReadStateRef state = device.store().state();
-    const auto letters = turns_.Must(ReadRejected(turns_.fiber, *state, SIZE_MAX));
-    for (size_t& seen = letters_seen_[index]; seen < letters.size(); ++seen) {
-      const Mutation& change = letters[seen].mutation;
-      const auto id = static_cast<int>(NumberAt(Document{{"id", change.id}}, "id"));
-      turns_.Expect(IsPurgeAfterRestore(EditOf(change)), "a change becomes a dead letter",
-                    letters[seen].why.code);
-      refused_.insert(id);
-    }
-  }
-
-  // An upload that precedes a repeated purge makes the hub refuse it. RunLostPurges checks the
-  // cause.
-  void RepeatRefusedPurges() {
-    if (refused_.empty()) return;
-    Device& device = devices_[0];
-    for (const int id : std::exchange(refused_, {})) {
-      const std::string text = device.Read()[id];
-      device.Write(PurgeOp("c", Value(id)));
-      if (texts_.contains(id)) device.Put(id, text);
-    }
-    for (const int i : {0, 1, 2}) Sync(i);
+    turns_.Same(device.CountDeadLetters(), 0U, "number of dead letters");
   }
 
   void Write() {
@@ -99,8 +75,7 @@ class DeviceRun final {
   }
 
   void Settle() {
-    for (const int i : {0, 1, 2, 0, 1}) Sync(i);
-    RepeatRefusedPurges();
+    for (const int i : {0, 1, 2, 0, 1}) Sync(devices_[i]);
     const auto expect_purged = [this](const AllRows& rows) {
       for (const std::string& word : purged_)
         turns_.Same(RowWith(rows, word), "", "row of a purged document");
@@ -214,8 +189,6 @@ class DeviceRun final {
   std::map<int, Device*> writers_;  // since all have synced
   std::map<int, std::set<std::string>> written_;
   std::set<std::string> purged_;
-  size_t letters_seen_[3] = {};
-  std::set<int> refused_;
   int serial_ = 0;
 };
 

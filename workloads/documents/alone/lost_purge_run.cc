@@ -1,5 +1,5 @@
 // RunLostPurges of runs.h. A write after the purge stays or becomes a dead letter. The purged text
-// goes, unless such a write or an upload came first and the purge has become a dead letter.
+// goes, unless such a write came first and the purge has become a dead letter.
 #include <deque>
 
 #include "absl/strings/match.h"
@@ -176,13 +176,8 @@ class LostPurgeRun final {
 
   void ExpectOnlyLaterWrite() {
     turns_.Same(devices_[0].Read()[id_], Word("later"), "text after a repeated purge");
-    const auto was_uploaded = [this](const std::string& text) {
-      return RowWith(backup_, text).empty() && !RowWith(hub_.Rows(), text).empty();
-    };
-    turns_.Expect(FindDeadLetter(true) == nullptr || was_uploaded(Word("secret") + "1") ||
-                      was_uploaded(Word("secret") + "2"),
-                  "a purge is refused without cause");
-    FinishPurge();
+    turns_.Expect(FindDeadLetter(true) == nullptr, "a purge is refused without cause");
+    ExpectPurged();
   }
 
   void ExpectPurged() {
