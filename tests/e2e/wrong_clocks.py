@@ -113,6 +113,8 @@ def downtime_counts_and_a_clock_that_is_behind_does_not(tools, directory):
         check((short.put("short"), lasting.put("lasting")) == ("ok", "ok"), "no writes")
         restart_hub(site.hub, 40)
         check(short.put("late") == "E_AUTH" and lasting.keys() == ["lasting"], "the time has not caught up")
+        # Only a command stores the time, and the hub's own may not come before the stop.
+        check(lasting.put("lasting") == "ok", "no write")
         restart_hub(site.hub, -365)
         check(short.put("early") == "E_AUTH" and not lasting.is_deleted("short"), "the time went back, or settled at once")
         for days in 40.6, 41.2:
