@@ -61,7 +61,7 @@ absl::StatusOr<bool> WouldEraseLaterWrite(Fiber& fiber, const machine::StoreView
   uint64_t since_ms = rev.ms + 1;
   // The purge's clock may have been so fast that the restore seems to precede it.
   ASSIGN_OR_RETURN(const uint64_t restored_ms, ReadEpochStart(fiber, view));
-  if (rev.ms <= RevisionMsLimit(static_cast<int64_t>(restored_ms)))
+  if (restored_ms != 0 && rev.ms <= RevisionMsLimit(static_cast<int64_t>(restored_ms)))
     since_ms = std::min(since_ms, restored_ms);
   Revision previous;
   const std::string prefix = HubVersionPrefix(key);

@@ -12,6 +12,13 @@ constexpr std::string_view kEpochStartKey = "H";
 
 std::string FormerEpochKey(uint64_t epoch) { return "E" + BigEndian64(epoch); }
 
+absl::StatusOr<bool> HasFormerEpoch(Fiber& fiber, const machine::StoreView& view) {
+  const auto row = view.NewIterator(machine::Column::kPrimary);
+  row->Seek(fiber, FormerEpochKey(0));
+  RETURN_IF_ERROR(row->status());
+  return row->Valid() && row->key() <= FormerEpochKey(UINT64_MAX);
+}
+
 }  // namespace
 
 absl::Status RememberHubEpoch(Fiber& fiber, machine::StoreTransaction& rows) {
@@ -34,10 +41,10 @@ absl::StatusOr<bool> IsFormerHubEpoch(Fiber& fiber, const machine::StoreView& vi
 absl::Status NoteEpochStart(Fiber& fiber, machine::StoreTransaction& rows, uint64_t epoch,
                             int64_t now_ms) {
   ASSIGN_OR_RETURN(const auto row, rows.Get(fiber, machine::Column::kPrimary, kEpochStartKey));
-  if (!row || !row->ends_with(BigEndian64(epoch))) {
-    rows.Put(machine::Column::kPrimary, kEpochStartKey,
-             BigEndian64(static_cast<uint64_t>(now_ms)) + BigEndian64(epoch));
-  }
+  if (row && row->ends_with(BigEndian64(epoch))) return absl::OkStatus();
+  ASSIGN_OR_RETURN(const bool has_former, HasFormerEpoch(fiber, rows));
+  const uint64_t start_ms = has_former || row ? static_cast<uint64_t>(now_ms) : 0;
+  rows.Put(machine::Column::kPrimary, kEpochStartKey, BigEndian64(start_ms) + BigEndian64(epoch));
   return absl::OkStatus();
 }
 

@@ -21,7 +21,7 @@ inline void SetHubEpoch(uint64_t epoch, machine::StoreTransaction& rows) {
 absl::Status RememberHubEpoch(Fiber& fiber, machine::StoreTransaction& rows);
 absl::StatusOr<bool> IsFormerHubEpoch(Fiber& fiber, const machine::StoreView& view, uint64_t epoch);
 
-// The time of the epoch's first write; 0: unknown. Both suspend in the store.
+// The time of the epoch's first write; 0 unless a restore began it. Both suspend in the store.
 absl::Status NoteEpochStart(Fiber& fiber, machine::StoreTransaction& rows, uint64_t epoch,
                             int64_t now_ms);
 absl::StatusOr<uint64_t> ReadEpochStart(Fiber& fiber, const machine::StoreView& view);

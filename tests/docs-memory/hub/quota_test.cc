@@ -201,6 +201,7 @@ TEST_F(HubQuotaTest, TheUpgradeErasesAConcurrentEditButNoLaterInsertion) {
 
 TEST_F(HubQuotaTest, APurgeAfterARestoreSparesLaterWritesWhateverTheClocksSay) {
   hub_.Run([&] {
+    hub_.Apply("epoch", {});
     int id = 0;
     // The hub's time is 1,000,000.
     for (const auto& [purge_ms, write_ms] :
@@ -235,6 +236,15 @@ TEST_F(HubQuotaTest, APurgeAfterARestoreErasesTheUploadOfAStaleStore) {
     upload.merge = Document{{"upload", true}};
     Send(upload, kCopy);
     EXPECT_EQ(Send(Delete(1, 600, {kPurgeMark, kRepeatMark})).detail, kPurgedDetail);
+  });
+}
+
+TEST_F(HubQuotaTest, TheFirstWriteOfAHubIsNotTakenForARestore) {
+  hub_.Run([&] {
+    PushChange write = Write(1, 1'000'000);
+    write.edit.head.rev.node = kCopy;
+    Send(write, kCopy);
+    EXPECT_EQ(Send(Delete(1, 1'060'000, {kPurgeMark, kRepeatMark})).detail, kPurgedDetail);
   });
 }
 
