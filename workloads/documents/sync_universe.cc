@@ -519,6 +519,8 @@ class Universe final {
     for (const Head& head : watch_.expired_before_return()) oracle_.Lost(head);
     if (!stage_.has_failed()) Fail(oracle_.CheckNothingLost());
     if (stage_.has_failed() || !cluster_.must_converge()) return;
+    // This also upgrades a member that the others refuse because it runs the older program.
+    cluster_.StopClients();
     if (!stage_.RunUntil(limit, [this] { return cluster_.Converged(); }))
       return Fail(absl::StrCat("the hub is not whole: ", cluster_.DescribeProgress()));
     bool met_damage = false;  // (there is none here)
