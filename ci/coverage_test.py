@@ -125,6 +125,12 @@ class Choosing(unittest.TestCase):
         runs = [run(1, 2, [1, 1, 0]), run(2, 1, [1, 1, 0]), run(3, 3, [0, 0, 1]), run(4, 9, [1, 1, 1]), run(5, 1, [1, 1, 1], "liveness")]
         self.assertEqual([one.seed for one in corpus.choose(runs, points, seconds_max=4)], [2, 3])
 
+    def test_the_corpus_keeps_a_mark_beyond_its_time(self) -> None:
+        bits = numpy.packbits([[1], [0]], axis=1).tobytes()
+        runs = [Run(seed, 0, seed, "", "kv", frozenset(marks), bits) for seed, marks in ((1, "a"), (2, "a"), (9, "b"), (8, "b"))]
+        points = [Point("kv/a.cc", 1, 1, 0, TRUE, "F", "x")]
+        self.assertEqual([one.seed for one in corpus.choose(runs, points, seconds_max=1)], [1, 8])
+
     def test_the_projects_excuses_name_tests_that_exist(self) -> None:
         self.assertTrue(read_excuses(ROOT / "ci/coverage_excuses.txt", ROOT))
 

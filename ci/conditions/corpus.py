@@ -43,7 +43,18 @@ def choose(runs: list[Run], points: list[Point], seconds_max: float = SECONDS_MA
             seconds_max -= runs[index].seconds
             visits += reached(runs[index])
             worth = weights * WORTH[visits.clip(0, len(WORTH) - 1)]
-    return chosen
+    return _with_all_marks(chosen, runs)
+
+
+def _with_all_marks(chosen: list[Run], runs: list[Run]) -> list[Run]:
+    """--require-marks needs each mark, even if only a costly run reaches it."""
+    marks = set().union(*(run.marks for run in chosen))
+    added = []
+    for run in sorted(runs, key=lambda run: run.seconds):
+        if not run.failure and not run.marks <= marks:
+            added.append(run)
+            marks |= run.marks
+    return chosen + added
 
 
 def read() -> dict[int, int]:

@@ -128,6 +128,14 @@ size_t PrintMarks(const RunSummary& summary, const Simulator& simulator) {
   return silent;
 }
 
+std::string UnreachedMarks(const RunSummary& summary, const Simulator& simulator) {
+  std::vector<std::string> marks;
+  for (const auto& [mark, count] : summary.marks) {
+    if (count == 0 && !simulator.is_rare_mark(mark)) marks.push_back(mark);
+  }
+  return absl::StrJoin(marks, ", ");
+}
+
 void PrintUntestedPromises(const RunSummary& summary) {
   for (sim::Promise& promise : sim::Promises()) {
     std::erase_if(promise.marks, [&](const std::string& mark) {
@@ -291,6 +299,10 @@ int RunSeeds(const SeedRunOptions& options, const Flags& flags, const sim::RunOp
   SeedRunner runner(options, summary, corpus);
   const auto start = std::chrono::steady_clock::now();
   if (options.corpus_runs > 0) runner.RunCorpus(flags);
+  // If fresh seeds could make up for the whole corpus, --require-marks would pass by luck.
+  const bool is_whole_corpus =
+      options.corpus_runs > 0 && options.corpus_runs == flags.simulator->corpus.size();
+  const std::string lacking = is_whole_corpus ? UnreachedMarks(summary, *flags.simulator) : "";
   runner.Run({.first = options.first, .end = options.first + options.count - options.corpus_runs},
              flags, run);
   const double wall =
@@ -321,6 +333,11 @@ int RunSeeds(const SeedRunOptions& options, const Flags& flags, const sim::RunOp
     std::printf("%zu mark(s) were never reached in %" PRIu64
                 " seeds; more --seeds may reach them\n",
                 unreached, summary.seeds);
+    return 1;
+  }
+  if (options.require_marks && !lacking.empty()) {
+    std::printf("only fresh seeds reached %s; ci/coverage --campaign 60 renews the corpus\n",
+                lacking.c_str());
     return 1;
   }
   return summary.failed > 0 ? 1 : 0;
