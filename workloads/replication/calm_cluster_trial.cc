@@ -9,6 +9,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/members/envelope.h"
 #include "framework/node/node.h"
+#include "sim/cluster/exemptions.h"
 #include "sim/cluster/simulated_store.h"
 #include "sim/connection_count.h"
 #include "workloads/replication/tally_machine.h"
@@ -193,8 +194,12 @@ class CalmClusterTrial final {
       fiber.SleepFor(Microseconds(static_cast<int64_t>(trial_.Below(150))));
       RETURN_IF_ERROR(replica.CatchUp(fiber, deadline));
       const MonoTime confirmed = fiber.now();
+      const raft::Index applied = replica.status().applied;
       RETURN_IF_ERROR(replica.CatchUp(fiber, deadline, 4 * limit));
-      trial_.Expect(fiber.now() == confirmed, "a read that may be stale waits for a round");
+      // Another read's round may have confirmed entries that this member still had to apply.
+      trial_.Expect(fiber.now() == confirmed || sim::Exempts(replica.status().applied > applied,
+                                                             {"exemption.stale_read_met_apply"}),
+                    "a read that may be stale waits for a round");
       ASSIGN_OR_RETURN(const Table rows, ReadTable(fiber, *replica.Snapshot()));
       trial_.Expect(rows == model_.rows, "a read finds the wrong rows");
       return absl::OkStatus();
