@@ -142,6 +142,26 @@ TEST(GroupRecovery, AStateThatWasGivenUpIsDeletedWhenItsReplicaMovesAway) {
   });
 }
 
+TEST(GroupRecovery, APartialSnapshotIsDeletedWhenItsReplicaMovesAway) {
+  ReplicaGroup group;
+  const Placement elsewhere{.version = 1, .voters = {NodeId(1), NodeId(2)}};
+  group[3].options.newest_placement = [](Fiber&, MonoTime) { return Placement(); };
+  group[3].options.newest_members = [](Fiber&, MonoTime) { return absl::UnavailableError(""); };
+  group[3].Restart();
+  ASSERT_EQ(group.Propose(3, "a"), "a");
+  RunInFiber([&](Fiber& fiber) {
+    SnapshotStore staged(group[3].disk, "snapshots");
+    CHECK_OK(staged.Begin(fiber, ReplicaGroup::kId, raft::Index(1000)).status());
+  });
+  const std::string partial = "snapshots/g4-1000.snap.tmp";
+  ASSERT_TRUE(group[3].disk.names.contains(partial));
+  group[3]->SetPlacement(elsewhere);
+  group[3].Compact();  // confirms the placement
+  group[3].Compact();
+  ASSERT_EQ(group[3].heard["replica.discarded"], 1);
+  EXPECT_FALSE(group[3].disk.names.contains(partial));
+}
+
 TEST(GroupRecovery, ASoleVoterStopsAtAMalformedRow) {
   ReplicaGroup group(1);
   ASSERT_EQ(group.Propose(1, "a"), "a");
