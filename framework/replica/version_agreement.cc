@@ -145,7 +145,12 @@ absl::Status VersionAgreement::CheckVersionOf(Fiber& fiber, std::string_view com
   if (applier_.sessions().size() == 0 &&
       options_.initial_machine_version > machine::kFirstMachineVersion) {
     // The first proposal sets a new group's version. This one has no other effect.
-    RETURN_IF_ERROR(replica_.ChangeMembers(fiber, {}, deadline).status());
+    if (options_.is_hosted) {
+      RETURN_IF_ERROR(
+          replica_.ProposeAgreement(fiber, EncodeVersion(replica_.agreed_version()), deadline));
+    } else {
+      RETURN_IF_ERROR(replica_.ChangeMembers(fiber, {}, deadline).status());
+    }
   } else {
     RETURN_IF_ERROR(replica_.CatchUp(fiber, deadline));
   }

@@ -25,6 +25,21 @@ TEST_F(MachineVersions, TheVeryFirstCommandMayNeedTheInitialVersion) {
   EXPECT_EQ(Propose(2, "new", 2), "2");
 }
 
+TEST_F(MachineVersions, TheFirstCommandOfAHostedGroupMayNeedTheInitialVersion) {
+  const auto configure = [](NodeOptions& node) {
+    node.protocol_version_max = 8;  // with 9, an agreement precedes the first command anyway
+    node.describe_hosted = [](const auto&, runtime::Environment&) -> absl::StatusOr<HostedService> {
+      return HostedService{.machine = std::make_unique<ProgramMachine>(Program{.version = 2}),
+                           .initial_machine_version = 2};
+    };
+    node.host_groups = [](Fiber&, GroupHost& host, GroupClient&, runtime::Environment&) {
+      host.Open({{GroupId(2), {NodeId(1), NodeId(2), NodeId(3)}, ""}});
+    };
+  };
+  Start({.configure = configure});
+  EXPECT_EQ(Propose(2, "new", 2), "2");
+}
+
 TEST_F(MachineVersions, FurtherGroupsOfANewClusterReachTheHighestVersion) {
   Start({.version = 2, .configure = [](NodeOptions& node) { node.is_new_cluster = true; }}, 2);
   EXPECT_EQ(Propose(2, "new", 2), "2");
