@@ -53,11 +53,11 @@ std::vector<std::string> ErrorsOf(const absl::StatusOr<ReplicaStatus>& node, Cal
   if (!node.ok()) return {std::string(node.status().message())};
   std::vector<std::string> errors;
   if (node->divergence) {
-    // The message names a key, and a member that cannot read its users lets anybody ask.
-    const Reply user =
-        caller.Query(call, CommandKind::kAuthFacts, EncodeAuthRequest(AuthOp::kIsUser, ""),
+    // The message names a key, which only root is sure to have permission for.
+    const Reply is_root =
+        caller.Query(call, CommandKind::kAuthFacts, EncodeAuthRequest(AuthOp::kIsRoot, ""),
                      Caller::LocalDeadline(call.fiber));
-    errors.push_back(user.ok()
+    errors.push_back(is_root.ok()
                          ? node->divergence->message
                          : absl::StrCat("replicas have diverged at index ",
                                         node->divergence->index.value(), "; run lockstep doctor"));

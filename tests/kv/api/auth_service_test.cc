@@ -466,6 +466,19 @@ TEST_F(AuthServiceTest, WhatOnlyRootMayDoAndWhatAnyUserMay) {
   EXPECT_EQ(Auth("RoleGet", role), denied_);
 }
 
+TEST_F(AuthServiceTest, StatusNamesADivergedKeyOnlyToRoot) {
+  Begin();
+  group_.status.divergence = replica::Divergence{raft::Index(7), "key secret differs"};
+  const auto names_key = [&] {
+    EXPECT_TRUE(CallRaw("/etcdserverpb.Maintenance/Status", "").ok());
+    return response_.find("secret") != std::string::npos;
+  };
+  Show(LogIn("root", "r"));
+  EXPECT_TRUE(names_key());
+  Show(LogIn("ann", "a"));
+  EXPECT_FALSE(names_key());
+}
+
 TEST_F(AuthServiceTest, AnswersAreComplete) {
   Begin();
   Show(LogIn("root", "r"));
