@@ -10,6 +10,7 @@
 #include "kv/api/members.h"
 #include "kv/api/quota/space.h"
 #include "kv/api/request_size.h"
+#include "kv/proto/rpc.pb.h"
 #include "kv/state/auth/auth_refusals.h"
 #include "kv/state/auth/auth_requests.h"
 
@@ -42,6 +43,28 @@ bool IsDiscovery(const edge::GrpcRequest& request) {
          request.metadata.Find("lockstep-login") != "required";
 }
 
+// The framework's Status names a diverged key. Any user may call it, and so may anybody at a member
+// that has not been able to read its users since its start.
+edge::GrpcStatus HideDivergedKey(Caller& caller, const Call& call) {
+  etcdserverpb::StatusResponse status;  // keeps the framework's own fields as unknown ones
+  if (!status.ParseFromString(*call.response) || status.errors().empty()) return {};
+  const MonoTime deadline = Caller::LocalDeadline(call.fiber);
+  const auto node = caller.group().Status(call.fiber, deadline);
+  if (!node.ok()) return ToGrpcStatus(node.status());
+  if (!node->divergence || node->divergence->is_conflict) return {};
+  const Reply is_root =
+      caller.Query(call, CommandKind::kAuthFacts, EncodeAuthRequest(AuthOp::kIsRoot, ""), deadline);
+  if (is_root.ok()) return {};
+  for (std::string& error : *status.mutable_errors()) {
+    // The message may have changed since the response was made.
+    if (error != node->divergence->message && !absl::StrContains(error, " diverged at ")) continue;
+    error = absl::StrCat("replicas have diverged at index ", node->divergence->index.value(),
+                         "; run lockstep doctor");
+  }
+  *call.response = status.SerializeAsString();
+  return {};
+}
+
 }  // namespace
 
 bool NeedsLeader(const Call& call) {
@@ -62,6 +85,14 @@ Gate::Gate(Caller& caller, const ServiceOptions& options, Space* space)
       fields_max_(RequestFieldsMax(options.txn_ops_max)) {}
 
 void Gate::GuardOthers(edge::GrpcRegistry& registry) {
+  if (const char* const status = "/lockstep.Group/Status"; registry.Find(status) != nullptr) {
+    const auto hide = [this](Fiber& fiber, const edge::GrpcRequest& request, std::string* response,
+                             const edge::UnaryHandler& next) {
+      const edge::GrpcStatus answered = next(fiber, request, response);
+      return answered.ok() ? HideDivergedKey(caller_, {fiber, request, response}) : answered;
+    };
+    registry.Intercept(status, hide, nullptr);
+  }
   for (const auto& [name, method] : registry.methods()) {
     const auto is_it = [&other = name](const auto& own) { return own.first == other; };
     if (std::ranges::any_of(methods_, is_it) || std::ranges::any_of(streaming_, is_it)) continue;

@@ -479,6 +479,31 @@ TEST_F(AuthServiceTest, StatusNamesADivergedKeyOnlyToRoot) {
   EXPECT_FALSE(names_key());
 }
 
+TEST_F(AuthServiceTest, TheFrameworksStatusNamesADivergedKeyOnlyToRoot) {
+  Begin();
+  group_.status.divergence = replica::Divergence{raft::Index(7), "key secret differs"};
+  const std::string method = "/lockstep.Group/Status";
+  registry_.AddUnary(method, [](Fiber&, const edge::GrpcRequest&, std::string* response) {
+    etcdserverpb::StatusResponse status;
+    status.add_errors("key secret differs");
+    status.add_errors("the disk is full");
+    *response = status.SerializeAsString();
+    return edge::GrpcStatus();
+  });
+  services_->GuardOthers(registry_);
+  const auto names_key = [&] {
+    EXPECT_TRUE(CallRaw(method, "").ok());
+    EXPECT_NE(response_.find("the disk is full"), std::string::npos);
+    return response_.find("secret") != std::string::npos;
+  };
+  Show(LogIn("root", "r"));
+  EXPECT_TRUE(names_key());
+  Show(LogIn("ann", "a"));
+  EXPECT_FALSE(names_key());
+  group_.failure = absl::UnavailableError("the state of this member has diverged");
+  EXPECT_FALSE(names_key());
+}
+
 TEST_F(AuthServiceTest, AnswersAreComplete) {
   Begin();
   Show(LogIn("root", "r"));
