@@ -58,10 +58,8 @@ absl::Status Dormancy::DiscardStateIfDue(Fiber& fiber) {
         {{"group", replica_.group().value()}, {"index", applied.index.value()}});
   }
   replica_.log_.KeepFor(replica_.group(), std::nullopt);
-  RETURN_IF_ERROR(replica_.snapshots_.RemoveUpTo(fiber, replica_.group(), applied.index));
-  // A partial snapshot is newer than the state. A transfer that ends now may rename it first.
-  replica_.snapshots_.Discard(fiber, replica_.group()).IgnoreError();
-  return absl::OkStatus();
+  // A snapshot that was arriving is newer than the state, and nothing will install it.
+  return replica_.snapshots_.RemoveUpTo(fiber, replica_.group(), raft::Index(UINT64_MAX));
 }
 
 void Dormancy::RewriteDormantLog() {

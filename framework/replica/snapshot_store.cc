@@ -173,8 +173,9 @@ absl::StatusOr<std::unique_ptr<SnapshotReader>> SnapshotStore::Read(Fiber& fiber
 }
 
 absl::Status SnapshotStore::RemoveUpTo(Fiber& fiber, GroupId group, raft::Index index) {
-  RETURN_IF_ERROR(RemoveIf(fiber, group, kSuffix, index));
-  return RemoveIf(fiber, group, kPartialSuffix, index);
+  // In this order, because a transfer that ends meanwhile renames its file.
+  RETURN_IF_ERROR(RemoveIf(fiber, group, kPartialSuffix, index));
+  return RemoveIf(fiber, group, kSuffix, index);
 }
 
 absl::Status SnapshotStore::Discard(Fiber& fiber, GroupId group) {
@@ -190,7 +191,8 @@ absl::Status SnapshotStore::RemoveIf(Fiber& fiber, GroupId group, const char* su
     if (!absl::ConsumePrefix(&middle, prefix) || !absl::ConsumeSuffix(&middle, suffix)) continue;
     uint64_t at = 0;
     if (!absl::SimpleAtoi(middle, &at) || at > index_max.value()) continue;
-    RETURN_IF_ERROR(disk_.Remove(fiber, absl::StrCat(directory_, "/", name)));
+    const absl::Status removed = disk_.Remove(fiber, absl::StrCat(directory_, "/", name));
+    if (!absl::IsNotFound(removed)) RETURN_IF_ERROR(removed);
   }
   return absl::OkStatus();
 }

@@ -142,7 +142,7 @@ TEST(GroupRecovery, AStateThatWasGivenUpIsDeletedWhenItsReplicaMovesAway) {
   });
 }
 
-TEST(GroupRecovery, APartialSnapshotIsDeletedWhenItsReplicaMovesAway) {
+TEST(GroupRecovery, ArrivingSnapshotsAreDeletedWhenTheirReplicaMovesAway) {
   ReplicaGroup group;
   const Placement elsewhere{.version = 1, .voters = {NodeId(1), NodeId(2)}};
   group[3].options.newest_placement = [](Fiber&, MonoTime) { return Placement(); };
@@ -151,15 +151,18 @@ TEST(GroupRecovery, APartialSnapshotIsDeletedWhenItsReplicaMovesAway) {
   ASSERT_EQ(group.Propose(3, "a"), "a");
   RunInFiber([&](Fiber& fiber) {
     SnapshotStore staged(group[3].disk, "snapshots");
+    CHECK_OK(staged.Begin(fiber, ReplicaGroup::kId, raft::Index(900)).value()->Commit(fiber));
     CHECK_OK(staged.Begin(fiber, ReplicaGroup::kId, raft::Index(1000)).status());
   });
   const std::string partial = "snapshots/g4-1000.snap.tmp";
-  ASSERT_TRUE(group[3].disk.names.contains(partial));
+  const std::string complete = "snapshots/g4-900.snap";
+  ASSERT_TRUE(group[3].disk.names.contains(partial) && group[3].disk.names.contains(complete));
   group[3]->SetPlacement(elsewhere);
   group[3].Compact();  // confirms the placement
   group[3].Compact();
   ASSERT_EQ(group[3].heard["replica.discarded"], 1);
   EXPECT_FALSE(group[3].disk.names.contains(partial));
+  EXPECT_FALSE(group[3].disk.names.contains(complete));
 }
 
 TEST(GroupRecovery, ASoleVoterStopsAtAMalformedRow) {
