@@ -236,6 +236,8 @@ absl::Status JsonParser::ReadUntil(size_t depth) {
 }
 
 absl::Status JsonParser::ReadElement(Frame& frame) {
+  // Empty containers never pass through Put.
+  if (out_.size() > kTextBytesMax) is_too_large_ = true;
   const size_t type_at = out_.size();
   if (!frame.is_array) {
     RETURN_IF_ERROR(ReadName(frame));
@@ -331,6 +333,7 @@ absl::Status JsonParser::ReadString() {
       text_.append(rest.substr(0, plain));
     } else {
       is_too_large_ = true;
+      text_.clear();  // escapes would go on filling it
     }
     cursor_.Take(plain);
     if (plain == rest.size()) continue;

@@ -196,6 +196,15 @@ TEST(FromJson, TakesAllThatMayBeStoredAndNoMore) {
             "E_DOC_TOO_LARGE");
 }
 
+TEST(FromJson, DropsADocumentOfEmptyContainersOnceItIsTooLarge) {
+  const std::string field = '"' + std::string(kDocumentBytesHardMax / 4, 'x') + "\": [], ";
+  std::string json = "{";
+  for (int i = 0; i < 9; ++i) json += field;
+  // A parser that was still building the document would refuse this value instead.
+  json += R"("a": {"$oid": []}})";
+  EXPECT_EQ(CodeOf(FromJson(json).status()), "E_DOC_TOO_LARGE");
+}
+
 TEST(ValueFromJson, TakesExactlyOneValue) {
   EXPECT_EQ(ToText(*ValueFromJson(" 5 ")), "5");
   EXPECT_EQ(ValueFromJson(R"({"$oid": "5f0000000000000000000001"})")->type(), Type::kObjectId);
