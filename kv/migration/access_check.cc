@@ -18,6 +18,15 @@ edge::GrpcResult TryToRead(Fiber& fiber, SteadyClient& cluster) {
   return answer.last;
 }
 
+// A server that wants a certificate ends the handshake, or with TLS 1.3 the new connection. One
+// that cannot be reached proves nothing.
+bool WasTurnedAway(const edge::GrpcResult& result) {
+  return result.outcome != edge::GrpcOutcome::kAnswered &&
+         result.code != edge::GrpcCode::kDeadlineExceeded &&
+         (absl::StrContains(result.message, "TLS") ||
+          absl::StrContains(result.message, "connection closed"));
+}
+
 absl::StatusOr<bool> IsAuthEnabled(Fiber& fiber, SteadyClient& cluster) {
   etcdserverpb::AuthStatusResponse auth;
   absl::Status asked =
@@ -55,8 +64,7 @@ absl::Status CheckTargetIsProtected(Fiber& fiber, SteadyClient& anonymous_source
   const edge::GrpcResult target = TryToRead(fiber, anonymous_target);
   if (client::AsksForLogin(target.code, target.message) ||
       target.code == edge::GrpcCode::kPermissionDenied ||
-      (target_has_certificate && target.outcome != edge::GrpcOutcome::kAnswered &&
-       target.code != edge::GrpcCode::kDeadlineExceeded)) {
+      (target_has_certificate && WasTurnedAway(target))) {
     return absl::OkStatus();
   }
   const edge::GrpcResult source = TryToRead(fiber, anonymous_source);

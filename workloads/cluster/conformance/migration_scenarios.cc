@@ -375,6 +375,10 @@ void MigrationOfProtectedKeys(ApiScript& api) {
              is_target_protected || !is_source_protected);
   api.Expect(kv::CheckTargetIsProtected(api.fiber(), source, target, false).ok(),
              is_target_protected || !is_source_protected);
+  api.host(kCopyTarget).Kill();
+  api.Sleep(Seconds(1));
+  api.Expect(kv::CheckTargetIsProtected(api.fiber(), source, target, true).ok(),
+             !is_source_protected);
 }
 
 }  // namespace
