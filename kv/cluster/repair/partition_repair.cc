@@ -184,9 +184,19 @@ class RepairCall final {
     return DescribeCopy(fiber, partitions_, group, *leader, /*applies_whole_log=*/false);
   }
 
+  // Such a survivor of a replacement has newer writes than the partition that it replaced.
+  absl::StatusOr<bool> HasSurvivorThatServed(GroupId group, const Diagnosis& diagnosis) {
+    if (diagnosis.survivors.empty()) return false;
+    const replica::Member& best = *members_->Find(diagnosis.survivors.front());
+    ASSIGN_OR_RETURN(const LostPartition::Copy copy,
+                     DescribeCopy(fiber_, partitions_, group, best, /*applies_whole_log=*/true));
+    return !ranges::Span{copy.begin(), copy.end()}.is_empty();
+  }
+
   // Returns whether the attempt had already put the new partition into service.
   absl::StatusOr<bool> EndEarlierAttempt(const ranges::Transfer& attempt) {
-    if (Diagnose(fiber_, attempt.target).is_lost()) return false;
+    if (const Diagnosis target = Diagnose(fiber_, attempt.target); target.is_lost())
+      return HasSurvivorThatServed(attempt.target, target);
     ASSIGN_OR_RETURN(
         const ranges::internal::Result result,
         ProposeStep(fiber_, partitions_, attempt.target, StepOf(attempt, TransferStep::CANCEL)));

@@ -96,6 +96,8 @@ class PartitionRepairer final {
     return Report(absl::StrCat("is replaced by partition ", begun.replacement()), sources);
   }
 
+  bool has_copied() const { return request_.attempt() != 0; }
+
  private:
   absl::StatusOr<std::vector<Source>> ChooseSources(const LostPartition& lost) const {
     std::vector<Source> sources;
@@ -246,6 +248,19 @@ absl::StatusOr<Stamp> VerifyForRepair(Fiber& fiber, const RepairOptions& options
   return manifest.timestamp;
 }
 
+// A plan has the replacement from an interrupted repair only once the old partition is retired.
+absl::Status AddLostReplacements(Fiber& fiber, client::Connection& cluster,
+                                 admin::v1::RepairPlan& plan) {
+  admin::v1::RepairPlan now;
+  RETURN_IF_ERROR(CallRepair(fiber, cluster, "PlanRepair", admin::v1::Empty(), now));
+  for (const LostPartition& lost : now.partitions()) {
+    const auto is_it = [&](const LostPartition& planned) { return planned.id() == lost.id(); };
+    if (std::none_of(plan.partitions().begin(), plan.partitions().end(), is_it))
+      *plan.add_partitions() = lost;
+  }
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 absl::Status RepairPartitions(Fiber& fiber, client::Connection& cluster,
@@ -259,8 +274,13 @@ absl::Status RepairPartitions(Fiber& fiber, client::Connection& cluster,
   ASSIGN_OR_RETURN(const Stamp stamp, VerifyForRepair(fiber, options, plan));
   std::vector<std::string> failures;
   absl::Status first_failure;
-  for (const LostPartition& lost : plan.partitions()) {
-    const absl::Status status = PartitionRepairer(fiber, cluster, options, stamp).Run(lost);
+  // The plan may grow.
+  for (int i = 0; i < plan.partitions_size(); ++i) {
+    const LostPartition lost = plan.partitions(i);
+    PartitionRepairer repairer(fiber, cluster, options, stamp);
+    absl::Status status = repairer.Run(lost);
+    if (status.ok() && !options.is_dry_run && !repairer.has_copied())
+      status = AddLostReplacements(fiber, cluster, plan);
     first_failure.Update(status);
     if (!status.ok())
       failures.push_back(absl::StrCat("partition ", lost.id(), ": ", status.message()));

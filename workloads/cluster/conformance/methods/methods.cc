@@ -12,10 +12,13 @@ struct MethodScript final {
   void (*run)(ServedCluster& cluster);
 };
 
-constexpr MethodScript kMethodScripts[] = {
-    {"any method", 33, 1, RunAnyMethod}, {"layout", 12, 1, RunLayoutCommands},
-    {"any flags", 10, 5, RunAnyFlags},   {"admin", 15, 1, RunAdminCommands},
-    {"holds", 10, 1, RunHoldCommands},   {"repair", 20, 1, RunRepairCommands}};
+constexpr MethodScript kMethodScripts[] = {{"any method", 33, 1, RunAnyMethod},
+                                           {"layout", 12, 1, RunLayoutCommands},
+                                           {"any flags", 10, 5, RunAnyFlags},
+                                           {"admin", 15, 1, RunAdminCommands},
+                                           {"holds", 10, 1, RunHoldCommands},
+                                           {"repair", 16, 1, RunRepairCommands},
+                                           {"second loss", 4, 1, RunRepairAfterSecondLoss}};
 
 }  // namespace
 

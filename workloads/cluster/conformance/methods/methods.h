@@ -16,6 +16,7 @@ void RunAdminCommands(ServedCluster& cluster);
 void RunHoldCommands(ServedCluster& cluster);
 void RunLayoutCommands(ServedCluster& cluster);
 void RunRepairCommands(ServedCluster& cluster);
+void RunRepairAfterSecondLoss(ServedCluster& cluster);  // in repair_commands.cc
 
 }  // namespace lockstep::mixed
 

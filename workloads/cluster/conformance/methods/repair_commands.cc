@@ -22,12 +22,7 @@ class RepairCommands final {
   void Run() {
     SetUp();
     LoseNode();
-    client::Settings settings;
-    for (const size_t node : {lost_ % 3 + 1, (lost_ + 1) % 3 + 1})
-      settings.targets.push_back({absl::StrCat("n", node), absl::StrCat("n", node, ":2379")});
-    runtime::Environment& host = api_.environment();
-    api_.ExpectOk(connection_.emplace(settings).Prepare(
-        api_.fiber(), {host.scheduler, host.network, host.clock, host.trace}));
+    Connect({lost_ % 3 + 1, (lost_ + 1) % 3 + 1});
     if (api_.Chance(30)) TryTooEarly();
     api_.headers.Add(replica::kRemovalMetadata, replica::kForcedRemoval);
     api_.Succeed("Cluster/MemberRemove", Numbers(static_cast<int64_t>(lost_)));
@@ -41,6 +36,40 @@ class RepairCommands final {
     CheckRepaired();
   }
 
+  // A command dies before or after it has put the replacement into service, and that is lost too.
+  void RunWithSecondLoss() {
+    api_.timeout = Seconds(40);
+    api_.Start(5);
+    api_.headers.Add(replica::kRemovalMetadata, replica::kForcedRemoval);
+    CreatePartitions(2, {"", ""});
+    WriteRows("old");
+    const auto first = cluster_.AwaitRest().partitions(0);
+    api_.node = first.replicas(0);
+    Connect({api_.node});
+    KillAndRemove(first.replicas(1));
+    request_.set_partition(first.id());
+    const auto begun = cluster_.Ask<admin::v1::LostPartition>("BeginRepair", request_);
+    request_.set_attempt(begun.attempt());
+    const auto view = cluster_.Ask<admin::v1::ExplainResponse>("Explain");
+    for (const auto& one : view.partitions()) {
+      if (one.id() == begun.replacement())
+        lost_ = one.replicas(one.replicas(0) == api_.node ? 1 : 0);
+    }
+    size_t bystander = 1;
+    while (bystander == api_.node || bystander == lost_ || bystander == first.replicas(1))
+      ++bystander;
+    KillWhileFinishing(bystander);
+    // No rows were imported, so a replacement that serves starts empty.
+    const bool is_served = cluster_.Put("a", "new").code == 0;
+    if (is_served) rows_ = {{"a", "new"}};
+    const bool is_unfinished =
+        !cluster_.Ask<admin::v1::RepairPlan>("PlanRepair").partitions().empty();
+    marks::Sometimes(is_served && is_unfinished, {"repair.died_after_activation"});
+    KillAndRemove(lost_);
+    api_.ExpectOk(Repair(options_, ""));
+    api_.Require(cluster_.Scan() == rows_, "the survivor's newest rows, after: " + output_);
+  }
+
  private:
   using Code = edge::GrpcCode;
   static constexpr const char* kKeys[] = {"a", "c", "e", "m", "p", "x"};
@@ -50,17 +79,50 @@ class RepairCommands final {
     api_.timeout = Seconds(40);
     api_.Start(3);
     early_backup_ = TakeBackup();
-    cluster_.Expect("SetConfig", Strings("partitions/replication-factor", absl::StrCat(factor_)));
-    admin::v1::CreatePartitionsRequest create;
-    for (const char* bound : {"", "m", ""}) create.add_bounds(bound);
-    cluster_.Expect("CreatePartitions", create);
-    cluster_.AwaitRest();
+    CreatePartitions(factor_, {"", "m", ""});
     WriteRows("old");
     if (api_.Chance(50)) {
       backup_ = TakeBackup();
       saved_ = rows_;
     }
     WriteRows("new");
+  }
+
+  void CreatePartitions(int64_t factor, std::initializer_list<const char*> bounds) {
+    cluster_.Expect("SetConfig", Strings("partitions/replication-factor", absl::StrCat(factor)));
+    admin::v1::CreatePartitionsRequest create;
+    for (const char* bound : bounds) create.add_bounds(bound);
+    cluster_.Expect("CreatePartitions", create);
+    cluster_.AwaitRest();
+  }
+
+  void Connect(std::initializer_list<size_t> nodes) {
+    client::Settings settings;
+    for (const size_t node : nodes)
+      settings.targets.push_back({absl::StrCat("n", node), absl::StrCat("n", node, ":2379")});
+    runtime::Environment& host = api_.environment();
+    api_.ExpectOk(connection_.emplace(settings).Prepare(
+        api_.fiber(), {host.scheduler, host.network, host.clock, host.trace}));
+  }
+
+  void KillAndRemove(size_t node) {
+    api_.host(node).Kill();
+    api_.Sleep(Seconds(5));
+    api_.AwaitServing(api_.node);
+    api_.Succeed("Cluster/MemberRemove", Numbers(static_cast<int64_t>(node)));
+  }
+
+  // FinishRepair sleeps for half a second, activates the replacement, and retires the old
+  // partition.
+  void KillWhileFinishing(size_t node) {
+    const Duration lifetime = Milliseconds(500) + Microseconds(api_.Between(0, 2000));
+    fiber::Scope call(api_.environment().scheduler);
+    call.Spawn("repair.finish", [&](Fiber& fiber) {
+      api_.Channel(node).Call(fiber, "/lockstep.admin.v1.Admin/FinishRepair",
+                              request_.SerializeAsString(), {fiber.now() + Seconds(2)});
+    });
+    api_.Sleep(lifetime);
+    KillAndRemove(node);
   }
 
   void WriteRows(const std::string& value) {
@@ -232,5 +294,8 @@ class RepairCommands final {
 }  // namespace
 
 void RunRepairCommands(ServedCluster& cluster) { RepairCommands(cluster).Run(); }
+void RunRepairAfterSecondLoss(ServedCluster& cluster) {
+  RepairCommands(cluster).RunWithSecondLoss();
+}
 
 }  // namespace lockstep::mixed
