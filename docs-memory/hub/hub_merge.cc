@@ -9,6 +9,7 @@
 #include "docs-memory/hub/field_merge.h"
 #include "docs-memory/hub/hub_catalog.h"
 #include "docs-memory/hub/hub_change.h"
+#include "docs-memory/hub/hub_epoch.h"
 #include "docs-memory/hub/hub_schema.h"
 #include "docs-memory/hub/tombstone_marks.h"
 #include "docs-memory/store/bookkeeping.h"
@@ -118,8 +119,24 @@ class MergePlanner final {
     ASSIGN_OR_RETURN(const uint64_t tick, ReadTombstoneMark(fiber, view_, key_));
     has_missed_deletion_ =
         tick > TickOf(edit_.base) && std::ranges::count(edit_.resolves, tick, TickOf) == 0;
+    if (tick == 0) {
+      ASSIGN_OR_RETURN(has_missed_deletion_, MayHaveMissedUnmarkedDeletion(fiber));
+    }
     if (has_missed_deletion_) merge_.seen.clear();
     return absl::OkStatus();
+  }
+
+  // Marks go too, and an older hub left none. A deletion that the author has missed follows an
+  // ancestor of his change. For an upload it also follows the restore.
+  absl::StatusOr<bool> MayHaveMissedUnmarkedDeletion(Fiber& fiber) const {
+    Revision since = edit_.head.rev;
+    for (const Revision& rev : merge_.viewpoint.versions) {
+      if (!rev.none() && rev.node != kPurgeMark.node) since = std::min(since, rev);
+    }
+    ASSIGN_OR_RETURN(const uint64_t restored_ms, ReadEpochStart(fiber, view_));
+    if (merge_.is_upload() && restored_ms != 0) since = std::min(since, {restored_ms, 0, 0});
+    if (since >= input_.document.grave) return false;
+    return MayHaveDroppedTombstone(fiber, view_, key_, since);
   }
 
   absl::Status Plan(Fiber& fiber) {

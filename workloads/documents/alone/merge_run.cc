@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "docs-memory/hub/tombstone_marks.h"
 #include "docs-memory/store/merge_request.h"
 #include "workloads/documents/alone/causal_model.h"
 #include "workloads/documents/alone/lone_hub.h"
@@ -245,6 +246,17 @@ class MergeRun final {
                 "verdict on an upload");
   }
 
+  // As if release 0.5.0 had dropped the tombstones.
+  void LoseTombstoneMarks() {
+    AllRows rows = hub_.Rows();
+    std::erase_if(rows, [](const auto& row) {
+      return row.first == machine::Column::kIndex &&
+             (row.second.key.starts_with(kTombstoneMarkPrefix) ||
+              row.second.key.starts_with(UnmarkedTombstoneKey("")));
+    });
+    hub_.Load(rows);
+  }
+
   // One device corrects or forgets the text, and another changes metadata. A restore loses one of
   // these, so a third store uploads it. For all that the hub knows, that one wrote every field.
   void Restore() {
@@ -269,6 +281,7 @@ class MergeRun final {
     if (is_late) {
       hub_.now_ms += int64_t{100} * 24 * 3600 * 1000;
       hub_.Retain();
+      if (id_ % 4 == 0) LoseTombstoneMarks();
     }
     Edit upload{lost, is_upload_first ? ancestor.rev : Revision(), {}};
     if (!is_upload_first && turns_.OneIn(2)) upload.resolves = {ancestor.rev};
