@@ -1,6 +1,7 @@
 #include "workloads/cluster/mixed/turn.h"
 
 #include <algorithm>
+#include <array>
 #include <boost/json.hpp>
 #include <memory>
 #include <vector>
@@ -105,7 +106,7 @@ bool CatalogLacked(const Turn& turn, const Reply& reply, const std::string& pref
   return catalog.at(position).model.Rows(PrefixRange(prefix)).empty();
 }
 
-// In a run without faults, what a refusal says must be true.
+// What a refusal says must be true.
 bool ExplainsOwnRefusal(const Turn& turn, const Reply& reply) {
   const auto says = [&](const char* words) { return absl::StrContains(reply.answer.body, words); };
   // JudgeOverload and JudgeRate have judged these.
@@ -133,18 +134,35 @@ bool ExplainsOwnRefusal(const Turn& turn, const Reply& reply) {
           turn.stage.referee.world.rates().upgrades != 0 || is_unsettled);
 }
 
+// A fault fills queues and disks, silences members and moves leaders. It explains no refusal that
+// rests on the catalog, unless it has let a node read a stale one.
+bool MayFollowFromFault(const Turn& turn, const Reply& reply) {
+  const auto says = [&](const char* words) { return absl::StrContains(reply.answer.body, words); };
+  const Referee& referee = turn.stage.referee;
+  constexpr std::array kTransient = {
+      "does not lead",   "did not report its", "does not answer", "must be up", "term has ended",
+      "pin has expired", " is moving",         "upgrade",         "version",    "too old"};
+  const bool is_transient =
+      reply.answer.code == static_cast<int>(edge::GrpcCode::kResourceExhausted) ||
+      std::ranges::any_of(kTransient, says);
+  if (is_transient) return referee.IsExempt({"exemption.kv_own_method_failed"});
+  return kv::IsExemptByDrift(referee.world, referee.clocks) ||
+         kv::IsExemptByFrozenClock(referee.world) || kv::IsExemptByLastingFault(referee.world);
+}
+
 // Lockstep's own methods keep the codes that etcd's turn into UNAVAILABLE.
 bool ExplainsOwnError(const Turn& turn, const Reply& reply, Duration took) {
   using enum edge::GrpcCode;
-  if (turn.stage.referee.IsExempt({"exemption.kv_own_method_failed"})) return true;
   switch (static_cast<edge::GrpcCode>(reply.answer.code)) {
     case kUnknown:
     case kInternal:
-      return false;
+    case kDataLoss:
+      return kv::IsExemptByStorageFault(turn.stage.referee.world);
     case kAborted:
     case kFailedPrecondition:
     case kResourceExhausted:
-      return sim::Exempts(ExplainsOwnRefusal(turn, reply), {"exemption.kv_own_method_refused"});
+      return sim::Exempts(ExplainsOwnRefusal(turn, reply), {"exemption.kv_own_method_refused"}) ||
+             MayFollowFromFault(turn, reply);
     default:
       return ExplainsUnavailable(turn, reply, took);
   }
