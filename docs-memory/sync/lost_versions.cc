@@ -59,13 +59,14 @@ class VersionComparison final {
   }
 
   // An erasure that is news to the store covers every version here. But a purge that was repeated
-  // after a restore may be older than they are.
+  // after a restore may be older than they are. And a store knows only its last erasure: one with a
+  // greater revision may have reached the hub before that, and be no news.
   bool IsCoveredByNewErasure() const {
     const Revision& erased = pulled_.heads.erased;
     if (erased <= past_.erased) return false;
     const Head* const own = past_.confirmed.winner();
-    return own == nullptr || own->deleted || own->rev < erased ||
-           !IsPurgeAfterRestore({{erased, true, 0, 0, ""}, {}, known_.revs});
+    if (own == nullptr || own->deleted || own->rev < erased) return true;
+    return past_.erased.none() && !IsPurgeAfterRestore({{erased, true, 0, 0, ""}, {}, known_.revs});
   }
 
   // `seen`: the revisions in the local history. False: the user must decide.

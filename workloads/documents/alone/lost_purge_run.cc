@@ -26,7 +26,8 @@ class LostPurgeRun final {
     }
     turns_.Take(3, {{"write after the restore", 4, [this] { WriteAfterRestore(); }},
                     {"write before the restore", 2, [this] { WriteBeforeRestore(); }},
-                    {"write between restores", 1, [this] { WriteBetweenRestores(); }}});
+                    {"write between restores", 1, [this] { WriteBetweenRestores(); }},
+                    {"write after two purges", 1, [this] { WriteAfterTwoPurges(); }}});
   }
 
  private:
@@ -153,6 +154,25 @@ class LostPurgeRun final {
     Sync(witness);
     Restore();
     Sync(devices_[0]);
+    ExpectUploadOnRequest(witness);
+  }
+
+  // The purges reach the hub against the order of their revisions, and the backup has only one.
+  void WriteAfterTwoPurges() {
+    WriteAndPurge();
+    Device& writer = devices_[1];
+    Sync(writer);
+    writer.Write(PurgeOp("c", Value(id_)));
+    Sync(writer);
+    backup_ = hub_.Rows();
+    Settle();
+    writer.Put(id_, Word("later"));
+    Sync(writer);
+    Restore();
+    ExpectUploadOnRequest(writer);
+  }
+
+  void ExpectUploadOnRequest(Device& witness) {
     turns_.Same(witness.Sync(), "E_SYNCED", "outcome of a sync with a write that the hub lacks");
     witness.sync.missing = MissingAtHub::kUpload;
     Sync(witness);
