@@ -805,6 +805,7 @@ absl::StatusOr<HubReply> HubMachine::Retain(Fiber& fiber, const HubCall& call,
   HubRetention retention(store, policy, settled_ms);
   if (context.machine_version() >= kHubRevisionClockVersion) retention.CorrectTimesAfter(now_ms);
   if (context.machine_version() >= kHubPushRulesVersion) retention.ExpireAsBookkeeping();
+  if (context.machine_version() >= kHubMergeVersion) retention.MarkTombstones();
   ASSIGN_OR_RETURN(RetentionOutcome outcome, retention.Run(fiber, horizon_ms));
   ASSIGN_OR_RETURN(const bool has_erased, ContinueErasures(fiber, now_ms, context.store()));
   outcome.more = outcome.more || has_erased;

@@ -157,14 +157,14 @@ absl::Status HubRetention::PurgeScope(Fiber& fiber, const std::string& scope) {
     }
     outcome_.more = outcome_.more || outcome_.purged == kStepMax();
     if (outcome_.purged == kStepMax()) break;
+    const Revision grave = counts->grave;
     ASSIGN_OR_RETURN(const HubDocument document,
                      changes_.DropTombstone(fiber, scope, sequence, *counts));
     const Revision rev = document.heads.winner()->rev;
-    if (!document.stamps.empty()) {
+    if (marks_tombstones_) {
       const std::string key = HubDocumentKey(scope, document.collection, KeyOf(document.id));
-      RETURN_IF_ERROR(MarkTombstone(fiber, store_, key, rev, counts->grave));
+      RETURN_IF_ERROR(MarkTombstone(fiber, store_, key, rev, grave));
     }
-    RETURN_IF_ERROR(NoteUnmarkedTombstone(fiber, store_, scope, rev));
     audited_[scope].push_back({document.collection, document.id, rev, "purge", "", ""});
     ++outcome_.purged;
   }

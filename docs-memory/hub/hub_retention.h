@@ -44,6 +44,8 @@ class HubRetention final {
   void CorrectTimesAfter(int64_t entry_ms) { latest_ms_ = entry_ms; }
   // The deletion of an expired document then loses against edits and refreshes that arrive later.
   void ExpireAsBookkeeping() { is_expiry_bookkeeping_ = true; }
+  // Each dropped tombstone then leaves a mark (tombstone_marks.h).
+  void MarkTombstones() { marks_tombstones_ = true; }
   // Receipts that were written at or after `receipt_horizon_ms` stay.
   absl::StatusOr<RetentionOutcome> Run(Fiber& fiber, int64_t receipt_horizon_ms = kNeverMs);
 
@@ -65,6 +67,7 @@ class HubRetention final {
   const int64_t now_ms_;
   int64_t latest_ms_ = kNeverMs;
   bool is_expiry_bookkeeping_ = false;
+  bool marks_tombstones_ = false;
   HubChanges changes_;
   RetentionOutcome outcome_;
   std::map<std::string, HubScope> scopes_;                     // that were read

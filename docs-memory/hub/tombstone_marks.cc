@@ -88,15 +88,6 @@ absl::Status MarkTombstone(Fiber& fiber, machine::StoreTransaction& store,
   return absl::OkStatus();
 }
 
-absl::Status NoteUnmarkedTombstone(Fiber& fiber, machine::StoreTransaction& store,
-                                   std::string_view scope, const Revision& rev) {
-  const std::string key = UnmarkedTombstoneKey(scope);
-  ASSIGN_OR_RETURN(const auto unmarked, store.Get(fiber, Column::kIndex, key));
-  if (unmarked && *unmarked < SortableRevision(rev))
-    store.Put(Column::kIndex, key, SortableRevision(rev));
-  return absl::OkStatus();
-}
-
 absl::StatusOr<uint64_t> ReadTombstoneMark(Fiber& fiber, const machine::StoreView& view,
                                            std::string_view document_key) {
   MarkBucket bucket(document_key);

@@ -1,6 +1,6 @@
 // A quota may trim a tombstone that is seconds old. A small mark then stays, so that the hub can
 // still tell a copied store's new insert from a repetition of one that was deleted (decision 135).
-// Retention leaves one for a document that merges, so that no late change undoes a deletion unseen.
+// Retention leaves one too, so that no late change undoes a deletion unseen.
 //
 // Marks are rows of Column::kIndex. The functions suspend in the store.
 #ifndef LOCKSTEP_DOCS_MEMORY_HUB_TOMBSTONE_MARKS_H_
@@ -28,8 +28,6 @@ std::string UnmarkedTombstoneKey(std::string_view scope);
 absl::Status MarkTombstone(Fiber& fiber, machine::StoreTransaction& store,
                            std::string_view document_key, const Revision& rev,
                            const Revision& grave);
-absl::Status NoteUnmarkedTombstone(Fiber& fiber, machine::StoreTransaction& store,
-                                   std::string_view scope, const Revision& rev);
 // The tick of the document's newest dropped tombstone, or 0 if it has no mark.
 absl::StatusOr<uint64_t> ReadTombstoneMark(Fiber& fiber, const machine::StoreView& view,
                                            std::string_view document_key);

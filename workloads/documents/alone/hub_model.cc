@@ -254,7 +254,7 @@ int64_t SpaceModel::DropOldTombstones(const HubRules& rules) {
       if (device.checkpoint < sequence && device.seen_ms + rules.policy.node_ttl_ms >= rules.now_ms)
         return rules.now_ms + rules.policy.node_ttl_ms;
     }
-    Drop(id, true);
+    Drop(id, rules.version < 5);
   }
   return INT64_MAX;
 }

@@ -255,6 +255,18 @@ class MergeRun final {
               row.second.key.starts_with(UnmarkedTombstoneKey("")));
     });
     hub_.Load(rows);
+    has_all_marks_ = false;
+  }
+
+  // Only the lost history had this document, and nobody has deleted it.
+  void UploadBystander(Head lost, const Revision& ancestor) {
+    constexpr int kMarksSurelyKept = 32;
+    if (!has_all_marks_ || id_ > kMarksSurelyKept) return;
+    const auto id = std::exchange(id_, -id_);
+    lost.document = With(Document::FromBytes(lost.document), "_id", Value(id_)).bytes();
+    Upload({lost, {}, {ancestor}});
+    turns_.Expect(!HeadsAtHub().back().deleted, "another document's deletion makes a conflict");
+    id_ = id;
   }
 
   // One device corrects or forgets the text, and another changes metadata. A restore loses one of
@@ -281,6 +293,7 @@ class MergeRun final {
     if (is_late) {
       hub_.now_ms += int64_t{100} * 24 * 3600 * 1000;
       hub_.Retain();
+      UploadBystander(lost, ancestor.rev);
       if (id_ % 4 == 0) LoseTombstoneMarks();
     }
     Edit upload{lost, is_upload_first ? ancestor.rev : Revision(), {}};
@@ -403,6 +416,7 @@ class MergeRun final {
   int serial_ = 0;
   int edits_ = 0;
   bool was_crowded_ = false;
+  bool has_all_marks_ = true;
   uint64_t stores_ = 3;
   std::map<uint64_t, uint64_t> numbers_;  // by node, as the next
   std::map<uint64_t, uint64_t> clocks_;
