@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "absl/cleanup/cleanup.h"
 #include "framework/base/status_macros.h"
 #include "framework/replica/divergence_alarm.h"
 
@@ -59,6 +60,8 @@ absl::Status Dormancy::DiscardStateIfDue(Fiber& fiber) {
   }
   replica_.log_.KeepFor(replica_.group(), std::nullopt);
   // A snapshot that was arriving is newer than the state, and nothing will install it.
+  ++snapshot_removals_;
+  const absl::Cleanup end = [this] { --snapshot_removals_; };
   return replica_.snapshots_.RemoveUpTo(fiber, replica_.group(), raft::Index(UINT64_MAX));
 }
 

@@ -10,12 +10,15 @@ namespace lockstep::replica {
 class Dormancy final {
  public:
   explicit Dormancy(Replica& replica) : replica_(replica) {}
+  static const Dormancy& Of(const Replica& replica) { return *replica.dormancy_; }
 
   // See Replica.
   void SetPlacement(Placement placement);
   void RewriteDormantLog();
   bool is_dormant() const { return stage_ != Stage::kNone; }
 
+  // Also false if the group has returned while its old snapshots are still being removed.
+  bool accepts_snapshots() const { return !is_dormant() && snapshot_removals_ == 0; }
   bool has_discarded_state() const { return stage_ == Stage::kDiscarded; }
   absl::Status ConfirmPlacement(Fiber& fiber, MonoTime deadline);
   absl::Status DiscardStateIfDue(Fiber& fiber);
@@ -26,6 +29,7 @@ class Dormancy final {
   Replica& replica_;
   Stage stage_ = Stage::kNone;
   MonoTime next_rewrite_;
+  int snapshot_removals_ = 0;
 };
 
 }  // namespace lockstep::replica

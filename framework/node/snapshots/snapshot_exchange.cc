@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
 #include "framework/replica/divergence_alarm.h"
+#include "framework/replica/dormancy.h"
 #include "framework/replica/log_feed.h"
 #include "framework/replica/term_history.h"
 
@@ -136,9 +137,9 @@ void SnapshotExchange::Receive(Fiber& fiber, const wire::Hello& from, runtime::S
                                wire::FrameDecoder& decoder) {
   absl::StatusOr<wire::SnapshotBegin> begin =
       ReadSnapshotBegin(fiber, stream, decoder, options_.stall_timeout);
-  // Nothing would remove the staged file.
+  // The staged file would stay for ever, or be removed too early.
   if (const Replica* replica = begin.ok() ? parts_.group(begin->group) : nullptr;
-      replica != nullptr && replica->is_dormant()) {
+      replica != nullptr && !Dormancy::Of(*replica).accepts_snapshots()) {
     begin = absl::UnavailableError("the group is not placed on this node");
   }
   if (begin.ok()) {
@@ -167,7 +168,7 @@ void SnapshotExchange::Receive(Fiber& fiber, const wire::Hello& from, runtime::S
 
 absl::Status SnapshotExchange::Install(NodeId from, const wire::SnapshotBegin& begin) {
   Replica* const replica = parts_.group(begin.group);
-  if (replica == nullptr || replica->is_dormant()) {
+  if (replica == nullptr || !Dormancy::Of(*replica).accepts_snapshots()) {
     return absl::NotFoundError(absl::StrCat("group ", begin.group.value(), " is not here"));
   }
   if (replica->ids().NodeOf(begin.from) != from) {
