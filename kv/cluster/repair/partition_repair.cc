@@ -156,13 +156,19 @@ class RepairCall final {
     lost.set_end(span.end);
     lost.set_obstacle(diagnosis.obstacle);
     if (!lost.obstacle().empty()) return lost;
+    if (row != nullptr && !has_begun) {
+      // A lost replacement has the newest rows if it has served, and otherwise no keys.
+      const GroupId target = row->transfer.target;
+      if (const Diagnosis later = Diagnose(fiber, target); !later.survivors.empty()) {
+        ASSIGN_OR_RETURN(*lost.add_copies(),
+                         CopyOfSurvivor(fiber, target, later, /*applies_whole_log=*/false));
+      }
+    }
     if (diagnosis.has_quorum) {
       // Its nodes have returned after the repair began. No request goes there any more.
       ASSIGN_OR_RETURN(*lost.add_copies(), CopyOfLeader(fiber, group));
     } else if (!diagnosis.survivors.empty()) {
-      const replica::Member& best = *members_->Find(diagnosis.survivors.front());
-      ASSIGN_OR_RETURN(*lost.add_copies(),
-                       DescribeCopy(fiber, partitions_, group, best, has_begun));
+      ASSIGN_OR_RETURN(*lost.add_copies(), CopyOfSurvivor(fiber, group, diagnosis, has_begun));
     }
     if (row == nullptr || row->repair->partner_transfer == 0) return lost;
     // The partner still has the rows that it had just handed to the lost partition.
@@ -171,6 +177,13 @@ class RepairCall final {
       *lost.add_copies() = *std::move(copy);
     }
     return lost;
+  }
+
+  absl::StatusOr<LostPartition::Copy> CopyOfSurvivor(Fiber& fiber, GroupId group,
+                                                     const Diagnosis& diagnosis,
+                                                     bool applies_whole_log) {
+    const replica::Member& best = *members_->Find(diagnosis.survivors.front());
+    return DescribeCopy(fiber, partitions_, group, best, applies_whole_log);
   }
 
   absl::StatusOr<LostPartition::Copy> CopyOfLeader(Fiber& fiber, GroupId group) {
@@ -187,9 +200,8 @@ class RepairCall final {
   // Such a survivor of a replacement has newer writes than the partition that it replaced.
   absl::StatusOr<bool> HasSurvivorThatServed(GroupId group, const Diagnosis& diagnosis) {
     if (diagnosis.survivors.empty()) return false;
-    const replica::Member& best = *members_->Find(diagnosis.survivors.front());
     ASSIGN_OR_RETURN(const LostPartition::Copy copy,
-                     DescribeCopy(fiber_, partitions_, group, best, /*applies_whole_log=*/true));
+                     CopyOfSurvivor(fiber_, group, diagnosis, /*applies_whole_log=*/true));
     return !ranges::Span{copy.begin(), copy.end()}.is_empty();
   }
 
