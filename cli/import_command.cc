@@ -12,6 +12,7 @@
 #include "framework/base/status_macros.h"
 #include "kv/migration/access_check.h"
 #include "kv/migration/live_copy.h"
+#include "kv/proto/rpc.pb.h"
 
 namespace lockstep::cli {
 namespace {
@@ -65,8 +66,15 @@ absl::Status CheckImportExposesNothing(Fiber& fiber, Client& source, Client& tar
                    Client::Open(fiber, target.loop(), WithoutCredentials(target.options())));
   kv::SteadyClient anonymous_from(*anonymous_source, from.name());
   kv::SteadyClient anonymous_to(*anonymous_target, to.name());
-  return kv::CheckTargetIsProtected(fiber, anonymous_from, anonymous_to,
-                                    !target.options().certificate_file.empty());
+  const bool has_certificate = !target.options().certificate_file.empty();
+  RETURN_IF_ERROR(kv::CheckTargetIsProtected(fiber, anonymous_from, anonymous_to, has_certificate));
+  if (!has_certificate) return absl::OkStatus();
+  // A target that stalls or restarts drops connections too. So it must refuse again once it
+  // answers.
+  etcdserverpb::StatusResponse status;
+  RETURN_IF_ERROR(
+      to.Call(fiber, "/etcdserverpb.Maintenance/Status", etcdserverpb::StatusRequest(), status));
+  return kv::CheckTargetIsProtected(fiber, anonymous_from, anonymous_to, has_certificate);
 }
 
 int Copy(Fiber& fiber, Client& target, const ImportLiveFlags& flags) {

@@ -9,7 +9,7 @@ namespace lockstep::kv {
 
 // For a source that asks for certificates. Tries to read from both clusters through clients that
 // have no user and no certificate. `target_has_certificate`: the import itself shows one, so a
-// failed connection means a refusal. FAILED_PRECONDITION: the target lets anybody read, and the
+// dropped connection means a refusal. FAILED_PRECONDITION: the target lets anybody read, and the
 // source does not. Suspends.
 absl::Status CheckTargetIsProtected(Fiber& fiber, SteadyClient& anonymous_source,
                                     SteadyClient& anonymous_target, bool target_has_certificate);
