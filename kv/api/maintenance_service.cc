@@ -57,7 +57,7 @@ std::vector<std::string> ErrorsOf(const absl::StatusOr<ReplicaStatus>& node, Cal
     const Reply is_root =
         caller.Query(call, CommandKind::kAuthFacts, EncodeAuthRequest(AuthOp::kIsRoot, ""),
                      Caller::LocalDeadline(call.fiber));
-    errors.push_back(is_root.ok()
+    errors.push_back(is_root.ok() || node->divergence->is_conflict
                          ? node->divergence->message
                          : absl::StrCat("replicas have diverged at index ",
                                         node->divergence->index.value(), "; run lockstep doctor"));
