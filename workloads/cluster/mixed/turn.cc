@@ -156,7 +156,6 @@ bool ExplainsOwnError(const Turn& turn, const Reply& reply, Duration took) {
   switch (static_cast<edge::GrpcCode>(reply.answer.code)) {
     case kUnknown:
     case kInternal:
-    case kDataLoss:
       return kv::IsExemptByStorageFault(turn.stage.referee.world);
     case kAborted:
     case kFailedPrecondition:
@@ -171,7 +170,8 @@ bool ExplainsOwnError(const Turn& turn, const Reply& reply, Duration took) {
 // An error that says nothing about the state needs a cause of its kind.
 bool HasCause(const Turn& turn, const Reply& reply, Duration took) {
   using enum edge::GrpcCode;
-  if (reply.method.starts_with("/lockstep.")) return ExplainsOwnError(turn, reply, took);
+  if (reply.method.starts_with("/lockstep.") && reply.answer.code != static_cast<int>(kDataLoss))
+    return ExplainsOwnError(turn, reply, took);
   const Referee& referee = turn.stage.referee;
   const bool is_kv = reply.method.starts_with("/etcdserverpb.KV/");
   const auto is_corrupt = [](const State& state) { return state.model.HasAlarm(pb::CORRUPT); };
