@@ -116,10 +116,20 @@ class AutoBootstrap final {
                                                  "), and only ", Creator(), " may create one"));
     }
     RETURN_IF_ERROR(CheckNoneHasData(fiber));
-    fiber.SleepFor(kCreationDelay);
+    const MonoTime dialed_by = std::max(fiber.now(), started_ + LongestSilence()) + kCreationDelay;
+    if (devices_.interrupted.Wait(fiber, dialed_by))
+      return absl::CancelledError("stopped before it became a member");
     RETURN_IF_ERROR(CheckNoneHasData(fiber));
     Create();
     return absl::OkStatus();
+  }
+
+  // A machine that loses power closes no connection. A member with data dials this node again only
+  // after it has sent a vote request or an echo, or has given up on an earlier message.
+  Duration LongestSilence() const {
+    const replica::NodeOptions& node = config_.node;
+    return std::max<Duration>({2 * node.raft.election_ticks * node.tick, node.echo_interval,
+                               replica::PeerTransportOptions().delivery_timeout});
   }
 
   absl::Status CheckNoneHasData(Fiber& fiber) {
@@ -176,6 +186,7 @@ class AutoBootstrap final {
   fiber::Scheduler& scheduler_;
   const BootstrapDevices& devices_;
   replica::NodeConfig& config_;
+  const MonoTime started_ = scheduler_.now();
   bool has_seen_cluster_ = false;
   std::optional<MonoTime> dialed_at_;
 };

@@ -25,6 +25,8 @@ constexpr Duration kOperatorPatience = Seconds(120);
 constexpr Duration kProbePause = Milliseconds(200);
 // A returning member dials its peers, and they ask it for its member list.
 constexpr Duration kDiscoveryTime = Seconds(4);
+// The creator of a cluster first listens for members with data.
+constexpr Duration kCreationTime = Seconds(6);
 
 class VolumeOperator final {
  public:
@@ -112,12 +114,12 @@ class VolumeOperator final {
     for (size_t pod = 0; pod < kInitialPods; ++pod) LoseVolume(fiber, pod);
     for (const size_t pod : Shuffled(kInitialPods)) Start(fiber, pod);
     if (is_away) {
-      Pause(fiber, Seconds(6));
+      Pause(fiber, 2 * kCreationTime);
       stage_.Count({"volumes.empty_cluster"}, Request(fiber, 0, "/readyz").ok() ? 1 : 0);
       Start(fiber, kSurvivor);
       fiber.SleepFor(kDiscoveryTime);
     }
-    for (const MonoTime end = fiber.now() + Seconds(4); fiber.now() < end;) {
+    for (const MonoTime end = fiber.now() + kCreationTime + Seconds(1); fiber.now() < end;) {
       for (size_t pod = 0; pod < kInitialPods; ++pod) {
         // A pod listens for clients only once it is a member.
         if (!is_away && Request(fiber, pod, "/version").ok())
