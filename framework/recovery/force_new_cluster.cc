@@ -1,6 +1,5 @@
 #include "framework/recovery/force_new_cluster.h"
 
-#include <algorithm>
 #include <memory>
 #include <string>
 #include <utility>
@@ -69,15 +68,11 @@ absl::StatusOr<Identity> SurvivorIdentity(const BackupManifest& manifest) {
   return identity;
 }
 
-// A service with hosted groups may refuse a member that lacks some, and a replay may differ. That
+// A replay may differ, and a service may refuse a member that lacks some or all of its groups. That
 // shows only once the logs are applied, and must show before the directory changes.
 absl::Status TryRestore(Fiber& fiber, runtime::Environment& environment, const NodeOptions& options,
                         StoppedMember& member) {
   const BackupManifest& manifest = member.manifest();
-  if (!member.has_outcomes() && std::ranges::none_of(manifest.groups, [](const BackupGroup& one) {
-        return one.hosted.has_value();
-      }))
-    return absl::OkStatus();
   const RecoveryReport ignore = [](const std::string&) {};
   return PipeBackup(
       fiber, std::bind_front(&StoppedMember::WriteBackup, &member), [&](BackupReader& backup) {

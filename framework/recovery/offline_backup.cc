@@ -158,7 +158,6 @@ absl::Status StoppedMember::OpenShard(Fiber& fiber, const NodeOptions& options, 
     }
     manifest_.groups.push_back({id, hosted});
     group.outcomes = OutcomesOfTail(journal.Of(id), group.entries);
-    has_outcomes_ |= !group.outcomes.empty();
     if (!hosted) RETURN_IF_ERROR(ReadMembers(fiber, identity, id, group));
     is_alone_ &= raft::Members(group.applied.configuration).size() == 1;
     for (const raft::Entry& entry : group.entries) {

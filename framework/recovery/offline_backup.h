@@ -38,8 +38,6 @@ class StoppedMember final {
   const BackupManifest& manifest() const { return manifest_; }
   // Whether no group has, or is about to have, another member.
   bool is_alone() const { return is_alone_; }
-  // Whether a restore compares entries with their outcomes, and so may refuse the program.
-  bool has_outcomes() const { return has_outcomes_; }
   bool has_diverged() const { return has_diverged_; }
 
  private:
@@ -66,7 +64,6 @@ class StoppedMember final {
   runtime::Environment environment_;  // with `disk_`
   BackupManifest manifest_;
   bool is_alone_ = true;
-  bool has_outcomes_ = false;
   bool has_diverged_ = false;
   std::vector<std::unique_ptr<machine::OrderedStore>> stores_;
   std::map<GroupId, Group> groups_;

@@ -190,6 +190,23 @@ TEST_F(Replays, ARefusedRecoveryLeavesTheData) {
   EXPECT_EQ(Read(1, "paid"), "100");
 }
 
+TEST_F(Replays, AServiceThatRefusesARecoveryWithoutOutcomesKeepsItsData) {
+  compacts_ = true;
+  const Program unguarded = Paying("100", {.is_guarded = false});
+  Pay(unguarded);
+  Program refusing = unguarded;
+  refusing.configure = [unguarded](NodeOptions& node) {
+    unguarded.configure(node);
+    node.backup.finish_restore = [](Fiber&, RestoredGroups&) {
+      return absl::FailedPreconditionError("groups are missing");
+    };
+  };
+  EXPECT_THAT(ForceNewClusterWith(refusing),
+              HasSubstr("groups are missing; the data is unchanged"));
+  RestartAll(unguarded);
+  EXPECT_EQ(Read(1, "paid"), "100");
+}
+
 TEST_F(Replays, TheDrillPassesWithTheGuard) { EXPECT_EQ(Drill(true, false), absl::OkStatus()); }
 
 TEST_F(Replays, TheDrillFailsWithoutTheGuard) {
