@@ -82,9 +82,11 @@ Document Embedder::Run(const Document& command) {
 Embedder::Vectors Embedder::Request(const std::vector<std::string>& texts, Duration patience,
                                     const std::stop_token& stop) {
   std::unique_lock lock(mutex_);
-  if (const auto until = throttled_until_; until > thread_->Now()) {
-    if (until > thread_->Now() + patience) return throttled_;
-    thread_->WaitUntil(lock, stop, until, [] { return false; });
+  const auto deadline = thread_->Now() + patience;
+  // Another thread may get a new Retry-After during the wait.
+  while (throttled_until_ > thread_->Now() && !stop.stop_requested()) {
+    if (throttled_until_ > deadline) return throttled_;
+    thread_->WaitUntil(lock, stop, throttled_until_, [] { return false; });
   }
   lock.unlock();
   if (stop.stop_requested()) return absl::CancelledError("the server is stopping");
