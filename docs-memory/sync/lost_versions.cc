@@ -47,7 +47,8 @@ class VersionComparison final {
   }
 
   // A purge that the hub has lost goes before the document's other uploads. It keeps its revision,
-  // by which the hub judges what it has covered.
+  // by which the hub judges what it has covered. A greater erasure at the hub makes it needless:
+  // the purge's author had not seen that erasure, and so no version that followed it.
   void PlanPurge() {
     const Revision& rev = past_.erased;
     if (!rules_.may_push || rev.node == 0 || pulled_.heads.erased >= rev || IsQueued(rev)) return;

@@ -4,6 +4,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "docs-memory/store/document_past.h"
 #include "docs-memory/store/merge_request.h"
 #include "docs-memory/store/sync_reader.h"
 #include "docs-memory/store/synced_purge.h"
@@ -165,11 +166,21 @@ class LostPurgeRun final {
     writer.Write(PurgeOp("c", Value(id_)));
     Sync(writer);
     backup_ = hub_.Rows();
+    const Revision in_backup = LastErasureAt(writer);
     Settle();
     writer.Put(id_, Word("later"));
     Sync(writer);
     Restore();
-    ExpectUploadOnRequest(writer);
+    if (LastErasureAt(writer) < in_backup) return ExpectUploadOnRequest(writer);
+    // The hub skips the older purge of a store that has copies, so nothing is in doubt.
+    Settle();
+    ExpectOnlyLaterWrite();
+  }
+
+  Revision LastErasureAt(Device& device) {
+    const ReadStateRef state = device.store().state();
+    const CollectionInfo& collection = *state->catalog->Find("c");
+    return turns_.Must(ReadDocumentPast(turns_.fiber, *state, collection, Value(id_))).erased;
   }
 
   void ExpectUploadOnRequest(Device& witness) {
