@@ -239,6 +239,10 @@ absl::Status RestoreMixedBackups(Fiber& fiber, ApiCluster& cluster, ApiOperator&
   if (before[1][0] != early && cluster.dice.OneIn(4))
     RETURN_IF_ERROR(admin.MailToStoppedSlot(fiber, cluster.members[before[1][0] - 1]));
   member.Start(cluster.stage);
+  // The other members may not have noticed the stop, and call the slots settled before it listens.
+  RETURN_IF_ERROR(ApiCluster::Await(fiber, [&] {
+    return cluster.Call(fiber, member.address(), replica::kPlaceMethod, "").status();
+  }));
   RETURN_IF_ERROR(AwaitPlaces(fiber, cluster, admin).status());
   if (cluster.dice.OneIn(2)) {
     uint64_t idle = 1;
