@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
@@ -13,6 +14,7 @@
 #include "framework/edge/grpc/grpc_client.h"
 #include "framework/edge/http/http_client.h"
 #include "framework/node/admin_service.h"
+#include "kv/cluster/proto/admin.pb.h"
 #include "sim/scenario/stage.h"
 #include "workloads/operations/pod.h"
 #include "workloads/operations/runs.h"
@@ -60,8 +62,7 @@ class VolumeOperator final {
     RETURN_IF_ERROR(CheckKeys(fiber, Below(count)));
     if (!has_survivor) Start(fiber, kSurvivor);
     RETURN_IF_ERROR(AwaitReady(fiber, kSurvivor));
-    if (!has_survivor && stage_.Happens("nemesis.mistaken_removal"))
-      RETURN_IF_ERROR(RemoveByMistake(fiber));
+    if (!has_survivor && stage_.Happens("nemesis.mistaken_removal")) return RemoveByMistake(fiber);
     return LoseInitialPods(fiber);
   }
 
@@ -76,14 +77,38 @@ class VolumeOperator final {
     Stop(fiber, order[1]);
     RETURN_IF_ERROR(WriteKey(fiber, kSurvivor));
     RETURN_IF_ERROR(CheckUnsafeToStop(fiber, order[0]));
+    ASSIGN_OR_RETURN(const bool is_at_risk, HasPartitionWithoutSurvivor(fiber, order[0]));
     const auto removal =
         Request(fiber, kSurvivor, "/v3/cluster/member/remove", R"({"ID":)" + id + "}");
+    if (removal.ok() && !is_at_risk) {
+      Stop(fiber, order[0]);
+      return CheckKeys(fiber, kSurvivor);
+    }
     if (removal.ok())
       return absl::DataLossError("a removal leaves a partition with one running copy of two");
     if (!absl::StrContains(removal.status().message(), "unhealthy cluster"))
       return absl::InternalError("a removal gets no verdict: " + removal.status().ToString());
-    stage_.Count({"volumes.removal_refused"});
-    return absl::OkStatus();
+    stage_.Count({"volumes.removal_refused"}, is_at_risk ? 1 : 0);
+    return LoseInitialPods(fiber);
+  }
+
+  // A pod that joins before the planner's first round gets a replica too.
+  absl::StatusOr<bool> HasPartitionWithoutSurvivor(Fiber& fiber, size_t asked) {
+    edge::GrpcChannel channel(fiber.scheduler(), desk_.environment(ShardId(0)).network,
+                              ClientAddress(asked));
+    const edge::GrpcResult result =
+        channel.Call(fiber, "/lockstep.admin.v1.Admin/Status", "", {fiber.now() + Seconds(10)});
+    admin::v1::StatusResponse status;
+    if (!result.ok() || !status.ParseFromString(result.response))
+      return absl::InternalError("a member tells no status: " + result.message);
+    uint64_t survivor = 0;
+    for (const auto& node : status.nodes()) {
+      if (node.name() == PodName(kSurvivor)) survivor = node.id();
+    }
+    return absl::c_any_of(status.groups(), [&](const auto& group) {
+      return !group.nodes().empty() && !absl::c_linear_search(group.nodes(), survivor) &&
+             !absl::c_linear_search(group.voters(), survivor);
+    });
   }
 
   absl::Status CheckUnsafeToStop(Fiber& fiber, size_t pod) {
