@@ -17,6 +17,8 @@ namespace lockstep::store {
 namespace {
 
 constexpr Duration kPurgePollPause = Milliseconds(20);
+constexpr Duration kCleanupPauseMin = Seconds(1);
+constexpr Duration kCleanupPauseMax = Seconds(60);
 
 class RocksPurge final {
  public:
@@ -93,7 +95,8 @@ class RocksPurge final {
 
   // Tables that are in use by now were written after the deletions.
   absl::Status AwaitRemoval(Fiber& fiber, std::set<std::string> files) {
-    for (;;) {
+    Duration cleanup_pause = kCleanupPauseMin;
+    for (MonoTime cleaned = fiber.now();;) {
       ASSIGN_OR_RETURN(const std::set<std::string> present, ListTablesAndManifests(fiber));
       std::erase_if(files, [&](const std::string& name) { return !present.contains(name); });
       std::vector<rocksdb::LiveFileMetaData> live;
@@ -101,6 +104,12 @@ class RocksPurge final {
       for (const rocksdb::LiveFileMetaData& table : live) files.erase(table.relative_filename);
       if (files.empty()) break;
       RETURN_IF_ERROR(Pause(fiber, "the store still uses a file from before the purge"));
+      if (fiber.now() < cleaned + cleanup_pause) continue;
+      // If a point read was a table's last user, only a flush or a compaction deletes the file.
+      // An idle store has neither, and this makes both.
+      RETURN_IF_ERROR(BeginManifest(fiber));
+      cleaned = fiber.now();
+      cleanup_pause = std::min(2 * cleanup_pause, kCleanupPauseMax);
     }
     return FromRocks(Offloaded(fiber, [&]() -> rocksdb::Status {
       std::unique_ptr<rocksdb::FSDirectory> directory;
