@@ -1,6 +1,7 @@
 #include "docs-memory/store/applier.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "docs-memory/bson/compare.h"
@@ -495,6 +496,12 @@ absl::Status Applier::EraseVersions(Fiber& fiber, const machine::StoreView& view
         write.key >= OplogKey(0) && write.key < OplogKey(state_.history_from);
     return write.column == Column::kHistory && (is_old_version || is_old_change);
   });
+  // The hub's report of this store's own purge spares what the store has written on top of it.
+  std::set<Revision> new_life;
+  for (const Change::Write& write : change.writes) {
+    if (write.column == Column::kHistory && write.value && write.key == ErasedKey(collection, id))
+      new_life.insert(Revision::FromBytes(*write.value));
+  }
   const auto iterator = view.NewIterator(Column::kHistory);
   for (iterator->Seek(fiber, prefix); iterator->Valid(); iterator->Next(fiber)) {
     if (iterator->key().substr(0, prefix.size()) != prefix) break;
@@ -504,6 +511,11 @@ absl::Status Applier::EraseVersions(Fiber& fiber, const machine::StoreView& view
     ASSIGN_OR_RETURN(const auto row, view.Get(fiber, Column::kHistory, key));
     if (!row) continue;
     ASSIGN_OR_RETURN(Mutation mutation, DecodeOplogRow(*row));
+    if (new_life.contains(mutation.base)) {
+      new_life.insert(mutation.rev);
+      change.writes.pop_back();
+      continue;
+    }
     mutation.op = MutationOp::kPurge;
     mutation.document.clear();
     change.writes.push_back({Column::kHistory, key, EncodeOplogRow(mutation)});

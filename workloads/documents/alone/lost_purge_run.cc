@@ -28,6 +28,7 @@ class LostPurgeRun final {
     turns_.Take(3, {{"write after the restore", 4, [this] { WriteAfterRestore(); }},
                     {"write before the restore", 2, [this] { WriteBeforeRestore(); }},
                     {"write between restores", 1, [this] { WriteBetweenRestores(); }},
+                    {"edit of a new life", 1, [this] { EditNewLife(); }},
                     {"write after two purges", 1, [this] { WriteAfterTwoPurges(); }}});
   }
 
@@ -173,6 +174,21 @@ class LostPurgeRun final {
     Restore();
     if (LastErasureAt(writer) < in_backup) return ExpectUploadOnRequest(writer);
     // The hub skips the older purge of a store that has copies, so nothing is in doubt.
+    Settle();
+    ExpectOnlyLaterWrite();
+  }
+
+  // The purging store writes the id again before it syncs. The restore loses another's edit of
+  // that.
+  void EditNewLife() {
+    WriteAndPurge();
+    devices_[0].Put(id_, Word("anew"));
+    Settle();
+    backup_ = hub_.Rows();
+    devices_[1].Put(id_, Word("later"));
+    Settle();
+    Restore();
+    Sync(devices_[0]);
     Settle();
     ExpectOnlyLaterWrite();
   }
