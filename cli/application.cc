@@ -10,6 +10,7 @@
 #include "cli/client_settings.h"
 #include "cli/completion.h"
 #include "cli/doctor/commands.h"
+#include "cli/entry_command.h"
 #include "cli/etcdctl/commands.h"
 #include "cli/etcdctl/console.h"
 #include "cli/partitions/commands.h"
@@ -58,7 +59,7 @@ void GroupCommandsInHelp(CLI::App& root) {
         "etcdctl"}},
       {"Cluster commands",
        {"serve", "status", "inspect", "member", "leader", "upgrade", "defrag", "alarm", "log-level",
-        "clock", "service", "outbox", "admin", "doctor", "top", "ui"}},
+        "clock", "entry", "service", "outbox", "admin", "doctor", "top", "ui"}},
       {"Development and testing commands", {"sim", "check", "new"}},
       {"Security commands", {"cert", "audit", "auth", "user", "role"}},
       {"Backup and migration commands", {"snapshot", "backup", "import", "make-mirror"}},
@@ -121,6 +122,7 @@ void Application::AddAll(std::string_view first_word) {
   Add(AddMember(*app_, *manner_));
   Add({AddTop(*app_), AddLogLevel(*app_), AddClock(*app_)});
   Add(AddServiceCommands(*app_));
+  Add(AddEntryCommands(*app_));
   Add({AddLeader(*app_, *manner_), AddUpgrade(*app_), AddSim(*app_), AddCheck(*app_)});
   Add(AddCheckCommands(*app_->get_subcommand("check"), *manner_));
   Add(AddCert(*app_));

@@ -212,15 +212,14 @@ class Replay final {
         continue;
       has_group = true;
       ASSIGN_OR_RETURN(const raft::SnapshotMeta applied, replica::ReadApplied(fiber, *group.rows));
-      std::erase_if(group.tail,
-                    [&](const raft::Entry& entry) { return entry.index.value() > replay_.last; });
+      replica::CutLogTail(group.tail, raft::Index(replay_.last));
       report_(group.tail.empty()
                   ? absl::StrCat(
                         "group ", id.value(), " has nothing to replay: its state includes entry ",
                         applied.index.value(),
                         ". For earlier entries, pass an older backup and then the data directory")
                   : absl::StrCat("group ", id.value(), ": entries ", applied.index.value() + 1,
-                                 " to ", group.tail.back().index.value()));
+                                 " to ", std::min(group.tail.back().index.value(), replay_.last)));
       ASSIGN_OR_RETURN(auto machine, state_.MakeMachine(environment, options_, id));
       PrintingMachine printing(std::move(machine), id, replay_);
       RETURN_IF_ERROR(replica::ApplyLogTail(fiber, environment, id, *group.rows, printing,

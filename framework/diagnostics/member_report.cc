@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
 #include "framework/node/backup/history_calls.h"
+#include "framework/node/holds/held_groups.h"
 #include "framework/node/modules/group_modules.h"
 #include "framework/node/monitoring/malformed_states.h"
 #include "framework/node/safety/rival_watch.h"
@@ -138,6 +139,8 @@ absl::StatusOr<boost::json::object> ReportMember(Fiber& fiber, replica::GroupCli
       {"members", MembersAsJson(*list, status, counts, environment.node)},
       {"divergences", DivergencesAsJson(counts)}};
   for (const Condition& one : modules.Conditions(fiber)) health::AddCondition(one, report);
+  for (const replica::HeldEntry& held : replica::HeldEntriesOf(group))
+    health::AddCondition(replica::DescribeHold(held), report);
   for (const Condition& one : malformed) health::AddCondition(one, report);
   if (!counts.flapping.empty()) health::AddCondition(DescribeFlapping(counts, options), report);
   if (counts.lacks_vote) {

@@ -4,19 +4,22 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 
 #include "absl/status/statusor.h"
+#include "framework/machine/apply_step.h"
 #include "framework/machine/state_machine.h"
 
 namespace lockstep::machine {
 
 // Borrows the entry.
-class ForwardingContext : public ApplyContext {
+class ForwardingContext : public ContextWithSteps {
  public:
-  explicit ForwardingContext(ApplyContext& entry) : entry_(entry) {}
+  explicit ForwardingContext(ApplyContext& entry)
+      : entry_(entry), steps_(dynamic_cast<ContextWithSteps*>(&entry)) {}
 
   StoreTransaction& store() override { return entry_.store(); }
   uint64_t index() const override { return entry_.index(); }
@@ -29,9 +32,16 @@ class ForwardingContext : public ApplyContext {
   uint32_t machine_version() const override { return entry_.machine_version(); }
   uint32_t protocol_version() const override { return entry_.protocol_version(); }
   WallTime settled_time() const override { return entry_.settled_time(); }
+  std::optional<std::string> BeginStep(const Step& step) override {
+    return steps_ != nullptr ? steps_->BeginStep(step) : std::nullopt;
+  }
+  void EndStep(bool has_thrown) override {
+    if (steps_ != nullptr) steps_->EndStep(has_thrown);
+  }
 
  private:
   ApplyContext& entry_;
+  ContextWithSteps* const steps_;  // null: no step is refused
 };
 
 // It does not pass PredictResult on, so that every result comes from Apply.

@@ -14,7 +14,10 @@
 #include "framework/edge/grpc/proto_writer.h"
 #include "framework/node/backup/history_calls.h"
 #include "framework/node/config/urls.h"
+#include "framework/node/group_calls.h"
 #include "framework/node/group_service.h"
+#include "framework/node/holds/entry_resolution.h"
+#include "framework/node/holds/held_groups.h"
 #include "framework/node/modules/group_modules.h"
 #include "framework/node/monitoring/top_service.h"
 #include "framework/node/safety/giving_way.h"
@@ -53,6 +56,7 @@ class AdminModule final : public Module {
   void AddMethods(edge::GrpcRegistry& registry) override {
     if (options_.diagnose) AddDiagnose(registry);
     AddCheckMember(registry);
+    AddResolveEntry(registry);
     ServeTop(registry, client_, environment_);
     Add(registry, kStatusMethod, &AdminModule::Status);
     Add(registry, kMemberListMethod, &AdminModule::ListMembers);
@@ -90,6 +94,16 @@ class AdminModule final : public Module {
           if (risks.ok()) *text = Summarize(*risks);
           return edge::GrpcStatus::Of(risks.status());
         });
+  }
+
+  void AddResolveEntry(edge::GrpcRegistry& registry) const {
+    registry.AddUnary(kResolveEntryMethod, [this](Fiber& fiber, const edge::GrpcRequest& request,
+                                                  std::string* text) {
+      const MonoTime deadline = edge::AnswerDeadline(fiber.now(), request, kCheckTimeout);
+      return Respond(ResolveEntry(fiber, client_, environment_,
+                                  {request.message.data(), request.message.size()}, deadline),
+                     text);
+    });
   }
 
   void AddDiagnose(edge::GrpcRegistry& registry) const {
@@ -165,6 +179,8 @@ class AdminModule final : public Module {
     }
     std::vector<std::string> errors = DescribeTrouble(storage);
     if (status.divergence) errors.push_back(status.divergence->message);
+    for (const HeldEntry& held : HeldEntriesOf(client_))
+      errors.emplace_back(HeldError(held.entry).message());
     if (status.awaits_state) errors.emplace_back("this member is fetching the leader's state");
     if (status.abstains) errors.emplace_back("this member lost log entries and cannot vote yet");
     if (status.no_space) errors.emplace_back("this member's disk is full");
@@ -265,7 +281,7 @@ void AdminModule::GuardMethods(edge::GrpcRegistry& registry) {
   for (const char* const method :
        {kStatusMethod, kDiagnoseMethod, kMemberListMethod, kMoveLeaderMethod, kLogLevelMethod,
         kAcceptClockMethod, kReleaseOutboxMethod, kCheckMemberMethod, kTopMethod, kInspectMethod,
-        kResolveMessageMethod, kPlaceMethod}) {
+        kResolveMessageMethod, kPlaceMethod, kResolveEntryMethod}) {
     if (registry.Find(method) == nullptr || registry.Find(method)->is_guarded) continue;
     registry.AddGuard(method, [method](Fiber&, const edge::GrpcRequest&) {
       return edge::GrpcStatus(

@@ -29,6 +29,9 @@ inline constexpr char kLogLevelMethod[] = "/lockstep.Group/LogLevel";
 inline constexpr char kAcceptClockMethod[] = "/lockstep.Group/AcceptClock";
 // The request is empty. Ends machine::History::holds_outbox.
 inline constexpr char kReleaseOutboxMethod[] = "/lockstep.Group/ReleaseOutbox";
+// The request is "skip ENTRY", followed by " all" or " force" or both, or "retry ENTRY". The
+// response is a sentence for the operator. See holds/entry_resolution.h.
+inline constexpr char kResolveEntryMethod[] = "/lockstep.Group/ResolveEntry";
 // Only typed services have these two. framework/calls/inspection.h has their messages.
 inline constexpr char kInspectMethod[] = "/lockstep.Group/Inspect";
 inline constexpr char kResolveMessageMethod[] = "/lockstep.Group/ResolveMessage";
@@ -40,7 +43,7 @@ inline constexpr const char* kUnaryAdminMethods[] = {
     kStatusMethod,           kMemberListMethod,  kMoveLeaderMethod,     kChangeMembersMethod,
     "/lockstep.Group/Agree", kLogLevelMethod,    kDiagnoseMethod,       kAcceptClockMethod,
     kReleaseOutboxMethod,    kCheckMemberMethod, "/lockstep.Group/Top", kInspectMethod,
-    kResolveMessageMethod,   kPlaceMethod};
+    kResolveMessageMethod,   kPlaceMethod,       kResolveEntryMethod};
 bool IsUnaryAdminMethod(std::string_view method);
 
 // Stands for an empty BackupOptions::service.

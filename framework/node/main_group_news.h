@@ -6,11 +6,14 @@
 #define LOCKSTEP_FRAMEWORK_NODE_MAIN_GROUP_NEWS_H_
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <set>
+#include <vector>
 
 #include "framework/node/group_client.h"
 #include "framework/node/node_options.h"
+#include "framework/replica/held_entry.h"
 
 namespace lockstep::replica {
 
@@ -22,6 +25,8 @@ struct MainGroupNews final {
   // Removed members that it still keeps. Only on its shard and on shard 0.
   std::set<NodeId> departing;
   uint64_t history = 0;  // its HistoryTag
+  // Only on shard 0: where each shard's replicas are held (holds/held_groups.h).
+  std::map<ShardId, std::vector<HeldEntry>> held;
 };
 
 std::shared_ptr<const FoundingOptions> MainGroupFounding(runtime::Environment& environment,

@@ -18,6 +18,7 @@
 #include "framework/node/directory/identity.h"
 #include "framework/node/encryption/node_cipher.h"
 #include "framework/node/encryption/sealed_disk.h"
+#include "framework/node/holds/held_groups.h"
 #include "framework/node/hosted_groups.h"
 #include "framework/node/main_group_news.h"
 #include "framework/node/modules/group_modules.h"
@@ -141,6 +142,8 @@ class NodeShard final {
       scope.Spawn("node.metrics",
                   [this, &listener](Fiber& serving) { metrics_http_->Serve(serving, *listener); });
     }
+    scope.Spawn("node.holds",
+                [&](Fiber& own) { WatchHolds(own, environment_, directory_, client_, *shard_); });
     scope.Spawn("node.register", [&](Fiber& telling) { Register(telling); });
     if (environment_.shard == ShardId(0) && options_.is_new_cluster)
       scope.Spawn("node.agree", [&](Fiber& agreeing) { RaiseFurtherGroups(agreeing); });

@@ -103,6 +103,7 @@ ReplicaOptions CommonReplicaOptions(const NodeOptions& options) {
                          options.protocol_version_max >= wire::kStateReportsVersion;
   replica.skip_entries = options.skip_entries;
   replica.replay = options.replay;
+  replica.fiber_stack_bytes = options.fiber_stack_bytes;
   return replica;
 }
 

@@ -22,6 +22,7 @@
 #include "framework/node/storage/file_purge.h"
 #include "framework/node/storage/lost_tail.h"
 #include "framework/raft/configuration.h"
+#include "framework/replica/entry_hold.h"
 #include "framework/replica/outcome_journal.h"
 #include "framework/replica/store_space.h"
 
@@ -232,7 +233,9 @@ absl::Status Shard::CompactLogs(Fiber& fiber) {
 // loop for longer, and drop more segments at once than can be recycled.
 bool Shard::AreLogsDue() const {
   uint64_t shares = 0;
-  for (const auto& [id, replica] : groups_) shares += replica->unflushed_share();
+  for (const auto& [id, replica] : groups_) {
+    if (!EntryHold::Of(*replica).held()) shares += replica->unflushed_share();
+  }
   return groups_.size() > 1 && shares >= LogBacklog::kWholeShare;
 }
 
@@ -281,8 +284,9 @@ absl::Status Shard::AwaitUnreadable(Fiber& fiber) {
 LogPressure Shard::PressureOfLogs() const {
   uint64_t bytes = 0;
   for (const auto& [id, replica] : groups_) {
-    // Nothing can shorten a dormant log, so it must not hold up the others.
-    if (!replica->is_dormant()) bytes += replica->raft().log_bytes();
+    // Nothing can shorten a dormant or held log, so it must not hold up the others.
+    if (!replica->is_dormant() && !EntryHold::Of(*replica).held())
+      bytes += replica->raft().log_bytes();
   }
   if (bytes > 4 * options_.log_bytes_max) return LogPressure::kFull;
   if (bytes > 2 * options_.log_bytes_max) return LogPressure::kTooHigh;

@@ -11,6 +11,7 @@
 #include "framework/members/keys.h"
 #include "framework/members/member_change.h"
 #include "framework/replica/applier.h"
+#include "framework/replica/entry_decision.h"
 #include "framework/replica/replay_check.h"
 #include "framework/wire/codec.h"
 
@@ -62,6 +63,21 @@ raft::Entry WithoutMemberChange(raft::Entry entry) {
     entry.payload = std::make_shared<const std::string>(EncodeEnvelope(*change));
   }
   return entry;
+}
+
+void CutLogTail(std::vector<raft::Entry>& tail, raft::Index last) {
+  const auto is_needed = [last](const raft::Entry& entry) {
+    const std::optional<EntryDecision> decision = DecisionIn(entry.payload);
+    return entry.index <= last ||
+           (decision && decision->verb == EntryDecision::Verb::kSkip && decision->index <= last);
+  };
+  while (!tail.empty() && !is_needed(tail.back())) tail.pop_back();
+  for (raft::Entry& entry : tail) {
+    if (is_needed(entry)) continue;
+    entry.kind = raft::EntryKind::kNoop;
+    entry.configuration.reset();
+    entry.payload.reset();
+  }
 }
 
 absl::Status ApplyLogTail(Fiber& fiber, runtime::Environment& environment, GroupId group,

@@ -25,6 +25,10 @@ void ApplyMemberChanges(const std::vector<raft::Entry>& tail, raft::Configuratio
 // on the members.
 raft::Entry WithoutMemberChange(raft::Entry entry);
 
+// Drops the entries after `last`. A skip among them still holds for the entry that it names, so
+// the tail may go on with entries that do not reach the state machine.
+void CutLogTail(std::vector<raft::Entry>& tail, raft::Index last);
+
 // Applies the tail to the rows as a replica would, so a retried command takes effect once.
 // Suspends. REQUIRES: the rows have an applied index, and the tail follows it.
 absl::Status ApplyLogTail(Fiber& fiber, runtime::Environment& environment, GroupId group,

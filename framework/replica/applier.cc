@@ -19,6 +19,7 @@
 #include "framework/replica/apply_failure.h"
 #include "framework/replica/crash_report.h"
 #include "framework/replica/digesting_transaction.h"
+#include "framework/replica/entry_hold.h"
 #include "framework/replica/hash_history.h"
 #include "framework/replica/keyed_results.h"
 #include "framework/replica/malformed_row.h"
@@ -26,6 +27,7 @@
 #include "framework/replica/mutants.h"
 #include "framework/replica/postponement.h"
 #include "framework/replica/replay_check.h"
+#include "framework/replica/skipped_entries.h"
 #include "framework/replica/store_space.h"
 #include "framework/replica/term_history.h"
 #include "framework/replica/time_jumps.h"
@@ -115,14 +117,14 @@ absl::StatusOr<std::string> RunOncePerKey(Fiber& fiber, machine::StoreTransactio
       ApplyKeyed(
           fiber, store, *keyed, [&] { return run(keyed->command, owner); }, kKeyedBytes()));
   if (const auto why = WhyNotApplied(result, owner))
-    return NotAppliedResult(*why, envelope.session);
+    return NotAppliedResult(*why, envelope.session).append(CrashNoteIn(result));
   return result;
 }
 
 }  // namespace
 
 // One batch, as the state machine sees it.
-class Applier::Context final : public machine::ApplyContext {
+class Applier::Context final : public machine::ContextWithSteps {
  public:
   Context(const Applier& applier, machine::StoreTransaction& store)
       : applier_(applier), store_(store) {}
@@ -162,6 +164,11 @@ class Applier::Context final : public machine::ApplyContext {
   }
   bool is_awaited() const override { return applier_.parts_.sink.IsAwaited(session_, number_); }
   void Answer(std::string answer) override { answer_ = std::move(answer); }
+  std::optional<std::string> BeginStep(const machine::Step& step) override {
+    const std::optional<EntryToken> skipped = applier_.skips_->BeginStep(step);
+    return skipped ? std::optional(CrashRefusal(skipped->ToString())) : std::nullopt;
+  }
+  void EndStep(bool has_thrown) override { applier_.skips_->EndStep(has_thrown); }
 
   const std::vector<std::pair<raft::Index, std::string>>& published() const { return published_; }
 
@@ -185,7 +192,8 @@ Applier::Applier(const Parts& parts, raft::Configuration bootstrap, MemberList m
       members_(std::move(members)),
       time_jumps_(std::make_unique<TimeJumps>()),
       history_(std::make_unique<HistoryKeeper>()),
-      visible_members_(members_.list()) {
+      visible_members_(members_.list()),
+      skips_(std::make_unique<SkippedEntries>(parts.group)) {
   if (parts_.hashes_state) hashes_ = std::make_unique<HashHistory>();
   if (parts_.hashes_state || parts_.observer != nullptr) {
     digesting_ = std::make_unique<DigestingTransaction>();
@@ -245,6 +253,7 @@ absl::Status Applier::LoadState(Fiber& fiber) {
   RETURN_IF_ERROR(agreement_.Load(fiber, *view));
   RETURN_IF_ERROR(time_jumps_->Load(fiber, *view, {reached.timestamp_ns}));
   RETURN_IF_ERROR(history_->Load(fiber, *view));
+  RETURN_IF_ERROR(skips_->Load(fiber, *view));
   ASSIGN_OR_RETURN(machine_version_, machine::ReadMachineVersion(fiber, *view));
   RETURN_IF_ERROR(CheckMachineSupports(parts_.machine, parts_.group, machine_version_));
   RETURN_IF_ERROR(parts_.machine.Load(fiber, *view));
@@ -260,7 +269,11 @@ absl::Status Applier::LoadState(Fiber& fiber) {
 }
 
 void Applier::Enqueue(std::vector<raft::Entry> entries) {
-  for (raft::Entry& entry : entries) queue_.push_back(std::move(entry));
+  for (raft::Entry& entry : entries) {
+    // A hold reads further ahead, in the log.
+    if (hold_ == nullptr) skips_->Foresee(entry);
+    queue_.push_back(std::move(entry));
+  }
   work_.WakeOne();
 }
 
@@ -280,7 +293,7 @@ void Applier::Discard() {
 }
 
 absl::Status Applier::Run(Fiber& fiber) {
-  CrashReport crash_report(fiber, parts_.group, parts_.machine, guarded_);
+  CrashReport crash_report(fiber, parts_.group, parts_.machine, guarded_, hold_);
   for (;;) {
     if (std::exchange(discards_, false)) {
       RETURN_IF_ERROR(Forget(fiber));
@@ -305,9 +318,9 @@ absl::Status Applier::Run(Fiber& fiber) {
       }
       if (parts_.observer != nullptr) parts_.observer->OnInstalled(parts_.group, meta);
       parts_.sink.OnSnapshotInstalled(meta);
-    } else if (!queue_.empty()) {
+    } else if (HasNextEntry()) {
       const absl::Status batch = ApplyBatch(fiber);
-      if (IsMalformedRow(batch)) {
+      if (NeedsOtherState(batch)) {
         // The caches have half an entry, so only a snapshot can follow.
         applied_ = {raft::Index(0), raft::Term(0), bootstrap_};
         if (!install_) queue_.clear();
@@ -334,6 +347,7 @@ absl::Status Applier::ApplyBatch(Fiber& fiber) {
     CHECK_EQ(entry.index, reached.index + 1) << "entries must be applied in order";
     bytes += entry.bytes();
     context.MoveTo(entry);
+    RETURN_IF_ERROR(BeginEntry(context));
     AdvanceTime(context);
     if (entry.term != reached.term && agreed_version() >= kTermHistoryVersion)
       RecordTermStart(entry, reached.term, *store);
@@ -391,6 +405,7 @@ std::optional<std::string> Applier::Predict(
     const Envelope& request, raft::Index commit,
     absl::FunctionRef<const raft::Entry&(raft::Index)> entry_at) {
   if (!unfinished_ || install_ || StoreLacksSpace()) return std::nullopt;
+  if (hold_ != nullptr && hold_->held()) return std::nullopt;
   machine::Backlog backlog;
   if (const std::string* const result = sessions_.Find(request.session, request.number)) {
     if (WhyNotApplied(*result, request.session)) return std::nullopt;
@@ -412,6 +427,7 @@ std::optional<std::string> Applier::Predict(
     if (!sessions.Executes(*envelope) || envelope->kind == EnvelopeKind::kMembers) continue;
     // Only a plain command is sure to reach Apply, and to change nothing else.
     if (envelope->kind != EnvelopeKind::kCommand || IsListedToSkip(entry) ||
+        !skips_->IsSureToRun(envelope->command) ||
         parts_.machine.MachineVersionNeeded(envelope->command) > machine_version_) {
       return std::nullopt;
     }
@@ -435,9 +451,18 @@ absl::Status Applier::HashEntry(const Context& context, std::string_view result)
   return parts_.replay != nullptr ? parts_.replay->Check(entry, digest) : absl::OkStatus();
 }
 
+bool Applier::HasNextEntry() {
+  return !queue_.empty() && (hold_ == nullptr || !hold_->MustWaitAt(queue_.front().index));
+}
+
+absl::Status Applier::BeginEntry(Context& context) {
+  const bool is_skipped = skips_->BeginEntry(context.entry(), context.unhashed_store());
+  return hold_ != nullptr ? hold_->OnEntry(context.entry(), is_skipped) : absl::OkStatus();
+}
+
 bool Applier::BatchEnds(size_t entries, size_t bytes) {
   // A snapshot that arrives while Apply waits empties the queue.
-  if (queue_.empty() || install_) return true;
+  if (install_ || !HasNextEntry()) return true;
   if (entries >= kApplyBatchEntries() || bytes >= kApplyBatchBytes()) return true;
   return entries > 0 && parts_.fault_points.Fire("applier.full_batch");
 }
@@ -455,6 +480,10 @@ absl::StatusOr<AppliedRequest> Applier::ApplyCommand(Fiber& fiber, const raft::E
   }
   request.session = envelope->session;
   request.number = envelope->number;
+  if (const std::optional<EntryDecision> decision = DecisionIn(entry.payload)) {
+    RETURN_IF_ERROR(skips_->Apply(*decision, entry.index, context.unhashed_store()));
+    return request;
+  }
   history_->BeginIfDue(entry, *envelope, agreed_version(), *members_.list(),
                        context.unhashed_store());
   if (envelope->kind == EnvelopeKind::kRegister) {
@@ -499,10 +528,14 @@ absl::Status Applier::Guarded(const raft::Entry& entry, const Code& code) {
   if (!thrown) return status;
   // Going on is not safe: the machine's caches may be half updated, and other replicas may not
   // throw.
+  const bool lacks_memory = thrown->starts_with("std::bad_alloc");
+  if (hold_ != nullptr)
+    hold_->OnCrash(&entry, lacks_memory ? CrashCause::kOutOfMemory : CrashCause::kException);
   const std::string message =
       absl::StrCat("Apply threw at index ", entry.index.value(), " of group ", parts_.group.value(),
                    " (", DescribeEntry(parts_.machine, entry), "): ", *thrown, "; ", kSkipAdvice,
                    SkipToken(parts_.group, entry).data());
+  if (hold_ != nullptr) hold_->OnDescribed();
   if (parts_.observer != nullptr) parts_.observer->OnApplyThrew(parts_.group, message);
   return absl::InternalError(message);
 }
@@ -525,6 +558,8 @@ absl::StatusOr<std::string> Applier::Execute(Fiber& fiber, const Envelope& envel
   std::string result;
   const auto run = [&](std::string_view command, SessionId owner) -> absl::StatusOr<std::string> {
     if (Skips(context.entry())) return NotAppliedResult(NotApplied::kSkipped, owner);
+    if (const std::optional<EntryToken> skipped = skips_->BeginCommand(command))
+      return NotAppliedResult(NotApplied::kCrashed, owner) + CrashNote(*skipped);
     if (envelope.kind == EnvelopeKind::kAgree) {
       RETURN_IF_ERROR(
           RaiseMachineVersion(fiber, DecodeMachineVersion(command).value_or(0), context));
@@ -557,7 +592,8 @@ absl::Status Applier::Register(Fiber& fiber, const Envelope& envelope, Context& 
   if (!is_first || version <= machine_version_) return absl::OkStatus();
   // A restored state has no sessions either, and keeps its version.
   ASSIGN_OR_RETURN(const bool is_restored, HasServiceRows(fiber, context.store()));
-  if (is_restored || Skips(context.entry())) return absl::OkStatus();
+  if (is_restored || Skips(context.entry()) || skips_->BeginCommand(envelope.command))
+    return absl::OkStatus();
   context.SetRequest(envelope.session, envelope.number);
   return Guarded(context.entry(), [&] { return RaiseMachineVersion(fiber, version, context); });
 }
@@ -579,8 +615,10 @@ absl::Status Applier::RaiseMachineVersion(Fiber& fiber, uint32_t version, Contex
     }
     RETURN_IF_ERROR(migrated);
   }
-  if (machine_version_ > before)
+  if (machine_version_ > before) {
+    skips_->OnMachineVersionRaised(context.unhashed_store());
     parts_.sink.OnMachineVersionRaised(context.entry().index, machine_version_);
+  }
   return absl::OkStatus();
 }
 

@@ -37,9 +37,11 @@
 namespace lockstep::replica {
 
 class DigestingTransaction;
+class EntryHold;
 class HashHistory;
 class HistoryKeeper;
 class ReplayCheck;
+class SkippedEntries;
 class TimeJumps;
 
 // How one request of a session ended, as seen when its entry was applied here.
@@ -158,6 +160,9 @@ class Applier final {
 
   absl::Status ApplyBatch(Fiber& fiber);
   bool BatchEnds(size_t entries, size_t bytes);
+  // Whether there is an entry to apply, and the replica is not held at it.
+  bool HasNextEntry();
+  absl::Status BeginEntry(Context& context);
   MonoTime Now() const { return parts_.clock == nullptr ? MonoTime() : parts_.clock->Monotonic(); }
   absl::StatusOr<std::string> ApplyMeasured(Fiber& fiber, std::string_view command,
                                             Context& context);
@@ -213,6 +218,8 @@ class Applier final {
   base::Histogram commit_times_{base::kDiskScale};
   fiber::WaitQueue work_;
   std::optional<raft::Index> unfinished_;  // during a batch: the first entry without a result
+  std::unique_ptr<SkippedEntries> skips_;
+  EntryHold* hold_ = nullptr;  // null without a Replica
 };
 
 }  // namespace lockstep::replica

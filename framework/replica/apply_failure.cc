@@ -60,6 +60,7 @@ std::string DescribeEntry(const machine::StateMachine& machine, const raft::Entr
   const auto envelope = entry.payload ? DecodeEnvelope(*entry.payload) : std::nullopt;
   if (!envelope) return "no command";
   if (envelope->kind == EnvelopeKind::kMembers) return "a change of members";
+  if (DecisionIn(entry.payload)) return "a decision about a crashing entry";
   const auto inner = MachineCommand(envelope->kind, envelope->command);
   if (!inner && envelope->kind == EnvelopeKind::kKeyed) return "a new client session";
   if (!inner) return "a migration to a new version";
@@ -110,14 +111,35 @@ std::string NotAppliedResult(NotApplied why, SessionId session) {
 
 std::optional<NotApplied> WhyNotApplied(std::string_view result, SessionId session) {
   if (!result.starts_with(kNotAppliedPrefix)) return std::nullopt;
-  for (const NotApplied why : {NotApplied::kNeedsVersion, NotApplied::kSkipped}) {
+  for (const NotApplied why :
+       {NotApplied::kNeedsVersion, NotApplied::kSkipped, NotApplied::kCrashed}) {
     if (result.starts_with(NotAppliedResult(why, session))) return why;
   }
   return std::nullopt;
 }
 
+std::string CrashNote(const EntryToken& skipped) { return skipped.ToString() + "\n"; }
+
+std::string_view CrashNoteIn(std::string_view result) {
+  if (result[kNotAppliedPrefix.size()] != static_cast<char>(NotApplied::kCrashed)) return {};
+  result.remove_prefix(kNotAppliedPrefix.size() + 1 + sizeof(uint64_t));
+  return result.substr(0, result.find('\n') + 1);
+}
+
+std::string CrashRefusal(std::string_view skipped_entry) {
+  const std::string entry(skipped_entry);
+  return absl::StrCat("it was not run, because it crashed the service at the entry ", entry,
+                      "; once the program is corrected, `lockstep entry retry ", entry,
+                      "` lets it run again");
+}
+
 absl::Status CheckWasApplied(std::string_view result, SessionId session) {
   const std::optional<NotApplied> why = WhyNotApplied(result, session);
+  if (why == NotApplied::kCrashed) {
+    const std::string_view note = CrashNoteIn(result);
+    return absl::InternalError("the command failed: " +
+                               CrashRefusal(note.substr(0, note.find('\n'))));
+  }
   if (why == NotApplied::kSkipped) {
     return absl::FailedPreconditionError("the command was not applied: --skip-entry names it");
   }

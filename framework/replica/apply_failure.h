@@ -13,6 +13,7 @@
 #include "framework/base/ids.h"
 #include "framework/machine/state_machine.h"
 #include "framework/raft/entry.h"
+#include "framework/replica/entry_decision.h"
 
 namespace lockstep::replica {
 
@@ -40,21 +41,27 @@ std::array<char, 64> SkipToken(GroupId group, const raft::Entry& entry);
 absl::Status CheckSkipTokens(const std::vector<std::string>& tokens);
 // Precedes the token in messages.
 inline constexpr char kSkipAdvice[] =
-    "start the members with a corrected program, or, if no member has applied the entry, start all "
-    "with --skip-entry ";
+    "restart the member, which then holds the group at this entry, and run `lockstep doctor`. A "
+    "restore needs a corrected program, or --skip-entry ";
 
 // FAILED_PRECONDITION: the machine is too old for a group at that version.
 absl::Status CheckMachineSupports(const machine::StateMachine& machine, GroupId group,
                                   uint32_t agreed);
 
 // Why a committed command did not reach the state machine.
-enum class NotApplied : char { kNeedsVersion = 'v', kSkipped = 's' };
+enum class NotApplied : char { kNeedsVersion = 'v', kSkipped = 's', kCrashed = 'c' };
 // Returns what the session stores in place of a result. It contains the session's random id, which
 // a state machine does not know and so cannot return.
 std::string NotAppliedResult(NotApplied why, SessionId session);
 // The reverse. Bytes that follow such a result are ignored.
 std::optional<NotApplied> WhyNotApplied(std::string_view result, SessionId session);
-// FAILED_PRECONDITION if `result` is one of those.
+// A result for NotApplied::kCrashed continues with this.
+std::string CrashNote(const EntryToken& skipped);
+// The note of such a result, or "" for other kinds. REQUIRES: WhyNotApplied knows `result`.
+std::string_view CrashNoteIn(std::string_view result);
+// Why a command or a step is refused. Replicas store it, so it must stay the same.
+std::string CrashRefusal(std::string_view skipped_entry);
+// FAILED_PRECONDITION if `result` is one of those; INTERNAL for NotApplied::kCrashed.
 absl::Status CheckWasApplied(std::string_view result, SessionId session);
 
 }  // namespace lockstep::replica

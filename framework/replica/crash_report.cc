@@ -20,7 +20,7 @@ namespace {
 
 struct FatalSignal final {
   int number = 0;
-  const char* name = nullptr;
+  CrashCause cause = CrashCause::kNone;
   bool is_handled = false;
   struct sigaction previous {};
 };
@@ -31,11 +31,11 @@ struct ReportingThread final {
 };
 
 std::mutex fatal_signals_mutex;
-std::array<FatalSignal, 5> fatal_signals = {{{SIGSEGV, "SIGSEGV"},
-                                             {SIGBUS, "SIGBUS"},
-                                             {SIGFPE, "SIGFPE"},
-                                             {SIGILL, "SIGILL"},
-                                             {SIGABRT, "SIGABRT"}}};
+std::array<FatalSignal, 5> fatal_signals = {{{SIGSEGV, CrashCause::kSegmentationFault},
+                                             {SIGBUS, CrashCause::kBusError},
+                                             {SIGFPE, CrashCause::kArithmeticError},
+                                             {SIGILL, CrashCause::kIllegalInstruction},
+                                             {SIGABRT, CrashCause::kAbort}}};
 int reporting_threads = 0;
 // A plain pointer, because a signal handler must not run a constructor.
 thread_local ReportingThread* reporting_thread = nullptr;
@@ -62,7 +62,7 @@ const CrashReport* RunningReport() {
   const fiber::ListLink& reports = reporting_thread->reports;
   for (const fiber::ListLink* link = reports.next; link != &reports; link = link->next) {
     const auto* const report = static_cast<const CrashReport*>(link);
-    if (report->is_applying()) return report;
+    if (report->is_running()) return report;
   }
   return nullptr;
 }
@@ -73,9 +73,10 @@ void OnFatalSignal(int number, siginfo_t* info, void* context) {
   // The entry is not to blame for a signal from another process, such as a watchdog's.
   const bool is_own = info->si_code > 0 || info->si_pid == getpid();
   if (const CrashReport* const report = is_own ? RunningReport() : nullptr) {
-    report->Print(IsStackOverflow(*info, *static_cast<ucontext_t*>(context), report)
-                      ? "stack overflow (--fiber-stack-bytes sets the size)"
-                      : fatal->name);
+    const CrashCause cause = IsStackOverflow(*info, *static_cast<ucontext_t*>(context), report)
+                                 ? CrashCause::kStackOverflow
+                                 : fatal->cause;
+    report->Print(NameOfCause(cause), cause);
   }
   const struct sigaction& previous = fatal->previous;
   if (previous.sa_handler == SIG_DFL || previous.sa_handler == SIG_IGN ||
@@ -143,12 +144,22 @@ void WriteToStderr(std::string_view text) {
 }  // namespace
 
 void ReportRunningEntry(const char* cause) {
-  if (const CrashReport* const report = RunningReport()) report->Print(cause);
+  if (const CrashReport* const report = RunningReport()) report->Print(cause, std::nullopt);
+}
+
+void RecordCrashOfRunningCall(CrashCause cause) {
+  if (const CrashReport* const report = RunningReport()) report->RecordSilently(cause);
 }
 
 CrashReport::CrashReport(Fiber& fiber, GroupId group, const machine::StateMachine& machine,
-                         const raft::Entry* const& entry)
-    : fiber_(fiber), group_(group), machine_(machine), entry_(entry) {
+                         const raft::Entry* const& entry, CrashWitness* witness)
+    : fiber_(fiber), group_(group), witness_(witness), machine_(&machine), entry_(&entry) {
+  if (reporting_thread == nullptr) StartReportingOnThisThread();
+  InsertBefore(reporting_thread->reports);
+}
+
+CrashReport::CrashReport(Fiber& fiber, GroupId group, CrashWitness& witness)
+    : fiber_(fiber), group_(group), witness_(&witness) {
   if (reporting_thread == nullptr) StartReportingOnThisThread();
   InsertBefore(reporting_thread->reports);
 }
@@ -158,18 +169,35 @@ CrashReport::~CrashReport() {
   if (!reporting_thread->reports.linked()) StopReportingOnThisThread();
 }
 
-void CrashReport::Print(const char* cause) const {
+void CrashReport::Print(const char* cause, std::optional<CrashCause> recorded) const {
+  const raft::Entry* const entry = entry_ != nullptr ? *entry_ : nullptr;
   std::array<char, 512> line{};
-  absl::SNPrintF(line.data(), line.size(), "Apply crashed at index %d of group %d: %s; %s%s ",
-                 entry_->index.value(), group_.value(), cause, kSkipAdvice,
-                 SkipToken(group_, *entry_).data());
+  if (entry != nullptr) {
+    absl::SNPrintF(line.data(), line.size(), "Apply crashed at index %d of group %d: %s; %s%s ",
+                   entry->index.value(), group_.value(), cause, kSkipAdvice,
+                   SkipToken(group_, *entry).data());
+  } else {
+    absl::SNPrintF(line.data(), line.size(), "Query crashed in group %d: %s\n", group_.value(),
+                   cause);
+  }
   WriteToStderr(line.data());
-  // The command comes last because describing it allocates memory. That deadlocks if the crash was
-  // inside malloc, and then SIGALRM ends the process.
+  // Describing the command allocates memory, and so does a write that fails. That deadlocks if the
+  // crash was inside malloc, and then SIGALRM ends the process.
   constexpr unsigned kDescribeSeconds = 5;
   const unsigned earlier_alarm = alarm(kDescribeSeconds);
-  WriteToStderr("(" + DescribeEntry(machine_, *entry_) + ")\n");
+  const bool records = recorded && witness_ != nullptr;
+  if (records) witness_->OnCrash(entry, *recorded);
+  if (entry != nullptr) {
+    WriteToStderr("(" + DescribeEntry(*machine_, *entry) + ")\n");
+    if (records) witness_->OnDescribed();
+  }
   alarm(earlier_alarm);
+}
+
+void CrashReport::RecordSilently(CrashCause cause) const {
+  if (witness_ == nullptr) return;
+  witness_->OnCrash(entry_ != nullptr ? *entry_ : nullptr, cause);
+  if (entry_ != nullptr) witness_->OnDescribed();
 }
 
 }  // namespace lockstep::replica

@@ -1,39 +1,63 @@
-// CrashReport: names the entry on stderr if the process crashes inside a state machine.
+// CrashReport: if the process crashes inside a state machine, names the entry or the query on
+// stderr and has it recorded for the next process.
 //
 // While an object exists, the process has handlers for SIGSEGV, SIGBUS, SIGFPE, SIGILL and SIGABRT,
 // and the object's thread has a stack for them. They pass each signal on to the previous handler.
 #ifndef LOCKSTEP_FRAMEWORK_REPLICA_CRASH_REPORT_H_
 #define LOCKSTEP_FRAMEWORK_REPLICA_CRASH_REPORT_H_
 
+#include <optional>
+
 #include "framework/base/ids.h"
 #include "framework/fiber/scheduler.h"
 #include "framework/machine/state_machine.h"
 #include "framework/raft/entry.h"
+#include "framework/replica/crash_file.h"
 
 namespace lockstep::replica {
 
-// REQUIRES: it is a local variable of the fiber that applies entries.
+// A signal handler calls these, so they must not allocate memory or take a lock.
+class CrashWitness {
+ public:
+  virtual ~CrashWitness() = default;
+  // `entry` is null for a query.
+  virtual void OnCrash(const raft::Entry* entry, CrashCause cause) = 0;
+  // DescribeEntry has returned for that entry.
+  virtual void OnDescribed() {}
+};
+
+// REQUIRES: it is a local variable of the fiber that applies entries, or that runs the query.
 class CrashReport final : public fiber::ListLink {
  public:
   // `entry` refers to a variable that points to the entry while it is applied, and is null
-  // otherwise.
+  // otherwise. `witness` may be null.
   CrashReport(Fiber& fiber, GroupId group, const machine::StateMachine& machine,
-              const raft::Entry* const& entry);
+              const raft::Entry* const& entry, CrashWitness* witness);
+  // For one query.
+  CrashReport(Fiber& fiber, GroupId group, CrashWitness& witness);
   ~CrashReport();
 
   // For the signal handler.
-  bool is_applying() const { return entry_ != nullptr && fiber_.scheduler().current() == &fiber_; }
-  void Print(const char* cause) const;
+  bool is_running() const {
+    return (entry_ == nullptr || *entry_ != nullptr) && fiber_.scheduler().current() == &fiber_;
+  }
+  // Records the crash too, if `recorded` is set.
+  void Print(const char* cause, std::optional<CrashCause> recorded) const;
+  void RecordSilently(CrashCause cause) const;
 
  private:
   Fiber& fiber_;
   const GroupId group_;
-  const machine::StateMachine& machine_;
-  const raft::Entry* const& entry_;
+  CrashWitness* const witness_;
+  // Both are null for a query.
+  const machine::StateMachine* const machine_ = nullptr;
+  const raft::Entry* const* const entry_ = nullptr;
 };
 
 // For other signal handlers: prints the report of the entry that this thread is applying, if any.
 void ReportRunningEntry(const char* cause);
+// For a simulated crash: leaves the record that a signal at this point would leave.
+void RecordCrashOfRunningCall(CrashCause cause);
 
 }  // namespace lockstep::replica
 

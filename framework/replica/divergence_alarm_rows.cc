@@ -26,7 +26,7 @@ raft::SnapshotMeta EarliestLogStart(const raft::Raft& core) {
 }  // namespace
 
 bool DivergenceAlarm::GiveUpState(const absl::Status& failure) {
-  if (!IsMalformedRow(failure)) return false;
+  if (!NeedsOtherState(failure)) return false;
   raft::Raft& core = replica_.Core();
   // A snapshot is on its way to the applier.
   if (core.applied() < core.snapshot().index) return true;
@@ -34,13 +34,19 @@ bool DivergenceAlarm::GiveUpState(const absl::Status& failure) {
   // An empty state has no row to blame, and a sole voter has nobody to ask.
   if (core.applied() == raft::Index(0) || std::ranges::all_of(core.configuration().voters, is_self))
     return false;
-  replica_.environment_.trace.Emit(
-      runtime::TraceLevel::kError, "replica.state_malformed",
-      {{"group", replica_.group().value()},
-       {"cause", failure.ToString()},
-       {"advice",
-        "this member fetches the state of one that can apply the entry; if none can, run lockstep "
-        "doctor (docs/operations/storage.md, \"Malformed rows\")"}});
+  if (IsMalformedRow(failure)) {
+    replica_.environment_.trace.Emit(
+        runtime::TraceLevel::kError, "replica.state_malformed",
+        {{"group", replica_.group().value()},
+         {"cause", failure.ToString()},
+         {"advice",
+          "this member fetches the state of one that can apply the entry; if none can, run "
+          "lockstep doctor (docs/operations/storage.md, \"Malformed rows\")"}});
+  } else {
+    replica_.environment_.trace.Emit(
+        runtime::TraceLevel::kWarning, "replica.state_given_up",
+        {{"group", replica_.group().value()}, {"cause", failure.message()}});
+  }
   malformed_rows_ = MalformedRows{std::string(failure.message()), NodeId()};
   snapshot_index_min_ = core.commit();
   raft::Effects effects = core.role() == raft::Role::kFollower ? core.Wake() : core.Withdraw();

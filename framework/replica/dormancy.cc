@@ -5,6 +5,7 @@
 #include "absl/cleanup/cleanup.h"
 #include "framework/base/status_macros.h"
 #include "framework/replica/divergence_alarm.h"
+#include "framework/replica/entry_hold.h"
 
 namespace lockstep::replica {
 namespace {
@@ -67,8 +68,9 @@ absl::Status Dormancy::DiscardStateIfDue(Fiber& fiber) {
 
 void Dormancy::RewriteDormantLog() {
   const MonoTime now = replica_.environment_.scheduler.now();
-  // The entries of either are never applied, and would pin the shard's oldest segment.
-  const bool is_frozen = stage_ == Stage::kDiscarded || replica_.alarm_->has_conflict();
+  // The entries of these are not applied, and would pin the shard's oldest segment.
+  const bool is_frozen = stage_ == Stage::kDiscarded || replica_.alarm_->has_conflict() ||
+                         replica_.hold_->held().has_value();
   if (!is_frozen || now < next_rewrite_) return;
   if (replica_.raft_->last_index() == replica_.raft_->snapshot().index) return;
   next_rewrite_ = now + kDormantRewritePause;

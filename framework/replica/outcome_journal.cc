@@ -67,12 +67,14 @@ OutcomeJournal::OutcomeJournal(runtime::Environment& environment, std::string sh
       directory_(PathIn(shard_directory_, "outcomes")) {}
 
 void OutcomeJournal::Load(Fiber& fiber) {
+  crashes_.Load(fiber);
   const absl::Status status =
       ReadJournalFiles(fiber, environment_.disk, directory_, groups_, sequence_);
   if (!absl::IsNotFound(status)) Note(status);
 }
 
 void OutcomeJournal::Maintain(Fiber& fiber) {
+  crashes_.Maintain(fiber);
   if (!is_written_) return;
   if (!is_complete_ || offset_ > 2 * head_bytes_ + kJournalGrowthBytes) Note(BeginFile(fiber));
   if (is_complete_ && std::exchange(wants_sync_, false)) Note(file_->DataSync(fiber));
@@ -112,6 +114,13 @@ void OutcomeJournal::Record(GroupId group, raft::Index from, std::span<const Ent
   buffer_.clear();
   AppendOutcomeRecord(group, known.run, from, added, buffer_);
   Note(file_->WriteToCache(std::exchange(offset_, offset_ + buffer_.size()), buffer_));
+}
+
+void OutcomeJournal::DropUpTo(GroupId group, raft::Index index) {
+  groups_[group].DropUpTo(index);
+  crashes_.Erase(group, [&](const CrashRecord& record) {
+    return record.index > 0 && record.index <= index.value();
+  });
 }
 
 void OutcomeJournal::SetRun(GroupId group, const LastRun& run) {

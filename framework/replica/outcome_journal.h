@@ -12,6 +12,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "framework/replica/crash_file.h"
 #include "framework/replica/outcome_records.h"
 #include "framework/runtime/environment.h"
 
@@ -55,7 +56,9 @@ class OutcomeJournal final {
   void SetConflict(GroupId group, const LogConflict& conflict);
   LogConflict ConflictOf(GroupId group) const;
   // The log no longer has these entries.
-  void DropUpTo(GroupId group, raft::Index index) { groups_[group].DropUpTo(index); }
+  void DropUpTo(GroupId group, raft::Index index);
+  // A signal handler cannot append to the journal, so crashes have a file of their own.
+  CrashFile& crashes() { return crashes_; }
   // Whether the file has all that was recorded.
   bool is_complete() const { return is_complete_; }
 
@@ -66,6 +69,7 @@ class OutcomeJournal final {
   runtime::Environment& environment_;
   const std::string shard_directory_;
   const std::string directory_;
+  CrashFile crashes_{environment_.disk, shard_directory_};
   ShardOutcomes groups_;
   std::unique_ptr<runtime::File> file_;
   uint64_t sequence_ = 0;  // of the newest file

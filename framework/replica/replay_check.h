@@ -63,6 +63,10 @@ class ReplayCheck final {
   OutvotedState outvoted() const {
     return known_ != nullptr ? known_->run.outvoted : OutvotedState();
   }
+  // The replay ends before the log does, at an entry that no process here has finished.
+  void OnHeld() {
+    if (known_ != nullptr && !has_begun_run_) BeginRun();
+  }
   // Nothing is applied from now on.
   void Stop();
 

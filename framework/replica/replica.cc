@@ -19,6 +19,7 @@
 #include "framework/replica/apply_failure.h"
 #include "framework/replica/divergence_alarm.h"
 #include "framework/replica/dormancy.h"
+#include "framework/replica/entry_hold.h"
 #include "framework/replica/founding.h"
 #include "framework/replica/keyed_results.h"
 #include "framework/replica/majority_clock.h"
@@ -171,6 +172,7 @@ Replica::~Replica() { log_.Unregister(options_.group); }
 absl::StatusOr<std::unique_ptr<Replica>> Replica::Open(Fiber& fiber, Parts parts,
                                                        const ReplicaOptions& options,
                                                        RecoveredGroup* recovered) {
+  OutcomeJournal* const journal = parts.journal;
   auto replica = std::unique_ptr<Replica>(new Replica(std::move(parts), options));
   raft::InitialState initial;
   if (recovered != nullptr) {
@@ -197,8 +199,11 @@ absl::StatusOr<std::unique_ptr<Replica>> Replica::Open(Fiber& fiber, Parts parts
   const raft::Index confirmed = replica->replay_->Start(initial.applied, initial.entries);
   initial.now_ns = replica->environment_.clock.Monotonic().ns;
   replica->raft_ = std::make_unique<raft::Raft>(replica->options_.raft, std::move(initial));
+  replica->hold_ = std::make_unique<EntryHold>(*replica, *replica->applier_->skips_, journal);
+  replica->applier_->hold_ = replica->hold_.get();
+  replica->hold_->Open(fiber);
   replica->effects_ = std::make_unique<EffectRunner>(EffectRunner::Parts{
-      options.group, *replica->raft_, replica->log_, replica->peers_, *replica->applier_, *replica,
+      options.group, *replica->raft_, replica->log_, *replica->hold_, *replica->applier_, *replica,
       replica->observer_, replica->tracker_.get()});
   replica->backlog_ = std::make_unique<LogBacklog>(
       LogBacklog::Parts{options.group, replica->environment_.fault_points, *replica->raft_,
@@ -363,6 +368,7 @@ absl::Status Replica::Run(Fiber& fiber) {
 void Replica::RecordStop() { replay_->Stop(); }
 
 void Replica::Step(raft::Effects effects) {
+  hold_->FollowLog();
   effects_->Run(std::move(effects));
   if (backlog_->HasGrownFast()) peers_.OnLogGrown();
   if (!is_asleep_ || raft_->quiesced()) return;
@@ -398,6 +404,7 @@ absl::StatusOr<std::string> Replica::Propose(Fiber& fiber, std::string command, 
 
 absl::StatusOr<std::string> Replica::ProposeKeyed(Fiber& fiber, std::string keyed,
                                                   MonoTime deadline) {
+  RETURN_IF_ERROR(hold_->CheckNotHeld());
   const absl::Status agreed = EnsureAgreed(fiber, wire::kKeyedCommandsVersion, deadline);
   if (absl::IsFailedPrecondition(agreed)) {
     return absl::UnavailableError(absl::StrCat("idempotency keys need protocol version ",
@@ -418,6 +425,7 @@ absl::StatusOr<std::string> Replica::ProposeAs(Fiber& fiber, EnvelopeKind kind, 
     return absl::ResourceExhaustedError("too many requests are pending");
   }
   RETURN_IF_ERROR(alarm_->CheckServing());
+  RETURN_IF_ERROR(hold_->CheckNotHeld());
   RETURN_IF_ERROR(AwaitFounding(fiber, deadline));
   if (const auto inner = MachineCommand(kind, command)) {
     RETURN_IF_ERROR(versions_->CheckVersionOf(fiber, *inner, deadline));
@@ -451,6 +459,7 @@ absl::StatusOr<std::string> Replica::ProposeAs(Fiber& fiber, EnvelopeKind kind, 
 }
 
 absl::Status Replica::CatchUp(Fiber& fiber, MonoTime deadline, Duration max_staleness) {
+  RETURN_IF_ERROR(hold_->CheckNotHeld());
   PremiseObserver* const premises = PremisesOf(observer_, options_.group);
   const PremiseObserver::Begin begin = BeginRequest(premises);
   std::optional<raft::Index> index;
@@ -489,7 +498,8 @@ absl::StatusOr<std::string> Replica::Query(Fiber& fiber, std::string_view reques
     fiber.timeline()->Add({runtime::Stage::kQuery, begun, ended, options_.group});
   };
   absl::StatusOr<std::string> answer;
-  if (const auto thrown = ExceptionOf([&] { answer = machine_->Query(fiber, request, *view); })) {
+  if (const auto thrown =
+          ExceptionOf([&] { answer = hold_->queries().Run(fiber, request, *view); })) {
     environment_.trace.Emit(runtime::TraceLevel::kWarning, "replica.query_threw",
                             {{"group", options_.group.value()}, {"error", *thrown}});
     return absl::InternalError("Query threw " + *thrown);
@@ -549,7 +559,7 @@ raft::ProposeRefusal Replica::AppendRequests(wire::Forward forward, std::optiona
   std::vector<wire::ForwardItem>& items = forward.items;
   std::erase_if(items, [&](const wire::ForwardItem& item) {
     // Once in the log, a malformed request would abort every member.
-    return !IsWellFormedRequest(*item.payload) ||
+    return !IsWellFormedRequest(*item.payload) || !hold_->MayAppend(item.payload) ||
            (!versions_->MayPropose(item.payload) && !founding_->Covers(item.payload)) ||
            ReopensClosedSession(item.payload, forward.session_term, applier_->sessions(),
                                 applier_->loaded_term(), *raft_);
@@ -652,6 +662,7 @@ std::optional<raft::PeerStatus> Replica::Peer(NodeId id) const {
 
 void Replica::SendFromLog(NodeId to, raft::AppendRequest request) {
   raft::Message message{id(), ids().ReplicaAt(to), raft_->term(), std::move(request)};
+  hold_->LimitCommit(message);
   if (observer_ != nullptr) observer_->OnSend(options_.group, message);
   peers_.Send(options_.group, std::move(message));
 }
@@ -705,8 +716,11 @@ bool Replica::FallAsleep() {
 }
 
 void Replica::ManageDuty(Fiber& fiber) {
+  const auto may_lead = [this] {
+    return raft_->role() == raft::Role::kLeader && alarm_->IsServing() && !hold_->held();
+  };
   for (;;) {
-    while (raft_->role() != raft::Role::kLeader || !alarm_->IsServing()) waiters_.role.Wait(fiber);
+    while (!may_lead()) waiters_.role.Wait(fiber);
     const raft::Term term = raft_->term();
     DutyContext context(*this, term);
     fiber::Scope duty(environment_.scheduler);
@@ -719,9 +733,7 @@ void Replica::ManageDuty(Fiber& fiber) {
       duty.Spawn("replica.office",
                  [this](Fiber& holding) { options_.office->Hold(holding, *this); });
     }
-    while (raft_->role() == raft::Role::kLeader && raft_->term() == term && alarm_->IsServing()) {
-      waiters_.role.Wait(fiber);
-    }
+    while (may_lead() && raft_->term() == term) waiters_.role.Wait(fiber);
   }
 }
 
@@ -735,12 +747,15 @@ absl::Status Replica::CompactLog(Fiber& fiber, LogPressure pressure, bool is_sha
   if (is_dormant() && !alarm_->has_conflict()) return dormancy_->DiscardStateIfDue(fiber);
   ASSIGN_OR_RETURN(const bool wants_flush, backlog_->Compact(fiber, pressure, is_shard_due));
   proposals_.OnLogCut();
+  // No flush can shorten a log that is held at its start.
+  if (hold_->held() && raft_->snapshot().index >= raft_->applied()) return absl::OkStatus();
   return wants_flush ? StartFlushIfThereIsSpace(store_) : absl::OkStatus();
 }
 
 // ---- Versions, divergence and placement
 
 absl::Status Replica::ProposeAgreement(Fiber& fiber, std::string command, MonoTime deadline) {
+  RETURN_IF_ERROR(hold_->CheckNotHeld());
   WakeUp();
   const SessionId session = proposals_.session();
   ASSIGN_OR_RETURN(const std::string result,
@@ -796,6 +811,7 @@ absl::StatusOr<MemberRefusal> Replica::ChangeMembers(Fiber& fiber, const MemberC
         "all keyspaces have the same members: change them at the port of the main keyspace");
   }
   if (log_.out_of_space()) return absl::ResourceExhaustedError("the disk of this node is full");
+  RETURN_IF_ERROR(hold_->CheckNotHeld());
   RETURN_IF_ERROR(founding_->BeforeMemberChange(fiber, deadline));
   for (const MemberStep& step : change.steps) {
     if (step.kind != MemberStep::Kind::kFound) continue;
@@ -840,6 +856,8 @@ void Replica::ConfirmWanted(Fiber& fiber) {
 }
 
 void Replica::ApproachWanted(bool is_newest) {
+  // No replica may campaign while it has a committed configuration that it cannot apply.
+  if (hold_->held()) return;
   Reconfiguration::Step next = reconfiguration_.Next(*raft_);
   if (alarm_->check() != nullptr &&
       HoldBackUnverified(*this, reconfiguration_, *alarm_->check(), next)) {

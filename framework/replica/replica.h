@@ -40,6 +40,7 @@ namespace lockstep::replica {
 
 class DivergenceAlarm;
 class Dormancy;
+class EntryHold;
 class Founding;
 class MajorityClock;
 class OutcomeJournal;
@@ -146,6 +147,8 @@ struct ReplicaOptions final {
   // Each may be null.
   std::function<bool()> gives_way{};
   std::function<bool()> looks_for_rivals{};
+  // Of the node's fibers. Larger stacks may repair a crash, so they end a hold (entry_hold.h).
+  size_t fiber_stack_bytes = 0;
 };
 
 // What a replica holds for others, and its bounds.
@@ -255,7 +258,7 @@ class Replica final : private ApplySink, private EffectListener {
   // Executes a command on the replicated state machine, exactly once, and returns its result.
   // RESOURCE_EXHAUSTED: refused, nothing happened. DEADLINE_EXCEEDED, ABORTED: outcome unknown.
   // FAILED_PRECONDITION: it needs a newer state machine version. UNAVAILABLE: the state has
-  // diverged.
+  // diverged, or the group is held at a crashing entry. INTERNAL: an operator has skipped it.
   absl::StatusOr<std::string> Propose(Fiber& fiber, std::string command, MonoTime deadline,
                                       machine::Purpose purpose = machine::Purpose::kRequest);
   // The same for an encoded KeyedCommand, which is applied once per key (keyed_results.h). The
@@ -425,6 +428,7 @@ class Replica final : private ApplySink, private EffectListener {
   // They step the core.
   friend class DivergenceAlarm;
   friend class Dormancy;
+  friend class EntryHold;
 
   Replica(Parts parts, const ReplicaOptions& options);
 
@@ -450,6 +454,8 @@ class Replica final : private ApplySink, private EffectListener {
   // At a leader: the last index of its log, once the stamps that it has asked for are in it.
   absl::StatusOr<uint64_t> EndOfAccepted(Fiber& fiber, MonoTime deadline);
   void ManageDuty(Fiber& fiber);
+  // Only the second steps the core, to tell the leader.
+  void SetPriority();
   void UpdatePriority();
   void NoteLeaderChange();
   // `is_newest`: the wanted list was asked for after the configuration last changed.
@@ -528,6 +534,7 @@ class Replica final : private ApplySink, private EffectListener {
   std::vector<MonoTime> leader_changes_;  // the last few, the oldest first
   raft::Term last_led_term_;
   ReplicaCounts counts_;  // counts() adds what others count
+  std::unique_ptr<EntryHold> hold_;
 };
 
 }  // namespace lockstep::replica

@@ -4,6 +4,7 @@
 
 #include "framework/raft/configuration.h"
 #include "framework/replica/divergence_alarm.h"
+#include "framework/replica/entry_hold.h"
 #include "framework/replica/replica.h"
 
 namespace lockstep::replica {
@@ -46,9 +47,13 @@ void Replica::SetPreferred(bool is_preferred) {
   UpdatePriority();
 }
 
-void Replica::UpdatePriority() {
-  const bool should_lead = !is_stopping_ && !lacks_stamps_ && alarm_->IsServing();
+void Replica::SetPriority() {
+  const bool should_lead = !is_stopping_ && !lacks_stamps_ && alarm_->IsServing() && !hold_->held();
   raft_->SetPriority(should_lead ? options_.raft.priority + (is_preferred_ ? 1 : 0) : 0);
+}
+
+void Replica::UpdatePriority() {
+  SetPriority();
   // The leader learns it from the answers to its heartbeats.
   WakeUp();
 }

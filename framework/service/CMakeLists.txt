@@ -7,7 +7,7 @@ lockstep_library(service
     service_groups.cc service_monitor.cc typed_port.cc
     slots/slot_backup.cc slots/slot_set.cc slots/slot_manager.cc slots/slot_map.cc
   HEADERS
-    backfills.h backlog.h channels.h command_runner.h duty_failure.h handler_failure.h handler_output.h handler_run.h handlers.h inspector.h leader_duties.h outbox.h own_requests.h
+    backfills.h backlog.h channels.h command_runner.h duty_failure.h handler_failure.h handler_output.h handler_run.h handler_step.h handlers.h inspector.h leader_duties.h outbox.h own_requests.h
     outbox_history.h post_gate.h receivers.h row_cache.h rows.h service_format.h stored_schema.h tables.h timers.h typed_machine.h value_check.h
     request_generator.h value_json.h
     admin_methods.h authenticator.h event_waits.h group_link.h group_quota.h local_group.h proto_schema.h reflection.h relay.h service_gate.h

@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
 #include "framework/service/channels.h"
+#include "framework/service/handler_step.h"
 #include "framework/service/own_requests.h"
 #include "framework/service/service_format.h"
 #include "framework/service/slots/slot_map.h"
@@ -75,7 +76,8 @@ void CommandRunner::RunFirstStart(Fiber& fiber, machine::ApplyContext& entry) {
   const Handlers::Handler* const hook = handlers_.FirstStart(entry.machine_version());
   Rows rows(fiber, entry.store());
   if (hook == nullptr || rows.Get(kStartedKey)) return;
-  if (const auto failure = RunProcedure(fiber, entry, hook, "")) {
+  const auto run_hook = [&] { return RunProcedure(fiber, entry, hook, ""); };
+  if (const auto failure = TryStep(entry, {"the handler of kFirstStart"}, run_hook)) {
     is_prepared_ = false;
     return Report("the handler of kFirstStart", entry, *failure);
   }
@@ -122,6 +124,10 @@ std::string CommandRunner::ApplyCall(Fiber& fiber, const CallParts& call,
     return EncodeResult(absl::InternalError(
         "the handler of kFirstStart fails; see handler.failed in the leader's log"));
   }
+  const machine::StepScope step(
+      entry, {"the command", call.method, call.message, call.principal.value_or("")});
+  if (step.refusal())
+    return EncodeResult(absl::InternalError("the command failed: " + *step.refusal()));
   HandlerRun run = RunAt(fiber, entry, RunKind::kCommand);
   std::optional<HandlerFailure> failure;
   const absl::StatusOr<std::string> response = TryCommand(run, call, failure);
@@ -196,9 +202,10 @@ void CommandRunner::Fire(Fiber& fiber, const TimerId& id, const TimerState& stat
                          machine::ApplyContext& entry) {
   Rows rows(fiber, entry.store());
   const auto* handler = handlers_.Find(Handlers::Kind::kTimer, id.name, entry.machine_version());
+  const auto run_timer = [&] { return RunProcedure(fiber, entry, handler, id.key); };
   if (id.name == kRedeliveryTimer) {
     RequeueMessage(rows, id.key);
-  } else if (const auto failure = RunProcedure(fiber, entry, handler, id.key)) {
+  } else if (const auto failure = TryStep(entry, {"the timer", id.name, id.key}, run_timer)) {
     const bool keeps_error = entry.protocol_version() >= kCheckedValuesVersion;
     RetryTimer(rows, id, state, entry.index(),
                keeps_error ? std::optional(failure->message) : std::nullopt);
@@ -221,7 +228,9 @@ std::optional<std::string> CommandRunner::Settle(Fiber& fiber, machine::ApplyCon
   std::string bytes;
   if (!is_letter) internal::AppendSized(message.bytes, bytes);
   bytes += is_letter ? message.bytes : EncodeResult(answer);
-  const std::optional<HandlerFailure> failure = RunProcedure(fiber, entry, handler, bytes);
+  const std::optional<HandlerFailure> failure = TryStep(
+      entry, {is_letter ? "the inbox" : "the answer handler of", message.outbox, message.bytes},
+      [&] { return RunProcedure(fiber, entry, handler, bytes); });
   if (!failure) return std::nullopt;
   const std::string what =
       (is_letter ? "the inbox " : "the answer handler of ") + Quoted(message.outbox);
@@ -237,7 +246,8 @@ std::string CommandRunner::ApplyBackfills(Fiber& fiber, machine::ApplyContext& e
     BackfillState& state = unfinished.second;
     if (!state.error.empty()) continue;
     HandlerRun run = RunAt(fiber, entry, RunKind::kCommand);
-    const auto failure = run.Try([&] { run.RunBackfillBatch(id, state); });
+    const auto failure = TryStep(entry, {"a migration or index build", "", id},
+                                 [&] { return run.Try([&] { run.RunBackfillBatch(id, state); }); });
     Finish(fiber, run, entry, !failure);
     if (!failure) continue;
     Report(DescribeBackfill(id), entry, *failure);
@@ -252,7 +262,8 @@ bool CommandRunner::Migrate(Fiber& fiber, uint32_t version, machine::ApplyContex
   if (MigrationBefore(Rows(fiber, entry.store()), handlers_, version)) return false;
   {
     HandlerRun run = RunAt(fiber, entry, RunKind::kMigration);
-    const auto failure = run.Try([&] { run.MigrateTo(version); });
+    const auto failure = TryStep(entry, {"Migrate", "", Pack(version)},
+                                 [&] { return run.Try([&] { run.MigrateTo(version); }); });
     if (failure) {
       Report(absl::StrCat("the migration to version ", version), entry, *failure);
       return false;

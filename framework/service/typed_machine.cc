@@ -14,6 +14,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
 #include "framework/machine/migration.h"
+#include "framework/machine/query_identity.h"
 #include "framework/replica/apply_failure.h"
 #include "framework/service/backlog.h"
 #include "framework/service/channels.h"
@@ -43,7 +44,7 @@ std::string ReadEvents(const Rows& rows, std::string_view buckets) {
   return indexes;
 }
 
-class TypedMachine final : public machine::StateMachine {
+class TypedMachine final : public machine::StateMachine, public machine::QueryIdentity {
  public:
   TypedMachine(Handlers handlers, uint32_t slot, size_t scan_bytes_max)
       : handlers_(handlers), context_{handlers, slot, scan_bytes_max} {}
@@ -159,6 +160,13 @@ class TypedMachine final : public machine::StateMachine {
     done.Wait(fiber, deadline);
     is_trial_slow_ = outcome.ok() && fiber.now() >= deadline;
     return outcome;
+  }
+
+  // A trial run of a command begins with the time.
+  std::string_view IdentityOfQuery(std::string_view request) const override {
+    const CallParts call = SplitRequest(request);
+    if (call.method != kDryRunQuery && call.method != kGrowthQuery) return request;
+    return call.message.substr(std::min(sizeof(int64_t), call.message.size()));
   }
 
   void SetTrace(runtime::Trace& trace) override { output_.set_trace(trace); }

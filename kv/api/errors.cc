@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/node/safety/giving_way.h"
+#include "framework/replica/held_entry.h"
 
 namespace lockstep::kv {
 
@@ -18,6 +19,8 @@ edge::GrpcStatus UnknownEnumValue(const char* field, int value) {
 
 edge::GrpcStatus ToGrpcStatus(const absl::Status& failure) {
   if (replica::IsGivingWay(failure)) return ToGrpcStatus(kNoLeader);
+  // etcd has no words for it, and the operator needs the entry.
+  if (replica::IsHeldError(failure)) return edge::GrpcStatus::Of(failure);
   switch (failure.code()) {
     case absl::StatusCode::kFailedPrecondition:
       return ToGrpcStatus(kNoLeader);

@@ -90,6 +90,8 @@ constexpr std::pair<std::string_view, MethodPolicy> kRows[] = {
     {"/lockstep.Group/Top", {kUser, kRawBytes | kInReadOnly}},
     {"/lockstep.Group/MoveLeader", {kRoot, kWrites | kRawBytes}},
     {"/lockstep.Group/ReleaseOutbox", {kRootNow, kWrites}},
+    // A held group cannot catch up.
+    {"/lockstep.Group/ResolveEntry", {kRoot, kWrites | kRawBytes}},
     {"/lockstep.Group/LogLevel", {kRoot, kWrites | kRawBytes}},
 
     // The state machine wants root, or write permission on all keys.

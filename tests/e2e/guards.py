@@ -100,6 +100,7 @@ SERVICES = {
         "Backup": Row(PERMITTED, EXPORTS, b""),
         "AcceptClock": Row(PERMITTED, WRITES, b""),
         "ReleaseOutbox": Row(PERMITTED, WRITES, b""),
+        "ResolveEntry": Row(PERMITTED, WRITES, b"retry 1:1:00000000"),
         "CheckMember": Row(PERMITTED, READS, b""),
         "Diagnose": Row(PERMITTED, READS, b""),
         "Top": Row(USER, READS, b"", in_system=True),

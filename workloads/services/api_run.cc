@@ -76,6 +76,7 @@ sim::RunOptions ServiceApiRun(uint64_t seed) {
     *sim::KnobNamed(profile, name) = *sim::KnobNamed(all, name);
   profile.link_delay_ns = {.on_ppm = sim::kMillion, .low = 50'000, .high = 3'000'000};
   const uint64_t kind = base::KeyedDraw(seed, "service_api.kind", 0, 0) % 16;
+  if (kind >= 13) return sim::Directed("crash model", profile, DirectCrashes);
   if (kind < 4)
     return sim::Directed("service model", profile, kind == 0 ? DirectPlainService : DirectDuties);
   return sim::DirectedBy<ApiRun>("service model", profile);

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/json_text.h"
 #include "framework/base/status_macros.h"
+#include "framework/node/holds/held_groups.h"
 #include "framework/node/modules/group_modules.h"
 #include "framework/node/node.h"
 #include "framework/node/safety/rival_watch.h"
@@ -93,7 +94,8 @@ edge::HttpResponse NodeHealth::Answer(Fiber& fiber, const edge::HttpRequest& req
   for (const Check& one : checks) {
     if (checks.size() > 1 && Has(*excluded, one.name)) continue;
     const absl::Status status = one.run(fiber);
-    if (absl::IsNotFound(status)) continue;
+    // A member with a held group must stay reachable, for its other groups and for the operator.
+    if (absl::IsNotFound(status) || IsHeldError(status)) continue;
     is_well = is_well && status.ok();
     absl::StrAppend(&told, status.ok() ? "[+]" : "[-]", one.name,
                     status.ok() ? std::string(" ok") : absl::StrCat(" failed: ", status.message()),
@@ -160,6 +162,8 @@ std::vector<std::string> NodeHealth::Warnings(Fiber& fiber) {
         "this member lost log entries and cannot vote; if the cluster has only one other voter, "
         "stop both and start that one with --force-new-cluster (docs/operations/recovery.md)");
   }
+  for (const HeldEntry& held : HeldEntriesOf(client_))
+    warnings.emplace_back(HeldError(held.entry).message());
   const auto counts = client_.Counts(fiber, fiber.now() + kLocalTimeout);
   if (!counts.ok()) return warnings;
   for (const auto& [id, peer] : counts->peers) {

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/edge/grpc/grpc_metrics.h"
 #include "framework/node/backup/backup_scheduler.h"
+#include "framework/node/holds/held_groups.h"
 #include "framework/node/node.h"
 #include "framework/node/storage/storage_watch.h"
 #include "framework/node/timeouts.h"
@@ -126,6 +127,7 @@ void NodeMetrics::Write(Fiber& fiber, edge::MetricText& text) {
   text.Gauge("lockstep_up", "1 if the node's main group is up", status.ok());
   if (status.ok()) AddReplica(*status, environment_.node, text);
   AddDivergences(health_.Divergences(fiber), text);
+  WriteHoldMetrics(HeldEntriesOf(client_), text);
   if (options_.backup.scheduler) options_.backup.scheduler->WriteMetrics(text);
   const auto store_bytes = client_.StoreBytes(fiber, deadline);
   if (store_bytes.ok()) text.Gauge("lockstep_store_bytes", "What the store takes", *store_bytes);

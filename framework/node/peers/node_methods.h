@@ -16,9 +16,11 @@ enum NodeMethod : uint8_t {
   kHealthReportMethod = 10,
   // The request is a timeout in ms, because a purge may outlast a call's deadline.
   kFilePurgeMethod = 11,
+  kHoldMethod = 12,
   kSlotCallMethod = 16,
   kSlotReportMethod = 17,
   kRelayPauseMethod = 18,
+  kUpgradeMethod = 21,
 };
 
 }  // namespace lockstep::replica

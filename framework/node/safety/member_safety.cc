@@ -19,6 +19,7 @@
 #include "framework/node/safety/rival_watch.h"
 #include "framework/node/timeouts.h"
 #include "framework/raft/configuration.h"
+#include "framework/replica/held_entry.h"
 
 namespace lockstep::replica {
 namespace {
@@ -40,7 +41,10 @@ bool CommitsAsLeader(Fiber& fiber, Replica& replica, MonoTime deadline) {
 absl::StatusOr<CopyReport> ExamineCopy(Fiber& fiber, Replica& replica, bool tries_commit,
                                        MonoTime deadline) {
   if (replica.is_dormant()) return absl::NotFoundError("the group has moved");
-  const bool has_caught_up = replica.CheckReadable().ok() && replica.CatchUp(fiber, deadline).ok();
+  absl::Status read = replica.CheckReadable();
+  if (read.ok()) read = replica.CatchUp(fiber, deadline);
+  // A held replica still counts for the quorum, or no corrected program could be rolled out.
+  const bool has_caught_up = read.ok() || (IsHeldError(read) && replica.leader() != NodeId(0));
   const bool has_committed =
       tries_commit && has_caught_up && CommitsAsLeader(fiber, replica, deadline);
   const ReplicaStatus status = replica.status();

@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/node/safety/giving_way.h"
+#include "framework/replica/held_entry.h"
 #include "framework/wire/frames.h"
 #include "kv/api/errors.h"
 #include "kv/proto/rpc.pb.h"
@@ -139,7 +140,8 @@ GrpcStatus AuthService::Authenticate(const Call& call,
                                      const etcdserverpb::AuthenticateRequest& request) {
   const MonoTime deadline = caller_.Deadline(call);
   const absl::Status caught_up = replica::CatchUpWithOwnSide(call.fiber, caller_.group(), deadline);
-  if (!caught_up.ok()) return ToGrpcStatus(caught_up);
+  // Root must be able to log in to decide about the entry at which the group is held.
+  if (!caught_up.ok() && !replica::IsHeldError(caught_up)) return ToGrpcStatus(caught_up);
   Identities& identities = caller_.identities();
   if (!identities.Refresh(call.fiber)) return ToGrpcStatus(kTimedOut);
   if (!identities.facts().is_on) return ToGrpcStatus(kAuthNotEnabled);

@@ -1,4 +1,5 @@
 // Exceptions in a state machine. Crashes need processes: tests/e2e/faulty_machine.py.
+#include "framework/node/holds/entry_resolution.h"
 #include "tests/framework/machine/machine_cluster.h"
 
 namespace lockstep::replica {
@@ -17,6 +18,20 @@ Program Throwing(const std::vector<std::string>& skipped = {}) {
 class ApplyFailures : public MachineCluster {
  protected:
   std::string TokenOf(uint64_t id) { return Ended(id).substr(Ended(id).rfind(' ') + 1); }
+  // A member that learns of the commit only now crashes, too.
+  void RestartUntilHeld(const Program& program) {
+    for (int round = 0; round < 3; ++round) {
+      for (const uint64_t id : {1, 2, 3}) {
+        if (cluster_->replica(id) == nullptr) Restart(id, program);
+      }
+    }
+  }
+  std::string Resolve(uint64_t id, const std::string& request) {
+    return Call(id, [&](Fiber& fiber, GroupClient& client) {
+      return ResolveEntry(fiber, client, cluster_->shard(id)->environment(), request,
+                          Deadline(fiber));
+    });
+  }
 };
 
 TEST_F(ApplyFailures, TheMessageNamesTheEntryAndSkippingItKeepsAllElse) {
@@ -61,10 +76,84 @@ TEST_F(ApplyFailures, AWrongTokenSkipsNothingAndALoneSkipRaisesTheAlarm) {
   const std::string token = TokenOf(3);
   Restart(3, Throwing({"17"}));
   EXPECT_THAT(Ended(3), HasSubstr("--skip-entry '17' is not GROUP:INDEX:CHECKSUM"));
-  Restart(3, Throwing({token.substr(0, token.size() - 8) + "00000000"}));
+  Program rebuilt = Throwing({token.substr(0, token.size() - 8) + "00000000"});
+  rebuilt.configure = [other = rebuilt.configure](NodeOptions& node) {
+    other(node);
+    node.replay.build = 7;
+  };
+  Restart(3, rebuilt);
   EXPECT_EQ(TokenOf(3), token);
   Restart(3, Throwing({token}));
   EXPECT_THAT(Read(3, "a"), HasSubstr("has diverged"));
+}
+
+TEST_F(ApplyFailures, AHeldGroupTakesASkipThatOutlastsAReplayAndARecovery) {
+  compacts_ = true;
+  Start(Throwing());
+  ASSERT_EQ(FinishUpgrade(), "OK");
+  EXPECT_EQ(Propose(1, "a"), "1");
+  ProposeOnce(1, "custom");
+  const std::string token = TokenOf(1);
+  RestartUntilHeld(Throwing());
+  EXPECT_THAT(Propose(2, "a"), HasSubstr("UNAVAILABLE: group 1 is held at index"));
+  EXPECT_THAT(Read(3, "a"), HasSubstr(token));
+  EXPECT_THAT(Resolve(2, "skip " + token + " all"), HasSubstr("leave out --all"));
+  EXPECT_THAT(Resolve(2, "skip " + token), HasSubstr("skipped the entry"));
+  EXPECT_THAT(Resolve(3, "skip " + token), HasSubstr("is skipped already"));
+  const std::string refusal = "INTERNAL: the command failed: it was not run";
+  EXPECT_THAT(ProposeOnce(2, "custom"), testing::AllOf(HasSubstr(refusal), HasSubstr(token)));
+  EXPECT_EQ(Propose(2, "a"), "11");
+  RestartAll(Throwing());
+  ExpectAllVerified();
+  ASSERT_EQ(ForceNewClusterWith(Throwing()), "OK");
+  EXPECT_THAT(Propose(1, "custom"), HasSubstr(refusal));
+  EXPECT_EQ(Propose(1, "a"), "111");
+  EXPECT_EQ(alarms_, 0);
+}
+
+TEST_F(ApplyFailures, ALogThatIsReplayedFromItsStartHasTheSkip) {
+  Start(Throwing());
+  ASSERT_EQ(FinishUpgrade(), "OK");
+  Propose(1, "custom");
+  const std::string token = TokenOf(1);
+  RestartUntilHeld(Throwing());
+  EXPECT_THAT(Resolve(1, "skip " + token), HasSubstr("skipped the entry"));
+  Program corrected{.custom = [](auto&) { return "done"; }};
+  corrected.configure = [](NodeOptions& node) { node.replay.build = 7; };
+  RestartAll(corrected);
+  EXPECT_THAT(Propose(2, "custom"), HasSubstr("lockstep entry retry " + token));
+  EXPECT_THAT(Resolve(2, "retry " + token), HasSubstr("stays skipped"));
+  EXPECT_EQ(Propose(2, "custom"), "done");
+  ExpectAllVerified();
+}
+
+TEST_F(ApplyFailures, AnOlderProtocolRefusesTheOnlineSkip) {
+  Program older = Throwing();
+  older.configure = [](NodeOptions& node) { node.protocol_version_max = 8; };
+  Start(older);
+  ASSERT_THAT(Call(1,
+                   [](Fiber& fiber, GroupClient& client) {
+                     return client.AgreeOn(fiber, 8, Deadline(fiber)).ToString();
+                   }),
+              "OK");
+  Propose(1, "custom");
+  const std::string token = TokenOf(1);
+  RestartUntilHeld(Throwing());
+  EXPECT_THAT(Resolve(1, "skip " + token + " force"), HasSubstr("--skip-entry " + token));
+  RestartAll(Throwing({token}));
+  EXPECT_EQ(Propose(2, "a"), "1");
+}
+
+TEST_F(ApplyFailures, AMemberThatCrashesAloneTakesASnapshot) {
+  Start({.custom = [](auto&) { return "done"; }});
+  Restart(3, Throwing());
+  EXPECT_EQ(Propose(1, "custom"), "done");
+  Settle();
+  const std::string token = TokenOf(3);
+  Restart(3, Throwing());
+  EXPECT_THAT(Resolve(1, "skip " + token), HasSubstr("NOT_FOUND"));
+  EXPECT_EQ(Propose(3, "a"), "1");
+  ExpectAllVerified();
 }
 
 TEST_F(ApplyFailures, AnExceptionOfAnyTypeIsNamed) {

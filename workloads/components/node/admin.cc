@@ -64,6 +64,7 @@ class AdminTrial final : public ServedNodeTrial {
             {replica::kAcceptClockMethod, &Self::ChangeNothing},
             {replica::kReleaseOutboxMethod, &Self::ChangeNothing},
             {replica::kCheckMemberMethod, &Self::CheckMember},
+            {replica::kResolveEntryMethod, &Self::ResolveEntry},
             {replica::kTopMethod, &Self::Top},
             {replica::kBackupMethod, &Self::Backup},
             {replica::kInspectMethod, &Self::IsForTypedServices},
@@ -243,6 +244,12 @@ class AdminTrial final : public ServedNodeTrial {
     Equal("the answering member", AskFor<adminpb::StatusResponse>("").header().member_id(),
           member_ + 1);
     Equal("the state", Ok("a query", fleet_.Ask(fiber_, member_)), text_);
+  }
+
+  void ResolveEntry() {
+    Ask(PickText({"", "skip", "skip 1:2", "retry 1:2:00000000 all", "drop 1:2:00000000"}),
+        kInvalidArgument);
+    Ask(PickText({"skip 77:2:00000000 force", "retry 1:999999:00000000"}), kNotFound);
   }
 
   void CheckMember() {

@@ -1,0 +1,145 @@
+#include "framework/replica/crash_file.h"
+
+#include <algorithm>
+#include <cstring>
+#include <type_traits>
+#include <utility>
+
+#include "framework/base/checksum.h"
+#include "framework/log/log_names.h"
+
+namespace lockstep::replica {
+namespace {
+
+// A process ends at its first crash, so it needs one.
+constexpr size_t kCrashSlotsAdded = 4;
+constexpr uint64_t kCrashFileBytesMax = uint64_t{16} << 20;
+
+struct CrashSlot final {
+  uint64_t checksum = 0;  // of the record
+  CrashRecord record;
+};
+static_assert(sizeof(CrashSlot) == 128 && std::has_unique_object_representations_v<CrashSlot>);
+
+uint64_t CrashChecksum(const CrashRecord& record) {
+  return base::Checksum64({reinterpret_cast<const char*>(&record), sizeof(record)});
+}
+
+bool IsFreeSlot(const CrashRecord& record) { return record.cause == CrashCause::kNone; }
+
+}  // namespace
+
+const char* NameOfCause(CrashCause cause) {
+  switch (cause) {
+    case CrashCause::kSegmentationFault:
+      return "SIGSEGV";
+    case CrashCause::kBusError:
+      return "SIGBUS";
+    case CrashCause::kArithmeticError:
+      return "SIGFPE";
+    case CrashCause::kIllegalInstruction:
+      return "SIGILL";
+    case CrashCause::kAbort:
+      return "SIGABRT";
+    case CrashCause::kStackOverflow:
+      return "stack overflow (--fiber-stack-bytes sets the size)";
+    case CrashCause::kException:
+      return "an exception";
+    case CrashCause::kOutOfMemory:
+      return "a lack of memory";
+    case CrashCause::kNone:
+      break;
+  }
+  return "an unknown cause";
+}
+
+std::string_view Culprit::NameText() const {
+  const std::string_view whole(name.data(), name.size());
+  return whole.substr(0, whole.find('\0'));
+}
+
+std::vector<CrashRecord> ReadCrashRecords(std::string_view bytes) {
+  std::vector<CrashRecord> records;
+  for (CrashSlot slot; bytes.size() >= sizeof(slot); bytes.remove_prefix(sizeof(slot))) {
+    std::memcpy(&slot, bytes.data(), sizeof(slot));
+    records.push_back(slot.checksum == CrashChecksum(slot.record) ? slot.record : CrashRecord());
+  }
+  return records;
+}
+
+CrashFile::CrashFile(runtime::Disk& disk, const std::string& shard_directory)
+    : disk_(disk), path_(PathIn(shard_directory, "CRASHES")) {}
+
+void CrashFile::Load(Fiber& fiber) {
+  const auto file = disk_.Open(fiber, path_, runtime::OpenMode::kRead);
+  if (!file.ok()) return;
+  std::string bytes(std::min((*file)->Size(fiber).value_or(0), kCrashFileBytesMax), '\0');
+  bytes.resize((*file)->Read(fiber, 0, absl::MakeSpan(bytes)).value_or(0));
+  slots_ = ReadCrashRecords(bytes);
+}
+
+void CrashFile::Maintain(Fiber& fiber) {
+  if (file_ == nullptr) {
+    auto file = disk_.Open(fiber, path_, runtime::OpenMode::kReadWrite);
+    if (absl::IsNotFound(file.status()))
+      file = disk_.Open(fiber, path_, runtime::OpenMode::kCreate);
+    if (!file.ok()) return;
+    file_ = *std::move(file);
+  }
+  if (std::ranges::any_of(slots_, IsFreeSlot)) return;
+  const std::string zeros(kCrashSlotsAdded * sizeof(CrashSlot), '\0');
+  if (file_->WriteToCache(slots_.size() * sizeof(CrashSlot), zeros).ok())
+    slots_.resize(slots_.size() + kCrashSlotsAdded);
+}
+
+std::vector<CrashRecord> CrashFile::Of(GroupId group) const {
+  std::vector<CrashRecord> records;
+  for (const CrashRecord& record : slots_) {
+    if (!IsFreeSlot(record) && record.group == group.value()) records.push_back(record);
+  }
+  return records;
+}
+
+void CrashFile::Add(CrashRecord record) {
+  auto slot = std::ranges::find_if(slots_, [&](const CrashRecord& known) {
+    return !IsFreeSlot(known) && known.group == record.group && known.index == record.index &&
+           (record.index > 0 || known.culprit.call == record.culprit.call);
+  });
+  record.count = slot == slots_.end() ? 1 : std::max(slot->count, uint8_t(slot->count + 1));
+  if (slot == slots_.end()) slot = std::ranges::find_if(slots_, IsFreeSlot);
+  if (slot == slots_.end()) return;
+  *slot = record;
+  last_added_ = static_cast<size_t>(slot - slots_.begin());
+  WriteSlot(last_added_);
+}
+
+void CrashFile::NoteDescribed() {
+  if (last_added_ >= slots_.size()) return;
+  slots_[last_added_].is_described = 1;
+  WriteSlot(last_added_);
+}
+
+bool CrashFile::Erase(GroupId group, absl::FunctionRef<bool(const CrashRecord&)> is_obsolete) {
+  bool has_erased = false;
+  for (size_t slot = 0; slot < slots_.size(); ++slot) {
+    CrashRecord& record = slots_[slot];
+    if (IsFreeSlot(record) || record.group != group.value() || !is_obsolete(record)) continue;
+    record = CrashRecord();
+    WriteSlot(slot);
+    has_erased = true;
+  }
+  return has_erased;
+}
+
+void CrashFile::Sync(Fiber& fiber) {
+  if (file_ != nullptr) file_->DataSync(fiber).IgnoreError();
+}
+
+void CrashFile::WriteSlot(size_t slot) {
+  if (file_ == nullptr) return;
+  const CrashSlot stored{CrashChecksum(slots_[slot]), slots_[slot]};
+  const absl::string_view bytes(reinterpret_cast<const char*>(&stored), sizeof(stored));
+  file_->WriteToCache(slot * sizeof(stored), bytes).IgnoreError();
+}
+
+}  // namespace lockstep::replica

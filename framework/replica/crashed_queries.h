@@ -1,0 +1,49 @@
+// CrashedQueries: keeps a client that retries a crashing query from killing this member each time.
+//
+// A query changes nothing, so each replica decides alone. The first crash may have had another
+// cause, and refuses the same request for a minute. The second refuses it until the program
+// changes.
+#ifndef LOCKSTEP_FRAMEWORK_REPLICA_CRASHED_QUERIES_H_
+#define LOCKSTEP_FRAMEWORK_REPLICA_CRASHED_QUERIES_H_
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+
+#include "absl/status/statusor.h"
+#include "framework/machine/query_identity.h"
+#include "framework/machine/state_machine.h"
+#include "framework/replica/crash_file.h"
+#include "framework/runtime/trace.h"
+
+namespace lockstep::replica {
+
+// Borrows the machine and the file, which may be null.
+class CrashedQueries final {
+ public:
+  CrashedQueries(GroupId group, machine::StateMachine& machine, CrashFile* file, uint64_t program)
+      : group_(group), machine_(machine), file_(file), program_(program) {}
+
+  // REQUIRES: the file has only records of this program.
+  void Load(MonoTime now, runtime::Trace& trace);
+  // StateMachine::Query. INTERNAL: the request is refused.
+  absl::StatusOr<std::string> Run(Fiber& fiber, std::string_view request,
+                                  const machine::StoreView& view);
+
+ private:
+  class Witness;
+
+  uint64_t CallOf(std::string_view request) const;
+
+  const GroupId group_;
+  machine::StateMachine& machine_;
+  const machine::QueryIdentity* const identity_ = dynamic_cast<machine::QueryIdentity*>(&machine_);
+  CrashFile* const file_;
+  const uint64_t program_;
+  std::map<uint64_t, MonoTime> refused_until_;  // by Culprit::call
+};
+
+}  // namespace lockstep::replica
+
+#endif  // LOCKSTEP_FRAMEWORK_REPLICA_CRASHED_QUERIES_H_

@@ -1,0 +1,73 @@
+// A typed service with slots whose handlers crash as their request's memo says
+// (crashing_handlers.py). With TEST_VARIANT=corrected, none does.
+#include <array>
+#include <csignal>
+#include <cstdlib>
+#include <string>
+
+#include "ledger.pb.h"
+#include "lockstep/lockstep.h"
+#include "lockstep/serve.h"
+
+namespace ledger {
+namespace {
+
+using lockstep::Command, lockstep::Query, lockstep::Transaction, lockstep::View;
+
+constexpr lockstep::Table<uint64_t, int64_t> kAccounts{"accounts"};
+constexpr lockstep::Timer<Move> kLater{"later"};
+
+[[gnu::noinline]] int Descend(uint64_t depth) {
+  std::array<volatile char, 1024> frame{};
+  if (depth == 0) return 0;
+  const int below = Descend(depth - 1);
+  return below + frame[0] + 1;
+}
+
+void CrashAsTold(const std::string& memo) {
+  const char* const variant = std::getenv("TEST_VARIANT");
+  if (variant != nullptr && std::string(variant) == "corrected") return;
+  // On some processors a division by zero does not trap.
+  if (memo == "divide") std::raise(SIGFPE);
+  if (memo == "recurse") CHECK_GT(Descend(uint64_t{1} << 40), 0);
+  CHECK(memo != "check");
+}
+
+Account Deposit(Transaction& tx, const Move& move) {
+  Account account;
+  account.set_balance(kAccounts.Get(tx, move.to()).value_or(0) + move.amount());
+  kAccounts.Put(tx, move.to(), account.balance());
+  CrashAsTold(move.memo());
+  return account;
+}
+
+std::string KeyOfMove(const Move& move) { return std::to_string(move.to()); }
+
+class CrashingLedger final : public lockstep::Service {
+ public:
+  CrashingLedger() : Service("ledger") {
+    Declare(lockstep::Slots{4});
+    Handle(Command<Move, Account>{"ledger.Ledger/Transfer", KeyOfMove}, Deposit);
+    Handle(Command<Move, Move>{"ledger.Ledger/Schedule", KeyOfMove},
+           [](Transaction& tx, const Move& move) {
+             kLater.Set(tx, move, lockstep::Milliseconds(move.delay_ms()));
+             return move;
+           });
+    Handle(kLater, [](Transaction& tx, const Move& move) { Deposit(tx, move); });
+    Handle(Query<Move, Move>{"ledger.Ledger/Last", KeyOfMove}, [](View& view, Move move) {
+      CrashAsTold(move.memo());
+      move.set_amount(kAccounts.Get(view, move.to()).value_or(0));
+      return move;
+    });
+    // Without a key, it runs in the main group.
+    Handle(Command<Notice, Notice>{"ledger.Ledger/Announce"}, [](Transaction&, Notice notice) {
+      CrashAsTold(notice.body());
+      return notice;
+    });
+  }
+};
+
+}  // namespace
+}  // namespace ledger
+
+int main(int argc, char** argv) { return lockstep::Serve(argc, argv, ledger::CrashingLedger()); }
