@@ -60,7 +60,7 @@ class SecondaryIndex final {
   }
   absl::StatusOr<Page> ReadPage(View& view, const Range& range, size_t size,
                                 std::string_view token) const {
-    return table_.ReadPageWith(name_, Keys::Encode(range), size, token, Fetcher(view),
+    return table_.ReadPageWith(view, name_, Keys::Encode(range), size, token, Fetcher(view),
                                Decoder(view));
   }
   // The first row with this index key.

@@ -7,6 +7,8 @@
 #ifndef LOCKSTEP_LOCKSTEP_METHOD_H_
 #define LOCKSTEP_LOCKSTEP_METHOD_H_
 
+#include <concepts>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -40,6 +42,46 @@ void ResumeAfter(const Message& message, Input& request) {
   }
 }
 
+template <typename T>
+auto CursorOf(const T& message) {
+  if constexpr (Protobuf<T>) {
+    return message.cursor();
+  } else {
+    return message.cursor;
+  }
+}
+
+// Changes cursors on their way between a stream's handler and its client.
+class CursorEditor {
+ public:
+  virtual ~CursorEditor() = default;
+  virtual uint64_t Edit(uint64_t cursor) = 0;
+  virtual std::string Edit(std::string cursor) = 0;
+};
+
+template <typename Cursor>
+concept EditableCursor = std::same_as<Cursor, std::string> ||
+    (std::integral<Cursor> && sizeof(Cursor) == sizeof(uint64_t));
+
+// Returns malformed bytes as they are.
+template <typename T>
+std::string EditCursor(std::string_view bytes, CursorEditor& editor) {
+  std::optional<T> message = Codec<T>::Decode(bytes);
+  if (!message) return std::string(bytes);
+  auto cursor = CursorOf(*message);
+  if constexpr (std::integral<decltype(cursor)>) {
+    cursor = static_cast<decltype(cursor)>(editor.Edit(static_cast<uint64_t>(cursor)));
+  } else {
+    cursor = editor.Edit(std::move(cursor));
+  }
+  if constexpr (Protobuf<T>) {
+    message->set_cursor(std::move(cursor));
+  } else {
+    message->cursor = std::move(cursor);
+  }
+  return Codec<T>::Encode(*message);
+}
+
 }  // namespace internal
 
 // Whether a handler gave this result after View::WaitFor. Such a run changed nothing.
@@ -65,8 +107,9 @@ struct Request final {
 template <typename Input, typename Response, bool kIsQuery>
 struct Method final {
   std::string_view name;  // stored in the log, so it must not change
-  // In a service with slots (slots.h), the call runs in the slot of this key. The function must
-  // never change. Without one, the call runs in the main group.
+  // In a service with slots (slots.h), the call runs in the slot of this key. Without a function,
+  // it runs in the main group. The function must cope with any request, because a member tries it
+  // on synthetic ones. It must never change: the member then refuses to start.
   std::string (*key)(const Input&) = nullptr;
 
   Request<Response> operator()(const Input& input = {}) const {
@@ -92,6 +135,10 @@ using Query = Method<Input, Response, true>;
 // cursor of the last message before it. The handler returns the messages after its request's
 // cursor. If there are none, it calls View::WaitFor; otherwise the stream ends. A client resumes at
 // any member by sending the last cursor that it has seen.
+//
+// A restore discards messages, and later ones get their cursors. So a restored cluster marks the
+// cursors that are strings or 64-bit integers, and refuses any other but an empty one or 0 with
+// OUT_OF_RANGE. The handler never sees the mark. See also View::StreamCursor.
 template <typename Input, typename Message>
 using ServerStream = Query<Input, std::vector<Message>>;
 

@@ -3,6 +3,7 @@
 #define LOCKSTEP_LOCKSTEP_ROW_CURSOR_H_
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <iterator>
 #include <optional>
@@ -47,11 +48,20 @@ class RowCursor final {
   size_t taken_ = 0;
 };
 
+// Tells what a restored cluster has handed out from what its ancestors and siblings have.
+struct HistoryMark final {
+  bool Accepts(uint64_t mark) const { return mark == own || mark == of_backup; }
+
+  uint64_t own = 0;        // 0 stands for no mark, here and in Accepts
+  uint64_t of_backup = 0;  // used until the first command, while the state is that of the backup
+};
+
 // Passes one page of the range to `take`, and returns the token of the next page or "". `name` ties
 // the token to its table.
 absl::StatusOr<std::string> ReadRowPage(std::string_view name, RowRange range, size_t size,
                                         std::string_view token, const RowCursor::Fetch& fetch,
-                                        absl::FunctionRef<void(const machine::Row&)> take);
+                                        absl::FunctionRef<void(const machine::Row&)> take,
+                                        HistoryMark history = {});
 
 // An input range of decoded rows.
 template <typename Row>

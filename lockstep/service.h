@@ -87,12 +87,7 @@ class Service : public NodeService {
                   .input_type = ProtobufName<Input>(),
                   .response_type = ProtobufName<Response>(),
                   .type = {&internal::kTypeOf<Input>, &internal::kTypeOf<Response>}};
-    if (method.key != nullptr) {
-      added.key_of = [key = method.key](std::string_view bytes) {
-        const std::optional<Input> input = Codec<Input>::Decode(bytes);
-        return input ? std::optional(key(*input)) : std::nullopt;
-      };
-    }
+    if (method.key != nullptr) added.key_of = KeyOfBytes<Input>(method.key);
     if constexpr (kIsQuery) AddResume<Input>(static_cast<const Response*>(nullptr), added);
     Register(Kind::kMethod, method.name, since, std::move(added));
   }
@@ -172,7 +167,8 @@ class Service : public NodeService {
               [handler](const Service& self, Delivery& delivery, const Message& message) -> Bytes {
                 const Result answer = Invoke(handler, self, delivery, message);
                 return answer.ok() ? Bytes(Codec<Answer>::Encode(*answer)) : Bytes(answer.status());
-              });
+              },
+              {&internal::kTypeOf<Empty>, &internal::kTypeOf<Answer>});
   }
 
   template <typename Key, typename Value, typename Function>
@@ -211,7 +207,8 @@ class Service : public NodeService {
   template <typename Key, typename Value, typename KeyOf>
   void Declare(SecondaryIndex<Key, Value, KeyOf> index, Since since = {1}) {
     Register(Kind::kIndex, index.name_, since,
-             {.table = std::string(index.table_.name_),
+             {.type = index.table_.stored().type,
+              .table = std::string(index.table_.name_),
               .derive = std::bind_front(&decltype(index)::EncodeKey, index),
               .is_unique = index.uniqueness_ == Uniqueness::kUnique});
   }
@@ -222,8 +219,21 @@ class Service : public NodeService {
     Register(Kind::kIndex, index.name_, since, {});
   }
   void Declare(Slots slots);
-  // Forgets the stored type of the table, timer or outbox with this name, and stops checking it.
-  // For rows that you abandon, or a change that you know to be safe.
+  // For a table that has rows, raise the version and pass `since`, because calls may now fail.
+  template <typename Key, typename Value, typename KeyOf>
+  void Declare(SlotKey<Key, Value, KeyOf> slot_key, Since since = {1}) {
+    if constexpr (std::is_invocable_v<const KeyOf&, const Key&>) {
+      AddSlotKey<Key>(slot_key.table.name_, since, slot_key.key_of);
+    } else {
+      using First = typename decltype(internal::FirstElementsFor<Key, KeyOf>())::type;
+      AddSlotKey<First>(
+          slot_key.table.name_, since,
+          [key_of = slot_key.key_of](const First& first) { return std::apply(key_of, first); });
+    }
+  }
+  // Forgets what the manifest has about the table, timer, outbox, inbox or method with this name,
+  // and stops checking it. For data that you abandon, or a change that you know to be safe. A
+  // stream then also stops marking its cursors.
   void IgnoreStoredType(std::string name) { ignored_types_.insert(std::move(name)); }
   // For Node and simulations, and as the defaults of Serve's flags. Call it before a node starts.
   void SetLimits(ClientLimits limits) { limits_ = std::move(limits); }
@@ -248,7 +258,18 @@ class Service : public NodeService {
  private:
   friend class service::Handlers;
   using Bytes = absl::StatusOr<std::string>;
-  enum class Kind { kMethod, kTimer, kOutbox, kTable, kInbox, kHook, kGauge, kIndex, kBackfill };
+  enum class Kind {
+    kMethod,
+    kTimer,
+    kOutbox,
+    kTable,
+    kInbox,
+    kHook,
+    kGauge,
+    kIndex,
+    kBackfill,
+    kSlotKey
+  };
   static constexpr char kAuthenticationHook[] = "kAuthentication";
   static constexpr char kFirstStartHook[] = "kFirstStart";
   using Run = std::function<Bytes(const Service&, Transaction&, std::string_view)>;
@@ -261,7 +282,7 @@ class Service : public NodeService {
     std::string input_type{};  // of protobuf messages only
     std::string response_type{};
     internal::RowType type{};  // for a method, of its request and its response
-    // Of a method. Returns nothing for a malformed request.
+    // Of a method or a slot key. Returns nothing for malformed bytes.
     std::function<std::optional<std::string>(std::string_view request)> key_of{};
     // Of a stream: the request that continues after the message.
     std::function<std::string(std::string_view request, std::string_view message)> resume{};
@@ -273,6 +294,14 @@ class Service : public NodeService {
     // From a row to its index key, or to its converted value.
     std::function<std::optional<std::string>(View&, std::string_view, std::string_view)> derive{};
     bool is_unique = false;
+    // Of an outbox's answer or a stream's cursor.
+    internal::RowType second_type{};
+    // Of a stream whose cursors can be marked: for its request, and for one message.
+    std::string (*edit_request)(std::string_view, internal::CursorEditor&) = nullptr;
+    std::string (*edit_message)(std::string_view, internal::CursorEditor&) = nullptr;
+    // Register sets these two.
+    Kind kind = Kind::kMethod;
+    std::string name{};
   };
   // By name and version.
   using HandlerMap = std::map<std::string, std::map<uint32_t, Handler>, std::less<>>;
@@ -310,6 +339,20 @@ class Service : public NodeService {
       return std::string();
     };
   }
+  template <typename Input, typename Function>
+  static auto KeyOfBytes(Function key_of) {
+    return [key_of](std::string_view bytes) -> std::optional<std::string> {
+      const std::optional<Input> input = Codec<Input>::Decode(bytes);
+      if (!input) return std::nullopt;
+      return std::string(key_of(*input));
+    };
+  }
+  template <typename Part, typename Function>
+  void AddSlotKey(std::string_view table, Since since, Function key_of) {
+    Register(Kind::kSlotKey, table, since,
+             {.type = {&internal::kTypeOf<Part>, &internal::kTypeOf<Empty>},
+              .key_of = KeyOfBytes<Part>(key_of)});
+  }
   template <typename Input>
   static void AddResume(const void* /*response*/, Handler& /*handler*/) {}
   template <typename Input, typename Message>
@@ -321,9 +364,20 @@ class Service : public NodeService {
       internal::ResumeAfter(Codec<Message>::Decode(message).value_or(Message()), next);
       return Codec<Input>::Encode(next);
     };
+    using Cursor = decltype(internal::CursorOf(std::declval<Message>()));
+    if constexpr (internal::EditableCursor<Cursor> &&
+                  std::same_as<Cursor, decltype(internal::CursorOf(std::declval<Input>()))>) {
+      handler.edit_request = internal::EditCursor<Input>;
+      handler.edit_message = internal::EditCursor<Message>;
+    }
+    // A type with a codec of its own may have a cursor that has none.
+    if constexpr (std::is_arithmetic_v<Cursor> || std::same_as<Cursor, std::string> ||
+                  (internal::HasBuiltInCodec<Message> && !internal::Protobuf<Message>))
+      handler.second_type = {&internal::kTypeOf<Empty>, &internal::kTypeOf<Cursor>};
   }
   template <typename Message, typename Function>
-  void AddOutbox(Outbox<Message> outbox, Run on_answer, Function bound) {
+  void AddOutbox(Outbox<Message> outbox, Run on_answer, Function bound,
+                 internal::RowType answer_type = {}) {
     const auto deliver = [bound](const Service& self, Delivery& delivery,
                                  std::string_view bytes) -> Bytes {
       const std::optional<Message> message = Codec<Message>::Decode(bytes);
@@ -334,7 +388,8 @@ class Service : public NodeService {
              {.run = std::move(on_answer),
               .deliver = deliver,
               .type = {&internal::kTypeOf<Empty>, &internal::kTypeOf<Message>},
-              .attempts_max = outbox.attempts_max});
+              .attempts_max = outbox.attempts_max,
+              .second_type = answer_type});
   }
   template <typename Key, typename Value, typename Function>
   void AddBackfill(Table<Key, Value> table, Since since, Handler added, Function bound) {

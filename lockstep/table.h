@@ -45,6 +45,12 @@ class View {
   virtual std::string_view principal() const { return {}; }
   // The slot whose tables these are, from 1 on. 0: the main group.
   virtual uint32_t slot() const { return 0; }
+  // Whether this is the slot of that key. For handlers that run in every group.
+  virtual bool IsSlotOf(std::string_view /*key*/) const { return true; }
+  // A cursor as a ServerStream hands it out. Use it where another method tells a client from where
+  // to follow a stream of the same slot. It differs from `cursor` only after a restore.
+  virtual uint64_t StreamCursor(uint64_t cursor) { return cursor; }
+  virtual std::string StreamCursor(std::string cursor) { return cursor; }
   // Writes a line to the node's log: Log("payout.sent", {{"id", id}}). A query logs where it runs.
   // A command logs once, on the leader that accepted it, and not at all if that leader is replaced
   // first. A run that waits logs nothing. A group logs up to 1,000 lines a second.
@@ -78,13 +84,15 @@ class View {
     return false;
   }
   virtual void Count(const CounterMetric& /*metric*/, uint64_t /*amount*/) {}
+  virtual internal::HistoryMark GetHistoryMark() const { return {}; }
 };
 
 // The changes of one command. Reads see them at once. They take effect together, and only if the
 // handler returns no error.
 class Transaction : public View {
  public:
-  // The command's position in the log. Timers that fire together share one.
+  // The command's position in the log. Timers that fire together share one. After a restore it
+  // jumps to about 2^51, so that an id made from it is not that of a discarded command.
   virtual uint64_t index() const = 0;
   // The time of day by a majority of the members, for display. It goes back only after their clocks
   // were far ahead and have been corrected. Use a Timer for timeouts.
@@ -181,11 +189,12 @@ class Table final {
   }
   // Returns up to `size` rows (0: 100; at most 10,000 or about 1 MiB), and ignores Range::limit.
   // `token` is empty, or from the page before. Tokens do not expire, and hold a key in the clear.
-  // INVALID_ARGUMENT: the token is not from this table and prefix.
+  // INVALID_ARGUMENT: the token is not from this table and prefix. OUT_OF_RANGE: it is from before
+  // a restore.
   absl::StatusOr<Page> ReadPage(View& view, const Range& range, size_t size,
                                 std::string_view token) const {
     return ReadPageWith(
-        name_, Encode(range), size, token, Fetcher(view),
+        view, name_, Encode(range), size, token, Fetcher(view),
         [&](const machine::Row& row) { return DecodeRow(view, row.key, row.value); });
   }
   // Returns copies in key order. The call fails with RESOURCE_EXHAUSTED if they need more than an
@@ -240,14 +249,15 @@ class Table final {
     return [&view, name = name_](const auto& range) { return view.ScanRows(name, range); };
   }
   template <typename DecodeOne>
-  static absl::StatusOr<Page> ReadPageWith(std::string_view name, internal::RowRange range,
-                                           size_t size, std::string_view token,
+  static absl::StatusOr<Page> ReadPageWith(View& view, std::string_view name,
+                                           internal::RowRange range, size_t size,
+                                           std::string_view token,
                                            const internal::RowCursor::Fetch& fetch,
                                            const DecodeOne& decode) {
     std::vector<Row> rows;
-    absl::StatusOr<std::string> next =
-        internal::ReadRowPage(name, std::move(range), size, token, fetch,
-                              [&](const machine::Row& row) { rows.push_back(decode(row)); });
+    absl::StatusOr<std::string> next = internal::ReadRowPage(
+        name, std::move(range), size, token, fetch,
+        [&](const machine::Row& row) { rows.push_back(decode(row)); }, view.GetHistoryMark());
     if (!next.ok()) return next.status();
     return Page{std::move(rows), *std::move(next)};
   }

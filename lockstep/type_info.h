@@ -135,10 +135,24 @@ constexpr TypeInfo MakeTypeInfo() {
   }
 }
 
-// The letters are stored.
-enum class Storage : char { kTable = 'r', kTimer = 't', kOutbox = 'o' };
+// The kinds of things that outlive a process (framework/service/manifest.h). The letters are
+// stored.
+enum class Storage : char {
+  kTable = 'r',
+  kTimer = 't',
+  kOutbox = 'o',
+  kInbox = 'i',
+  kAnswer = 'a',   // of an outbox, in the log
+  kCommand = 'm',  // its requests in the log, and its answers for idempotency keys
+  kCursor = 'c',   // of a stream, at its clients
+  kRoute = 'k',    // the key function of a method
+  kSlotKey = 's',  // the same of a table
+  kRememberedKey = 'e',
+  kIndex = 'x',
+  kMigration = 'g',
+};
 
-// A timer has an Empty value, and an outbox an Empty key.
+// A timer has an Empty value, and an outbox or an inbox an Empty key.
 struct RowType final {
   const TypeInfo* key = nullptr;
   const TypeInfo* value = nullptr;
@@ -146,7 +160,7 @@ struct RowType final {
   bool operator==(const RowType&) const = default;
 };
 
-// A table, a timer or an outbox.
+// One thing of the manifest.
 struct Stored final {
   Storage storage;
   std::string_view name;

@@ -46,6 +46,26 @@ std::string TokenCheck(std::string_view name, const RowRange& range, std::string
       base::Checksum64(Codec<std::remove_const_t<decltype(listing)>>::Encode(listing)));
 }
 
+// Base64 does not use this character, and a URL need not escape it.
+constexpr char kTokenMarkSeparator = '~';
+
+std::string TokenMark(HistoryMark history) {
+  if (history.own == 0) return {};
+  return kTokenMarkSeparator + absl::WebSafeBase64Escape(base::BigEndian64(history.own));
+}
+
+// Returns 0, and takes nothing, if the token does not end with a mark.
+uint64_t TakeTokenMark(std::string_view& token) {
+  const size_t separator = token.find(kTokenMarkSeparator);
+  std::string mark;
+  if (separator == std::string_view::npos ||
+      !absl::WebSafeBase64Unescape(std::string(token.substr(separator + 1)), &mark) ||
+      mark.size() != sizeof(uint64_t))
+    return 0;
+  token = token.substr(0, separator);
+  return base::ReadBigEndian(mark);
+}
+
 }  // namespace
 
 const machine::Row* RowCursor::Next() {
@@ -79,15 +99,22 @@ std::vector<machine::Row> RowCursor::Collect(
 
 absl::StatusOr<std::string> ReadRowPage(std::string_view name, RowRange range, size_t size,
                                         std::string_view token, const RowCursor::Fetch& fetch,
-                                        absl::FunctionRef<void(const machine::Row&)> take) {
+                                        absl::FunctionRef<void(const machine::Row&)> take,
+                                        HistoryMark history) {
   std::string last;
   if (!token.empty()) {
+    const uint64_t mark = TakeTokenMark(token);
     std::string plain;
     const bool is_base64 = absl::WebSafeBase64Unescape({token.data(), token.size()}, &plain);
     last = plain.substr(std::min(plain.size(), sizeof(uint64_t)));
     if (!is_base64 || !plain.starts_with(TokenCheck(name, range, last))) {
       return absl::InvalidArgumentError(
           "the page token is malformed or belongs to another listing; start again without one");
+    }
+    if (!history.Accepts(mark)) {
+      return absl::OutOfRangeError(
+          "the page token is from before a restore, or from another cluster; start again without "
+          "one");
     }
     ContinueAfter(last, range);
   }
@@ -96,7 +123,7 @@ absl::StatusOr<std::string> ReadRowPage(std::string_view name, RowRange range, s
   RowCursor rows(range, fetch);
   for (size_t bytes = 0; const machine::Row* const row = rows.Next(); --size) {
     if (size == 0 || bytes >= kPageBytes)
-      return absl::WebSafeBase64Escape(TokenCheck(name, range, last) + last);
+      return absl::WebSafeBase64Escape(TokenCheck(name, range, last) + last) + TokenMark(history);
     take(*row);
     bytes += BytesOf(*row);
     last = row->key;

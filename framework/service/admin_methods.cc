@@ -14,6 +14,7 @@
 #include "framework/base/tunable.h"
 #include "framework/calls/inspection.h"
 #include "framework/node/admin_service.h"
+#include "framework/service/restore_marks.h"
 #include "framework/service/service_format.h"
 #include "framework/service/value_json.h"
 
@@ -142,10 +143,11 @@ absl::StatusOr<std::string> Inspect(Fiber& fiber, ServiceGroups& groups,
 absl::Status ResolveOne(Fiber& fiber, ServiceGroups& groups, const Resolution& asked,
                         MonoTime deadline) {
   ASSIGN_OR_RETURN(const auto place, SplitSlot(asked.id, groups.slots()));
-  uint64_t id = 0;
-  if (!absl::SimpleAtoi(place.second, &id))
-    return absl::InvalidArgumentError(Quoted(asked.id) +
-                                      " is not a message id; see `lockstep outbox list`");
+  ASSIGN_OR_RETURN(const std::string mark,
+                   groups.link(place.first).Query(fiber, kHistoryMarkQuery, "", deadline));
+  // A member of 0.5.0 answers with an error, and marks no ids.
+  const auto history = Codec<internal::HistoryMark>::Decode(mark).value_or(internal::HistoryMark());
+  ASSIGN_OR_RETURN(const uint64_t id, ParseMessageId(history, place.second));
   ASSIGN_OR_RETURN(
       const std::string result,
       groups.link(place.first).Propose(fiber, kResolveCommand, Pack(id, asked.drops), deadline));

@@ -9,6 +9,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/service/channels.h"
 #include "framework/service/own_requests.h"
+#include "framework/service/routing_records.h"
 #include "framework/service/service_format.h"
 #include "framework/service/slots/slot_map.h"
 
@@ -33,9 +34,10 @@ void CommandRunner::Forget() {
 }
 
 HandlerRun CommandRunner::RunAt(Fiber& fiber, machine::ApplyContext& entry, RunKind kind) {
-  const HandlerRun::Position position{entry.machine_version(), entry.index(), entry.time(),
-                                      entry.protocol_version() >= kCheckedValuesVersion,
-                                      /*keeps_notes=*/entry.term() == leading_term_};
+  HandlerRun::Position position{entry.machine_version(), entry.index(), entry.time(),
+                                entry.protocol_version() >= kCheckedValuesVersion,
+                                /*keeps_notes=*/entry.term() == leading_term_};
+  position.checks_letters = entry.protocol_version() >= kCheckedLettersVersion;
   return {fiber, entry.store(), context_, kind, position, &cache_};
 }
 
@@ -162,6 +164,7 @@ std::string CommandRunner::ApplyOwn(Fiber& fiber, const CallParts& call,
       return Encoded(received);
     });
   }
+  if (call.method == kStartCommand) StoreRoutes(fiber, entry.store(), call.message);
   if (call.method == kBackfillCommand) return ApplyBackfills(fiber, entry, rows);
   if (call.method == kSlotMapCommand)
     return WithDecoded<SlotMap>(call.message, std::bind_front(ReplaceSlotMap, std::ref(rows)));

@@ -11,6 +11,7 @@
 #include "framework/service/outbox.h"
 #include "framework/service/proto_schema.h"
 #include "framework/service/service_format.h"
+#include "framework/service/slot_keys.h"
 #include "framework/service/timers.h"
 #include "framework/service/value_check.h"
 
@@ -50,7 +51,18 @@ std::optional<HandlerFailure> HandlerRun::Try(absl::FunctionRef<void()> body) {
 absl::StatusOr<std::string> HandlerRun::RunCommand(const Handlers::Handler& handler,
                                                    const CallParts& call) {
   principal_ = call.principal.value_or("");
+  const bool is_applied = kind_ == RunKind::kCommand;
+  if (is_applied && handler.key_of && context_.slot > 0) remembered_.BeginCommand();
   absl::StatusOr<std::string> response = handler.run(handlers_.service(), *this, call.message);
+  if (is_applied && response.ok() && !wait_) {
+    NoteUse(internal::Storage::kCommand, handler, handler.type);
+    if (!remembered_.EndCommand(handlers_, position_.version, context_.slot, handler,
+                                call.message)) {
+      context_.types.mismatch =
+          absl::StrCat(Named(internal::Storage::kRoute, handler.name),
+                       " gives another slot for a command that ran in ", GroupName(context_.slot));
+    }
+  }
   if (!position_.is_strict) return response;
   if (IsMissingValue(response.status()))
     FailHandler("the handler returned an OK status without a value");
@@ -66,7 +78,12 @@ absl::StatusOr<std::string> HandlerRun::RunCommand(const Handlers::Handler& hand
 absl::StatusOr<std::string> HandlerRun::RunQuery(const Handlers::Handler& handler,
                                                  const CallParts& call) {
   principal_ = call.principal.value_or("");
-  return Guard([&] { return handler.run(handlers_.service(), *this, call.message); });
+  const auto run = [&](std::string_view request) {
+    return Guard([&] { return handler.run(handlers_.service(), *this, request); });
+  };
+  if (handler.edit_request == nullptr || handlers_.IgnoresType(handler.name))
+    return run(call.message);
+  return RunStream(handler, GetHistoryMark(), call.message, run);
 }
 
 void HandlerRun::RunProcedure(const Handlers::Handler* handler, std::string_view bytes) {
@@ -74,6 +91,10 @@ void HandlerRun::RunProcedure(const Handlers::Handler* handler, std::string_view
   const absl::Status status = handler->run(handlers_.service(), *this, bytes).status();
   if (!status.ok()) FailHandler(std::string(status.message()));
   if (wait_) FailHandler("only a command or a query can call WaitFor");
+  if (handler->kind == Handlers::Kind::kInbox)
+    NoteUse(internal::Storage::kInbox, *handler, handler->type);
+  if (handler->kind == Handlers::Kind::kOutbox)
+    NoteUse(internal::Storage::kAnswer, *handler, handler->second_type);
 }
 
 bool HandlerRun::RunBackfillBatch(const std::string& id, const BackfillState& state) {
@@ -90,6 +111,7 @@ void HandlerRun::MigrateTo(uint32_t version) {
   handlers_.service().Migrate(*this, version);
   ResumeBackfills(own_);
   tables_.BeginBackfills();
+  schema_.RenewReplaced();
   if (!position_.is_strict) return;
   if (const auto mismatch = schema_.CheckConverted()) FailHandler(*mismatch);
 }
@@ -101,6 +123,35 @@ void HandlerRun::CheckType(const internal::Stored& stored, bool writes) {
   if (!mismatch || !position_.is_strict) return;
   FailHandler(Named(stored.storage, stored.name) + " does not match the service's schema",
               *mismatch);
+}
+
+void HandlerRun::NoteUse(internal::Storage storage, const Handlers::Handler& handler,
+                         internal::RowType type) {
+  // A handler can always read its own type.
+  schema_.CheckUse({storage, handler.name, type}, /*writes=*/true);
+}
+
+bool HandlerRun::IsSlotOf(std::string_view key) const {
+  return SlotOf(key, handlers_.slots().count) == context_.slot;
+}
+
+void HandlerRun::CheckSlot(std::string_view table, std::optional<uint32_t> slot) {
+  if (!slot || *slot == context_.slot) return;
+  // The key is a user's data, and the caller may be another user.
+  context_.types.mismatch =
+      absl::StrCat("a handler in ", GroupName(context_.slot), " used a row of the table ",
+                   Quoted(table), " that belongs in ", GroupName(*slot),
+                   "; the method's key function and the table's slot key must agree");
+  FailHandler(context_.types.mismatch);
+}
+
+RestoreMarks HandlerRun::restore_marks() const {
+  if (context_.restore_marks) return *context_.restore_marks;
+  // A query may see a state from before the last snapshot, so its marks are not kept.
+  if (kind_ == RunKind::kQuery) return RestoreMarks::Read(fiber_, view_);
+  const RestoreMarks marks = RestoreMarks::Read(fiber_, view_, position_.index);
+  if (marks.is_final) context_.restore_marks = marks;
+  return marks;
 }
 
 void HandlerRun::CheckWrite(const internal::Stored& stored, std::string_view key,
@@ -139,6 +190,7 @@ void HandlerRun::WriteTo(machine::StoreTransaction& store) {
   own_.WriteTo(store);
   notified_.WriteTo(store);
   schema_.WriteTo(store);
+  remembered_.WriteTo(store);
 }
 
 void HandlerRun::WaitFor(std::string_view event, Duration timeout) {
@@ -149,15 +201,17 @@ void HandlerRun::WaitFor(std::string_view event, Duration timeout) {
 }
 
 void HandlerRun::Notify(std::string_view event) {
-  notified_.Set(kEventBuckets + Pack(BucketOf(event)), Pack(index()));
+  notified_.Set(kEventBuckets + Pack(BucketOf(event)), Pack(position_.index));
 }
 
 std::optional<std::string> HandlerRun::GetRow(std::string_view table, std::string_view key) {
+  CheckSlot(table, SlotOfRow(handlers_, position_.version, table, key));
   return tables_.Get(table, key);
 }
 
 std::vector<machine::Row> HandlerRun::ScanRows(std::string_view table,
                                                const internal::RowRange& range) {
+  CheckSlot(table, SlotOfRange(handlers_, position_.version, table, range));
   return tables_.Scan(table, range);
 }
 
@@ -189,6 +243,12 @@ void HandlerRun::RejectRow(std::string_view table, std::string_view key) {
 
 void HandlerRun::SetRow(std::string_view table, std::string_view key,
                         std::optional<std::string> value) {
+  CheckSlot(table, SlotOfRow(handlers_, position_.version, table, key));
+  if (value) {
+    remembered_.NotePut(key);
+  } else if (context_.slot > 0 && kind_ != RunKind::kQuery) {
+    remembered_.NoteDeletion(key);
+  }
   tables_.Set(table, key, std::move(value));
 }
 
@@ -202,7 +262,7 @@ void HandlerRun::RequireHandler(Handlers::Kind kind, std::string_view name) cons
 void HandlerRun::SetTimer(std::string_view timer, std::string_view key,
                           std::optional<Duration> delay) {
   RequireHandler(Handlers::Kind::kTimer, timer);
-  StoreTimer(own_, {std::string(timer), std::string(key)}, delay, index());
+  StoreTimer(own_, {std::string(timer), std::string(key)}, delay, position_.index);
 }
 
 uint64_t HandlerRun::AddMessage(std::string_view outbox, std::string_view message) {
@@ -222,7 +282,8 @@ uint64_t HandlerRun::AddOrderedMessage(std::string_view outbox, std::string_view
 void HandlerRun::ScheduleTimer(std::string_view timer, std::string_view key,
                                const TimerOptions& options) {
   RequireHandler(Handlers::Kind::kTimer, timer);
-  service::ScheduleTimer(own_, {std::string(timer), std::string(key)}, options, index(), time());
+  service::ScheduleTimer(own_, {std::string(timer), std::string(key)}, options, position_.index,
+                         time());
 }
 
 bool HandlerRun::GetTimer(std::string_view timer, std::string_view key, TimerOptions& options) {
@@ -240,6 +301,10 @@ void HandlerRun::SendToKey(std::string_view inbox, const internal::TypeInfo& typ
   if (const auto flaw = ValueFlaw(type, message, std::nullopt))
     FailHandler("a message for the inbox " + Quoted(inbox) + " could not be read: a field " +
                 flaw->reason);
+  const auto mismatch = schema_.CheckUse(
+      {internal::Storage::kInbox, inbox, {&internal::kTypeOf<Empty>, &type}}, /*writes=*/true);
+  if (mismatch && position_.checks_letters)
+    FailHandler("the inbox " + Quoted(inbox) + " does not match the service's schema", *mismatch);
   SendLetter(own_, SlotOf(key, handlers_.slots().count),
              {std::string(inbox), position_.version, std::string(message)});
 }

@@ -12,11 +12,16 @@
 #include "framework/service/handler_failure.h"
 #include "framework/service/handler_output.h"
 #include "framework/service/handlers.h"
+#include "framework/service/restore_marks.h"
 #include "framework/service/rows.h"
 #include "framework/service/stored_schema.h"
 #include "framework/service/tables.h"
 
 namespace lockstep::service {
+
+// The agreed protocol version from which a command fails if it sends a letter that the inbox's
+// handler cannot read.
+inline constexpr uint32_t kCheckedLettersVersion = 9;
 
 // What the runs of one replica share.
 struct RunContext final {
@@ -26,6 +31,8 @@ struct RunContext final {
   size_t scan_bytes_max = SIZE_MAX;
   size_t scan_bytes_held = 0;
   SchemaCache types{};
+  // Once it can no longer change. Reset it when the state is replaced.
+  std::optional<RestoreMarks> restore_marks{};
 };
 
 // Nothing reaches the store before WriteTo. Functions throw StoreFailed.
@@ -37,12 +44,15 @@ class HandlerRun final : public Transaction {
     WallTime time{};
     bool is_strict = true;  // see kCheckedValuesVersion
     bool keeps_notes = false;
+    bool checks_letters = true;  // see kCheckedLettersVersion
   };
 
   // A run that writes needs the machine's `rows`.
   HandlerRun(Fiber& fiber, const machine::StoreView& view, RunContext& context, RunKind kind,
              Position position, RowCache* rows = nullptr)
-      : context_(context),
+      : fiber_(fiber),
+        view_(view),
+        context_(context),
         handlers_(context.handlers),
         kind_(kind),
         position_(position),
@@ -50,7 +60,9 @@ class HandlerRun final : public Transaction {
         tables_(fiber, view, rows, {handlers_, position_.version, own_, *this}),
         notified_(fiber, view),
         schema_(fiber, view,
-                {handlers_, context.types, kind, position_.version, tables_.rows(), own_}) {}
+                {handlers_, context.types, kind, position_.version, tables_.rows(), own_,
+                 context.slot}),
+        remembered_(fiber, view, context.types.remembered) {}
   ~HandlerRun() override { context_.scan_bytes_held -= scan_bytes_held_; }
   HandlerRun(const HandlerRun&) = delete;
   HandlerRun& operator=(const HandlerRun&) = delete;
@@ -92,17 +104,27 @@ class HandlerRun final : public Transaction {
 
   uint32_t version() override { return position_.version; }
   void WaitFor(std::string_view event, Duration timeout) override;
-  uint64_t index() const override { return position_.index; }
+  uint64_t index() const override { return position_.index + restore_marks().index_offset; }
   WallTime time() const override { return position_.time; }
   void Notify(std::string_view event) override;
   std::string_view principal() const override { return principal_; }
   uint32_t slot() const override { return context_.slot; }
+  bool IsSlotOf(std::string_view key) const override;
+  uint64_t StreamCursor(uint64_t cursor) override { return MarkCursor(GetHistoryMark(), cursor); }
+  std::string StreamCursor(std::string cursor) override {
+    return MarkCursor(GetHistoryMark(), std::move(cursor));
+  }
   void Log(std::string_view event, std::initializer_list<runtime::TraceField> fields) override {
     if (position_.keeps_notes) notes_.Log(event, fields);
   }
 
  private:
   void CheckType(const internal::Stored& stored, bool writes);
+  // Records that something of this handler is stored.
+  void NoteUse(internal::Storage storage, const Handlers::Handler& handler, internal::RowType type);
+  // Fails the handler if the table's slot key gives another slot.
+  void CheckSlot(std::string_view table, std::optional<uint32_t> slot);
+  RestoreMarks restore_marks() const;
   void RequireHandler(Handlers::Kind kind, std::string_view name) const;
 
   std::optional<std::string> GetRow(std::string_view table, std::string_view key) override;
@@ -124,6 +146,7 @@ class HandlerRun final : public Transaction {
   }
   bool GetTimer(std::string_view timer, std::string_view key, TimerOptions& options) override;
   void Count(const CounterMetric& metric, uint64_t amount) override;
+  internal::HistoryMark GetHistoryMark() const override { return restore_marks().history; }
   void ScheduleTimer(std::string_view timer, std::string_view key,
                      const TimerOptions& options) override;
   uint64_t AddOrderedMessage(std::string_view outbox, std::string_view order_key,
@@ -131,6 +154,8 @@ class HandlerRun final : public Transaction {
   void SendToKey(std::string_view inbox, const internal::TypeInfo& type, std::string_view key,
                  std::string_view message) override;
 
+  Fiber& fiber_;
+  const machine::StoreView& view_;
   RunContext& context_;
   const Handlers handlers_;
   const RunKind kind_;
@@ -139,6 +164,7 @@ class HandlerRun final : public Transaction {
   Tables tables_;
   Rows notified_;  // apart, because WaitFor must not see them
   StoredSchema schema_;
+  RememberedKeys remembered_;
   std::optional<Wait> wait_;
   std::string_view principal_;
   HandlerNotes notes_;

@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/calls/routes.h"
 #include "framework/replica/apply_failure.h"
+#include "framework/service/manifest.h"
 #include "framework/service/proto_schema.h"
 
 namespace lockstep::service {
@@ -60,7 +61,12 @@ uint32_t Handlers::FirstVersion(std::string_view name) const {
 const internal::RowType* Handlers::TypeOf(internal::Storage storage, std::string_view name,
                                           uint32_t version) const {
   const Handler* const handler = Find(KindOf(storage), name, version);
-  return handler == nullptr ? nullptr : &handler->type;
+  if (handler == nullptr || (storage == internal::Storage::kCommand && handler->is_query))
+    return nullptr;
+  const bool is_second =
+      storage == internal::Storage::kAnswer || storage == internal::Storage::kCursor;
+  const internal::RowType& type = is_second ? handler->second_type : handler->type;
+  return type.key == nullptr ? nullptr : &type;
 }
 
 bool Handlers::ServesJson(uint32_t version) const {
@@ -69,15 +75,7 @@ bool Handlers::ServesJson(uint32_t version) const {
   });
 }
 
-Handlers::Kind Handlers::KindOf(internal::Storage storage) {
-  if (storage == internal::Storage::kTable) return Kind::kTable;
-  return storage == internal::Storage::kTimer ? Kind::kTimer : Kind::kOutbox;
-}
-
-std::string Named(internal::Storage storage, std::string_view name) {
-  if (storage == internal::Storage::kTable) return "the table " + Quoted(name);
-  return (storage == internal::Storage::kTimer ? "the timer " : "the outbox ") + Quoted(name);
-}
+Handlers::Kind Handlers::KindOf(internal::Storage storage) { return RulesOf(storage).declared_by; }
 
 std::string GroupName(uint32_t slot) {
   return slot == 0 ? "the main group" : absl::StrCat("slot ", slot);

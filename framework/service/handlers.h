@@ -3,6 +3,7 @@
 #define LOCKSTEP_FRAMEWORK_SERVICE_HANDLERS_H_
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <string_view>
 
@@ -24,6 +25,7 @@ class Handlers final {
   const ClientLimits& limits() const { return service_->limits_; }
   const Slots& slots() const { return service_->slots_; }
   const Service::HandlerMap& all(Kind kind) const { return service_->handlers_.at(kind); }
+  const std::map<Kind, Service::HandlerMap>& by_kind() const { return service_->handlers_; }
   // The handler that applies at `version`, or null.
   const Handler* Find(Kind kind, std::string_view name, uint32_t version = UINT32_MAX) const;
   const Handler* Authenticator(uint32_t version = UINT32_MAX) const {
@@ -42,7 +44,7 @@ class Handlers final {
                                             uint32_t version = UINT32_MAX) const;
   // Of a method, or machine::kUnknownMachineVersion.
   uint32_t FirstVersion(std::string_view name) const;
-  // The type that the service gives a table, timer or outbox at `version`, or null.
+  // The type that the service gives this at `version`, or null.
   const internal::RowType* TypeOf(internal::Storage storage, std::string_view name,
                                   uint32_t version) const;
   // Whether the service declares tables, but not this one.
@@ -52,6 +54,7 @@ class Handlers final {
   bool IgnoresType(std::string_view name) const { return service_->ignored_types_.contains(name); }
   // Whether the service has an rpc at `version`.
   bool ServesJson(uint32_t version) const;
+  // The handlers that declare things of this kind.
   static Kind KindOf(internal::Storage storage);
 
  private:
@@ -64,8 +67,6 @@ std::string Quoted(std::string_view bytes);
 std::string GroupName(uint32_t slot);
 // Whether a service may give a metric this name.
 bool IsMetricName(std::string_view name);
-// For messages: "the table 'accounts'".
-std::string Named(internal::Storage storage, std::string_view name);
 
 }  // namespace lockstep::service
 

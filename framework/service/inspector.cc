@@ -118,8 +118,8 @@ absl::StatusOr<InspectionPage> Inspector::ListRows(const Inspection& asked) {
                                       json_.Render(type, JsonPart::kKey, row.key), R"(,"value":)",
                                       json_.Render(type, JsonPart::kValue, row.value), "}"));
   };
-  ASSIGN_OR_RETURN(page.next_token,
-                   internal::ReadRowPage(asked.name, range, asked.limit, asked.token, fetch, add));
+  ASSIGN_OR_RETURN(page.next_token, internal::ReadRowPage(asked.name, range, asked.limit,
+                                                          asked.token, fetch, add, history_));
   return page;
 }
 
@@ -146,8 +146,8 @@ absl::StatusOr<InspectionPage> Inspector::ListTimers(const Inspection& asked) {
   const auto add = [&](const machine::Row& row) {
     page.items.push_back(Begin() + TimerJson(TimerIdOf(row.key)) + "}");
   };
-  ASSIGN_OR_RETURN(page.next_token,
-                   internal::ReadRowPage("", range, asked.limit, asked.token, own_.Fetcher(), add));
+  ASSIGN_OR_RETURN(page.next_token, internal::ReadRowPage("", range, asked.limit, asked.token,
+                                                          own_.Fetcher(), add, history_));
   return page;
 }
 
@@ -158,13 +158,13 @@ std::string Inspector::MessageJson(std::string_view row_key, const StoredMessage
   const std::optional<TypeGraph> type = inbox != nullptr
                                             ? TypeGraph::Of(inbox->type)
                                             : TypeOf(internal::Storage::kOutbox, message.outbox);
-  return absl::StrCat(R"("id":")", context_.slot > 0 ? absl::StrCat(context_.slot, ".") : "",
-                      message.id, notes.is_of_inbox ? R"(","inbox":)" : R"(","outbox":)",
-                      JsonString(message.outbox), R"(,"state":")", StateOfMessage(row_key),
-                      R"(","failures":)", message.failures,
-                      notes.error.empty() ? "" : R"(,"error":)" + JsonString(notes.error),
-                      notes.order_key ? R"(,"order_key":)" + JsonString(*notes.order_key) : "",
-                      R"(,"message":)", json_.Render(type, JsonPart::kValue, message.bytes));
+  return absl::StrCat(
+      R"("id":")", context_.slot > 0 ? absl::StrCat(context_.slot, ".") : "",
+      MarkMessageId(history_, message.id), notes.is_of_inbox ? R"(","inbox":)" : R"(","outbox":)",
+      JsonString(message.outbox), R"(,"state":")", StateOfMessage(row_key), R"(","failures":)",
+      message.failures, notes.error.empty() ? "" : R"(,"error":)" + JsonString(notes.error),
+      notes.order_key ? R"(,"order_key":)" + JsonString(*notes.order_key) : "", R"(,"message":)",
+      json_.Render(type, JsonPart::kValue, message.bytes));
 }
 
 // A token begins with the letter of its range.
@@ -180,10 +180,10 @@ absl::StatusOr<InspectionPage> Inspector::ListMessages(const Inspection& asked,
     if (asked.name.empty() || asked.name == message.outbox)
       page.items.push_back(Begin() + MessageJson(row.key, message) + "}");
   };
-  ASSIGN_OR_RETURN(
-      const std::string next,
-      internal::ReadRowPage("", {range}, asked.limit,
-                            asked.token.substr(asked.token.empty() ? 0 : 1), own_.Fetcher(), add));
+  ASSIGN_OR_RETURN(const std::string next,
+                   internal::ReadRowPage("", {range}, asked.limit,
+                                         asked.token.substr(asked.token.empty() ? 0 : 1),
+                                         own_.Fetcher(), add, history_));
   page.next_token = next.empty() ? std::string(ranges.substr(at + 1, 1)) : range + next;
   return page;
 }

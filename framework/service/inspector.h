@@ -28,6 +28,7 @@ class Inspector final {
         tables_(fiber, view, machine::Column::kPrimary),
         own_(fiber, view),
         records_(fiber, view, machine::Column::kSystem),
+        history_(RestoreMarks::Read(fiber, view).history),
         json_(fiber) {}
 
   absl::StatusOr<InspectionPage> Inspect(const Inspection& asked);
@@ -55,6 +56,7 @@ class Inspector final {
   const Rows tables_;
   const Rows own_;
   const Rows records_;
+  const internal::HistoryMark history_;
   ValueJson json_;
   std::map<std::pair<internal::Storage, std::string>, std::optional<TypeGraph>> types_;
 };

@@ -6,6 +6,7 @@
 #include "framework/base/check.h"
 #include "framework/base/costly_checks.h"
 #include "framework/base/tunable.h"
+#include "framework/service/manifest.h"
 
 namespace lockstep::service {
 namespace {
@@ -114,6 +115,8 @@ bool Rows::Any(const std::string& prefix, absl::FunctionRef<bool(const machine::
 }
 
 void Rows::Set(std::string key, std::optional<std::string> value) {
+  if (base::AreCostlyChecksOn() && value && column_ == machine::Column::kIndex)
+    CHECK(IsInManifest(key)) << "add the row " << Quoted(key) << " to kOwnRows in manifest.cc";
   changes_.insert_or_assign(std::move(key), std::move(value));
 }
 

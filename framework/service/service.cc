@@ -14,6 +14,7 @@
 #include "framework/node/node_options.h"
 #include "framework/service/admin_methods.h"
 #include "framework/service/proto_schema.h"
+#include "framework/service/routing_guard.h"
 #include "framework/service/service_monitor.h"
 #include "framework/service/slots/slot_manager.h"
 #include "framework/service/typed_machine.h"
@@ -106,19 +107,21 @@ class TypedServiceModule final : public Module {
     checks.AddConditions([this](Fiber& fiber, std::vector<Condition>& found) {
       monitor_.Examine(fiber, found);
       relay_.Examine(fiber.now(), found);
+      routing_.Examine(found);
       if (slots_) slots_->Examine(fiber.now(), found);
     });
   }
 
   void AddMethods(edge::GrpcRegistry& methods) override {
     (*setup_.gates)[&methods] = &gate_;
-    service::AddTypedMethods(gate_, groups_, methods);
+    service::AddTypedMethods(gate_, groups_, routing_, methods);
     service::AddAdminMethods(groups_, methods);
     if (slots_) slots_->AddMethods(methods);
   }
 
   void Spawn(fiber::Scope& work) override {
     relay_.Spawn(work);
+    routing_.Spawn(work);
     if (!setup_.begins_history) return;
     work.Spawn("service.history",
                [this](Fiber& own) { replica::BeginRestoredHistory(own, groups_.main().client()); });
@@ -141,6 +144,7 @@ class TypedServiceModule final : public Module {
   service::ServiceGate& gate_;
   service::ServiceGroups groups_;
   service::Relay relay_{groups_};
+  service::RoutingGuard routing_{groups_};
   service::ServiceMonitor monitor_{groups_};
   std::optional<service::SlotManager> slots_;
 };
@@ -153,7 +157,7 @@ std::string HashToken(std::string_view token) {
 
 Service::Service(std::string name, uint32_t version) : name_(std::move(name)), version_(version) {
   for (const Kind kind : {Kind::kMethod, Kind::kTimer, Kind::kOutbox, Kind::kTable, Kind::kInbox,
-                          Kind::kHook, Kind::kGauge, Kind::kIndex, Kind::kBackfill})
+                          Kind::kHook, Kind::kGauge, Kind::kIndex, Kind::kBackfill, Kind::kSlotKey})
     handlers_.emplace(kind, HandlerMap());
   CheckName(name_);
   CHECK(version >= 1 && version != machine::kUnknownMachineVersion) << "versions count from 1";
@@ -170,7 +174,7 @@ absl::Status Service::Malformed(const char* what) {
 }
 
 void Service::Register(Kind kind, std::string_view name, Since since, Handler handler) {
-  if (kind != Kind::kTable && kind != Kind::kBackfill) CheckName(name);
+  if (kind != Kind::kTable && kind != Kind::kBackfill && kind != Kind::kSlotKey) CheckName(name);
   CHECK(kind != Kind::kGauge || service::IsMetricName(name))
       << "the gauge " << service::Quoted(name) << " needs another name; see lockstep/metrics.h";
   CHECK(kind != Kind::kIndex ||
@@ -187,6 +191,8 @@ void Service::Register(Kind kind, std::string_view name, Since since, Handler ha
   if (kind == Kind::kMethod && service::IsRpc(name)) {
     CHECK_OK(service::CheckRpc(std::string(name), handler));
   }
+  handler.kind = kind;
+  handler.name = name;
   auto& versions = handlers_.at(kind)[std::string(name)];
   CHECK(versions.empty() || versions.begin()->second.is_query == handler.is_query)
       << name << " is declared both as a command and as a query";

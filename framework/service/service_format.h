@@ -7,7 +7,7 @@
 
 namespace lockstep::service {
 
-// Keys in Column::kIndex.
+// Keys in Column::kIndex. Each needs a line in kOwnRows of manifest.cc.
 inline constexpr char kDueTimers[] = "d";
 inline constexpr char kClockKey[] = "e";
 inline constexpr char kMessageHistoriesKey[] = "h";
@@ -53,6 +53,8 @@ inline constexpr std::string_view kStartCommand{"\0start", 6};
 inline constexpr std::string_view kScanLimitCommand{"\0scan-limit", 11};
 inline constexpr std::string_view kSlotMapCommand{"\0set-slots", 10};
 inline constexpr std::string_view kSlotMapQuery{"\0slots", 6};
+inline constexpr std::string_view kRoutingQuery{"\0routing", 8};
+inline constexpr std::string_view kHistoryMarkQuery{"\0history-mark", 13};
 inline constexpr std::string_view kStartedQuery{"\0is-started", 11};
 inline constexpr std::string_view kAuthenticateQuery{"\0authenticate", 13};
 inline constexpr std::string_view kChannelsQuery{"\0channels", 9};

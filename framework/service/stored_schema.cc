@@ -7,8 +7,12 @@
 #include "framework/base/tunable.h"
 #include "framework/calls/type_changes.h"
 #include "framework/machine/program_notes.h"
+#include "framework/replica/apply_failure.h"
+#include "framework/service/channels.h"
 #include "framework/service/outbox.h"
 #include "framework/service/service_format.h"
+#include "framework/service/slot_keys.h"
+#include "framework/service/tables.h"
 
 namespace lockstep::service {
 namespace {
@@ -18,27 +22,23 @@ using internal::Storage;
 // A service may compute the names of its tables.
 constexpr limits::Tunable<size_t> kCachedNamesMax{"service.cached_types", 16'384, 1, 4};
 
-std::string RecordKey(Storage storage, std::string_view name) {
-  return std::string{machine::kProgramNotes, static_cast<char>(storage)}.append(name);
+// At each end of a table.
+constexpr size_t kRowsTriedBySlotKey = 64;
+
+// Whether the program asks for the record to be deleted.
+bool IsForgotten(Handlers handlers, const RecordName& name, std::string_view record) {
+  if (name.storage == Storage::kRememberedKey) return NamesIgnoredMethod(handlers, record);
+  return handlers.IgnoresType(name.name) ||
+         (name.storage == Storage::kSlotKey &&
+          handlers.Find(Handlers::Kind::kSlotKey, name.name) == nullptr);
 }
 
-StoredSchema::Mismatch ChangeFrom(std::string_view record, internal::RowType type) {
-  const TypeGraph reader = TypeGraph::Of(type);
-  while (!record.empty()) {
-    bool is_ahead = false;
-    std::string bytes;
-    Unpack(internal::TakeEscaped(record).value_or(""), is_ahead, bytes);
-    const std::optional<TypeGraph> writer = TypeGraph::Decode(bytes);
-    if (!writer) ThrowMalformed();
-    // Until its upgrade is finished, a program writes only what its predecessor would write.
-    if (is_ahead && !BreakingChange(reader, *writer)) continue;
-    if (auto change = BreakingChange(*writer, reader)) return change;
-  }
-  return std::nullopt;
-}
-
-std::string Incompatible(Storage storage, std::string_view name, const std::string& change) {
-  return absl::StrCat(Named(storage, name), " was stored with another type: its ", change);
+// The inbox or outbox of one of the framework's rows, if it is of that kind.
+std::optional<std::string> BoxOf(Storage storage, const machine::Row& row) {
+  if (row.key.starts_with(kLetters)) return Decoded<Letter>(row.value).inbox;
+  StoredMessage message = StoredMessage::Decode(row.value);
+  if (message.notes.is_of_inbox != (storage == Storage::kInbox)) return std::nullopt;
+  return std::move(message.outbox);
 }
 
 }  // namespace
@@ -58,8 +58,10 @@ void SchemaCache::WriteAdopted(Fiber& fiber, machine::StoreTransaction& store, u
   if (adopted.empty()) return;
   Rows records(fiber, store, machine::Column::kSystem);
   for (const auto& [key, one] : std::exchange(adopted, {})) {
-    if (one.version == version && (!one.record || !records.Get(key))) records.Set(key, one.record);
+    if (one.version == version && (!one.record || one.replaces || !records.Get(key)))
+      records.Set(key, one.record);
   }
+  remembered.rows.reset();
   records.WriteTo(store);
   of_commands.clear();
   of_queries.clear();
@@ -80,14 +82,15 @@ StoredSchema::Mismatch StoredSchema::CheckRead(const internal::Stored& stored) {
   const bool is_migration = parts_.kind == RunKind::kMigration;
   const std::optional<std::string> record = records_.Get(key);
   if (!record) {
-    if (!is_migration && !parts_.handlers.OmitsTable(stored.name) &&
+    const bool is_table = stored.storage == Storage::kTable;
+    if (!is_migration && !(is_table && parts_.handlers.OmitsTable(stored.name)) &&
         HasRows(stored.storage, stored.name)) {
       parts_.cache.adopted.insert({key, {parts_.version, EntryFor(stored.type)}});
     }
   } else if (!is_migration || !records_.IsChanged(key)) {
-    if (const Mismatch change = ChangeFrom(*record, stored.type)) {
+    if (const Mismatch change = ChangeFrom(stored.storage, *record, stored.type)) {
       if (!HasRows(stored.storage, stored.name)) return std::nullopt;
-      return Incompatible(stored.storage, stored.name, *change);
+      return OfAnotherType(stored.storage, stored.name, *change);
     }
   }
   Remember(stored, /*writes=*/false);
@@ -109,11 +112,14 @@ StoredSchema::Mismatch StoredSchema::CheckWrite(const internal::Stored& stored) 
   }
   const std::string key = RecordKey(storage, name);
   std::string record = records_.Get(key).value_or("");
-  if (const Mismatch change = ChangeFrom(record, type)) {
-    if (parts_.kind == RunKind::kMigration) {
-      converted_.emplace(storage, name);
-    } else if (HasRows(storage, name)) {
-      return Incompatible(storage, name, *change);
+  if (const Mismatch change = ChangeFrom(storage, record, type)) {
+    // The other kinds are checked only at the start, so their records never decide a result.
+    if (RulesOf(storage).is_convertible) {
+      if (parts_.kind == RunKind::kMigration) {
+        converted_.emplace(storage, name);
+      } else if (HasRows(storage, name)) {
+        return OfAnotherType(storage, name, *change);
+      }
     }
     record.clear();
   }
@@ -125,35 +131,87 @@ StoredSchema::Mismatch StoredSchema::CheckWrite(const internal::Stored& stored) 
   return std::nullopt;
 }
 
-StoredSchema::Mismatch StoredSchema::CheckProgram() {
-  Mismatch mismatch;
-  records_.Any({machine::kProgramNotes}, [&](const machine::Row& row) {
-    const auto storage = static_cast<Storage>(row.key.at(1));
-    const std::string name = row.key.substr(2);
-    if (parts_.handlers.IgnoresType(name)) {
-      parts_.cache.adopted[row.key] = {parts_.version, std::nullopt};
-    } else if (Mismatch found = CheckRecord(storage, name, row.value);
-               found && HasRows(storage, name)) {
-      mismatch = std::move(found);
-    }
-    return mismatch.has_value();
-  });
-  return mismatch;
+std::optional<Incompatibility> StoredSchema::CheckProgram() {
+  if (auto found = CheckRecords(/*only_convertible=*/false)) return found;
+  if (auto found = CheckLetters()) return found;
+  return CheckNewSlotKeys();
 }
 
-StoredSchema::Mismatch StoredSchema::CheckRecord(Storage storage, const std::string& name,
-                                                 std::string_view record) const {
-  if (const internal::RowType* type = parts_.handlers.TypeOf(storage, name, parts_.version)) {
-    const Mismatch change = ChangeFrom(record, *type);
-    return change ? Incompatible(storage, name, *change) : change;
+std::optional<Incompatibility> StoredSchema::CheckRecords(bool only_convertible) {
+  std::optional<Incompatibility> harmful;
+  records_.Any({machine::kProgramNotes}, [&](const machine::Row& row) {
+    const std::optional<RecordName> record = NameOfRecord(row.key);
+    if (!record || (only_convertible && !RulesOf(record->storage).is_convertible)) return false;
+    const auto& [storage, name] = *record;
+    if (IsForgotten(parts_.handlers, *record, row.value)) {
+      // A route is deleted through the log, so that a new member deletes it too.
+      if (storage != Storage::kRoute)
+        parts_.cache.adopted[row.key] = {parts_.version, std::nullopt};
+    } else if (auto found = CheckRecord(parts_.handlers, parts_.version, *record, row.value);
+               found && IsHarmed(storage, name, *found)) {
+      harmful = std::move(found);
+    }
+    return harmful.has_value();
+  });
+  return harmful;
+}
+
+bool StoredSchema::IsHarmed(Storage storage, std::string_view name,
+                            const Incompatibility& found) const {
+  // Letters may be on their way from a slot that this member does not have.
+  const bool may_be_elsewhere =
+      storage == Storage::kInbox && parts_.handlers.slots().count > 0 && !found.is_removal;
+  return may_be_elsewhere || HasRows(storage, name);
+}
+
+// Needs no record, so it also covers the letters of older programs.
+std::optional<Incompatibility> StoredSchema::CheckLetters() const {
+  std::optional<Incompatibility> found;
+  for (const std::string& prefix : OwnRowsOf(Storage::kInbox)) {
+    const bool has_orphan = parts_.own.Any(prefix, [&](const machine::Row& row) {
+      const std::optional<std::string> inbox = BoxOf(Storage::kInbox, row);
+      if (inbox && !parts_.handlers.IgnoresType(*inbox) &&
+          parts_.handlers.TypeOf(Storage::kInbox, *inbox, parts_.version) == nullptr)
+        found = LacksHandler(Storage::kInbox, *inbox);
+      return found.has_value();
+    });
+    if (has_orphan) return found;
   }
-  if (storage != Storage::kTable) return Named(storage, name) + " has pending work, but no handler";
-  if (parts_.handlers.OmitsTable(name))
-    return Named(storage, name) + " has rows, but is not declared";
-  for (const auto* table = internal::LinkedTable::first; table != nullptr; table = table->next) {
-    if (!ChangeFrom(record, table->type)) return std::nullopt;
+  // A new cluster begins at the program's version, so no earlier handler sends anything.
+  if (parts_.own.Scan({.limit = 1}).empty() && parts_.tables.Scan({.limit = 1}).empty())
+    return std::nullopt;
+  std::vector<Incompatibility> later = CheckLaterInboxes(parts_.handlers, parts_.version);
+  return later.empty() ? std::nullopt : std::optional(std::move(later.front()));
+}
+
+// Only once for each, or a restart could fail because deletions have exposed another row.
+std::optional<Incompatibility> StoredSchema::CheckNewSlotKeys() const {
+  for (const auto& [table, versions] : parts_.handlers.all(Handlers::Kind::kSlotKey)) {
+    const uint32_t since = versions.rbegin()->first;
+    if (parts_.handlers.IgnoresType(table) ||
+        (since <= parts_.version && records_.Get(RecordKey(Storage::kSlotKey, table))))
+      continue;
+    // A migration may yet give the table another key.
+    if (parts_.handlers.TypeOf(Storage::kTable, table, since) !=
+            parts_.handlers.TypeOf(Storage::kTable, table, parts_.version) &&
+        since > parts_.version)
+      continue;
+    for (const bool reverse : {false, true}) {
+      for (const machine::Row& row :
+           ScanTable(parts_.tables, table,
+                     {.limit = kRowsTriedBySlotKey, .reverse = reverse, .bytes_max = 1 << 20})) {
+        std::optional<uint32_t> slot;
+        replica::ExceptionOf([&] { slot = SlotOfRow(parts_.handlers, since, table, row.key); });
+        if (slot == parts_.slot) continue;
+        return Incompatibility{
+            absl::StrCat(Named(Storage::kSlotKey, table), " does not fit the rows in ",
+                         GroupName(parts_.slot)),
+            "It must return what the key functions of the methods return for those rows. Correct "
+            "it, or leave it out until the rows have moved"};
+      }
+    }
   }
-  return Named(storage, name) + " was stored with types that no table of this program has";
+  return std::nullopt;
 }
 
 StoredSchema::Mismatch StoredSchema::CheckConverted() {
@@ -162,15 +220,43 @@ StoredSchema::Mismatch StoredSchema::CheckConverted() {
       return Named(storage, name) + " still has rows of its old type; convert or delete them all";
     }
   }
-  return CheckProgram();
+  const std::optional<Incompatibility> found = CheckRecords(/*only_convertible=*/true);
+  return found ? Mismatch(found->problem) : std::nullopt;
+}
+
+void StoredSchema::RenewReplaced() {
+  for (const Storage storage : {Storage::kCommand, Storage::kCursor, Storage::kSlotKey}) {
+    for (const auto& [name, versions] : parts_.handlers.all(Handlers::KindOf(storage))) {
+      if (!versions.contains(parts_.version) || parts_.handlers.IgnoresType(name)) continue;
+      const std::string key = RecordKey(storage, name);
+      if (storage != Storage::kCommand) {
+        records_.Set(key, DeclaredRecord(parts_.handlers, parts_.version, {storage, name}));
+      } else if (const auto record = records_.Get(key);
+                 record && CheckRecord(parts_.handlers, parts_.version, {storage, name}, *record)) {
+        records_.Set(key, std::nullopt);
+      }
+    }
+  }
 }
 
 void StoredSchema::AdoptDeclared() {
-  for (const Storage storage : {Storage::kTable, Storage::kTimer, Storage::kOutbox}) {
+  for (const Storage storage :
+       {Storage::kTable, Storage::kTimer, Storage::kOutbox, Storage::kInbox, Storage::kCursor}) {
     for (const auto& [name, versions] : parts_.handlers.all(Handlers::KindOf(storage))) {
       const internal::RowType* const type = parts_.handlers.TypeOf(storage, name, parts_.version);
       if (type != nullptr) CheckUse({storage, name, *type}, /*writes=*/false);
     }
+  }
+  for (const auto& [table, versions] : parts_.handlers.all(Handlers::Kind::kSlotKey)) {
+    if (parts_.handlers.IgnoresType(table)) continue;
+    const RecordName name{Storage::kSlotKey, table};
+    const std::string key = RecordKey(name.storage, table);
+    const std::optional<std::string> record = records_.Get(key);
+    // The slot key of an empty table may have changed.
+    if (record && !CheckRecord(parts_.handlers, parts_.version, name, *record)) continue;
+    parts_.cache.adopted[key] = {parts_.version,
+                                 DeclaredRecord(parts_.handlers, parts_.version, name),
+                                 /*replaces=*/true};
   }
 }
 
@@ -186,8 +272,7 @@ void StoredSchema::WriteTo(machine::StoreTransaction& store) {
 }
 
 std::string StoredSchema::EntryFor(internal::RowType type) const {
-  const bool is_ahead = parts_.handlers.version() > parts_.version;
-  return Pack(Pack(is_ahead, TypeGraph::Of(type).Encode()));
+  return TypeEntry(TypeGraph::Of(type), /*is_ahead=*/parts_.handlers.version() > parts_.version);
 }
 
 SchemaCache::Uses& StoredSchema::uses() {
@@ -202,17 +287,25 @@ void StoredSchema::Remember(const internal::Stored& stored, bool writes) {
 }
 
 bool StoredSchema::HasRows(Storage storage, std::string_view name, bool only_unchanged) const {
-  const Rows& rows = storage == Storage::kTable ? parts_.tables : parts_.own;
-  const auto counts = [&](const machine::Row& row) {
-    if (only_unchanged && rows.IsChanged(row.key)) return false;
-    if (storage != Storage::kOutbox) return true;
-    const StoredMessage message = StoredMessage::Decode(row.value);
-    return message.outbox == name && !message.notes.is_of_inbox;
+  const auto any_in = [&](const Rows& rows, const std::string& prefix, bool is_mixed) {
+    return rows.Any(prefix, [&](const machine::Row& row) {
+      if (only_unchanged && rows.IsChanged(row.key)) return false;
+      return !is_mixed || BoxOf(storage, row) == name;
+    });
   };
-  if (storage == Storage::kOutbox)
-    return rows.Any(kQueuedMessages, counts) || rows.Any(kPausedMessages, counts) ||
-           rows.Any(kDeadLetters, counts);
-  return rows.Any((storage == Storage::kTimer ? kTimers : "") + Pack(std::string(name)), counts);
+  switch (RulesOf(storage).kept_in) {
+    case KeptIn::kTable:
+      return any_in(parts_.tables, TableKey(name, ""), /*is_mixed=*/false);
+    case KeptIn::kTimerRows:
+      return any_in(parts_.own, kTimers + Pack(std::string(name)), /*is_mixed=*/false);
+    case KeptIn::kMessageRows:
+      return std::ranges::any_of(OwnRowsOf(storage), [&](const std::string& prefix) {
+        return any_in(parts_.own, prefix, /*is_mixed=*/true);
+      });
+    case KeptIn::kOtherPlaces:
+      break;
+  }
+  return true;
 }
 
 }  // namespace lockstep::service

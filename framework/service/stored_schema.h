@@ -1,7 +1,7 @@
-// The stored schema: for each table, timer and outbox, the types that have written its rows.
+// The stored schema: the records of the manifest (manifest.h) in the state of one group.
 //
 // A type is recorded in the transaction that first writes with it. A program must read all types of
-// a record, unless there are no rows. Records are program notes (machine/program_notes.h).
+// a record, unless nothing of them is left. Records are program notes (machine/program_notes.h).
 #ifndef LOCKSTEP_FRAMEWORK_SERVICE_STORED_SCHEMA_H_
 #define LOCKSTEP_FRAMEWORK_SERVICE_STORED_SCHEMA_H_
 
@@ -13,6 +13,8 @@
 
 #include "framework/calls/type_graph.h"
 #include "framework/service/handlers.h"
+#include "framework/service/manifest.h"
+#include "framework/service/remembered_keys.h"
 #include "framework/service/rows.h"
 
 namespace lockstep::service {
@@ -33,6 +35,7 @@ struct SchemaCache final {
   struct Adopted {
     uint32_t version;
     std::optional<std::string> record;  // nothing: the service ignores the type, so it is deleted
+    bool replaces = false;
   };
 
   // Moves `adopted` into the store.
@@ -41,6 +44,7 @@ struct SchemaCache final {
   Uses of_commands;
   Uses of_queries;  // apart, because a query may see an older state
   std::map<std::string, Adopted> adopted;
+  RememberedKeys::Cache remembered;
   std::string mismatch;  // the latest, for `lockstep doctor`
 };
 
@@ -60,7 +64,8 @@ class StoredSchema final {
     RunKind kind;
     const uint32_t& version;
     const Rows& tables;
-    const Rows& own;  // timers and outboxes
+    const Rows& own;  // timers, messages and letters
+    uint32_t slot;
   };
 
   StoredSchema(Fiber& fiber, const machine::StoreView& view, const Parts& parts)
@@ -69,9 +74,11 @@ class StoredSchema final {
   // Also records the type. A migration may write any type, if it converts all rows.
   Mismatch CheckUse(const internal::Stored& stored, bool writes);
   // Whether the program can read all that is stored.
-  Mismatch CheckProgram();
+  std::optional<Incompatibility> CheckProgram();
   // Call it after each step of a migration.
   Mismatch CheckConverted();
+  // Call it in each step too. The handlers that begin with this version replace their records.
+  void RenewReplaced();
   void AdoptDeclared();
   // A row has shown that the type of a read is not the table's.
   void Disown(std::string_view table);
@@ -80,8 +87,12 @@ class StoredSchema final {
  private:
   Mismatch CheckRead(const internal::Stored& stored);
   Mismatch CheckWrite(const internal::Stored& stored);
-  Mismatch CheckRecord(internal::Storage storage, const std::string& name,
-                       std::string_view record) const;
+  std::optional<Incompatibility> CheckRecords(bool only_convertible);
+  std::optional<Incompatibility> CheckLetters() const;
+  std::optional<Incompatibility> CheckNewSlotKeys() const;
+  // Whether data of the record is left that the incompatibility would harm.
+  bool IsHarmed(internal::Storage storage, std::string_view name,
+                const Incompatibility& found) const;
   std::string EntryFor(internal::RowType type) const;
   SchemaCache::Uses& uses();
   void Remember(const internal::Stored& stored, bool writes);

@@ -21,6 +21,7 @@
 #include "framework/service/leader_duties.h"
 #include "framework/service/outbox_history.h"
 #include "framework/service/own_requests.h"
+#include "framework/service/routing_records.h"
 #include "framework/service/service_format.h"
 #include "framework/service/slots/slot_map.h"
 
@@ -73,16 +74,15 @@ class TypedMachine final : public machine::StateMachine {
     commands_.Forget();
     has_malformed_row_ = false;
     context_.types = SchemaCache();
+    context_.restore_marks.reset();
     ASSIGN_OR_RETURN(const uint32_t version, machine::ReadMachineVersion(fiber, view));
     HandlerRun run(fiber, view, context_, RunKind::kQuery, {version});
     return CatchStoreFailure([&]() -> absl::Status {
       RETURN_IF_ERROR(CheckSlotCount(run));
       if (const auto mismatch = run.schema().CheckProgram()) {
-        return absl::FailedPreconditionError(
-            absl::StrCat("this program does not match the stored schema: ", *mismatch,
-                         ". The data is unchanged: start the previous program. To change a type, "
-                         "raise the version and convert the rows in Migrate; to abandon rows, call "
-                         "Service::IgnoreStoredType"));
+        return absl::FailedPreconditionError(absl::StrCat(
+            "this program does not match the stored schema: ", mismatch->problem,
+            ". The data is unchanged: start the previous program. ", mismatch->way_out));
       }
       RETURN_IF_ERROR(CheckBackfills(run));
       run.schema().AdoptDeclared();
@@ -265,6 +265,8 @@ class TypedMachine final : public machine::StateMachine {
 
   std::string AnswerOwn(Fiber& fiber, const machine::StoreView& view, uint32_t version,
                         const CallParts& call) {
+    if (call.method == kRoutingQuery) return Encoded(StoredRoutes::Read(fiber, view, version));
+    if (call.method == kHistoryMarkQuery) return Encoded(RestoreMarks::Read(fiber, view).history);
     if (call.method == kDryRunQuery || call.method == kGrowthQuery)
       return DryRun(fiber, view, version, call);
     if (call.method == kInspectQuery) {

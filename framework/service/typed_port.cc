@@ -74,8 +74,12 @@ absl::Status WriteMessages(Fiber& fiber, edge::GrpcServerStream& stream,
 
 class TypedPort final {
  public:
-  TypedPort(ServiceGate& gate, ServiceGroups& groups)
-      : handlers_(groups.handlers()), gate_(gate), groups_(groups), authenticator_(groups) {
+  TypedPort(ServiceGate& gate, ServiceGroups& groups, RoutingGuard& routing)
+      : handlers_(groups.handlers()),
+        gate_(gate),
+        groups_(groups),
+        routing_(routing),
+        authenticator_(groups) {
     for (uint32_t slot = 0; slot <= groups.slots(); ++slot) {
       waits_.emplace_back(groups.environment().scheduler, groups.link(slot));
       forecasts_.emplace_back(groups.large_response_bytes());
@@ -197,6 +201,7 @@ class TypedPort final {
     ASSIGN_OR_RETURN(const Authenticator::Answer who,
                      authenticator_.Identify(fiber, gate_.CallerOf(request, parts.method, is_query),
                                              is_as_stale ? call.staleness_ns : 0, deadline));
+    RETURN_IF_ERROR(routing_.Check(fiber, parts.method, deadline));
     ASSIGN_OR_RETURN(const uint32_t slot, handlers_.SlotOfCall(parts.method, parts.message));
     if (slot == 0 && who.has_caught_up) call.staleness_ns.reset();
     if (who.principal) {
@@ -330,6 +335,7 @@ class TypedPort final {
   const Handlers handlers_;
   ServiceGate& gate_;
   ServiceGroups& groups_;
+  RoutingGuard& routing_;
   Authenticator authenticator_;
   std::deque<EventWaits> waits_;  // by slot
   // By slot, so that a slot without a quorum holds up no other.
@@ -338,8 +344,9 @@ class TypedPort final {
 
 }  // namespace
 
-void AddTypedMethods(ServiceGate& gate, ServiceGroups& groups, edge::GrpcRegistry& registry) {
-  const auto port = std::make_shared<TypedPort>(gate, groups);
+void AddTypedMethods(ServiceGate& gate, ServiceGroups& groups, RoutingGuard& routing,
+                     edge::GrpcRegistry& registry) {
+  const auto port = std::make_shared<TypedPort>(gate, groups, routing);
   for (const char* method : {edge::kGroupPropose, edge::kGroupProposeOnce, edge::kGroupQuery}) {
     const auto serve = [port](Fiber& fiber, const edge::GrpcRequest& request, std::string* response,
                               const edge::UnaryHandler&) {

@@ -3,14 +3,16 @@
 #define LOCKSTEP_FRAMEWORK_SERVICE_TYPED_PORT_H_
 
 #include "framework/edge/grpc/grpc_service.h"
+#include "framework/service/routing_guard.h"
 #include "framework/service/service_gate.h"
 #include "framework/service/service_groups.h"
 
 namespace lockstep::service {
 
 // Adds the rpcs and reflection, and restricts lockstep.Group's Propose and Query to the service's
-// own methods. Borrows the gate and the groups. REQUIRES: the registry has lockstep.Group.
-void AddTypedMethods(ServiceGate& gate, ServiceGroups& groups, edge::GrpcRegistry& registry);
+// own methods. Borrows its arguments. REQUIRES: the registry has lockstep.Group.
+void AddTypedMethods(ServiceGate& gate, ServiceGroups& groups, RoutingGuard& routing,
+                     edge::GrpcRegistry& registry);
 
 }  // namespace lockstep::service
 

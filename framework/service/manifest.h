@@ -1,0 +1,93 @@
+// The manifest: all that outlives a process of a typed service, and what a program must do to fit.
+//
+// Each thing has a record. That of a type lists the types that have written; that of a function
+// has its results for samples. stored_schema.h keeps records in a group's state, and
+// manifest_file.h as text. Both are judged by CheckRecord.
+//
+// The list is closed. A new internal::Storage or a new kind of handler does not compile until
+// manifest.cc knows it, and a simulation fails at a row of the framework that is not listed there.
+#ifndef LOCKSTEP_FRAMEWORK_SERVICE_MANIFEST_H_
+#define LOCKSTEP_FRAMEWORK_SERVICE_MANIFEST_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "framework/calls/type_graph.h"
+#include "framework/service/handlers.h"
+
+namespace lockstep::service {
+
+// Where to look whether data of a record is left.
+enum class KeptIn : uint8_t {
+  kTable,
+  kTimerRows,
+  kMessageRows,
+  kOtherPlaces,  // the log, other groups or clients, so some may always be left
+};
+
+struct StorageRules final {
+  std::string_view word;  // in a manifest file
+  std::string_view noun;  // for messages; the name follows it
+  Handlers::Kind declared_by;
+  KeptIn kept_in;
+  bool is_function = false;
+  // A migration may change the type, and every use in a handler is checked.
+  bool is_convertible = false;
+  std::string_view way_out;
+};
+StorageRules RulesOf(internal::Storage storage);
+std::optional<internal::Storage> StorageOfWord(std::string_view word);
+// For messages: "the table 'accounts'".
+std::string Named(internal::Storage storage, std::string_view name);
+
+// Whether the key is that of one of the framework's rows in Column::kIndex.
+bool IsInManifest(std::string_view own_key);
+// The prefixes of those that hold values of this kind.
+std::vector<std::string> OwnRowsOf(internal::Storage storage);
+
+struct RecordName final {
+  internal::Storage storage;
+  std::string name;
+
+  auto operator<=>(const RecordName&) const = default;
+};
+// In Column::kSystem.
+std::string RecordKey(internal::Storage storage, std::string_view name);
+// Nothing for a kind that only a later program knows.
+std::optional<RecordName> NameOfRecord(std::string_view key);
+
+// A type's record is a sequence of these.
+std::string TypeEntry(const TypeGraph& writer, bool is_ahead);
+// Describes how `reader` would misread what a type of the record has written. Throws StoreFailed.
+std::optional<std::string> ChangeFrom(internal::Storage storage, std::string_view record,
+                                      internal::RowType reader);
+// For messages.
+std::string OfAnotherType(internal::Storage storage, std::string_view name,
+                          const std::string& change);
+
+// What the program may have stored when the cluster is at `version` and its migrations have ended.
+// Sorted, and without what it ignores.
+std::vector<RecordName> DeclaredNames(Handlers handlers, uint32_t version);
+// Nothing if the program does not declare it. Runs a function on its samples.
+std::optional<std::string> DeclaredRecord(Handlers handlers, uint32_t version,
+                                          const RecordName& name);
+
+// Neither text has data of users.
+struct Incompatibility final {
+  std::string problem;
+  std::string way_out;  // sentences, without the last full stop
+  bool is_removal = false;
+};
+// How the program would harm the record's data, if there is any. Throws StoreFailed.
+std::optional<Incompatibility> CheckRecord(Handlers handlers, uint32_t version,
+                                           const RecordName& name, std::string_view record);
+Incompatibility LacksHandler(internal::Storage storage, std::string_view name);
+// Letters that are sent at `version` may arrive after an upgrade, so later handlers must read them.
+std::vector<Incompatibility> CheckLaterInboxes(Handlers handlers, uint32_t version);
+
+}  // namespace lockstep::service
+
+#endif  // LOCKSTEP_FRAMEWORK_SERVICE_MANIFEST_H_
