@@ -150,6 +150,11 @@ set_tests_properties(e2e_simulation_guide PROPERTIES TIMEOUT 600)
 lockstep_e2e(readme_report)
 lockstep_e2e(service_clients)
 lockstep_e2e(typed_failures)
+lockstep_schema(seats_schema seats.proto)
+add_executable(seats-server seats_main.cc)
+target_link_libraries(seats-server PRIVATE lockstep_flags seats_schema lockstep_service lockstep_server lockstep_mutants_off)
+set_target_properties(seats-server PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
+lockstep_e2e(manifest)
 lockstep_e2e(ledger_example tenants_are_apart_and_leave_no_secret a_feed_resumes_and_a_stalled_one_hurts_nobody members_stop_cleanly_while_feeds_wait)
 add_test(NAME e2e_ledger_operations COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/ledger_example.py ${CMAKE_BINARY_DIR}
   a_payout_with_a_bad_answer_waits_for_the_operator production_comes_to_the_desk it_grows_to_six_nodes_and_migrates_under_kills

@@ -14,6 +14,7 @@ lockstep_library(service_model_sim
   DEPS lockstep_service lockstep_sim)
 lockstep_library(service_machine_sim
   SOURCES lone_machine.cc machine_steps.cc mistake_steps.cc runs.cc schema_steps.cc slot_steps.cc state_check.cc
+    changing_service.cc manifest_steps.cc restore_steps.cc
   DEPS lockstep_service_formats_sim lockstep_service_model_sim lockstep_service_parts_sim lockstep_sim_cluster lockstep_store)
 lockstep_library(service_api_sim
   SOURCES api_calls.cc api_cluster.cc api_operator.cc api_outages.cc api_run.cc duties_run.cc notebook.cc plain_run.cc transports.cc

@@ -1,0 +1,150 @@
+#!/usr/bin/env python3
+"""A box office with slots gets changed programs, a new member and a restore, and sells no seat twice."""
+
+import contextlib
+import copy
+import http.client
+import json
+import shutil
+import uuid
+
+from elastic_cluster import ElasticCluster
+from hub_api import same
+from support import FIXED_MEMORY, check, main, run, wait_until
+
+TRANSIENT_CODES = (4, 8, 10, 14)
+FAILED_PRECONDITION, ALREADY_EXISTS, OUT_OF_RANGE = 9, 6, 11
+
+
+class BoxOffice(ElasticCluster):
+    def __init__(self, tools, directory):
+        tools = copy.copy(tools)
+        tools.serve = ["env", "CHANGE=", tools.build + "/tests/seats-server", FIXED_MEMORY]
+        super().__init__(tools, directory, lambda _: [], founders=1)
+
+
+def post(node, method, **request):
+    """Returns the lines of the answer. Repeats the request with one idempotency key until the member answers."""
+    headers = {"Idempotency-Key": str(uuid.uuid4())}
+
+    def attempt():
+        with contextlib.suppress(OSError, http.client.HTTPException):
+            with contextlib.closing(http.client.HTTPConnection(node.client, timeout=60)) as connection:
+                connection.request("POST", "/seats.Seats/" + method, json.dumps(request), headers)
+                lines = [json.loads(line) for line in connection.getresponse().read().splitlines()]
+                return None if any(code_of(line) in TRANSIENT_CODES for line in lines) else [lines]
+
+    return wait_until(method, attempt, 60)[0]
+
+
+def code_of(line):
+    error = line.get("error")
+    return error.get("code", error.get("grpc_code")) if isinstance(error, dict) else line.get("code")
+
+
+def call(node, method, **request):
+    return post(node, method, **request)[0]
+
+
+def start(node, change=""):
+    node.command[1] = "CHANGE=" + change
+    node.start()
+
+
+def expect_refusal(node, change, *texts):
+    before = len(node.log())
+    start(node, change)
+    wait_until(f"the refusal of {change}", lambda: not node.alive(), 60)
+    log = node.log()[before:]
+    check(node.kill() == 1 and all(text in log for text in texts), log)
+    return log
+
+
+def dead_letters(office):
+    return [json.loads(line)["id"] for line in office.ok("outbox", "list", "--dead").splitlines()]
+
+
+def changed_programs_are_refused(tools, directory):
+    with BoxOffice(tools, directory) as office:
+        office.start()
+        node = office.nodes[0]
+        names = [f"{part}{number}" for part in ("row", "box") for number in range(10)]
+        for name in names:
+            same(call(node, "Book", name=name)["name"], name)
+        call(node, "Give", name="row0", text="bob", points=5)
+        wait_until("a dead letter", lambda: dead_letters(office), 60)
+        same(node.terminate(), 0)
+        expect_refusal(node, "key", "the key function of the method", "keep the old key function")
+        log = expect_refusal(node, "rare-key", "has changed for the key of a stored row")
+        check(not any(name in log for name in names), "the log shows a user's key")
+        expect_refusal(node, "gift", "the inbox 'gift'", "an inbox with a new name")
+        start(node)
+        same({code_of(call(node, "Book", name=name)) for name in names}, {ALREADY_EXISTS})
+        call(node, "Book", name="bob")
+        office.ok("outbox", "retry", "--all")
+        same(call(node, "Get", name="bob")["points"], "5")
+        wait_until("a healthy cluster", lambda: office.call("doctor").returncode == 0, 60)
+
+
+def a_new_member_does_not_route_by_another_key_function(tools, directory):
+    with BoxOffice(tools, directory) as office:
+        office.start()
+        founder = office.nodes[0]
+        names = [f"row{number}" for number in range(10)]
+        for name in names:
+            call(founder, "Book", name=name)
+        office.tools.serve[1] = "CHANGE=key"
+        office.grow(2, voters=1)
+        joiner = office.nodes[1]
+        same({code_of(call(joiner, "Book", name=name)) for name in names}, {FAILED_PRECONDITION})
+        wait_until("the doctor's finding", lambda: "the key function of the method" in office.call("doctor").stdout, 60)
+        same(call(founder, "Get", name="row1")["name"], "row1")
+        joiner.terminate()
+        start(joiner)
+        same({code_of(call(joiner, "Book", name=name)) for name in names}, {ALREADY_EXISTS})
+
+
+def cursors_tokens_and_ids_notice_a_restore(tools, directory):
+    with BoxOffice(tools, directory) as office:
+        office.start()
+        node = office.nodes[0]
+
+        def follow(cursor):
+            return post(node, "News", name="hall", cursor=cursor)
+
+        def add_dead_letter():
+            call(node, "Give", name="hall", text="nobody", points=1)
+            return wait_until("a dead letter", lambda: dead_letters(office), 60)[0]
+
+        call(node, "Announce", name="hall", text="kept")
+        office.ok("backup", "create", directory + "/backup")
+        lost_ids = [int(call(node, "Announce", name="hall", text="lost")["id"]) for _ in range(2)]
+        lost_cursor = follow(0)[-1]["result"]["cursor"]
+        same(lost_cursor, "3")
+        lost_token = call(node, "Archive", name="hall")["token"]
+        lost_letter = add_dead_letter()
+
+        for _ in range(2):
+            node.kill()
+            shutil.rmtree(node.data_dir)
+            restored = run([*node.command, "--restore-from", directory + "/backup"], timeout=300)
+            check(restored.returncode == 0, restored.stderr)
+            node.start()
+            ids = [int(call(node, "Announce", name="hall", text=f"new {number}")["id"]) for number in range(4)]
+            check(max(lost_ids) < min(ids) and max(ids) < 2 ** 53, (lost_ids, ids))
+            same([code_of(line) for line in follow(lost_cursor)], [OUT_OF_RANGE])
+            same(code_of(call(node, "Archive", name="hall", token=lost_token)), OUT_OF_RANGE)
+            letter = add_dead_letter()
+            office.refused("before a restore", "outbox", "drop", lost_letter)
+            same(dead_letters(office), [letter])
+            office.ok("outbox", "drop", letter)
+
+            news = [line["result"] for line in follow(0)]
+            same([line["result"]["text"] for line in follow(news[2]["cursor"])], ["new 2", "new 3"])
+            token = call(node, "Archive", name="hall")["token"]
+            same(call(node, "Archive", name="hall", token=token)["text"], "new 0")
+            lost_ids, lost_cursor, lost_token, lost_letter = ids, news[2]["cursor"], token, letter
+
+
+if __name__ == "__main__":
+    main([changed_programs_are_refused, a_new_member_does_not_route_by_another_key_function, cursors_tokens_and_ids_notice_a_restore])

@@ -1,0 +1,107 @@
+// A box office with slots for manifest.py. The variable CHANGE selects what a later build changes.
+#include <cstdlib>
+#include <string>
+#include <tuple>
+#include <vector>
+
+#include "lockstep/serve.h"
+#include "lockstep/service.h"
+#include "seats.pb.h"
+
+namespace seats {
+
+struct Gift final {
+  std::string to{};
+  int64_t points = 0;
+  int64_t order = 0;
+};
+struct SwappedGift final {
+  std::string to{};
+  int64_t order = 0;
+  int64_t points = 0;
+};
+
+namespace {
+
+using lockstep::Transaction, lockstep::View;
+using Command = lockstep::Command<Seat, Seat>;
+using Query = lockstep::Query<Seat, Seat>;
+
+constexpr lockstep::Table<std::string, Seat> kSeats{"seats"};
+constexpr lockstep::Table<std::tuple<std::string, uint64_t>, Seat> kNews{"news"};
+
+bool Has(std::string_view change) {
+  const char* const chosen = std::getenv("CHANGE");
+  return chosen != nullptr && chosen == change;
+}
+
+std::string KeyOf(const Seat& seat) {
+  const bool moves = Has("key") || (Has("rare-key") && seat.name().starts_with("box"));
+  return moves ? "eu/" + seat.name() : seat.name();
+}
+
+absl::StatusOr<Seat> Book(Transaction& tx, const Seat& seat) {
+  if (kSeats.Get(tx, seat.name())) return absl::AlreadyExistsError("the seat is taken");
+  kSeats.Put(tx, seat.name(), seat);
+  return seat;
+}
+
+Seat Announce(Transaction& tx, Seat news) {
+  news.set_cursor(kNews.ScanPrefix(tx, news.name()).size() + 1);
+  news.set_id(tx.index());
+  kNews.Put(tx, {news.name(), news.cursor()}, news);
+  return news;
+}
+
+std::vector<Seat> News(View& view, const Seat& after) {
+  const std::optional<Seat> next = kNews.Get(view, {after.name(), after.cursor() + 1});
+  return next ? std::vector{*next} : std::vector<Seat>();
+}
+
+absl::StatusOr<Seat> Archive(View& view, const Seat& request) {
+  const auto page = kNews.ReadPage(view, kNews.Prefix(request.name()), 1, request.token());
+  if (!page.ok()) return page.status();
+  Seat news = page->rows.at(0).value;
+  news.set_token(page->next_token);
+  return news;
+}
+
+class BoxOffice final : public lockstep::Service {
+ public:
+  BoxOffice() : Service("seats") {
+    Declare(lockstep::Slots{4});
+    Declare(lockstep::SlotKey{kNews, [](const std::string& name) { return name; }});
+    Handle(Command{"seats.Seats/Book", KeyOf}, Book);
+    Handle(Query{"seats.Seats/Get", KeyOf}, [](View& view, const Seat& seat) {
+      return kSeats.Get(view, seat.name()).value_or(Seat());
+    });
+    Handle(Command{"seats.Seats/Announce", KeyOf}, Announce);
+    Handle(lockstep::ServerStream<Seat, Seat>{"seats.Seats/News", KeyOf}, News);
+    Handle(Query{"seats.Seats/Archive", KeyOf}, Archive);
+    Has("gift") ? HandleGifts<SwappedGift>() : HandleGifts<Gift>();
+  }
+
+ private:
+  // A gift for a seat that is not booked becomes a dead letter.
+  template <typename Message>
+  void HandleGifts() {
+    static constexpr lockstep::Inbox<Message> kGift{"gift"};
+    Handle(kGift, [](Transaction& tx, const Message& gift) {
+      Seat seat = kSeats.Get(tx, gift.to).value();
+      seat.set_points(seat.points() + gift.points);
+      kSeats.Put(tx, gift.to, seat);
+    });
+    Handle(Command{"seats.Seats/Give", KeyOf}, [](Transaction& tx, const Seat& request) {
+      Message gift{request.text()};
+      gift.points = request.points();
+      gift.order = 900'001;
+      kGift.Send(tx, gift.to, gift);
+      return request;
+    });
+  }
+};
+
+}  // namespace
+}  // namespace seats
+
+int main(int argc, char** argv) { return lockstep::Serve(argc, argv, seats::BoxOffice()); }

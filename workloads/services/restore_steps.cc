@@ -1,0 +1,190 @@
+// MakeRestoreSteps of steps.h: a journal is backed up and restored again and again. A reader that
+// resumes with what any history has handed out gets the very next line, or an error.
+#include <vector>
+
+#include "framework/base/marks.h"
+#include "framework/members/agreement.h"
+#include "framework/members/history_keeper.h"
+#include "framework/service/restore_marks.h"
+#include "framework/service/rows.h"
+#include "framework/service/service_format.h"
+#include "workloads/services/lone_machine.h"
+
+namespace lockstep::services {
+
+template <typename Cursor>
+struct JournalLine final {
+  Cursor cursor{};
+  uint64_t id = 0;
+};
+struct JournalPage final {
+  std::string token{};
+  uint64_t id = 0;
+};
+
+namespace {
+
+using NumberedLine = JournalLine<uint64_t>;
+using NamedLine = JournalLine<std::string>;
+
+constexpr Table<uint64_t, uint64_t> kJournal{"journal"};  // from a number to an id
+constexpr Command<Empty, uint64_t> kAddLine{"add"};
+constexpr Command<uint64_t, Empty> kKeepLines{"keep"};
+constexpr ServerStream<NumberedLine, NumberedLine> kByNumber{"by-number"};
+constexpr ServerStream<NamedLine, NamedLine> kByName{"by-name"};
+constexpr Query<std::string, JournalPage> kByPage{"by-page"};
+constexpr Query<uint64_t, std::tuple<uint64_t, std::string>> kCursorsAt{"cursors"};
+
+std::shared_ptr<Service> MakeJournal() {
+  auto journal = std::make_shared<Service>("journal");
+  journal->Handle(kAddLine, [](Transaction& tx, Empty) {
+    kJournal.Put(tx, kJournal.Scan(tx).size() + 1, tx.index());
+    return tx.index();
+  });
+  journal->Handle(kKeepLines, [](Transaction& tx, uint64_t count) {
+    for (const auto& row : kJournal.Scan(tx, {.from = count + 1})) kJournal.Delete(tx, row.key);
+    return Empty();
+  });
+  journal->Handle(kByNumber, [](View& view, const NumberedLine& after) {
+    const auto id = kJournal.Get(view, after.cursor + 1);
+    return id ? std::vector<NumberedLine>{{after.cursor + 1, *id}} : std::vector<NumberedLine>();
+  });
+  journal->Handle(kByName, [](View& view, const NamedLine& after) {
+    const auto id = kJournal.Get(view, after.cursor.size() + 1);
+    return id ? std::vector<NamedLine>{{after.cursor + "i", *id}} : std::vector<NamedLine>();
+  });
+  journal->Handle(kByPage, [](View& view, const std::string& token) -> absl::StatusOr<JournalPage> {
+    ASSIGN_OR_RETURN(const auto page, kJournal.ReadPage(view, {}, 1, token));
+    return JournalPage{page.next_token, page.rows.at(0).value};
+  });
+  journal->Handle(kCursorsAt, [](View& view, uint64_t number) {
+    return std::tuple(view.StreamCursor(number), view.StreamCursor(std::string(number, 'i')));
+  });
+  return journal;
+}
+
+class RestoreSteps final : public Steps {
+ public:
+  explicit RestoreSteps(const Setup& setup) : Steps(setup) {
+    CHECK_OK(lone_.Start(journal_));
+    lone_.Edit([](machine::StoreTransaction& rows) {
+      replica::Agreement().Apply(replica::EncodeVersion(replica::kLineageVersion), rows);
+    });
+  }
+
+  absl::Status Step() override {
+    if (ids_.size() < 3 || dice_.OneIn(4)) return Add();
+    return dice_.OneIn(5) ? Restore() : Resume();
+  }
+
+ private:
+  // All that a reader holds after some lines.
+  struct Reader final {
+    uint64_t history = 0;
+    std::vector<uint64_t> seen{};
+    uint64_t number = 0;
+    std::string name{};
+    std::string token{};
+    std::string message_id{};
+  };
+
+  template <typename Response>
+  absl::StatusOr<Response> Call(const Request<Response>& request) {
+    ASSIGN_OR_RETURN(const std::string result,
+                     request.is_query ? lone_.Query(request.bytes) : lone_.Apply(request.bytes));
+    return Request<Response>::Decode(result);
+  }
+
+  // As the applier does before the first command.
+  void BeginHistory() {
+    if (std::exchange(has_begun_, true)) return;
+    lone_.Edit([&](machine::StoreTransaction& rows) {
+      machine::History history = machine::ReadHistory(fiber_, rows).value();
+      history.id = 1 + history_;
+      history.first_index = lone_.position().index + 1;
+      history.first_time = WallTime() + Seconds(1'800'000'000 + static_cast<int64_t>(history_));
+      machine::WriteHistory(history, rows);
+      replica::Lineage lineage;
+      lineage.names_cluster = true;
+      replica::WriteLineage(lineage, rows);
+    });
+  }
+
+  absl::Status Add() {
+    BeginHistory();
+    ASSIGN_OR_RETURN(const uint64_t id, Call(kAddLine()));
+    RETURN_IF_ERROR(Require(id > highest_id_ && id < uint64_t{1} << 53, "an id is used again"));
+    ids_.push_back(highest_id_ = id);
+    return absl::OkStatus();
+  }
+
+  absl::Status Restore() {
+    BeginHistory();
+    ids_.resize(dice_.Between<size_t>(2, ids_.size()));
+    RETURN_IF_ERROR(Call(kKeepLines(ids_.size())).status());
+    // The backup is from some entry of this history.
+    lone_.position().index = restored_index_ =
+        dice_.Between(restored_index_ + 1, lone_.position().index);
+    lone_.Edit([&](machine::StoreTransaction& rows) {
+      CHECK_OK(replica::EndHistory(fiber_, raft::Index(restored_index_), false, rows));
+    });
+    ++history_;
+    has_begun_ = false;
+    return lone_.Start(journal_);
+  }
+
+  absl::Status Resume() {
+    if (readers_.empty() || dice_.OneIn(4)) readers_.push_back({});
+    Reader& reader = dice_.From(readers_);
+    const bool is_foreign = !reader.seen.empty() && reader.history != history_;
+    if (!is_foreign && reader.seen.size() + 1 >= ids_.size()) return Add();
+    const auto by_number = Call(kByNumber({reader.number}));
+    const auto by_name = Call(kByName({reader.name}));
+    const auto by_page = Call(kByPage(reader.token));
+    for (const absl::Status& status : {by_number.status(), by_name.status(), by_page.status()}) {
+      RETURN_IF_ERROR(HasCode("answer to a resumption", status,
+                              is_foreign ? absl::StatusCode::kOutOfRange : absl::StatusCode::kOk));
+    }
+    ASSIGN_OR_RETURN(const std::string mark,
+                     lone_.Query(internal::EncodeRequest(service::kHistoryMarkQuery, "")));
+    const auto history = service::Decoded<internal::HistoryMark>(mark);
+    if (!reader.seen.empty()) {
+      RETURN_IF_ERROR(Same("message of an id",
+                           service::ParseMessageId(history, reader.message_id).value_or(0),
+                           is_foreign ? 0 : reader.seen.size()));
+    }
+    marks::Sometimes(is_foreign, {"service.cursor_of_lost_history"});
+    if (is_foreign) return absl::OkStatus();
+    const uint64_t next = ids_[reader.seen.size()];
+    for (const uint64_t id : {by_number->at(0).id, by_name->at(0).id, by_page->id})
+      RETURN_IF_ERROR(Same("line after a cursor", id, next));
+    reader.history = history_;
+    reader.seen.push_back(next);
+    reader.number = by_number->at(0).cursor;
+    reader.name = by_name->at(0).cursor;
+    reader.token = by_page->token;
+    reader.message_id = service::MarkMessageId(history, reader.seen.size());
+    ASSIGN_OR_RETURN(const auto cursors, Call(kCursorsAt(reader.seen.size())));
+    RETURN_IF_ERROR(Require(cursors == std::tuple(reader.number, reader.name),
+                            "another method hands out other cursors than the stream"));
+    return Require(history_ > 0 || reader.number == reader.seen.size(),
+                   "a cluster that was never restored changes a cursor");
+  }
+
+  const std::shared_ptr<const Service> journal_ = MakeJournal();
+  LoneMachine lone_{fiber_, dice_, 0};
+  uint64_t history_ = 0;  // counts the restores
+  bool has_begun_ = false;
+  uint64_t restored_index_ = 0;
+  std::vector<uint64_t> ids_;  // of the journal's lines
+  uint64_t highest_id_ = 0;
+  std::vector<Reader> readers_;
+};
+
+}  // namespace
+
+std::unique_ptr<Steps> MakeRestoreSteps(const Steps::Setup& setup) {
+  return std::make_unique<RestoreSteps>(setup);
+}
+
+}  // namespace lockstep::services
