@@ -2,9 +2,12 @@
 #include <cstdio>
 #include <memory>
 #include <string>
+#include <utility>
 
 #include "cli/client_command.h"
 #include "cli/command.h"
+#include "cli/printed_text.h"
+#include "framework/calls/upgrade_progress.h"
 #include "framework/members/agreement.h"
 #include "server/admin/admin.pb.h"
 
@@ -17,7 +20,10 @@ Examples:
 
 Run this once all members run the new release and you will not downgrade. The cluster permanently
 adopts the new protocol version, and rejects programs that do not support it. Every member must
-be up and listed in --endpoints.)";
+be up and listed in --endpoints.
+
+A service with handlers gets its new version in all slots or in none. The command waits for that,
+also beyond --command-timeout. If you interrupt it, the upgrade goes on.)";
 
 struct UpgradeOptions final {
   ClientOptions client;
@@ -33,17 +39,81 @@ void PrintMachineVersion(Fiber& fiber, Client& client, size_t leader) {
   std::printf("the state machine is at version %u\n", status.machine_version());
 }
 
-// Only the leader knows what the others speak.
-int Finish(Fiber& fiber, Client& client, uint32_t version) {
+bool HasMigrationAhead(Fiber& fiber, Client& client) {
   const Client::Answer answer =
+      client.AskAll(fiber, "/etcdserverpb.Maintenance/Status", "", Client::Retry::kUntilAnswer,
+                    fiber.now() + client.command_timeout() / 4);
+  adminpb::StatusResponse status;
+  return answer.ok() && status.ParseFromString(answer.last.response) &&
+         status.machine_version() < status.highest_machine_version();
+}
+
+// Decides whether the command asks again. A migration may take longer than a call, and one that
+// does not suspend keeps its members from answering.
+class UpgradeWait final {
+ public:
+  void Begin(Fiber& fiber, Client& client) {
+    goes_on_ = false;
+    if (!has_begun()) may_migrate_ = HasMigrationAhead(fiber, client);
+  }
+
+  void NoteFailure(const Client::Answer& answer, bool has_timed_out) {
+    constexpr int kSilentCallsMax = 12;
+    if (!answer.may_pass()) return;
+    if (const size_t at = answer.failures.find(service::kUpgradeIsRunning);
+        at != std::string::npos) {
+      Show(answer.failures.substr(at, answer.failures.find(';', at) - at));
+      silent_calls_ = 0;
+    } else if (!has_begun() && may_migrate_ && has_timed_out) {
+      Show("no answer yet, which a slow migration can cause");
+    }
+    goes_on_ = has_begun() && ++silent_calls_ <= kSilentCallsMax;
+  }
+
+  bool has_begun() const { return !shown_.empty(); }
+  bool goes_on() const { return goes_on_; }
+
+ private:
+  void Show(const std::string& progress) {
+    if (std::exchange(shown_, progress) == progress) return;
+    std::fprintf(stderr, "%s\n", ForTerminal(progress).c_str());
+  }
+
+  std::string shown_;
+  int silent_calls_ = 0;
+  bool may_migrate_ = false;
+  bool goes_on_ = false;
+};
+
+// Only the leader knows what the others speak.
+int Finish(Fiber& fiber, Client& client, uint32_t version, UpgradeWait& wait) {
+  wait.Begin(fiber, client);
+  Client::Answer answer =
       AskLeader(fiber, client, "/lockstep.Group/Agree", replica::EncodeVersion(version));
   if (answer.ok()) {
     std::printf("the members have agreed on protocol version %u\n", version);
     PrintMachineVersion(fiber, client, answer.endpoint);
+    return kExitOk;
+  }
+  wait.NoteFailure(answer, /*has_timed_out=*/fiber.now() >= client.deadline());
+  if (wait.goes_on()) {
+    fiber.SleepFor(Milliseconds(500));
   } else {
+    if (wait.has_begun() && answer.may_pass())
+      answer.failures += ". The upgrade may still take effect, so run this command again";
     PrintError("upgrade finish", answer.failures);
   }
   return cli::ExitCodeOf(answer);
+}
+
+// Each call has the time of --command-timeout.
+int FinishAndWait(const UpgradeOptions& options) {
+  for (UpgradeWait wait;;) {
+    const int code = RunClient("upgrade finish", options.client, [&](Fiber& fiber, Client& client) {
+      return Finish(fiber, client, options.version, wait);
+    });
+    if (!wait.goes_on()) return code;
+  }
 }
 
 }  // namespace
@@ -58,11 +128,7 @@ Command AddUpgrade(CLI::App& root) {
   app->add_option("--protocol-version", options->version, "Protocol version to adopt")
       ->capture_default_str();
   app->footer(kUpgradeFooter);
-  return {app, [options] {
-            return RunClient("upgrade finish", options->client, [&](Fiber& fiber, Client& client) {
-              return Finish(fiber, client, options->version);
-            });
-          }};
+  return {app, [options] { return FinishAndWait(*options); }};
 }
 
 }  // namespace lockstep::cli

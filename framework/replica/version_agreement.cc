@@ -199,6 +199,11 @@ absl::Status VersionAgreement::FinishUpgrade(Fiber& fiber, MonoTime deadline) {
     return TooOldFor(wire::kStateReportsVersion, options_.protocol_version_max);
   }
   RETURN_IF_ERROR(replica_.AwaitFounding(fiber, deadline));
+  // The main group has compared the programs. A poll here would wait for members without a replica.
+  if (options_.is_hosted &&
+      applier_.machine_version() >= replica_.machine().HighestMachineVersion()) {
+    return EnsureAgreed(fiber, wire::kStateReportsVersion, deadline);
+  }
   const std::map<NodeId, uint32_t> versions = PollMachineVersions(fiber, deadline);
   uint32_t highest = 0;
   for (const auto& [node, version] : versions) highest = std::max(highest, version);

@@ -46,14 +46,13 @@ LetterBatch ReadLetters(const Rows& rows, uint32_t source, uint32_t destination,
 }
 
 uint64_t ReceiveLetters(Rows& rows, const LetterBatch& batch, uint32_t version,
-                        absl::FunctionRef<void(const Letter&)> deliver) {
+                        absl::FunctionRef<bool(const Letter&)> deliver) {
   const std::string key = kReceivedCounts + Pack(batch.source);
   uint64_t received = rows.GetNumber(key);
   marks::Sometimes(batch.first <= received, {"inbox.sent_again"});
   for (uint64_t number = batch.first; const Letter& letter : batch.letters) {
     if (number++ != received + 1 || letter.version > version) continue;
-    deliver(letter);
-    ++received;
+    if (deliver(letter)) ++received;
   }
   rows.Set(key, Pack(received));
   return received;

@@ -44,9 +44,10 @@ struct ChannelCounts final {
 void SendLetter(Rows& rows, uint32_t destination, const Letter& letter);
 // The next letters after that number, if there are any.
 LetterBatch ReadLetters(const Rows& rows, uint32_t source, uint32_t destination, uint64_t after);
-// Passes on those that are next in turn. Returns the number of the last letter received.
+// Passes on those that are next in turn, until `deliver` returns false for one that has to wait.
+// Returns the number of the last letter received.
 uint64_t ReceiveLetters(Rows& rows, const LetterBatch& batch, uint32_t version,
-                        absl::FunctionRef<void(const Letter&)> deliver);
+                        absl::FunctionRef<bool(const Letter&)> deliver);
 // Deletes the letters up to that number.
 void AcknowledgeLetters(Rows& rows, uint32_t destination, uint64_t last);
 

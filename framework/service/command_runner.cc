@@ -11,6 +11,7 @@
 #include "framework/service/own_requests.h"
 #include "framework/service/service_format.h"
 #include "framework/service/slots/slot_map.h"
+#include "framework/service/upgrade/patient_leader.h"
 
 namespace lockstep::service {
 
@@ -23,19 +24,27 @@ bool CommandRunner::IsOwnCommand(std::string_view method) {
   constexpr std::string_view kOwn[] = {kTickCommand,     kDeliveredCommand, kOutcomesCommand,
                                        kResolveCommand,  kReceiveCommand,   kAcknowledgeCommand,
                                        kBackfillCommand, kStartCommand,     kScanLimitCommand,
-                                       kSlotMapCommand,  kResumeCommand};
+                                       kSlotMapCommand,  kResumeCommand,    kUpgradeCommand};
   return method.starts_with('\0') && std::ranges::count(kOwn, method) > 0;
 }
 
 void CommandRunner::Forget() {
   cache_ = RowCache();
   is_prepared_ = false;
+  pause_.reset();
+  context_.indexes.Clear();
 }
 
 HandlerRun CommandRunner::RunAt(Fiber& fiber, machine::ApplyContext& entry, RunKind kind) {
-  const HandlerRun::Position position{entry.machine_version(), entry.index(), entry.time(),
-                                      entry.protocol_version() >= kCheckedValuesVersion,
-                                      /*keeps_notes=*/entry.term() == leading_term_};
+  HandlerRun::Position position{entry.machine_version(), entry.index(), entry.time(),
+                                entry.protocol_version() >= kCheckedValuesVersion,
+                                /*keeps_notes=*/entry.term() == leading_term_};
+  position.uses_unbuilt_indexes = entry.protocol_version() >= kUnbuiltIndexesVersion;
+  // A migration must do just what its trial did.
+  if (IsPaused(fiber, entry)) {
+    position.index = pause_->index;
+    position.time = WallTime{pause_->time_ns};
+  }
   return {fiber, entry.store(), context_, kind, position, &cache_};
 }
 
@@ -83,6 +92,11 @@ void CommandRunner::RunFirstStart(Fiber& fiber, machine::ApplyContext& entry) {
   rows.WriteTo(entry.store());
 }
 
+bool CommandRunner::IsPaused(Fiber& fiber, machine::ApplyContext& entry) {
+  if (!pause_) pause_ = UpgradePause::Read(Rows(fiber, entry.store()));
+  return pause_->is_on();
+}
+
 // Writes only the rows that are missing, so it makes no difference when a replica repeats it.
 void CommandRunner::Prepare(Fiber& fiber, machine::ApplyContext& entry) {
   if (std::exchange(is_prepared_, true)) return;
@@ -95,7 +109,11 @@ void CommandRunner::Prepare(Fiber& fiber, machine::ApplyContext& entry) {
 std::string CommandRunner::Apply(Fiber& fiber, const CallParts& call,
                                  machine::ApplyContext& entry) {
   context_.types.WriteAdopted(fiber, entry.store(), entry.machine_version());
-  Prepare(fiber, entry);
+  if (!IsPaused(fiber, entry)) {
+    Prepare(fiber, entry);
+  } else if (call.method != kUpgradeCommand && call.method != kSlotMapCommand) {
+    return PausedResult();
+  }
   if (!IsOwnCommand(call.method)) return ApplyCall(fiber, call, entry);
   Rows rows(fiber, entry.store());
   std::string result = ApplyOwn(fiber, call, entry, rows);
@@ -134,11 +152,18 @@ std::string CommandRunner::ApplyCall(Fiber& fiber, const CallParts& call,
 std::string CommandRunner::ApplyOwn(Fiber& fiber, const CallParts& call,
                                     machine::ApplyContext& entry, Rows& rows) {
   const auto settle = [&](const StoredMessage& message, const absl::StatusOr<std::string>& answer) {
-    return Settle(fiber, entry, rows, message, answer);
+    const auto failure = Settle(fiber, entry, rows, message, answer);
+    return failure ? std::optional(failure->message) : std::nullopt;
   };
+  if (call.method == kUpgradeCommand) {
+    return WithDecoded<UpgradeStep>(call.message, [&](const UpgradeStep& step) {
+      pause_ = ApplyUpgradeStep(rows, step, entry);
+      return EncodeResult(Encoded(*pause_));
+    });
+  }
   if (call.method == kTickCommand) {
     return ApplyTick(fiber, entry, call.message, [&](const TimerId& id, const TimerState& state) {
-      Fire(fiber, id, state, entry);
+      return Fire(fiber, id, state, entry);
     });
   }
   if (call.method == kResolveCommand) {
@@ -151,8 +176,10 @@ std::string CommandRunner::ApplyOwn(Fiber& fiber, const CallParts& call,
   if (call.method == kReceiveCommand) {
     const auto deliver = [&](const Letter& letter) {
       const StoredMessage message{0, 0, letter.inbox, letter.bytes, {.is_of_inbox = true}};
-      if (auto error = settle(message, std::string()))
-        AddDeadLetter(rows, letter.inbox, letter.bytes, *std::move(error));
+      const auto failure = Settle(fiber, entry, rows, message, std::string());
+      if (failure && failure->must_wait) return false;
+      if (failure) AddDeadLetter(rows, letter.inbox, letter.bytes, failure->message);
+      return true;
     };
     return WithDecoded<std::vector<LetterBatch>>(call.message, [&](const auto& batches) {
       std::vector<uint64_t> received;
@@ -166,8 +193,7 @@ std::string CommandRunner::ApplyOwn(Fiber& fiber, const CallParts& call,
   if (call.method == kSlotMapCommand)
     return WithDecoded<SlotMap>(call.message, std::bind_front(ReplaceSlotMap, std::ref(rows)));
   const auto apply_outcomes = [&](const std::vector<Outcome>& outcomes) {
-    for (const Outcome& outcome : outcomes) ApplyOutcome(rows, outcome, entry.index(), settle);
-    return std::string();
+    return ApplyOutcomes(fiber, entry, rows, outcomes);
   };
   if (call.method == kOutcomesCommand)
     return WithDecoded<std::vector<Outcome>>(call.message, apply_outcomes);
@@ -192,13 +218,36 @@ std::string CommandRunner::ApplyOwn(Fiber& fiber, const CallParts& call,
   return {};
 }
 
-void CommandRunner::Fire(Fiber& fiber, const TimerId& id, const TimerState& state,
+std::string CommandRunner::ApplyOutcomes(Fiber& fiber, machine::ApplyContext& entry, Rows& rows,
+                                         const std::vector<Outcome>& outcomes) {
+  for (const Outcome& outcome : outcomes) {
+    const auto settle = [&](const StoredMessage& message,
+                            const absl::StatusOr<std::string>& answer) {
+      const auto failure = Settle(fiber, entry, rows, message, answer);
+      if (failure && failure->must_wait) {
+        // It stays queued, and the leader reports this answer again.
+        rows.Set(kQueuedMessages + Pack(outcome.position), message.Encode());
+        PostponeHandler(failure->message);
+      }
+      return failure ? std::optional(failure->message) : std::nullopt;
+    };
+    try {
+      ApplyOutcome(rows, outcome, entry.index(), settle);
+    } catch (const HandlerFailure&) {
+      return kAnswerMustWait;
+    }
+  }
+  return {};
+}
+
+bool CommandRunner::Fire(Fiber& fiber, const TimerId& id, const TimerState& state,
                          machine::ApplyContext& entry) {
   Rows rows(fiber, entry.store());
   const auto* handler = handlers_.Find(Handlers::Kind::kTimer, id.name, entry.machine_version());
   if (id.name == kRedeliveryTimer) {
     RequeueMessage(rows, id.key);
   } else if (const auto failure = RunProcedure(fiber, entry, handler, id.key)) {
+    if (failure->must_wait) return false;
     const bool keeps_error = entry.protocol_version() >= kCheckedValuesVersion;
     RetryTimer(rows, id, state, entry.index(),
                keeps_error ? std::optional(failure->message) : std::nullopt);
@@ -208,11 +257,12 @@ void CommandRunner::Fire(Fiber& fiber, const TimerId& id, const TimerState& stat
     timer_failure_.Set(std::string(timer_status_.message()));
   }
   rows.WriteTo(entry.store());
+  return true;
 }
 
-std::optional<std::string> CommandRunner::Settle(Fiber& fiber, machine::ApplyContext& entry,
-                                                 Rows& rows, const StoredMessage& message,
-                                                 const absl::StatusOr<std::string>& answer) {
+std::optional<HandlerFailure> CommandRunner::Settle(Fiber& fiber, machine::ApplyContext& entry,
+                                                    Rows& rows, const StoredMessage& message,
+                                                    const absl::StatusOr<std::string>& answer) {
   const bool is_letter = message.notes.is_of_inbox;
   const auto* handler = handlers_.Find(is_letter ? Handlers::Kind::kInbox : Handlers::Kind::kOutbox,
                                        message.outbox, entry.machine_version());
@@ -221,12 +271,12 @@ std::optional<std::string> CommandRunner::Settle(Fiber& fiber, machine::ApplyCon
   std::string bytes;
   if (!is_letter) internal::AppendSized(message.bytes, bytes);
   bytes += is_letter ? message.bytes : EncodeResult(answer);
-  const std::optional<HandlerFailure> failure = RunProcedure(fiber, entry, handler, bytes);
-  if (!failure) return std::nullopt;
+  std::optional<HandlerFailure> failure = RunProcedure(fiber, entry, handler, bytes);
+  if (!failure || failure->must_wait) return failure;
   const std::string what =
       (is_letter ? "the inbox " : "the answer handler of ") + Quoted(message.outbox);
   Report(what, entry, *failure);
-  return absl::StrCat(what, " failed: ", failure->message);
+  return HandlerFailure{absl::StrCat(what, " failed: ", failure->message)};
 }
 
 // A backfill that has failed waits for the operator. A retry during a rolling restart would succeed
@@ -244,6 +294,7 @@ std::string CommandRunner::ApplyBackfills(Fiber& fiber, machine::ApplyContext& e
     state.error = failure->message;
     rows.Set(id, Encoded(state));
   }
+  if (UnfinishedBackfills(rows).empty()) context_.indexes.Clear();
   return HasRunningBackfill(rows) ? kBackfillsGoOn : kBackfillsDone;
 }
 
@@ -262,6 +313,7 @@ bool CommandRunner::Migrate(Fiber& fiber, uint32_t version, machine::ApplyContex
     output_.Publish(run.notes(), /*has_succeeded=*/true, fiber.now());
   }
   context_.types = SchemaCache();
+  context_.indexes.Clear();
   if (handlers_.HasBackfills()) backfills_due_.Set();
   if (handlers_.FirstStart(version) != handlers_.FirstStart(version - 1))
     RunFirstStart(fiber, entry);

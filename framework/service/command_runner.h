@@ -7,12 +7,14 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "framework/fiber/sync.h"
 #include "framework/service/handler_run.h"
 #include "framework/service/outbox.h"
 #include "framework/service/timers.h"
+#include "framework/service/upgrade/upgrade_pause.h"
 
 namespace lockstep::service {
 
@@ -71,24 +73,29 @@ class CommandRunner final {
                                              const Handlers::Handler* handler,
                                              std::string_view bytes);
 
+  bool IsPaused(Fiber& fiber, machine::ApplyContext& entry);
   void Prepare(Fiber& fiber, machine::ApplyContext& entry);
   void StoreSlotCount(Fiber& fiber, machine::ApplyContext& entry) const;
   void RunFirstStart(Fiber& fiber, machine::ApplyContext& entry);
   std::string ApplyCall(Fiber& fiber, const CallParts& call, machine::ApplyContext& entry);
   std::string ApplyOwn(Fiber& fiber, const CallParts& call, machine::ApplyContext& entry,
                        Rows& rows);
-  void Fire(Fiber& fiber, const TimerId& id, const TimerState& state, machine::ApplyContext& entry);
+  // As FireTimer.
+  bool Fire(Fiber& fiber, const TimerId& id, const TimerState& state, machine::ApplyContext& entry);
   // As service::Settle. Writes `rows` first, so that the handler sees them.
-  std::optional<std::string> Settle(Fiber& fiber, machine::ApplyContext& entry, Rows& rows,
-                                    const StoredMessage& message,
-                                    const absl::StatusOr<std::string>& answer);
+  std::optional<HandlerFailure> Settle(Fiber& fiber, machine::ApplyContext& entry, Rows& rows,
+                                       const StoredMessage& message,
+                                       const absl::StatusOr<std::string>& answer);
+  std::string ApplyOutcomes(Fiber& fiber, machine::ApplyContext& entry, Rows& rows,
+                            const std::vector<Outcome>& outcomes);
   std::string ApplyBackfills(Fiber& fiber, machine::ApplyContext& entry, Rows& rows);
 
   RunContext& context_;
   const Handlers handlers_ = context_.handlers;
   HandlerOutput& output_;
   RowCache cache_;
-  bool is_prepared_ = false;  // the rows exist that Prepare writes
+  bool is_prepared_ = false;           // the rows exist that Prepare writes
+  std::optional<UpgradePause> pause_;  // the row, once IsPaused has read it
   uint64_t leading_term_ = 0;
   Notice backfills_due_;
   Notice handler_failure_;

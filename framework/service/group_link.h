@@ -16,7 +16,7 @@ namespace lockstep::service {
 
 // It travels between nodes.
 struct GroupCall final {
-  enum class Verb : uint8_t { kQuery, kPropose, kAwaitApplied, kFindKey };
+  enum class Verb : uint8_t { kQuery, kPropose, kAwaitApplied, kFindKey, kRaiseVersion };
 
   Verb verb = Verb::kQuery;
   std::string bytes{};
@@ -26,8 +26,9 @@ struct GroupCall final {
   std::optional<replica::CallKey> key{};
   bool may_wait = false;      // a waiting result is not stored under the key
   bool is_of_client = false;  // it needs a started group, and counts against the quota
-  uint64_t index = 0;         // for kAwaitApplied, which returns the applied index
-  bool is_upkeep = false;     // for kPropose: no client or operator has asked for it
+  // For kAwaitApplied, which returns the applied index. For kRaiseVersion, the version.
+  uint64_t index = 0;
+  bool is_upkeep = false;  // for kPropose: no client or operator has asked for it
 };
 
 // For the fibers of shard 0. Errors are those of replica::GroupClient. All methods suspend.

@@ -41,6 +41,11 @@ void RefuseCall(absl::StatusCode code, std::string message) {
   throw HandlerFailure{std::move(message), "", code};  // lint: allow(throw) HandlerRun catches it
 }
 
+void PostponeHandler(std::string message) {
+  // lint: allow(throw) HandlerRun catches it
+  throw HandlerFailure{std::move(message), "", absl::StatusCode::kFailedPrecondition, true};
+}
+
 HandlerFailure CurrentFailure() {
   constexpr char kThrew[] = "the handler threw an exception";
   try {

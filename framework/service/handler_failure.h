@@ -15,6 +15,8 @@ struct HandlerFailure final {
   std::string detail{};  // for the log
   // Any other code says that the call was refused, and that the handler made no mistake.
   absl::StatusCode code = absl::StatusCode::kInternal;
+  // The framework is not ready for this call. One without a caller runs again later.
+  bool must_wait = false;
 
   std::string ToString() const { return detail.empty() ? message : message + ": " + detail; }
 };
@@ -22,6 +24,7 @@ struct HandlerFailure final {
 // Leaves the running handler.
 [[noreturn]] void FailHandler(std::string message, std::string detail = "");
 [[noreturn]] void RefuseCall(absl::StatusCode code, std::string message);
+[[noreturn]] void PostponeHandler(std::string message);
 
 // Describes the exception that is being handled. Rethrows one that other replicas may not get:
 // fiber::Cancelled, StoreFailed, or a lack of memory, files or space.

@@ -94,6 +94,14 @@ void HandlerRun::MigrateTo(uint32_t version) {
   if (const auto mismatch = schema_.CheckConverted()) FailHandler(*mismatch);
 }
 
+Tables::UnbuiltIndexes HandlerRun::UnbuiltIndexes() const {
+  // All slots build their indexes at once. Together they get as much as two scans.
+  const size_t bytes_max = context_.scan_bytes_max / std::max(handlers_.slots().count, 2u) * 2;
+  return {position_.uses_unbuilt_indexes,
+          kind_ == RunKind::kMigration ? nullptr : &context_.indexes, bytes_max,
+          kind_ == RunKind::kCommand ? std::optional(position_.index) : std::nullopt};
+}
+
 void HandlerRun::CheckType(const internal::Stored& stored, bool writes) {
   has_read_ = true;
   if (stored.storage == internal::Storage::kTable) tables_.CheckIsInUse(stored.name);

@@ -26,6 +26,7 @@ struct RunContext final {
   size_t scan_bytes_max = SIZE_MAX;
   size_t scan_bytes_held = 0;
   SchemaCache types{};
+  IndexCache indexes{};
 };
 
 // Nothing reaches the store before WriteTo. Functions throw StoreFailed.
@@ -37,6 +38,7 @@ class HandlerRun final : public Transaction {
     WallTime time{};
     bool is_strict = true;  // see kCheckedValuesVersion
     bool keeps_notes = false;
+    bool uses_unbuilt_indexes = true;  // see kUnbuiltIndexesVersion
   };
 
   // A run that writes needs the machine's `rows`.
@@ -47,7 +49,7 @@ class HandlerRun final : public Transaction {
         kind_(kind),
         position_(position),
         own_(fiber, view),
-        tables_(fiber, view, rows, {handlers_, position_.version, own_, *this}),
+        tables_(fiber, view, rows, {handlers_, position_.version, own_, *this, UnbuiltIndexes()}),
         notified_(fiber, view),
         schema_(fiber, view,
                 {handlers_, context.types, kind, position_.version, tables_.rows(), own_}) {}
@@ -103,6 +105,7 @@ class HandlerRun final : public Transaction {
 
  private:
   void CheckType(const internal::Stored& stored, bool writes);
+  Tables::UnbuiltIndexes UnbuiltIndexes() const;
   void RequireHandler(Handlers::Kind kind, std::string_view name) const;
 
   std::optional<std::string> GetRow(std::string_view table, std::string_view key) override;

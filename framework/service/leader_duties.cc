@@ -10,6 +10,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/service/duty_failure.h"
 #include "framework/service/service_format.h"
+#include "framework/service/upgrade/patient_leader.h"
 
 namespace lockstep::service {
 namespace {
@@ -94,8 +95,9 @@ bool HasStarted(const Rows& own, const RunContext& context, uint32_t version) {
   return context.handlers.FirstStart(version) == nullptr || own.Get(kStartedKey).has_value();
 }
 
-void RunLeaderDuties(Fiber& fiber, machine::LeaderContext& leader, const RunContext& context,
+void RunLeaderDuties(Fiber& fiber, machine::LeaderContext& replica, const RunContext& context,
                      CommandRunner& commands) {
+  PatientLeader leader(replica);
   commands.set_leading_term(leader.term());
   const Handlers handlers = context.handlers;
   const bool has_outbox = !handlers.all(Handlers::Kind::kOutbox).empty();

@@ -9,7 +9,7 @@
 namespace lockstep::service {
 
 // Logs failed handlers, and drives timers, outboxes and backfills, until it is unwound.
-void RunLeaderDuties(Fiber& fiber, machine::LeaderContext& leader, const RunContext& context,
+void RunLeaderDuties(Fiber& fiber, machine::LeaderContext& replica, const RunContext& context,
                      CommandRunner& commands);
 
 // Whether the handler of kFirstStart has run, and the other rows exist that a first command writes.

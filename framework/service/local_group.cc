@@ -1,10 +1,14 @@
 #include "framework/service/local_group.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <string_view>
 
+#include "absl/cleanup/cleanup.h"
+#include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
 #include "framework/calls/call_format.h"
+#include "framework/members/agreement.h"
 #include "framework/node/main_group_news.h"
 #include "framework/node/safety/giving_way.h"
 #include "framework/node/timeouts.h"
@@ -12,6 +16,14 @@
 #include "framework/service/service_format.h"
 
 namespace lockstep::service {
+namespace {
+
+constexpr Duration kShortestPauseLook = Milliseconds(2);
+constexpr Duration kLongestPauseLook = Milliseconds(100);
+// So that the caller hears that nothing was written.
+constexpr Duration kPausedAnswerMargin = Milliseconds(200);
+
+}  // namespace
 
 absl::StatusOr<std::string> LocalGroup::Run(Fiber& fiber, GroupCall call, MonoTime deadline) {
   switch (call.verb) {
@@ -29,6 +41,9 @@ absl::StatusOr<std::string> LocalGroup::Run(Fiber& fiber, GroupCall call, MonoTi
                        IsKeyKnown(fiber, group_, call.key.value_or(replica::CallKey())));
       return is_known ? "1" : "";
     }
+    case GroupCall::Verb::kRaiseVersion:
+      RETURN_IF_ERROR(RaiseVersion(fiber, static_cast<uint32_t>(call.index), deadline));
+      return "";
   }
   return absl::UnimplementedError("this member does not know that request; upgrade it");
 }
@@ -74,8 +89,46 @@ absl::StatusOr<std::string> LocalGroup::Read(Fiber& fiber, GroupCall call, MonoT
                         deadline);
 }
 
+absl::Status LocalGroup::RaiseVersion(Fiber& fiber, uint32_t version, MonoTime deadline) {
+  RETURN_IF_ERROR(Start(fiber, deadline));
+  return client().Ask(fiber, deadline, [version, deadline](Fiber& own, replica::Replica& replica) {
+    return replica.ProposeAgreement(own, replica::EncodeMachineVersion(version), deadline);
+  });
+}
+
 absl::StatusOr<std::string> LocalGroup::Write(Fiber& fiber, const GroupCall& call,
                                               MonoTime deadline) {
+  const MonoTime begun = fiber.now();
+  for (bool is_paused = false;;) {
+    const bool is_held = fiber.now() < held_until_ && !call.bytes.starts_with(kUpgradeCommand);
+    if (!is_paused && !is_held) {
+      ++open_writes_;
+      const absl::Cleanup close = [this] { --open_writes_; };
+      ASSIGN_OR_RETURN(std::string result, WriteOnce(fiber, call, deadline));
+      if (!IsPausedResult(result)) return result;
+      marks::Reach({"service.command_paused"});
+    }
+    const Duration pause =
+        std::clamp((fiber.now() - begun) / 4, kShortestPauseLook, kLongestPauseLook);
+    if (fiber.now() + pause + kPausedAnswerMargin >= deadline) return PausedError();
+    fiber.SleepFor(pause);
+    is_paused = StaleUpgradeState(fiber).value_or(UpgradeState()).pause.is_on();
+  }
+}
+
+void LocalGroup::AwaitHeld(Fiber& fiber, MonoTime deadline) const {
+  while (open_writes_ > 0 && fiber.now() < std::min(deadline, held_until_))
+    fiber.SleepFor(kShortestPauseLook);
+}
+
+std::optional<UpgradeState> LocalGroup::StaleUpgradeState(Fiber& fiber) {
+  const auto result = QueryStale(fiber, kUpgradeQuery, "", fiber.now() + replica::kLocalTimeout);
+  auto state = Request<UpgradeState>::Decode(result.value_or(""));
+  return state.ok() ? std::optional(*std::move(state)) : std::nullopt;
+}
+
+absl::StatusOr<std::string> LocalGroup::WriteOnce(Fiber& fiber, const GroupCall& call,
+                                                  MonoTime deadline) {
   if (handlers_.slots().count > 0) RETURN_IF_ERROR(Start(fiber, deadline));
   if (call.is_upkeep) {
     // GroupClient lets upkeep through, but inboxes must pause as timers do.
@@ -86,7 +139,7 @@ absl::StatusOr<std::string> LocalGroup::Write(Fiber& fiber, const GroupCall& cal
   if (!call.is_of_client && !call.key) return client().Propose(fiber, call.bytes, deadline);
   if (call.is_of_client) RETURN_IF_ERROR(quota_.Check(fiber, call.bytes, call.key, deadline));
   return replica::ProposeWithKey(fiber, client(), call.key, call.bytes,
-                                 call.may_wait ? kWaitingPrefix : std::string_view(), deadline);
+                                 call.may_wait ? kWaitingPrefix : kPausedPrefix, deadline);
 }
 
 std::optional<replica::ReplicaStatus> LocalGroup::LeaderStatus(Fiber& fiber) {

@@ -182,8 +182,8 @@ void Relay::Examine(MonoTime now, std::vector<Condition>& found) const {
     found.push_back({Condition::Severity::kWarning,
                      "inbox_stuck",
                      absl::StrCat(count, " inbox messages wait for ", GroupName(destination)),
-                     {{"They are delivered once that slot has a quorum and has reached the version "
-                       "of their senders. "
+                     {{"They are delivered once that slot has a quorum, the version of their "
+                       "senders, and the indexes that their handler reads. "
                        "Repair what else is reported, and see whether a migration holds it back.",
                        "lockstep service migrations"}}});
   }

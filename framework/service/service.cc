@@ -18,6 +18,7 @@
 #include "framework/service/slots/slot_manager.h"
 #include "framework/service/typed_machine.h"
 #include "framework/service/typed_port.h"
+#include "framework/service/upgrade/upgrade_coordinator.h"
 #include "lockstep/module.h"
 
 namespace lockstep {
@@ -97,6 +98,7 @@ class TypedServiceModule final : public Module {
 
   TypedServiceModule(const ModuleHost& host, Setup setup)
       : setup_(std::move(setup)),
+        is_first_group_(host.is_first_group),
         gate_(host.Start<service::ServiceGate>(setup_.handlers)),
         groups_(host, setup_.handlers, gate_.quota()) {
     if (groups_.slots() > 0) slots_.emplace(groups_, relay_, setup_.node);
@@ -106,7 +108,7 @@ class TypedServiceModule final : public Module {
     checks.AddConditions([this](Fiber& fiber, std::vector<Condition>& found) {
       monitor_.Examine(fiber, found);
       relay_.Examine(fiber.now(), found);
-      if (slots_) slots_->Examine(fiber.now(), found);
+      upgrades_.Examine(fiber.now(), found);
     });
   }
 
@@ -115,10 +117,12 @@ class TypedServiceModule final : public Module {
     service::AddTypedMethods(gate_, groups_, methods);
     service::AddAdminMethods(groups_, methods);
     if (slots_) slots_->AddMethods(methods);
+    if (is_first_group_) upgrades_.AddMethods(methods);
   }
 
   void Spawn(fiber::Scope& work) override {
     relay_.Spawn(work);
+    if (is_first_group_) upgrades_.Spawn(work);
     if (!setup_.begins_history) return;
     work.Spawn("service.history",
                [this](Fiber& own) { replica::BeginRestoredHistory(own, groups_.main().client()); });
@@ -138,10 +142,12 @@ class TypedServiceModule final : public Module {
 
  private:
   const Setup setup_;
+  const bool is_first_group_;
   service::ServiceGate& gate_;
   service::ServiceGroups groups_;
   service::Relay relay_{groups_};
   service::ServiceMonitor monitor_{groups_};
+  service::UpgradeCoordinator upgrades_{groups_};
   std::optional<service::SlotManager> slots_;
 };
 

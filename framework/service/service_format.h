@@ -33,12 +33,18 @@ inline constexpr char kStartedKey[] = "I";
 inline constexpr char kScanLimitKey[] = "L";
 inline constexpr char kSlotMapKey[] = "M";
 inline constexpr char kSlotCountKey[] = "N";
+inline constexpr char kUpgradePauseKey[] = "U";
 
 inline constexpr uint16_t kEventBucketCount = 1024;
 
 // The agreed protocol version from which a command fails for a wrong type or an unreadable value.
 // Older programs apply such a command.
 inline constexpr uint32_t kCheckedValuesVersion = 8;
+// Likewise, from which a command can use an index that is being built. Older programs refuse a
+// read, and allow a duplicate of a row that the build has not reached.
+inline constexpr uint32_t kUnbuiltIndexesVersion = 9;
+// Likewise, from which an upgrade pauses the groups (upgrade/upgrade_pause.h).
+inline constexpr uint32_t kUpgradePauseVersion = 9;
 
 // Method names that no handler can have, so no client can call them.
 inline constexpr std::string_view kTickCommand{"\0tick", 5};
@@ -52,6 +58,9 @@ inline constexpr std::string_view kResumeCommand{"\0resume", 7};
 inline constexpr std::string_view kStartCommand{"\0start", 6};
 inline constexpr std::string_view kScanLimitCommand{"\0scan-limit", 11};
 inline constexpr std::string_view kSlotMapCommand{"\0set-slots", 10};
+inline constexpr std::string_view kUpgradeCommand{"\0upgrade-step", 13};
+inline constexpr std::string_view kUpgradeQuery{"\0upgrade", 8};
+inline constexpr std::string_view kTrialQuery{"\0trial", 6};
 inline constexpr std::string_view kSlotMapQuery{"\0slots", 6};
 inline constexpr std::string_view kStartedQuery{"\0is-started", 11};
 inline constexpr std::string_view kAuthenticateQuery{"\0authenticate", 13};

@@ -31,7 +31,7 @@ std::string ProbeOfSlot(uint32_t slot) {
 
 placement::Router::Verdict JudgeSlotError(const GroupCall& call, const absl::Status& error) {
   using Verdict = placement::Router::Verdict;
-  if (replica::IsGivingWay(error)) return Verdict::kAnswer;
+  if (replica::IsGivingWay(error) || error == PausedError()) return Verdict::kAnswer;
   if (absl::IsNotFound(error)) return Verdict::kRetry;
   if (absl::IsResourceExhausted(error) && absl::StrContains(error.message(), replica::kDiskIsFull))
     return Verdict::kNoSpace;

@@ -1,6 +1,7 @@
 #include "framework/service/tables.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -19,10 +20,6 @@ using Phase = BackfillState::Phase;
 constexpr limits::Tunable<size_t> kBackfillRows{"service.backfill_rows", 1000, 1, 4};
 constexpr size_t kSampledRows = 16;
 constexpr limits::Tunable<size_t> kBackfillBytes{"service.backfill_bytes", size_t{1} << 20, 1, 40};
-
-RowCursor WalkTable(const Rows& rows, std::string_view table, const RowRange& range) {
-  return {range, [&rows, table](const RowRange& part) { return ScanTable(rows, table, part); }};
-}
 
 }  // namespace
 
@@ -46,6 +43,10 @@ std::vector<machine::Row> ScanTable(const Rows& rows, std::string_view table, Ro
   return found;
 }
 
+RowCursor WalkTable(const Rows& rows, std::string_view table, const RowRange& range) {
+  return {range, [&rows, table](const RowRange& part) { return ScanTable(rows, table, part); }};
+}
+
 bool Tables::IsDone(const std::string& id) const {
   return parts_.own.GetAs<BackfillState>(id).phase == Phase::kDone;
 }
@@ -57,7 +58,10 @@ std::optional<Tables::Source> Tables::SourceOf(std::string_view table) const {
     if (last == nullptr || !last->derive || last->table != table) continue;
     const auto first = std::ranges::find_if(
         versions, [](const auto& one) { return one.second.derive != nullptr; });
-    if (!IsDone(MigrationId(old_table, first->first))) return Source{old_table, *last};
+    std::string id = MigrationId(old_table, first->first);
+    if (IsDone(id)) continue;
+    return Source{old_table, *last, std::prev(versions.upper_bound(parts_.version))->first,
+                  std::move(id)};
   }
   return std::nullopt;
 }
@@ -150,7 +154,7 @@ std::optional<std::string> Tables::DuplicateOf(std::string_view name,
 
 void Tables::AddEntry(std::string_view name, const Handlers::Handler& index,
                       const std::string& entry, std::string_view key) {
-  if (DuplicateOf(name, index, entry, key)) {
+  if (DuplicateOf(name, index, entry, key) || HasUnindexedDuplicate(name, index, entry, key)) {
     // The caller may not be allowed to know the other row.
     RefuseCall(absl::StatusCode::kAlreadyExists,
                absl::StrCat("another row has the same key in the unique index ", Quoted(name)));
@@ -180,10 +184,13 @@ std::vector<machine::Row> Tables::ScanIndex(std::string_view name, const RowRang
                              parts_.version, "; pass it to Service::Declare"));
   }
   const auto is_empty = [&] { return Scan(index->table, {.limit = 1}).empty(); };
-  if ((!IsDone(IndexBackfillId(name)) || SourceOf(index->table)) && !is_empty()) {
+  if (!parts_.unbuilt.are_usable && (!IsDone(IndexBackfillId(name)) || SourceOf(index->table)) &&
+      !is_empty()) {
     RefuseCall(absl::StatusCode::kFailedPrecondition,
                absl::StrCat("the index ", Quoted(name), " is still being built; try again later"));
   }
+  if (const auto from = FirstUnindexed(name, *index))
+    return ScanUnbuiltIndex(name, *index, *from, range);
   RowRange all = range;
   all.limit = SIZE_MAX;
   RowCursor entries = WalkTable(entries_, name, all);
@@ -308,6 +315,7 @@ bool Tables::RunBatch(
                        .limit = kBackfillRows(),
                        .bytes_max = kBackfillBytes()};
   const std::vector<machine::Row> batch = Scan(found->table, range);
+  is_converting_ = found->index.empty() && found->handler->derive;
   for (machine::Row row : batch) {
     try {
       if (found->index.empty()) {
@@ -327,6 +335,7 @@ bool Tables::RunBatch(
                   failure.detail);
     }
   }
+  is_converting_ = false;
   state = batch.empty() ? BackfillState{Phase::kDone, "", "", state.rows}
                         : BackfillState{Phase::kRunning, batch.back().key + '\0', state.last_key,
                                         state.rows + batch.size()};

@@ -4,6 +4,7 @@
 #define LOCKSTEP_FRAMEWORK_SERVICE_TABLES_H_
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -11,22 +12,33 @@
 
 #include "absl/functional/function_ref.h"
 #include "framework/service/backfills.h"
+#include "framework/service/index_cache.h"
 
 namespace lockstep::service {
 
 // Nothing reaches the store before WriteTo. Functions throw StoreFailed and HandlerFailure.
 class Tables final {
  public:
+  // How a run reads an index that lacks the entries of some rows.
+  struct UnbuiltIndexes final {
+    bool are_usable = true;       // see kUnbuiltIndexesVersion
+    IndexCache* cache = nullptr;  // null: the run shares no work with others
+    size_t cache_bytes_max = 0;
+    std::optional<uint64_t> command_index{};  // nothing for a query
+  };
   struct Parts final {
     Handlers handlers;
     const uint32_t& version;
     Rows& own;   // has the states of the backfills
     View& view;  // hears of rows that do not decode
+    UnbuiltIndexes unbuilt;
   };
 
   // `cache` may be null.
   Tables(Fiber& fiber, const machine::StoreView& store, RowCache* cache, const Parts& parts)
-      : parts_(parts),
+      : fiber_(fiber),
+        store_(store),
+        parts_(parts),
         has_backfills_(parts.handlers.HasBackfills()),
         rows_(fiber, store, machine::Column::kPrimary, cache),
         entries_(fiber, store, machine::Column::kHistory) {}
@@ -57,6 +69,8 @@ class Tables final {
   struct Source final {
     std::string_view table;
     const Handlers::Handler& conversion;
+    uint32_t since;  // the version of that function
+    std::string id;  // of the migration
   };
 
   // Where the rows of the table are that have not been converted.
@@ -79,10 +93,31 @@ class Tables final {
   bool FitsItsEntries(const DeclaredBackfill& index) const;
   bool DropEntries(const std::string& id, BackfillState state);
 
+  // These are in unindexed_rows.cc.
+  // The key from which rows may lack their entries. Nothing if the index is complete.
+  std::optional<std::string> FirstUnindexed(std::string_view name,
+                                            const Handlers::Handler& index) const;
+  IndexChunk ReadChunk(const Rows& rows, std::string_view name, const Handlers::Handler& index,
+                       const internal::RowRange& range) const;
+  void WalkUnindexed(std::string_view name, const Handlers::Handler& index, const std::string& from,
+                     absl::FunctionRef<void(const IndexChunk&)> visit) const;
+  bool HasUnindexedDuplicate(std::string_view name, const Handlers::Handler& index,
+                             const std::string& entry, std::string_view key) const;
+  // Postpones the handler if a row's index key is unknown, because any answer could then be wrong.
+  void CheckFailingRows(std::string_view name, const Handlers::Handler& index,
+                        const IndexChunk& chunk) const;
+  std::vector<machine::Row> ScanUnbuiltIndex(std::string_view name, const Handlers::Handler& index,
+                                             const std::string& from,
+                                             const internal::RowRange& range) const;
+
+  Fiber& fiber_;
+  const machine::StoreView& store_;
   const Parts parts_;
   const bool has_backfills_;
   Rows rows_;
   Rows entries_;  // index, index key and, unless it is unique, the row's key; to the row's key
+  mutable std::unique_ptr<IndexCache> own_chunks_;  // in place of UnbuiltIndexes::cache
+  bool is_converting_ = false;                      // a batch moves rows, which adds no index key
 };
 
 // The key of a table's row in the store.
@@ -90,6 +125,9 @@ std::string TableKey(std::string_view table, std::string_view key);
 // Keys in the range and in the result lack the table's name.
 std::vector<machine::Row> ScanTable(const Rows& rows, std::string_view table,
                                     internal::RowRange range);
+// The same as a cursor, which borrows the rows and the name.
+internal::RowCursor WalkTable(const Rows& rows, std::string_view table,
+                              const internal::RowRange& range);
 
 }  // namespace lockstep::service
 

@@ -18,6 +18,9 @@ namespace {
 constexpr Duration kLongestDelay = Seconds(int64_t{100} * 365 * 24 * 3600);
 constexpr Duration kShortestPeriod = Milliseconds(10);
 constexpr Duration kFailedTimerDelay = Seconds(10);
+// Postponed timers are due together once in a round, one nanosecond apart.
+constexpr Duration kPostponedTimerRound = Seconds(1);
+constexpr Duration kPostponedTimerSpread = Milliseconds(1);
 constexpr limits::Tunable<size_t> kScheduledPerTick{"timers.scheduled_per_tick", 1024, 1, 4};
 constexpr limits::Tunable<size_t> kFiredPerTick{"timers.fired_per_tick", 256, 1, 4};
 constexpr char kTickDone[] = "done";
@@ -114,8 +117,7 @@ void PlaceDatedTimer(Rows& rows, const TimerId& id, int64_t due_ns, int64_t ever
 // Fires the timers that are due at one tick.
 class DueTimers final {
  public:
-  DueTimers(Rows& rows, machine::ApplyContext& context, TimerClock& clock,
-            absl::FunctionRef<void(const TimerId&, const TimerState&)> fire)
+  DueTimers(Rows& rows, machine::ApplyContext& context, TimerClock& clock, FireTimer fire)
       : rows_(rows), context_(context), clock_(clock), fire_(fire) {}
 
   // Returns whether some are left. One at a time, because a handler may cancel the next timer.
@@ -159,7 +161,21 @@ class DueTimers final {
       Repeat(id, state, *state.due_ns);
     }
     rows_.WriteTo(context_.store());
-    fire_(id, state);
+    if (!fire_(id, state)) Postpone(id, state);
+  }
+
+  // Behind those that were postponed before it, so they keep their order and hold up no others.
+  void Postpone(const TimerId& id, const TimerState& state) {
+    marks::Reach({"timers.postponed"});
+    const int64_t round_ns = kPostponedTimerRound.count();
+    const int64_t first_ns = (clock_.now_ns / round_ns + 1) * round_ns;
+    StoreTimer(rows_, id, std::nullopt, 0);
+    const auto last = rows_.Scan({kDueTimers, kDueTimers + Pack(first_ns),
+                                  kDueTimers + Pack(first_ns + kPostponedTimerSpread.count()),
+                                  /*limit=*/1, /*reverse=*/true});
+    const int64_t due_ns = last.empty() ? first_ns : PlaceOf<int64_t>(last.front()) + 1;
+    PlaceTimer(rows_, id, kDueTimers, due_ns, state);
+    clock_.due_from = std::min(clock_.due_from, due_ns);
   }
 
   // Before the handler, which may cancel or replace the timer.
@@ -175,7 +191,7 @@ class DueTimers final {
   Rows& rows_;
   machine::ApplyContext& context_;
   TimerClock& clock_;
-  const absl::FunctionRef<void(const TimerId&, const TimerState&)> fire_;
+  const FireTimer fire_;
 };
 
 class Ticker final {
@@ -321,7 +337,7 @@ std::optional<Duration> TimeToNextTimer(const Rows& rows, WallTime now) {
 }
 
 std::string ApplyTick(Fiber& fiber, machine::ApplyContext& context, std::string_view message,
-                      absl::FunctionRef<void(const TimerId&, const TimerState&)> fire) {
+                      FireTimer fire) {
   const auto tick = Codec<std::tuple<uint64_t, int64_t, uint64_t>>::Decode(message);
   if (!tick) return MalformedRequestResult();
   const auto [ticks, elapsed_ns, seen_index] = *tick;

@@ -45,9 +45,11 @@ void RetryTimer(Rows& rows, const TimerId& id, TimerState state, uint64_t index,
 
 // The result of a tick that does not follow the last one.
 inline constexpr char kTickIgnored[] = "ignored";
-// Applies a kTickCommand and returns its result. `fire` may write to the store.
+// May write to the store. Returns false if the handler has to wait, and has changed nothing.
+using FireTimer = absl::FunctionRef<bool(const TimerId&, const TimerState&)>;
+// Applies a kTickCommand and returns its result.
 std::string ApplyTick(Fiber& fiber, machine::ApplyContext& context, std::string_view message,
-                      absl::FunctionRef<void(const TimerId&, const TimerState&)> fire);
+                      FireTimer fire);
 // For tests: a kTickCommand that follows the state of `rows`.
 std::string MakeTick(const Rows& rows, Duration elapsed, uint64_t seen_index);
 

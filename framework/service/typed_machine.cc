@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cstdint>
 #include <optional>
-#include <set>
 #include <string>
 #include <string_view>
 #include <tuple>
@@ -23,6 +22,7 @@
 #include "framework/service/own_requests.h"
 #include "framework/service/service_format.h"
 #include "framework/service/slots/slot_map.h"
+#include "framework/service/upgrade/migration_trial.h"
 
 namespace lockstep::service {
 namespace {
@@ -188,34 +188,34 @@ class TypedMachine final : public machine::StateMachine {
                      ". The data is unchanged, and the previous program still starts"));
   }
 
+  absl::StatusOr<uint32_t> Try(Fiber& fiber, const machine::StoreView& view,
+                               const MigrationTrial& trial) {
+    absl::StatusOr<uint32_t> reached = TryMigrations(fiber, view, context_, trial);
+    if (absl::IsFailedPrecondition(reached.status()))
+      commands_.handler_failure().Set(std::string(reached.status().message()));
+    return reached;
+  }
+
+  // A coordinator repeats the same request if it has lost the answer.
+  std::string AnswerTrial(Fiber& fiber, const machine::StoreView& view, std::string_view request) {
+    if (!request.empty() && request == last_trial_.first) return last_trial_.second;
+    std::string answer = WithDecoded<MigrationTrial>(request, [&](const MigrationTrial& trial) {
+      const absl::StatusOr<uint32_t> reached = Try(fiber, view, trial);
+      return reached.ok() ? EncodeResult(Encoded(*reached)) : EncodeResult(reached.status());
+    });
+    last_trial_ = {std::string(request), answer};
+    return answer;
+  }
+
   absl::Status RunTrial(Fiber& fiber, const machine::StoreView& view, WallTime now) {
     ASSIGN_OR_RETURN(const uint32_t from, machine::ReadMachineVersion(fiber, view));
-    RunContext apart{handlers_, context_.slot};
-    HandlerRun run(fiber, view, apart, RunKind::kMigration, {from, kDryRunIndex, now});
-    if (const auto running = MigrationBefore(run.own_rows(), handlers_, from + 1)) {
-      return absl::FailedPreconditionError(
-          *running + " has not ended; see `lockstep service migrations`, and try again then");
-    }
-    // An index that has stopped must not keep out the version that drops or repairs it.
-    std::set<std::string> stopped;
-    for (const auto& [id, state] : UnfinishedBackfills(run.own_rows())) {
-      if (IndexOfBackfill(id) && !state.error.empty()) stopped.insert(id);
-    }
-    const auto failure = run.Try([&] {
-      while (run.version() < handlers_.version() &&
-             !MigrationBefore(run.own_rows(), handlers_, run.version() + 1))
-        run.MigrateTo(run.version() + 1);
-      for (const auto& [id, state] : UnfinishedBackfills(run.own_rows())) {
-        if (!stopped.contains(id)) run.RunBackfillBatch(id, state);
-      }
-    });
-    if (!failure) return absl::OkStatus();
-    const std::string message =
-        absl::StrCat("the migration to version ", run.version(), " failed: ", failure->ToString(),
-                     ". The cluster stays at version ", from,
-                     "; correct the program or the rows, and try again");
-    commands_.handler_failure().Set(message);
-    return absl::FailedPreconditionError(message);
+    const UpgradeState state = ReadUpgradeState(Rows(fiber, view), handlers_, from);
+    if (!state.awaited.empty()) return AwaitedMigrationError(state);
+    const absl::Status tried = Try(fiber, view, {handlers_.version(), 0, now.ns}).status();
+    if (!absl::IsFailedPrecondition(tried)) return tried;
+    return absl::FailedPreconditionError(
+        absl::StrCat(tried.message(), ". The cluster stays at version ", from,
+                     "; correct the program or the rows, and try again"));
   }
 
   std::string Answer(Fiber& fiber, const machine::StoreView& view, uint32_t version,
@@ -267,6 +267,9 @@ class TypedMachine final : public machine::StateMachine {
                         const CallParts& call) {
     if (call.method == kDryRunQuery || call.method == kGrowthQuery)
       return DryRun(fiber, view, version, call);
+    if (call.method == kUpgradeQuery)
+      return EncodeResult(Encoded(ReadUpgradeState(Rows(fiber, view), handlers_, version)));
+    if (call.method == kTrialQuery) return AnswerTrial(fiber, view, call.message);
     if (call.method == kInspectQuery) {
       return WithDecoded<Inspection>(call.message, [&](const Inspection& inspection) {
         const auto page = Inspector(fiber, view, context_, version).Inspect(inspection);
@@ -365,7 +368,8 @@ class TypedMachine final : public machine::StateMachine {
   HandlerOutput output_;
   CommandRunner commands_{context_, output_};
   bool is_trial_slow_ = false;
-  bool has_malformed_row_ = false;  // a query has met one
+  std::pair<std::string, std::string> last_trial_;  // a kTrialQuery and its answer
+  bool has_malformed_row_ = false;                  // a query has met one
 };
 
 }  // namespace

@@ -7,12 +7,13 @@
 #include "absl/strings/str_cat.h"
 #include "framework/service/rows.h"
 #include "framework/service/service_format.h"
+#include "framework/service/upgrade/upgrade_pause.h"
 #include "lockstep/method.h"
 
 namespace lockstep::sim {
 
 void NotifyCheck::OnCommand(std::string_view command, std::string_view result, WallTime time) {
-  if (!IsWaitingResult(result)) return;
+  if (!IsWaitingResult(result) || service::IsPausedResult(result)) return;
   Add(internal::EncodeRequest(service::kDryRunQuery, service::Pack(time.ns)).append(command),
       command, result);
 }

@@ -167,7 +167,8 @@ class ObservedMachine final : public machine::ForwardingMachine {
     model_.OnApplied(command, result, entry);
     Record(command, entry.index(), witnessed.writes());
     const auto skipping = shift_.skipping_ticks.find(command);
-    if (skipping != shift_.skipping_ticks.end() && result != service::kTickIgnored) {
+    if (skipping != shift_.skipping_ticks.end() && result != service::kTickIgnored &&
+        !IsWaitingResult(result)) {
       shift_.owed -= skipping->second;
       shift_.skipping_ticks.clear();
     }

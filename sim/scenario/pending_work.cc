@@ -9,6 +9,7 @@
 #include "framework/service/outbox.h"
 #include "framework/service/service_format.h"
 #include "framework/service/timers.h"
+#include "framework/service/upgrade/upgrade_pause.h"
 #include "sim/scenario/starting_state.h"
 
 namespace lockstep::sim {
@@ -22,6 +23,23 @@ constexpr Duration kLongestSkip = Seconds(int64_t{10} * 365 * 86'400);
 constexpr int kFinalSkips = 3;
 constexpr Duration kTimerMargin = Milliseconds(500);
 constexpr size_t kExaminedRowsMax = 2000;
+
+// Whatever has become of an upgrade, all groups end at one version, and take commands.
+std::optional<checkers::Violation> UnfinishedUpgrade(ServiceModel& model) {
+  for (uint32_t slot = 0; slot <= model.slots(); ++slot) {
+    bool is_paused = false;
+    CHECK_OK(model.group(slot).machine().Read([&](Fiber& fiber, const machine::StoreView& view) {
+      is_paused = service::UpgradePause::Read(service::Rows(fiber, view)).is_on();
+    }));
+    if (is_paused)
+      return {{"liveness", "an upgrade's pause does not end", service::GroupName(slot)}};
+    if (model.group(slot).has_commands() &&
+        model.group(slot).next_entry().version != model.group(0).next_entry().version)
+      return {
+          {"liveness", "a slot has another version than the main group", service::GroupName(slot)}};
+  }
+  return std::nullopt;
+}
 
 }  // namespace
 
@@ -144,6 +162,7 @@ std::optional<std::string> PendingWork::Undelivered(uint32_t slot) {
 
 std::optional<checkers::Violation> PendingWork::Pending() {
   checkers::Violation waits{"liveness", "the timers do not advance", "cluster"};
+  if (auto upgrade = UnfinishedUpgrade(model_)) return upgrade;
   if (IsSkipping()) return waits;
   if (queued_.empty()) {
     NoteQueued();

@@ -31,6 +31,11 @@ add_executable(ledger-server ledger_main.cc)
 target_link_libraries(ledger-server PRIVATE lockstep_flags ledger_schema lockstep_service lockstep_server lockstep_mutants_off)
 set_target_properties(ledger-server PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 
+lockstep_schema(tickets_schema tickets.proto)
+add_executable(tickets-server tickets_main.cc)
+target_link_libraries(tickets-server PRIVATE lockstep_flags tickets_schema lockstep_service lockstep_server lockstep_mutants_off)
+set_target_properties(tickets-server PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
+
 add_executable(ledger-client ledger_client_main.cc)
 target_link_libraries(ledger-client PRIVATE lockstep_flags ledger_schema lockstep_client lockstep_mutants_off)
 add_executable(transfer ${PROJECT_SOURCE_DIR}/examples/transfer/transfer_main.cc)
@@ -150,6 +155,8 @@ set_tests_properties(e2e_simulation_guide PROPERTIES TIMEOUT 600)
 lockstep_e2e(readme_report)
 lockstep_e2e(service_clients)
 lockstep_e2e(typed_failures)
+lockstep_e2e(slot_upgrades)
+set_tests_properties(e2e_slot_upgrades PROPERTIES TIMEOUT 600)
 lockstep_e2e(ledger_example tenants_are_apart_and_leave_no_secret a_feed_resumes_and_a_stalled_one_hurts_nobody members_stop_cleanly_while_feeds_wait)
 add_test(NAME e2e_ledger_operations COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/ledger_example.py ${CMAKE_BINARY_DIR}
   a_payout_with_a_bad_answer_waits_for_the_operator production_comes_to_the_desk it_grows_to_six_nodes_and_migrates_under_kills

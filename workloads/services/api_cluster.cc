@@ -55,8 +55,13 @@ class Insider final : public Module {
 
 ApiCluster::Member::Member(sim::Stage& stage, uint64_t id, const Service& service)
     : host(stage.AddHost({NodeId(id), absl::StrCat("n", id)})) {
-  options.cluster = ClusterId(1);
   options.members[host.id()] = {host.name() + ":2380"};
+  Deploy(service);
+}
+
+void ApiCluster::Member::Deploy(const Service& service) {
+  options.members = std::exchange(options, {}).members;
+  options.cluster = ClusterId(1);
   options.may_be_new_cluster = options.is_new_cluster = true;
   options.name = host.name();
   options.client_listen = {address()};

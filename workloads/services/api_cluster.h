@@ -23,6 +23,8 @@ struct ApiCluster final : Judge {
     // The only member of its cluster, unless the caller adds others. Borrows the service.
     Member(sim::Stage& stage, uint64_t id, const Service& service);
 
+    // Makes the options anew for the next start, with the same peers. Borrows the service.
+    void Deploy(const Service& service);
     void Start(sim::Stage& stage);
     std::string address() const { return host.name() + ":2379"; }
 

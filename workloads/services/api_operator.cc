@@ -264,11 +264,9 @@ absl::Status ApiOperator::Upgrade(Fiber& fiber) {
                    .Call(fiber, member.address(), "/lockstep.Group/Agree",
                          absl::StrCat(wire::kProtocolVersion))
                    .status();
-      // A trial finds the note if it is in the first batch. Slots are tried after the main group
-      // has agreed.
-      const bool is_found = stops && absl::StrContains(agreed.message(), "at the row");
-      if (is_found && cluster_.settings.slots.count == 0) return absl::OkStatus();
-      if (!agreed.ok() && !is_found) continue;
+      // A trial finds the note if it is in the first batch.
+      if (stops && absl::StrContains(agreed.message(), "at the row")) return absl::OkStatus();
+      if (!agreed.ok()) continue;
       cluster_.version = 2;
       return absl::OkStatus();
     }

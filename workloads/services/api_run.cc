@@ -78,6 +78,7 @@ sim::RunOptions ServiceApiRun(uint64_t seed) {
   const uint64_t kind = base::KeyedDraw(seed, "service_api.kind", 0, 0) % 16;
   if (kind < 4)
     return sim::Directed("service model", profile, kind == 0 ? DirectPlainService : DirectDuties);
+  if (kind < 7) return sim::Directed("service model", profile, DirectUpgrade);
   return sim::DirectedBy<ApiRun>("service model", profile);
 }
 

@@ -21,7 +21,9 @@ bool GroupModel::Atomically(absl::FunctionRef<absl::Status()> body) {
   GroupState before = state_;
   const size_t logged = log_.size();
   wait_.reset();
-  if (body().ok() && !wait_) return true;
+  const absl::Status status = body();
+  is_postponed_ = absl::IsFailedPrecondition(status) && state_.tables.uses_unbuilt_indexes;
+  if (status.ok() && !wait_) return true;
   state_ = std::move(before);
   if (wait_) log_.resize(logged);
   return false;
@@ -112,10 +114,13 @@ void GroupModel::Begin(uint64_t index, WallTime time) {
 std::string GroupModel::Call(const Script& script, const std::string& principal, bool is_query) {
   if (!is_query && awaits_start()) return "INTERNAL";
   absl::StatusOr<std::string> response;
+  const bool of_commands = state_.tables.uses_unbuilt_indexes;
+  state_.tables.uses_unbuilt_indexes |= is_query;
   Atomically([&] {
     response = Run(script, principal);
     return response.status();
   });
+  state_.tables.uses_unbuilt_indexes = of_commands;
   if (!wait_ || wait_->timer.after <= Duration(0)) return Shown(response);
   return absl::StrCat(Shown(response), " waits ", state_.notified_at[wait_->number], " ",
                       std::min(wait_->timer.after, Seconds(3600)).count());
@@ -145,6 +150,18 @@ std::optional<GroupState::AlarmId> GroupModel::NextDue(Alarm::Clock clock, int64
   return next;
 }
 
+// To the next full second, behind all that are due in its first millisecond.
+void GroupModel::Postpone(const GroupState::AlarmId& id, Alarm alarm, int64_t ticked_ns) {
+  const int64_t second = ticked_ns - ticked_ns % Seconds(1).count() + Seconds(1).count();
+  state_.alarms.erase(id);
+  alarm.due = second;
+  for (const auto& [other, one] : state_.alarms) {
+    if (one.clock == Alarm::Clock::kTicks && Duration(one.due - second) < Milliseconds(1))
+      alarm.due = std::max(alarm.due, one.due + 1);
+  }
+  state_.alarms[id] = alarm;
+}
+
 void GroupModel::Fire(const GroupState::AlarmId& id, int64_t ticked_ns) {
   const Alarm alarm = state_.alarms.extract(id).mapped();
   if (id.first.empty()) return Enqueue(id.second);
@@ -156,6 +173,9 @@ void GroupModel::Fire(const GroupState::AlarmId& id, int64_t ticked_ns) {
                          alarm.every, alarm.is_dated};
   }
   if (Handle(id.first, id.second)) return;
+  if (is_postponed_)
+    return Postpone(id, {Alarm::Clock::kTicks, 0, Duration(0), alarm.every, alarm.is_dated, due},
+                    ticked_ns);
   state_.alarms[id] = {Alarm::Clock::kLog, static_cast<int64_t>(index_),
                        Seconds(10),        alarm.every,
                        alarm.is_dated,     due,
@@ -199,24 +219,31 @@ void GroupModel::Remove(uint64_t id) {
   if (const auto next = FirstInLine(state_.messages.extract(id).mapped())) Enqueue(*next);
 }
 
-void GroupModel::Report(const service::Outcome& outcome) {
+bool GroupModel::Report(const service::Outcome& outcome) {
   using enum service::Outcome::Verdict;
   const auto found = std::ranges::find_if(state_.messages, [&](const auto& one) {
     return one.second.state == Message::State::kQueued && one.second.position == outcome.position;
   });
-  if (found == state_.messages.end()) return;
+  if (found == state_.messages.end()) return true;
   const uint64_t id = found->first;
   if (outcome.verdict == kDelivered &&
-      (found->second.box == kOutboxNames[0] || Handle(Shown(outcome.text), found->second.number)))
-    return Remove(id);
+      (found->second.box == kOutboxNames[0] || Handle(Shown(outcome.text), found->second.number))) {
+    Remove(id);
+    return true;
+  }
+  if (outcome.verdict == kDelivered && is_postponed_) {
+    marks::Reach({"service.answer_postponed"});
+    return false;
+  }
   Message& message = state_.messages.at(id);
   ++message.failures;
   message.error = outcome.verdict == kDelivered ? GroupState::kAnyError : outcome.text;
   message.state = outcome.verdict == kFailed ? Message::State::kPaused : Message::State::kDead;
-  if (outcome.verdict != kFailed) return;
+  if (outcome.verdict != kFailed) return true;
   Duration pause = Milliseconds(100);
   for (uint64_t i = 1; i < message.failures; ++i) pause = std::min(2 * pause, Seconds(60));
   SetAlarm({"", id}, {std::max(pause, Duration(outcome.pause_ns))});
+  return true;
 }
 
 absl::StatusCode GroupModel::Resolve(uint64_t id, bool drops) {
@@ -240,9 +267,12 @@ uint64_t GroupModel::Receive(const service::LetterBatch& batch) {
       return received;
     const service::Letter& letter = batch.letters[received + 1 - batch.first];
     if (letter.version > state_.tables.version) return received;
-    ++state_.channels[batch.source].received;
     const uint64_t number = base::ReadBigEndian(letter.bytes);
-    if (Handle(kInboxName, number)) continue;
+    const bool is_handled = Handle(kInboxName, number);
+    marks::Sometimes(is_postponed_, {"service.letter_postponed"});
+    if (is_postponed_) return received;
+    ++state_.channels[batch.source].received;
+    if (is_handled) continue;
     state_.messages[++state_.last_position] = {.box = kInboxName,
                                                .number = number,
                                                .state = Message::State::kDead,
@@ -290,9 +320,13 @@ bool GroupModel::TryUpgrade(uint32_t program, WallTime time) const {
   GroupModel trial = *this;
   trial.index_ = uint64_t{1} << 62;
   trial.time_ = time;
-  const TablesModel& tables = trial.state_.tables;
+  TablesModel& tables = trial.state_.tables;
+  tables.uses_unbuilt_indexes = true;
   do {
     if (!trial.Migrate().ok()) return false;
+    if (plan_.first_start_since != tables.version) continue;
+    trial.Start();
+    if (trial.awaits_start()) return false;
   } while (tables.version < program && tables.MayUpgrade());
   return std::ranges::all_of(tables.Unfinished(), [&](const auto& one) {
     const auto& before = state_.tables.jobs;

@@ -88,7 +88,8 @@ class GroupModel final {
   // The response, followed by the event's index and the timeout if the call waits.
   std::string Call(const Script& script, const std::string& principal, bool is_query);
   std::string Tick(uint64_t ticks, Duration elapsed, uint64_t seen_index);
-  void Report(const service::Outcome& outcome);
+  // Returns false if the answer has to wait.
+  bool Report(const service::Outcome& outcome);
   absl::StatusCode Resolve(uint64_t id, bool drops);
   uint64_t Receive(const service::LetterBatch& batch);
   std::string RunJobs();
@@ -118,6 +119,7 @@ class GroupModel final {
 
   void SetAlarm(const GroupState::AlarmId& id, const TimerOptions& options);
   std::optional<GroupState::AlarmId> NextDue(Alarm::Clock clock, int64_t now) const;
+  void Postpone(const GroupState::AlarmId& id, Alarm alarm, int64_t ticked_ns);
   void Fire(const GroupState::AlarmId& id, int64_t ticked_ns);
 
   std::optional<uint64_t> FirstInLine(const Message& like) const;
@@ -132,7 +134,8 @@ class GroupModel final {
   uint64_t index_ = 0;
   WallTime time_;
   bool has_begun_ = false;
-  std::optional<Op> wait_;  // of the last handler
+  std::optional<Op> wait_;     // of the last handler
+  bool is_postponed_ = false;  // likewise: it has met an index that cannot be built
   std::string log_;
 };
 

@@ -111,7 +111,8 @@ class MachineSteps final : public Steps {
           lone(run.fiber_, run.dice_, slot),
           model(run.plan_, run.sizes_, slot, !run.has_old_protocol_) {
       lone.position().time = WallTime() + Seconds(1'800'000'000);
-      lone.position().protocol = service::kCheckedValuesVersion;
+      lone.position().protocol = run.protocol_;
+      model.state().tables.uses_unbuilt_indexes = run.protocol_ >= service::kUnbuiltIndexesVersion;
       CHECK_OK(lone.Start(MakePlannedService(run.plan_, program)));
     }
 
@@ -153,7 +154,7 @@ class MachineSteps final : public Steps {
     const bool is_elsewhere = dice_.OneIn(20);
     LoneMachine::Position& position = group.lone.position();
     const bool is_old = has_old_protocol_ && proposal.command.starts_with(service::kTickCommand);
-    position.protocol = service::kCheckedValuesVersion - (is_old ? 1 : 0);
+    position.protocol = is_old ? service::kCheckedValuesVersion - 1 : protocol_;
     ASSIGN_OR_RETURN(std::string result, is_elsewhere ? group.lone.ApplyElsewhere(proposal.command)
                                                       : group.lone.Apply(proposal.command));
     group.has_commands = true;
@@ -194,7 +195,10 @@ class MachineSteps final : public Steps {
                                                 /*is_query=*/false);
                             },
                             true};
-    if (!group.has_commands || group.model.awaits_start() || !dice_.OneIn(3))
+    // A dry run is a query, which uses an unbuilt index at any protocol.
+    const TablesModel& tables = group.model.state().tables;
+    const bool may_differ = !tables.uses_unbuilt_indexes && !tables.Unfinished().empty();
+    if (!group.has_commands || group.model.awaits_start() || may_differ || !dice_.OneIn(3))
       return Apply(proposal).status();
     const std::string trial = Pack(group.lone.position().time.ns) + proposal.command;
     ASSIGN_OR_RETURN(const std::string dry,
@@ -277,7 +281,9 @@ class MachineSteps final : public Steps {
          is_old ? EncodeRequest(service::kDeliveredCommand, service::EncodeDelivered(outcomes))
                 : EncodeRequest(service::kOutcomesCommand, Encoded(outcomes)),
          [outcomes](GroupModel& model) {
-           for (const service::Outcome& outcome : outcomes) model.Report(outcome);
+           for (const service::Outcome& outcome : outcomes) {
+             if (!model.Report(outcome)) return "wait";
+           }
            return "";
          }});
   }
@@ -422,9 +428,10 @@ class MachineSteps final : public Steps {
   absl::Status Inspect(Replica& group) { return Checker(group).CheckAll(); }
 
   absl::Status SendMalformed(Replica& group) {
-    const std::string_view query = dice_.Pick(
-        {service::kLettersQuery, service::kInspectQuery, service::kDryRunQuery,
-         service::kAuthenticateQuery, kReadScript.name, kRunScript.name, service::kTickCommand});
+    const std::string_view query =
+        dice_.Pick({service::kLettersQuery, service::kInspectQuery, service::kDryRunQuery,
+                    service::kAuthenticateQuery, service::kTrialQuery, kReadScript.name,
+                    kRunScript.name, service::kTickCommand});
     const bool is_command = query == kRunScript.name || query == service::kTickCommand;
     ASSIGN_OR_RETURN(const std::string answer, group.lone.Query(EncodeRequest(query, "\xff")));
     RETURN_IF_ERROR(Same("answer to a malformed query", CallText(answer),
@@ -432,7 +439,7 @@ class MachineSteps final : public Steps {
     const std::string_view command = dice_.Pick(
         {service::kTickCommand, service::kDeliveredCommand, service::kOutcomesCommand,
          service::kResolveCommand, service::kReceiveCommand, service::kAcknowledgeCommand,
-         service::kSlotMapCommand, service::kScanLimitCommand});
+         service::kSlotMapCommand, service::kScanLimitCommand, service::kUpgradeCommand});
     return Propose({&group, EncodeRequest(command, "\xff"),
                     [](GroupModel&) { return "INVALID_ARGUMENT"; }, true});
   }
@@ -440,7 +447,9 @@ class MachineSteps final : public Steps {
   Plan plan_ = Plan::Draw(dice_);
   const BatchSizes sizes_;
   const bool has_old_protocol_ = dice_.OneIn(8);  // for ticks
-  std::deque<Replica> groups_;                    // by slot
+  const uint32_t protocol_ = has_old_protocol_ || dice_.OneIn(8) ? service::kCheckedValuesVersion
+                                                                 : service::kUnbuiltIndexesVersion;
+  std::deque<Replica> groups_;  // by slot
   std::vector<Action> actions_;
   std::vector<Proposal> late_;
   bool had_outage_ = false;

@@ -79,6 +79,14 @@ Plan DrawIndexedConversion(Dice& dice) {
   plan.kinds = {Op::kPut, Op::kPut,    Op::kPut,  Op::kPut,
                 Op::kPut, Op::kDelete, Op::kScan, Op::kScanIndex};
   plan.scripts.resize(Plan::kReactions);
+  if (dice.OneIn(3)) return plan;
+  // Timers, letters and answers read the new indexes, which a row may keep from being built.
+  plan.migrations[0].corrected = dice.Pick({0u, 3u, 3u});
+  plan.kinds.insert(plan.kinds.end(), {Op::kFind, Op::kSetTimer, Op::kSendLetter, Op::kSend});
+  for (Script& script : plan.scripts) {
+    script.push_back(DrawOp(dice, dice.Pick({Op::kFind, Op::kScanIndex})));
+    script.back().target = dice.Between(1u, 2u);
+  }
   return plan;
 }
 
@@ -86,7 +94,8 @@ Script DrawReaction(Dice& dice, const Plan& plan) {
   Script script;
   for (uint64_t left = dice.Below(4); left > 0; --left) {
     const Op::Kind kind = dice.From(plan.kinds);
-    if (!ReadsIndex(kind)) script.push_back(DrawOp(dice, kind));
+    script.push_back(DrawOp(dice, kind));
+    if (ReadsIndex(kind)) script.back().target = dice.Below(plan.indexes.size());
   }
   if (dice.OneIn(3)) script.push_back(DrawOp(dice, dice.OneIn(12) ? Op::kWait : Op::kFailAtTimes));
   return script;

@@ -16,12 +16,14 @@ namespace lockstep::services {
 // Without a cluster. `draws` must be those of the thread's small limits.
 sim::RunResult RunServiceMachine(uint64_t seed, sim::Draws& draws);
 
-// Mostly an ApiCluster, and otherwise one of the next two.
+// Mostly an ApiCluster, and otherwise one of the next three.
 sim::RunOptions ServiceApiRun(uint64_t seed);
 // A leader's ticker, couriers and backfills over an hour, without Raft.
 void DirectDuties(sim::Stage& stage);
 // Authorization and quota of a service without handlers.
 void DirectPlainService(sim::Stage& stage);
+// Upgrades under load that fail in one slot, lose a member or take two steps, and the way back.
+void DirectUpgrade(sim::Stage& stage);
 
 }  // namespace lockstep::services
 

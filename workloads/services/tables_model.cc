@@ -99,20 +99,34 @@ absl::StatusOr<KeyedItems> TablesModel::SelectByIndex(const Plan::Index& index,
   KeyedItems rows;
   if (range.limit == 0 && range.access != Op::Access::kPages) return rows;
   RETURN_IF_ERROR(Require(index.ExistsAt(version), "not declared"));
-  if (!IsDone({0, index.name}) || ConversionInto(index.table) != nullptr) {
+  const bool is_built = IsDone({0, index.name}) && ConversionInto(index.table) == nullptr;
+  if (!is_built && !uses_unbuilt_indexes) {
     ASSIGN_OR_RETURN(const KeyedItems first, Select(index.table, {.limit = 1}));
     if (!first.empty()) return absl::FailedPreconditionError("being built");
   }
-  std::multimap<Key, Key> sorted;
-  for (const auto& [key, item] : stored[index.table]) {
+  const absl::StatusOr<KeyedItems> all = Select(index.table, {});
+  if (!all.ok()) return absl::FailedPreconditionError("a row cannot be converted");
+  std::multimap<Key, std::pair<Key, Item>> sorted;
+  for (const auto& [key, item] : *all) {
     const std::optional<Key> own = index(key, item);
-    if (!own || !IsInRange(range, *own)) continue;
-    if (index.is_unique && sorted.contains(*own)) return absl::DataLossError("a duplicate");
-    sorted.emplace(*own, key);
+    if (own && IsInRange(range, *own)) sorted.emplace(*own, std::pair(key, item));
   }
-  for (const auto& [own, key] : sorted) rows.emplace_back(key, stored[index.table].at(key));
+  for (const auto& [own, row] : sorted) rows.push_back(row);
   OrderAndCut(range, rows);
+  for (const auto& [key, item] : rows) {
+    if (!index.is_unique || sorted.count(index(key, item).value()) == 1) continue;
+    return is_built ? absl::DataLossError("a duplicate")
+                    : absl::FailedPreconditionError("a duplicate");
+  }
   return rows;
+}
+
+bool TablesModel::HasOtherHolder(const Plan::Index& index, const Entry& entry,
+                                 const Key& key) const {
+  return index.is_unique && std::ranges::any_of(KeysOf(index.table), [&](const Key& other) {
+           return other != key &&
+                  EntryOf(index, other, Get(index.table, other).value_or(std::nullopt)) == entry;
+         });
 }
 
 std::optional<TablesModel::Entry> TablesModel::EntryOf(const Plan::Index& index, const Key& key,
@@ -140,7 +154,8 @@ absl::Status TablesModel::Claim(const Plan::Index& index, const Entry& entry, co
   return absl::OkStatus();
 }
 
-absl::Status TablesModel::Set(size_t table, const Key& key, const std::optional<Item>& item) {
+absl::Status TablesModel::Set(size_t table, const Key& key, const std::optional<Item>& item,
+                              bool moves) {
   if (const Plan::Migration* conversion = ConversionInto(table))
     RETURN_IF_ERROR(Set(conversion->table, key, std::nullopt));
   const auto old = stored[table].extract(key);
@@ -151,7 +166,10 @@ absl::Status TablesModel::Set(size_t table, const Key& key, const std::optional<
     if (before == after) continue;
     std::erase_if(entries_[index.name],
                   [&](const auto& one) { return one.first == before && one.second == key; });
-    if (after) RETURN_IF_ERROR(Claim(index, *after, key));
+    if (!after) continue;
+    RETURN_IF_ERROR(Claim(index, *after, key));
+    if (uses_unbuilt_indexes && !moves && HasOtherHolder(index, *after, key))
+      return absl::AlreadyExistsError("taken");
   }
   if (item) stored[table][key] = *item;
   was_written[table] |= item.has_value();
@@ -212,7 +230,7 @@ void TablesModel::RetireIndexes() {
 absl::Status TablesModel::Process(const Job& job, size_t table, const Key& key, Visit visit) {
   const std::optional<size_t> to = job.migration != nullptr ? job.migration->to : std::nullopt;
   ASSIGN_OR_RETURN(const std::optional<Item> item, Get(to.value_or(table), key));
-  if (to) return Set(*to, key, item);
+  if (to) return Set(*to, key, item, /*moves=*/true);
   if (job.index == nullptr) return item ? visit(table, key, *item) : absl::OkStatus();
   const std::optional<Entry> entry = EntryOf(*job.index, key, item);
   return entry ? Claim(*job.index, *entry, key) : absl::OkStatus();

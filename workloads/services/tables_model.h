@@ -47,6 +47,7 @@ class TablesModel final {
   size_t CountEntries() const;
 
   uint32_t version = 1;
+  bool uses_unbuilt_indexes = true;  // false for a command of an older protocol
   std::array<std::map<Key, Item>, kTableNames.size()> stored;
   std::array<bool, kTableNames.size()> was_written{};
   std::map<JobId, Job> jobs;
@@ -60,14 +61,17 @@ class TablesModel final {
   bool IsDone(const JobId& id) const;
   std::vector<Key> KeysOf(size_t table) const;
   absl::StatusOr<std::optional<Item>> Get(size_t table, const Key& key) const;
-  absl::Status Set(size_t table, const Key& key, const std::optional<Item>& item);
+  // `moves`: a conversion writes the row.
+  absl::Status Set(size_t table, const Key& key, const std::optional<Item>& item,
+                   bool moves = false);
+  bool HasOtherHolder(const Plan::Index& index, const Entry& entry, const Key& key) const;
   absl::Status Claim(const Plan::Index& index, const Entry& entry, const Key& key);
   absl::StatusOr<KeyedItems> SelectByIndex(const Plan::Index& index, const Op& range) const;
   absl::Status Process(const Job& job, size_t table, const Key& key, Visit visit);
   void RetireIndexes();
 
   const Plan* plan_;
-  // By index. They say which rows a constraint covers so far. Reads sort the table instead.
+  // By index. They say at which row a duplicate stops a job. Reads sort the table instead.
   std::map<std::string, std::map<Entry, Key>> entries_;
 };
 

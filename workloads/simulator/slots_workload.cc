@@ -18,7 +18,6 @@
 #include "framework/base/status_macros.h"
 #include "framework/calls/call_format.h"
 #include "framework/service/service_format.h"
-#include "sim/cluster/exemptions.h"
 #include "sim/scenario/scenario_workload.h"
 #include "workloads/simulator/bank_subscriber.h"
 #include "workloads/simulator/slotted_bank.h"
@@ -29,7 +28,6 @@ namespace {
 constexpr uint64_t kAccountCount = 6;
 constexpr uint64_t kTokenCount = 3;
 constexpr marks::Mark kMarkAliasRefused{"slots.unique_index_refused"};
-constexpr marks::Mark kMarkIndexBuilding{"slots.index_being_built"};
 constexpr marks::Mark kMarkRestoredSum{"slots.restored_sum_checked"};
 
 std::string AccountName(uint64_t number) { return absl::StrCat("account-", number); }
@@ -74,13 +72,9 @@ class BankModel final {
   absl::Status OnQuery(std::string_view request, std::string_view answer) {
     if (const auto payment = kIndexedAmount.Parse(request)) {
       const auto amount = Request<int64_t>::Decode(answer);
-      marks::Sometimes(absl::StrContains(amount.status().message(), "built"), kMarkIndexBuilding);
-      bool& is_indexed = books_[payment->from].is_indexed;
-      is_indexed |= amount.ok();
       if (amount.ok()) return Unless(*amount == -payment->amount, "an index lacks a row");
-      return Unless(absl::IsFailedPrecondition(amount.status()) &&
-                        sim::Exempts(!is_indexed, {"exemption.index_not_built"}),
-                    "an index that was built is refused");
+      return Unless(absl::StrContains(amount.status().message(), "needs version 2"),
+                    "a read by an index is refused");
     }
     const auto name = kAliasNumbers.Parse(request);
     if (!name) return absl::OkStatus();
@@ -136,7 +130,6 @@ class BankModel final {
     std::vector<uint64_t> payouts;
     ptrdiff_t arrived = 0;  // of `payouts`
     uint64_t beats = 0;
-    bool is_indexed = false;  // its slot has answered from the index
     // The payments that have no entry yet, by payer. Those of "" are the account's own.
     std::map<std::string, std::deque<uint64_t>> awaited;
     uint64_t stored = 0;   // the cursor of the last entry

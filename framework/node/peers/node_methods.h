@@ -19,6 +19,7 @@ enum NodeMethod : uint8_t {
   kSlotCallMethod = 16,
   kSlotReportMethod = 17,
   kRelayPauseMethod = 18,
+  kUpgradeMethod = 21,
 };
 
 }  // namespace lockstep::replica

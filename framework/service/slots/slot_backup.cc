@@ -14,9 +14,19 @@
 #include "framework/service/channels.h"
 #include "framework/service/service_format.h"
 #include "framework/service/slots/slot_map.h"
+#include "framework/service/upgrade/upgrade_pause.h"
 
 namespace lockstep::service {
 namespace {
+
+// It begins as ChannelCounts does, which is all that release 0.5.0 sends and reads.
+struct PinnedSlot final {
+  uint64_t total = 0;
+  std::vector<SentCount> to{};
+  std::vector<uint64_t> from{};
+  uint32_t version = 0;
+  bool is_paused = false;
+};
 
 GroupId IdOfSlot(uint32_t slot, GroupId main) { return slot == 0 ? main : GroupOfSlot(slot); }
 
@@ -72,6 +82,22 @@ absl::StatusOr<bool> HasCurrentCopy(Fiber& fiber, replica::RestoredGroups& group
          });
 }
 
+absl::Status ReportSlotsAhead(Fiber& fiber, replica::RestoredGroups& groups, GroupId main,
+                              uint32_t slots) {
+  ASSIGN_OR_RETURN(const uint32_t agreed,
+                   machine::ReadMachineVersion(fiber, *groups.Rows(main).Snapshot()));
+  for (uint32_t slot = 1; slot <= slots; ++slot) {
+    ASSIGN_OR_RETURN(
+        const uint32_t version,
+        machine::ReadMachineVersion(fiber, *groups.Rows(GroupOfSlot(slot)).Snapshot()));
+    if (version <= agreed) continue;
+    groups.Report(absl::StrCat(GroupName(slot), " is at version ", version,
+                               " and the main group at version ", agreed,
+                               "; run `lockstep upgrade finish`"));
+  }
+  return absl::OkStatus();
+}
+
 absl::Status RestoreSlotRows(Fiber& fiber, replica::RestoredGroups& groups, GroupId main,
                              uint32_t slots) {
   auto map = Rows(fiber, *groups.Rows(main).Snapshot()).GetAs<SlotMap>(kSlotMapKey);
@@ -93,6 +119,7 @@ absl::Status RestoreSlotRows(Fiber& fiber, replica::RestoredGroups& groups, Grou
         "files to --restore-from"));
   }
   RETURN_IF_ERROR(MendChannels(fiber, groups, main, slots));
+  RETURN_IF_ERROR(ReportSlotsAhead(fiber, groups, main, slots));
 
   ASSIGN_OR_RETURN(const raft::SnapshotMeta applied,
                    replica::ReadApplied(fiber, groups.Rows(main)));
@@ -112,7 +139,11 @@ absl::StatusOr<std::string> DescribePinnedSlot(Fiber& fiber, const replica::Host
                                                const machine::StoreView& view) {
   return CatchStoreFailure([&]() -> absl::StatusOr<std::string> {
     const Rows rows(fiber, view);
-    return Encoded(ChannelCounts::Read(rows, static_cast<uint32_t>(rows.GetNumber(kSlotCountKey))));
+    const auto counts =
+        ChannelCounts::Read(rows, static_cast<uint32_t>(rows.GetNumber(kSlotCountKey)));
+    ASSIGN_OR_RETURN(const uint32_t version, machine::ReadMachineVersion(fiber, view));
+    return Encoded(PinnedSlot{counts.total, counts.to, counts.from, version,
+                              UpgradePause::Read(rows).is_on()});
   });
 }
 
@@ -136,6 +167,18 @@ absl::Status CheckPinnedSlots(const std::map<GroupId, std::string>& descriptions
         return absl::UnavailableError(
             "inbox messages were delivered while the slots were being pinned");
     }
+  }
+  return absl::OkStatus();
+}
+
+// A slot that is neither paused nor at `version` was left behind by an earlier release.
+absl::Status CheckPinnedVersions(const std::map<GroupId, std::string>& descriptions,
+                                 uint32_t version) {
+  for (const auto& [group, description] : descriptions) {
+    const auto pinned = Codec<PinnedSlot>::Decode(description).value_or(PinnedSlot());
+    if (pinned.is_paused || pinned.version > version)
+      return absl::UnavailableError(
+          "the groups are in the middle of an upgrade; try again after `lockstep upgrade finish`");
   }
   return absl::OkStatus();
 }

@@ -21,6 +21,10 @@ absl::StatusOr<std::string> DescribePinnedSlot(Fiber& fiber, const replica::Host
 // For PlacedBackup::check. `main` is the id of the main group.
 absl::Status CheckPinnedSlots(const std::map<GroupId, std::string>& descriptions, GroupId main,
                               uint32_t slots);
+// Likewise. UNAVAILABLE unless the pins are all from before an upgrade or all from after it.
+// `version` is that of the main group before the first pin.
+absl::Status CheckPinnedVersions(const std::map<GroupId, std::string>& descriptions,
+                                 uint32_t version);
 
 // For BackupOptions::finish_restore. Places every slot on all new members. Groups from stopped
 // members may not fit together; it then reports the letters, and makes the channels work again.

@@ -7,7 +7,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
-#include "framework/members/agreement.h"
 #include "framework/node/admin_service.h"
 #include "framework/node/backup/history_calls.h"
 #include "framework/service/service_format.h"
@@ -23,8 +22,6 @@ constexpr Duration kSlotPlannerPause = Milliseconds(500);
 constexpr Duration kSlotGrace = Milliseconds(200);
 constexpr Duration kFollowMainPause = Milliseconds(500);
 constexpr Duration kSlotTimeout = Seconds(3);
-constexpr Duration kSlotUpgradeRetryPause = Seconds(5);
-constexpr Duration kSlotLagReported = Seconds(30);
 
 absl::StatusOr<replica::Placement> NewestPlacement(Fiber& fiber, replica::GroupClient main,
                                                    uint32_t slot, MonoTime deadline) {
@@ -44,12 +41,13 @@ SlotManager::SlotManager(ServiceGroups& groups, Relay& relay, const Facts& facts
       relay_(relay),
       set_(groups, facts.zone),
       backup_{.locate = [this] { return Locate(); },
-              .check =
-                  [this](const std::map<GroupId, std::string>& descriptions, int64_t) {
-                    relay_.ResumeAll();
-                    return CheckPinnedSlots(descriptions, groups_.main().client().group(),
-                                            groups_.slots());
-                  }},
+              .check = [this](const std::map<GroupId, std::string>& descriptions,
+                              int64_t) -> absl::Status {
+                relay_.ResumeAll();
+                const GroupId main = groups_.main().client().group();
+                RETURN_IF_ERROR(CheckPinnedSlots(descriptions, main, groups_.slots()));
+                return CheckPinnedVersions(descriptions, version_before_pins_);
+              }},
       controller_(groups.environment(), set_,
                   {.zone = facts.zone,
                    .disk_reserve_bytes = facts.disk_reserve_bytes,
@@ -130,11 +128,7 @@ void SlotManager::FollowMap(Fiber& fiber, replica::GroupHost& host) {
 
 absl::Status SlotManager::FollowMain(Fiber& fiber, uint32_t slot) {
   LocalGroup& group = groups_.local(slot);
-  const auto status = groups_.IsHere(slot) ? group.LeaderStatus(fiber) : std::nullopt;
-  if (!status) {
-    lagging_.erase(slot);
-    return absl::OkStatus();
-  }
+  if (!groups_.IsHere(slot) || !group.LeaderStatus(fiber)) return absl::OkStatus();
   const MonoTime deadline = fiber.now() + kSlotTimeout;
   replica::GroupClient& main = groups_.main().client();
   RETURN_IF_ERROR(group.Start(fiber, deadline));
@@ -145,21 +139,7 @@ absl::Status SlotManager::FollowMain(Fiber& fiber, uint32_t slot) {
     if (of_main.is_restored() && !of_main.holds_outbox)
       RETURN_IF_ERROR(replica::ReleaseOutbox(fiber, group.client(), deadline));
   }
-
-  ASSIGN_OR_RETURN(const replica::ReplicaStatus agreed, main.Status(fiber, deadline));
-  if (status->machine_version >= agreed.machine_version) {
-    lagging_.erase(slot);
-    return absl::OkStatus();
-  }
-  Lag& lag = lagging_.try_emplace(slot, Lag{fiber.now(), fiber.now()}).first->second;
-  if (fiber.now() < lag.next_attempt) return absl::OkStatus();
-  lag.next_attempt = fiber.now() + kSlotUpgradeRetryPause;
-  // The main group has found that every member has this version.
-  return group.client().Ask(
-      fiber, deadline,
-      [version = agreed.machine_version, deadline](Fiber& own, replica::Replica& replica) {
-        return replica.ProposeAgreement(own, replica::EncodeMachineVersion(version), deadline);
-      });
+  return absl::OkStatus();
 }
 
 void SlotManager::AddMethods(edge::GrpcRegistry& registry) {
@@ -195,6 +175,9 @@ absl::Status SlotManager::AwaitCreated(Fiber& fiber, MonoTime deadline) {
 
 absl::StatusOr<int64_t> SlotManager::PrepareBackup(Fiber& fiber, MonoTime deadline) {
   RETURN_IF_ERROR(AwaitCreated(fiber, deadline));
+  ASSIGN_OR_RETURN(const replica::ReplicaStatus main,
+                   groups_.main().client().Status(fiber, deadline));
+  version_before_pins_ = main.machine_version;
   relay_.PauseAll(fiber);
   return std::max<int64_t>(1, groups_.environment().clock.Wall().ns);
 }
@@ -205,19 +188,6 @@ std::vector<replica::PlacedGroup> SlotManager::Locate() const {
   for (uint32_t slot = 1; slot <= groups_.slots(); ++slot)
     all.push_back({groups_.map().HostedGroupOf(slot), groups_.map().Of(slot).ToPlace().Routes()});
   return all;
-}
-
-void SlotManager::Examine(MonoTime now, std::vector<Condition>& found) const {
-  for (const auto& [slot, lag] : lagging_) {
-    if (now - lag.since < kSlotLagReported) continue;
-    found.push_back(
-        {Condition::Severity::kWarning,
-         "slot_version",
-         GroupName(slot) + " has not reached the version of the main group",
-         {{"It waits for an earlier migration, or its own fails; this member logs that as "
-           "handler.failed. Correct the rows or the program.",
-           "lockstep service migrations"}}});
-  }
 }
 
 }  // namespace lockstep::service

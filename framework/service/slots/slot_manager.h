@@ -4,7 +4,6 @@
 #define LOCKSTEP_FRAMEWORK_SERVICE_SLOTS_SLOT_MANAGER_H_
 
 #include <cstdint>
-#include <map>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -33,14 +32,13 @@ class SlotManager final {
   // As in Module.
   void AddMethods(edge::GrpcRegistry& registry);
   absl::StatusOr<int64_t> PrepareBackup(Fiber& fiber, MonoTime deadline);
-  void Examine(MonoTime now, std::vector<Condition>& found) const;
 
  private:
   void SpawnHosting(fiber::Scope& work, replica::GroupHost& host);
   [[noreturn]] void FollowMap(Fiber& fiber, replica::GroupHost& host);
   absl::StatusOr<std::string> Operate(Fiber& fiber, const edge::GrpcRequest& call);
   absl::Status AwaitCreated(Fiber& fiber, MonoTime deadline);
-  // Passes an upgrade and a release of the outbox on to a slot that this node leads.
+  // Starts a slot that this node leads, and passes a release of the outbox on to it.
   absl::Status FollowMain(Fiber& fiber, uint32_t slot);
   std::vector<replica::PlacedGroup> Locate() const;
 
@@ -49,11 +47,7 @@ class SlotManager final {
   SlotSet set_;
   const replica::PlacedBackup backup_;
   placement::Controller controller_;
-  struct Lag final {
-    MonoTime since;
-    MonoTime next_attempt;
-  };
-  std::map<uint32_t, Lag> lagging_;  // slots below the main group's version
+  uint32_t version_before_pins_ = 0;  // of the main group
 };
 
 }  // namespace lockstep::service

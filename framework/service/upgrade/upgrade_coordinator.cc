@@ -1,0 +1,77 @@
+#include "framework/service/upgrade/upgrade_coordinator.h"
+
+#include <optional>
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "framework/calls/upgrade_progress.h"
+#include "framework/edge/grpc/grpc_method.h"
+#include "framework/members/agreement.h"
+
+namespace lockstep::service {
+namespace {
+
+constexpr Duration kUpgradeCallTimeout = Seconds(7);
+// For an operator whose command ended before its attempt did.
+constexpr Duration kUpgradeRefusalLifetime = Seconds(300);
+
+}  // namespace
+
+void UpgradeCoordinator::AddMethods(edge::GrpcRegistry& registry) {
+  if (groups_.handlers().version() == machine::kFirstMachineVersion) return;
+  // The node's own handler then finds the service's version raised, and does the rest.
+  const auto serve = [this](Fiber& fiber, const edge::GrpcRequest& request, std::string* response,
+                            const edge::UnaryHandler& next) {
+    const uint32_t protocol =
+        replica::DecodeVersion({request.message.data(), request.message.size()}).value_or(0);
+    if (protocol >= wire::kStateReportsVersion && protocol <= wire::kProtocolVersion) {
+      const absl::Status finished =
+          Finish(fiber, protocol, edge::AnswerDeadline(fiber.now(), request, kUpgradeCallTimeout));
+      if (!finished.ok()) return edge::GrpcStatus::Of(finished);
+    }
+    return next(fiber, request, response);
+  };
+  registry.Intercept("/lockstep.Group/Agree", serve, nullptr);
+}
+
+void UpgradeCoordinator::Spawn(fiber::Scope& work) {
+  // A program of version 1 needs these too, because a cluster may go back to it.
+  work.Spawn("service.upgrade_polls", [this](Fiber& fiber) { members_.Serve(fiber); });
+  work.Spawn("service.upgrade_recovery", [this](Fiber& fiber) { recovery_.Run(fiber); });
+  work.Spawn("service.upgrade", [this](Fiber& fiber) { RunJobs(fiber); });
+}
+
+absl::Status UpgradeCoordinator::Finish(Fiber& fiber, uint32_t protocol, MonoTime deadline) {
+  const bool leads = groups_.main().LeaderStatus(fiber).has_value();
+  // Only a refusal is worth keeping: a new attempt confirms a success.
+  if (job_ != nullptr && job_->done.is_set() &&
+      (!absl::IsFailedPrecondition(job_->outcome) ||
+       fiber.now() - job_->ended > kUpgradeRefusalLifetime))
+    job_ = nullptr;
+  if (job_ == nullptr) {
+    if (!leads) return absl::FailedPreconditionError("this node does not lead");
+    job_ = std::make_shared<Job>(groups_, members_, protocol);
+    job_wanted_.WakeAll();
+  }
+  const std::shared_ptr<Job> job = job_;
+  if (!job->done.Wait(fiber, deadline))
+    return absl::UnavailableError(absl::StrCat(kUpgradeIsRunning, job->attempt.progress()));
+  if (job_ == job) job_ = nullptr;
+  // An attempt for an older protocol may have raised nothing.
+  return job->attempt.protocol() == protocol ? job->outcome : Finish(fiber, protocol, deadline);
+}
+
+void UpgradeCoordinator::RunJobs(Fiber& fiber) {
+  for (;;) {
+    while (job_ == nullptr || job_->done.is_set()) job_wanted_.Wait(fiber);
+    const std::shared_ptr<Job> job = job_;
+    job->outcome = job->attempt.Run(fiber);
+    job->ended = fiber.now();
+    job->done.Set();
+    if (job->outcome.ok()) continue;
+    groups_.environment().trace.Emit(runtime::TraceLevel::kWarning, "upgrade.failed",
+                                     {{"error", job->outcome.message()}});
+  }
+}
+
+}  // namespace lockstep::service

@@ -1,0 +1,90 @@
+#include "framework/service/upgrade/upgrade_members.h"
+
+#include <algorithm>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "framework/base/status_macros.h"
+#include "framework/fiber/parallel.h"
+#include "framework/node/peers/node_methods.h"
+#include "framework/raft/configuration.h"
+#include "framework/service/service_format.h"
+
+namespace lockstep::service {
+namespace {
+
+constexpr Duration kUpgradePollTimeout = Seconds(2);
+constexpr Duration kLongestWriteHold = Seconds(3600);
+
+// The answer is the version of the member's program.
+struct UpgradePoll final {
+  std::optional<int64_t> hold_ns{};
+};
+
+}  // namespace
+
+void UpgradeMembers::Serve(Fiber& fiber) {
+  const auto serve = [this](Fiber& own, const std::string& request,
+                            MonoTime deadline) -> absl::StatusOr<std::string> {
+    if (const auto hold_ns = Codec<UpgradePoll>::Decode(request).value_or(UpgradePoll()).hold_ns) {
+      const MonoTime until = own.now() + std::clamp(Duration(*hold_ns), {}, kLongestWriteHold);
+      for (uint32_t slot = 0; slot <= groups_.slots(); ++slot)
+        groups_.local(slot).HoldWrites(until);
+      for (uint32_t slot = 0; slot <= groups_.slots(); ++slot)
+        groups_.local(slot).AwaitHeld(own, deadline - kUpgradePollTimeout / 2);
+    }
+    return Encoded(groups_.handlers().version());
+  };
+  groups_.main().client().node_calls().Serve(fiber, replica::kUpgradeMethod, serve);
+}
+
+absl::Status UpgradeMembers::AskAll(Fiber& fiber, std::optional<Duration> hold) {
+  const MonoTime deadline = fiber.now() + kUpgradePollTimeout;
+  replica::GroupClient& main = groups_.main().client();
+  ASSIGN_OR_RETURN(const auto list, main.Members(fiber, deadline));
+  ASSIGN_OR_RETURN(const replica::ReplicaStatus status, main.Status(fiber, deadline));
+  // A removed member stays in the configuration while it has slots.
+  std::vector<NodeId> nodes = raft::Members(status.configuration);
+  for (const replica::Member& member : list->members) {
+    if (std::ranges::count(nodes, member.id) == 0) nodes.push_back(member.id);
+  }
+  std::vector<absl::Status> answers(nodes.size());
+  fiber::RunInParallel(fiber, "service.call", nodes.size(), [&](Fiber& own, size_t i) {
+    answers[i] = Ask(own, nodes[i], hold, deadline);
+  });
+  for (size_t i = 0; i < nodes.size(); ++i) {
+    if (answers[i].ok()) continue;
+    return absl::FailedPreconditionError(
+        absl::StrCat("member ", absl::Hex(nodes[i].value()), " ", answers[i].message()));
+  }
+  return absl::OkStatus();
+}
+
+absl::Status UpgradeMembers::Ask(Fiber& fiber, NodeId node, std::optional<Duration> hold,
+                                 MonoTime deadline) {
+  replica::NodeCalls& calls = groups_.main().client().node_calls();
+  const uint32_t speaks =
+      node == groups_.environment().node ? kUpgradePauseVersion : calls.VersionOf(node);
+  if (speaks == 0)
+    return absl::UnavailableError("is not connected, and may be too old: start it, or remove it");
+  if (speaks < kUpgradePauseVersion) {
+    return absl::FailedPreconditionError(absl::StrCat("speaks protocol version ", speaks, ", not ",
+                                                      kUpgradePauseVersion,
+                                                      ": upgrade it first, or remove it"));
+  }
+  const UpgradePoll poll{hold ? std::optional(hold->count()) : std::nullopt};
+  const auto reply = calls.Call(fiber, node, replica::kUpgradeMethod, Encoded(poll), deadline);
+  const uint32_t version = Codec<uint32_t>::Decode(reply.value_or("")).value_or(0);
+  if (version == groups_.handlers().version()) return absl::OkStatus();
+  if (version == 0)
+    return absl::UnavailableError(
+        "did not report its state machine version: try again, or remove it");
+  return absl::FailedPreconditionError(absl::StrCat(
+      "supports state machine version ", version, ", not ", groups_.handlers().version(),
+      version < groups_.handlers().version() ? ": upgrade it first, or remove it"
+                                             : ": upgrade the other members first"));
+}
+
+}  // namespace lockstep::service

@@ -1,0 +1,108 @@
+#!/usr/bin/env python3
+"""An upgrade happens in all slots or in none, and indexes answer while their table is converted."""
+
+import http.client
+import json
+import os
+import uuid
+
+from support import FIXED_MEMORY, Cluster, check, main, run, wait_until
+
+SHOWS = [str(number) for number in range(16)]
+OLD_PROTOCOL = "--max-protocol-version=8"
+
+
+def office(tools, directory, count):
+    command = ["env", "TEST_VERSION=1", os.path.join(tools.build, "tests", "tickets-server"), FIXED_MEMORY]
+    return Cluster(command, count, directory)
+
+
+def call(node, method, **fields):
+    connection = http.client.HTTPConnection(node.client, timeout=60)
+    try:
+        connection.request("POST", "/tickets.Tickets/" + method, json.dumps(fields), {"Idempotency-Key": uuid.uuid4().hex})
+        return json.loads(connection.getresponse().read())
+    except (OSError, http.client.HTTPException) as error:
+        return {"code": -1, "message": str(error)}
+    finally:
+        connection.close()
+
+
+def must(node, method, **fields):
+    answer = call(node, method, **fields)
+    check("message" not in answer, f"{method} at {node.name}: {answer}")
+    return answer
+
+
+def deploy(nodes, version, flags=()):
+    """Kills the members, so that they replay their logs."""
+    for node in nodes:
+        if node.alive():
+            node.kill()
+    for node in nodes:
+        node.command = [word for word in node.command if word != OLD_PROTOCOL] + list(flags)
+        node.command[1] = f"TEST_VERSION={version}"
+        node.start()
+    for node in nodes:
+        for show in SHOWS:
+            wait_until(node.name + " serves", lambda: not node.alive() or "message" not in call(node, "Stats", show=show), 60)
+        check(node.alive(), f"{node.name} ended: {node.log()[-1000:]}")
+
+
+def admin(tools, cluster, *words):
+    done = run([tools.lockstep, *words, "--endpoints", cluster.endpoints()], timeout=200)
+    return done.returncode, done.stdout + done.stderr
+
+
+def versions(node):
+    return {must(node, "Stats", show=show)["version"] for show in SHOWS}
+
+
+def a_failure_in_one_slot_leaves_all_at_the_old_version(tools, directory):
+    with office(tools, directory, 4) as cluster:
+        node = cluster.nodes[0]
+        deploy(cluster.nodes, 1, [OLD_PROTOCOL])
+        must(node, "Set", show="0", code="odd")
+        deploy(cluster.nodes, 2)
+        wait_until("the migration fails", lambda: "an odd code" in admin(tools, cluster, "upgrade", "finish")[1])
+        code, text = admin(tools, cluster, "upgrade", "finish")
+        check(code == 1 and "in slot " in text and "stays at version 1" in text, text)
+        deploy(cluster.nodes, 1, [OLD_PROTOCOL])
+        check(versions(node) == {1}, "a slot was raised")
+        must(node, "Set", show="0", code="even")
+        deploy(cluster.nodes, 2)
+        wait_until("the upgrade", lambda: admin(tools, cluster, "upgrade", "finish")[0] == 0)
+        check(versions(node) == {2}, "the command returned before all slots had the version")
+
+
+def a_slow_migration_gets_its_time(tools, directory):
+    with office(tools, directory, 3) as cluster:
+        deploy(cluster.nodes, 1)
+        must(cluster.nodes[0], "Set", show="0", code="slow")
+        deploy(cluster.nodes, 3)
+        wait_until("the upgrade", lambda: admin(tools, cluster, "upgrade", "finish")[0] == 0, 200)
+        deploy(cluster.nodes, 3)
+        check(versions(cluster.nodes[0]) == {3}, "a slot was left behind")
+
+
+def an_index_answers_during_a_conversion(tools, directory):
+    with office(tools, directory, 1) as cluster:
+        node, = cluster.nodes
+        deploy([node], 1)
+        for first in range(0, 20000, 5000):
+            must(node, "Print", show="0", first=first, count=5000)
+        deploy([node], 2)
+        code, text = admin(tools, cluster, "upgrade", "finish")
+        check(code == 0, text)
+        sent = 0
+        while sent == 0 or admin(tools, cluster, "service", "migrations")[1].startswith("{"):
+            check(must(node, "Check", show="0", code="19999").get("count") == 1, "the index lacks a row")
+            check(not must(node, "Check", show="0", code="none").get("count"), "the index has made up a row")
+            check(call(node, "Set", show="0", first=20000, code="19998").get("code") == 6, "a duplicate got in")
+            must(node, "Admit", show="0", code="19999")
+            sent += 1
+        wait_until("all messages arrive", lambda: must(node, "Stats", show="0").get("count") == sent)
+
+
+if __name__ == "__main__":
+    main([a_failure_in_one_slot_leaves_all_at_the_old_version, a_slow_migration_gets_its_time, an_index_answers_during_a_conversion])

@@ -1,0 +1,253 @@
+// DirectUpgrade of runs.h.
+#include <algorithm>
+#include <deque>
+#include <optional>
+
+#include "absl/strings/match.h"
+#include "framework/base/marks.h"
+#include "framework/calls/upgrade_progress.h"
+#include "lockstep/client.h"
+#include "workloads/services/api_cluster.h"
+#include "workloads/services/runs.h"
+#include "workloads/services/ticket_office.h"
+
+namespace lockstep::services {
+namespace {
+
+// Longer than a member's downtime and the pause that it can leave behind.
+constexpr Duration kLongestUpgradeOutage = Seconds(25);
+constexpr uint32_t kProtocolBeforePauses = 8;
+
+// Clients sell tickets, and write and delete an odd row, while an operator upgrades the cluster.
+class UpgradeRun final {
+ public:
+  explicit UpgradeRun(sim::Stage& stage) : stage_(stage) {
+    stage.world().draws().FixLimit("idempotency.bytes", 1 << 20);
+    stage.world().draws().FixLimit("service.backfill_rows", dice_.Pick({1u, 2u, 1000u}));
+    for (uint64_t id = 1; id <= size_; ++id) members_.emplace_back(stage, id, previous_);
+    for (ApiCluster::Member& member : members_) {
+      for (const ApiCluster::Member& peer : members_)
+        member.options.members[peer.host.id()] = {peer.host.name() + ":2380"};
+    }
+    // One show for each slot.
+    for (uint32_t number = 0; shows_.size() < std::max(slots_.count, 1u); ++number) {
+      const std::string show = absl::StrCat(number);
+      if (slots_.count == 0 || service::SlotOf(show, slots_.count) == shows_.size() + 1)
+        shows_.push_back({show});
+    }
+  }
+
+  void Run() {
+    for (ApiCluster::Member& member : members_) Start(member, previous_);
+    stage_.Boot(desk_,
+                [this](Fiber& fiber, runtime::Environment& own) { return Direct(fiber, own); });
+    stage_.Await(Seconds(600), "an upgrade hangs", [this] { return !desk_.running(); });
+  }
+
+ private:
+  struct Show final {
+    std::string name;
+    uint64_t sold = 0;
+  };
+
+  void Start(ApiCluster::Member& member, const Service& program) {
+    member.Deploy(program);
+    if (&program == &previous_ && is_of_old_release_)
+      member.options.protocol_version_max = kProtocolBeforePauses;
+    member.Start(stage_);
+  }
+
+  // A killed member replays its log, as a new member does.
+  void DeployAll(Fiber& fiber, const Service& program) {
+    for (ApiCluster::Member& member : members_) ApiCluster::Stop(fiber, member);
+    for (ApiCluster::Member& member : members_) Start(member, program);
+  }
+
+  absl::Status Direct(Fiber& fiber, runtime::Environment& environment) {
+    Client::Options options{.timeout = kLongestUpgradeOutage, .discovers_members = false};
+    for (const ApiCluster::Member& member : members_) options.endpoints.push_back(member.address());
+    Client client(environment, options);
+    client_ = &client;
+    for (Show& show : shows_) {
+      for (uint64_t left = dice_.Below(8); left > 0; --left) RETURN_IF_ERROR(SellOne(fiber, show));
+    }
+    for (int round = 0; round < 4 && version_ == 1; ++round) {
+      if (!stage_.TakesTurn(0)) continue;
+      RETURN_IF_ERROR(TryUnderLoad(fiber));
+      if (version_ > 1 || !dice_.OneIn(2)) continue;
+      marks::Reach({"service.previous_program_returned"});
+      DeployAll(fiber, previous_);
+      is_deployed_ = false;
+      for (Show& show : shows_) RETURN_IF_ERROR(SellOne(fiber, show));
+    }
+    for (const Show& show : shows_) RETURN_IF_ERROR(SetOdd(fiber, show, false));
+    RETURN_IF_ERROR(Deploy(fiber));
+    // The first answer may be that of an attempt which nobody waited for.
+    RETURN_IF_ERROR(ApiCluster::Await(fiber, [&] { return Finish(fiber); }));
+    ASSIGN_OR_RETURN(version_, ReadVersion(fiber));
+    RETURN_IF_ERROR(judge_.Same("version after an upgrade", version_, target_));
+    return ApiCluster::Await(fiber, [&] { return CheckTakings(fiber); });
+  }
+
+  absl::Status Deploy(Fiber& fiber) {
+    if (!std::exchange(is_deployed_, true)) DeployAll(fiber, next_);
+    return ReadVersion(fiber).status();
+  }
+
+  absl::Status TryUnderLoad(Fiber& fiber) {
+    RETURN_IF_ERROR(Deploy(fiber));
+    const bool has_fault = dice_.OneIn(3);
+    const uint64_t odd_rows = dice_.Below(5);  // none, one that stays, a late one, or a fickle one
+    const Show& odd_show = dice_.From(shows_);
+    for (const Show& show : shows_)
+      RETURN_IF_ERROR(SetOdd(fiber, show, &show == &odd_show && odd_rows == 1));
+
+    absl::Status load;
+    bool is_over = false;
+    fiber::Scope helpers(fiber.scheduler());
+    const auto repeat = [&](std::function<absl::Status(Fiber&)> step) {
+      helpers.Spawn("client", [&, step](Fiber& own) {
+        for (int left = 40; left > 0 && !is_over && load.ok(); --left) load.Update(step(own));
+      });
+    };
+    for (Show& show : shows_) repeat([&](Fiber& own) { return SellOne(own, show); });
+    bool is_odd = false;
+    if (odd_rows == 2 || odd_rows == 3) {
+      helpers.Spawn("client", [&](Fiber& own) {
+        AwaitMigrations(own, 1, is_over);
+        load.Update(SetOdd(own, odd_show, true));
+      });
+    } else if (odd_rows == 4) {
+      repeat([&](Fiber& own) {
+        is_odd = !is_odd;
+        return SetOdd(own, odd_show, is_odd);
+      });
+    }
+    if (has_fault) helpers.Spawn("fault", [&](Fiber& own) { KillOne(own, is_over); });
+    fiber.SleepFor(Microseconds(dice_.Between(0, 10'000)));
+    const absl::Status finished = Finish(fiber);
+    // Sales go on during the conversion.
+    fiber.SleepFor(Milliseconds(finished.ok() ? 100 : 0));
+    is_over = true;
+    while (helpers.size() > 0) fiber.SleepFor(Milliseconds(10));
+    RETURN_IF_ERROR(load);
+    return CheckOutcome(fiber, finished, has_fault, odd_rows);
+  }
+
+  absl::Status CheckOutcome(Fiber& fiber, const absl::Status& finished, bool had_fault,
+                            uint64_t odd_rows) {
+    // Without a fault, all groups have their version when the command returns.
+    if (had_fault) fiber.SleepFor(Seconds(15));
+    // No group may stay paused.
+    for (Show& show : shows_) RETURN_IF_ERROR(SellOne(fiber, show));
+    ASSIGN_OR_RETURN(version_, ReadVersion(fiber));
+    const auto says = [&](const char* text) { return absl::StrContains(finished.message(), text); };
+    if (finished.ok()) RETURN_IF_ERROR(judge_.Same("version after an upgrade", version_, target_));
+    if (odd_rows == 1)
+      RETURN_IF_ERROR(Require(version_ < fussy_version_, "a failed migration has taken effect"));
+    if (had_fault) {
+      // A fault may have ended the attempt after it raised the protocol.
+      is_of_old_release_ = false;
+      return absl::OkStatus();
+    }
+    if (finished.ok()) return absl::OkStatus();
+    const std::string refusal = ": " + finished.ToString();
+    RETURN_IF_ERROR(Require(odd_rows > 0, "an upgrade is refused without a cause" + refusal));
+    RETURN_IF_ERROR(Require(says("an odd row") && (slots_.count == 0 || says("in slot ")),
+                            "a refusal does not name the slot and the cause" + refusal));
+    RETURN_IF_ERROR(Require(!says("new protocol"), "a refusal has raised the protocol" + refusal));
+    return judge_.Same("version after a refusal" + refusal, version_,
+                       says("stays at version 1") ? 1 : fussy_version_ - 1);
+  }
+
+  void AwaitMigrations(Fiber& fiber, uint64_t count, const bool& is_over) const {
+    for (count += next_.migrations(); next_.migrations() < count && !is_over;)
+      fiber.SleepFor(Microseconds(500));
+  }
+
+  // During the rehearsal, the trials in the pause or the migration itself.
+  void KillOne(Fiber& fiber, const bool& is_over) {
+    AwaitMigrations(fiber, dice_.Between(1u, 3 * (slots_.count + 1)), is_over);
+    fiber.SleepFor(Microseconds(dice_.Between(0, 3000)));
+    ApiCluster::Member& member = dice_.From(members_);
+    ApiCluster::Stop(fiber, member);
+    fiber.SleepFor(Milliseconds(dice_.Pick({10, 500, 6000})));
+    Start(member, next_);
+  }
+
+  // As `lockstep upgrade finish`.
+  absl::Status Finish(Fiber& fiber) {
+    absl::Status answer;
+    for (size_t at = 0, refused = 0; refused < 40 * size_; ++at) {
+      edge::GrpcChannel channel(fiber.scheduler(), desk_.environment(ShardId(0)).network,
+                                members_[at % size_].address());
+      answer = ResponseOf(channel.Call(fiber, "/lockstep.Group/Agree",
+                                       absl::StrCat(wire::kProtocolVersion),
+                                       {fiber.now() + Milliseconds(dice_.Pick({400, 5000}))}))
+                   .status();
+      if (absl::StartsWith(answer.message(), service::kUpgradeIsRunning)) continue;
+      // The members may still be connecting.
+      if (answer.message() != "this node does not lead" &&
+          !absl::StrContains(answer.message(), "is not connected"))
+        break;
+      if (++refused % size_ == 0) fiber.SleepFor(Milliseconds(100));
+    }
+    return answer;
+  }
+
+  absl::Status SetOdd(Fiber& fiber, const Show& show, bool is_odd) {
+    return client_->Call(fiber, kSetOdd({show.name, is_odd ? 1u : 0u})).status();
+  }
+
+  // Only one fiber sells a show's tickets.
+  absl::Status SellOne(Fiber& fiber, Show& show) {
+    const CallOptions options{.idempotency_key = dice_.OneIn(2) ? absl::StrCat(dice_.Bits()) : ""};
+    ASSIGN_OR_RETURN(const uint64_t sold, client_->Call(fiber, kSell({show.name}), options));
+    RETURN_IF_ERROR(judge_.Same("count of sales", sold, ++show.sold));
+    const uint64_t first = dice_.Between<uint64_t>(1, sold);
+    ASSIGN_OR_RETURN(const uint64_t count, client_->Call(fiber, kCountTickets({show.name, first})));
+    return judge_.Same("count by an index", count, sold - first + 1);
+  }
+
+  absl::StatusOr<uint32_t> ReadVersion(Fiber& fiber) {
+    ASSIGN_OR_RETURN(const uint32_t version, client_->Call(fiber, kMainVersion()));
+    for (const Show& show : shows_) {
+      ASSIGN_OR_RETURN(const Takings takings, client_->Call(fiber, kTakings({show.name})));
+      RETURN_IF_ERROR(judge_.Same("version of a slot", takings.version, version));
+    }
+    return version;
+  }
+
+  // No handler fails by itself, so a missing admission would be the framework's dead letter.
+  absl::Status CheckTakings(Fiber& fiber) {
+    for (const Show& show : shows_) {
+      ASSIGN_OR_RETURN(const Takings takings, client_->Call(fiber, kTakings({show.name})));
+      RETURN_IF_ERROR(judge_.Same("count of inbox messages", takings.admitted, show.sold));
+      RETURN_IF_ERROR(judge_.Same("count of timers", takings.reminded, show.sold));
+    }
+    return absl::OkStatus();
+  }
+
+  sim::Stage& stage_;
+  Dice dice_{stage_.seed()};
+  Judge judge_;
+  const size_t size_ = dice_.OneIn(3) ? 1 : 3;
+  const Slots slots_{dice_.Pick({0u, 2u, 3u, 3u}), dice_.Pick({1u, 3u})};
+  const uint32_t target_ = dice_.Pick({2u, 2u, 3u});
+  const uint32_t fussy_version_ = dice_.Between(2u, target_);
+  const TicketOffice previous_{1, slots_, fussy_version_};
+  const TicketOffice next_{target_, slots_, fussy_version_};
+  bool is_of_old_release_ = dice_.OneIn(3);  // the previous program
+  sim::SimNode& desk_ = stage_.AddHost({NodeId(101), "desk"});
+  std::deque<ApiCluster::Member> members_;
+  std::vector<Show> shows_;
+  Client* client_ = nullptr;  // while Direct runs
+  bool is_deployed_ = false;
+  uint32_t version_ = 1;  // as last read
+};
+
+}  // namespace
+
+void DirectUpgrade(sim::Stage& stage) { stage.scenario().Make<UpgradeRun>(stage).Run(); }
+
+}  // namespace lockstep::services
