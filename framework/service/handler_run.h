@@ -33,6 +33,7 @@ struct RunContext final {
   SchemaCache types{};
   // Once it can no longer change. Reset it when the state is replaced.
   std::optional<RestoreMarks> restore_marks{};
+  IndexCache indexes{};
 };
 
 // Nothing reaches the store before WriteTo. Functions throw StoreFailed.
@@ -45,6 +46,7 @@ class HandlerRun final : public Transaction {
     bool is_strict = true;  // see kCheckedValuesVersion
     bool keeps_notes = false;
     bool checks_letters = true;  // see kCheckedLettersVersion
+    bool uses_unbuilt_indexes = true;  // see kUnbuiltIndexesVersion
   };
 
   // A run that writes needs the machine's `rows`.
@@ -57,7 +59,7 @@ class HandlerRun final : public Transaction {
         kind_(kind),
         position_(position),
         own_(fiber, view),
-        tables_(fiber, view, rows, {handlers_, position_.version, own_, *this}),
+        tables_(fiber, view, rows, {handlers_, position_.version, own_, *this, UnbuiltIndexes()}),
         notified_(fiber, view),
         schema_(fiber, view,
                 {handlers_, context.types, kind, position_.version, tables_.rows(), own_,
@@ -125,6 +127,7 @@ class HandlerRun final : public Transaction {
   // Fails the handler if the table's slot key gives another slot.
   void CheckSlot(std::string_view table, std::optional<uint32_t> slot);
   RestoreMarks restore_marks() const;
+  Tables::UnbuiltIndexes UnbuiltIndexes() const;
   void RequireHandler(Handlers::Kind kind, std::string_view name) const;
 
   std::optional<std::string> GetRow(std::string_view table, std::string_view key) override;

@@ -54,6 +54,7 @@ constexpr OwnRow kOwnRows[] = {
     {kSentTotalKey},
     {kSlotMapKey},
     {kStartedKey},
+    {kUpgradePauseKey},
 };
 
 // What a handler of this kind leaves behind.

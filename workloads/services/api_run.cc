@@ -79,6 +79,7 @@ sim::RunOptions ServiceApiRun(uint64_t seed) {
   if (kind >= 13) return sim::Directed("crash model", profile, DirectCrashes);
   if (kind < 4)
     return sim::Directed("service model", profile, kind == 0 ? DirectPlainService : DirectDuties);
+  if (kind < 7) return sim::Directed("service model", profile, DirectUpgrade);
   return sim::DirectedBy<ApiRun>("service model", profile);
 }
 

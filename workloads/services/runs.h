@@ -24,6 +24,8 @@ void DirectDuties(sim::Stage& stage);
 void DirectPlainService(sim::Stage& stage);
 // Three members whose handlers crash, and an operator who follows `doctor`.
 void DirectCrashes(sim::Stage& stage);
+// Upgrades under load that fail in one slot, lose a member or take two steps, and the way back.
+void DirectUpgrade(sim::Stage& stage);
 
 }  // namespace lockstep::services
 
