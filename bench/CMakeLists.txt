@@ -10,6 +10,10 @@ target_link_libraries(log_bench PRIVATE
 add_executable(top_bench top_bench.cc)
 target_link_libraries(top_bench PRIVATE lockstep_flags lockstep_telemetry lockstep_mutants_off)
 
+# What a request to an outside server costs.
+add_executable(outside_bench outside_bench.cc)
+target_link_libraries(outside_bench PRIVATE lockstep_flags lockstep_edge lockstep_net lockstep_mutants_off)
+
 find_package(CLI11 REQUIRED)
 
 # The load generator as a library, so that tests can run it over a network in memory.

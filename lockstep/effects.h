@@ -104,6 +104,7 @@ struct Outbox final {
 struct Delivery final {
   struct PostOptions {
     std::string content_type = "application/json";
+    // An Idempotency-Key, a Content-Type or a User-Agent here replaces the default.
     std::vector<std::pair<std::string, std::string>> headers{};
     Duration timeout = Seconds(20);
     std::string trusted_pem{};  // the CA certificates, required for https://
@@ -118,10 +119,15 @@ struct Delivery final {
     std::vector<std::pair<std::string, std::string>> headers{};
   };
 
-  // Sends an HTTP POST with the headers Idempotency-Key (key) and Lockstep-Fencing-Token. Returns
-  // OK for a 2xx status, whatever its body. Does not follow redirects. Suspends. If the URL has 16
+  // Sends an HTTP POST with the headers Idempotency-Key and Lockstep-Fencing-Token. Returns OK for
+  // a 2xx status, whatever its body. Does not follow redirects. Suspends. If the URL has 16
   // requests in flight, its host 64, or a Retry-After has not elapsed, the handler is unwound in
   // its first Post and called again later. That does not count as a failure.
+  //
+  // Each call has its own idempotency key: the first has `key`, and the others a suffix. A later
+  // attempt sends the same keys, and knows a call by its method, its path and its place among the
+  // calls with those (docs/service-outbox.md). The receiver may also get a request twice within one
+  // attempt, if it closes a kept connection, unless the outbox's attempts_max is 1.
   absl::Status Post(std::string_view url, std::string body, const PostOptions& options) const;
   absl::Status Post(std::string_view url, std::string body) const;
   // As Post, for any method, and returns the response. UNAVAILABLE stands for the statuses that ask
@@ -144,6 +150,7 @@ struct Delivery final {
   service::PostGate* gate = nullptr;  // for the framework
   // A receiver drops repeats by it. The same in all attempts, also after a restore, and used by no
   // other message of any cluster. Before the members have agreed on protocol version 8, it is `id`.
+  // If the handler assigns another value, its calls send that as it is.
   std::string key = std::to_string(id);
   // Above 0 in a service with slots, and then sent as the header Lockstep-Slot. Each slot has its
   // own ids and fencing tokens.

@@ -106,30 +106,6 @@ absl::StatusOr<edge::HttpUrl> CheckEmbeddingOptions(const EmbeddingOptions& opti
   return url;
 }
 
-absl::Status EmbeddingConnections::Open(Fiber& fiber, const edge::TlsDevices& devices,
-                                        const edge::HttpUrl& url,
-                                        const edge::ProxySettings& proxies,
-                                        const std::string& trusted) {
-  ASSIGN_OR_RETURN(route_, edge::OutsideRoute::Open(fiber, devices, url, proxies, trusted));
-  return absl::OkStatus();
-}
-
-absl::StatusOr<edge::HttpResponse> EmbeddingConnections::Send(Fiber& fiber,
-                                                              edge::HttpRequest request,
-                                                              Duration timeout) {
-  route_->Prepare(request);
-  if (idle_.empty()) {
-    idle_.push_back(std::make_unique<edge::HttpClient>(
-        *route_, route_->url().authority(), edge::HttpClientOptions{.dial_timeout = timeout}));
-  }
-  std::unique_ptr<edge::HttpClient> client = std::move(idle_.back());
-  idle_.pop_back();
-  auto response = client->Send(fiber, request, fiber.now() + timeout);
-  idle_.push_back(std::move(client));
-  if (response.ok()) RETURN_IF_ERROR(route_->CheckPassed(*response));
-  return response;
-}
-
 absl::StatusOr<std::vector<Value>> EmbeddingClient::Embed(const std::vector<std::string>& texts,
                                                           const std::stop_token& stop) {
   const auto response = Exchange(RequestFor(texts), stop);
@@ -163,8 +139,10 @@ EmbeddingClient::Outcome EmbeddingClient::Exchange(const edge::HttpRequest& requ
                                                    const std::stop_token& stop) {
   const Duration timeout = Milliseconds(options_.timeout_ms);
   const auto outcome = std::make_shared<std::optional<Outcome>>();
-  spawn_([this, request, timeout, outcome](EmbeddingConnections& connections, Fiber& fiber) {
-    Outcome response = connections.Send(fiber, request, timeout);
+  spawn_([this, request, timeout, outcome](edge::OutsideRoute& route, Fiber& fiber) {
+    edge::HttpRequest sent = request;
+    Outcome response = route.Send(fiber, sent, fiber.now() + timeout,
+                                  {.http = {.dial_timeout = timeout}, .may_repeat = true});
     const std::lock_guard lock(mutex_);
     *outcome = std::move(response);
     thread_.Wake();

@@ -11,7 +11,6 @@
 
 #include "docs-memory/mcp/background_thread.h"
 #include "docs-memory/mcp/embedding_endpoint.h"
-#include "framework/edge/http/http_client.h"
 #include "framework/edge/http/outside_route.h"
 
 namespace lockstep::docs::mcp {
@@ -19,23 +18,11 @@ namespace lockstep::docs::mcp {
 // Returns the URL that requests go to.
 absl::StatusOr<edge::HttpUrl> CheckEmbeddingOptions(const EmbeddingOptions& options);
 
-// The kept connections. Only the fibers of one loop use them.
-class EmbeddingConnections final {
- public:
-  absl::Status Open(Fiber& fiber, const edge::TlsDevices& devices, const edge::HttpUrl& url,
-                    const edge::ProxySettings& proxies, const std::string& trusted);
-  absl::StatusOr<edge::HttpResponse> Send(Fiber& fiber, edge::HttpRequest request,
-                                          Duration timeout);
-
- private:
-  std::unique_ptr<edge::OutsideRoute> route_;
-  std::vector<std::unique_ptr<edge::HttpClient>> idle_;
-};
-
-// Hands requests to that loop, and blocks for their answers. Outlives the loop's fibers.
+// Hands requests to the loop that has the route, and blocks for their answers. Outlives the loop's
+// fibers.
 class EmbeddingClient final {
  public:
-  using Task = std::function<void(EmbeddingConnections&, Fiber&)>;
+  using Task = std::function<void(edge::OutsideRoute&, Fiber&)>;
 
   // `spawn` runs a task on a new fiber of the loop. Callers wait with the clock and the waits of
   // `thread`.

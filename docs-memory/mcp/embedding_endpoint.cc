@@ -32,7 +32,7 @@ class EmbeddingLoop final {
     net::ThreadOffload offload{loop};
     net::TcpNetwork tcp{loop, offload};
     net::JsonTrace trace{{.level_min = runtime::TraceLevel::kError}, NodeId(), ShardId(0)};
-    EmbeddingConnections connections;
+    std::unique_ptr<edge::OutsideRoute> route;
     fiber::Scope fibers{loop.scheduler()};
   };
 
@@ -42,13 +42,16 @@ class EmbeddingLoop final {
     const std::stop_callback on_stop(stop, [&] { devices.loop.Stop(); });
     devices.fibers.Spawn("mcp.embedding_route", [&](Fiber& fiber) {
       const edge::TlsDevices below{devices.loop.scheduler(), devices.tcp, clock_, devices.trace};
-      started_.set_value(devices.connections.Open(fiber, below, url, proxies_, trusted));
+      auto route = edge::OutsideRoute::Open(fiber, below, url, proxies_, trusted);
+      if (!route.ok()) return started_.set_value(route.status());
+      devices.route = *std::move(route);
+      started_.set_value(absl::OkStatus());
     });
     devices.loop.Run();
   }
 
   void Spawn(const EmbeddingClient::Task& task) {
-    const auto bound = std::bind_front(task, std::ref(devices_->connections));
+    const auto bound = std::bind_front(task, std::ref(*devices_->route));
     devices_->loop.Post([this, bound] { devices_->fibers.Spawn("mcp.embedding", bound); });
   }
 

@@ -4,8 +4,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
-#include "framework/edge/http/http_client.h"
-#include "framework/edge/http/outside_route.h"
 #include "framework/edge/http/retry_policy.h"
 
 namespace lockstep::access {
@@ -14,6 +12,9 @@ namespace {
 // Anybody can send tokens with new key ids, and must not flood the key server that way.
 constexpr Duration kKeyFetchPause = Seconds(1);
 constexpr Duration kKeyFetchTimeout = Seconds(5);
+// Long enough for a run of unknown keys. A key server with one thread still answers the other
+// members within their timeout.
+constexpr Duration kKeyServerIdleTimeout = Milliseconds(1500);
 constexpr Duration kKeyFetchBackoffMax = Seconds(5);
 constexpr Duration kUnknownKeyPatience = Milliseconds(2500);
 // A token that was issued just now must pass, even if the issuer's clock is a little ahead.
@@ -95,19 +96,19 @@ void JwtVerifier::KeepKeysFresh(Fiber& fiber) {
 }
 
 absl::Status JwtVerifier::Fetch(Fiber& fiber) {
-  const edge::TlsDevices devices{environment_.scheduler, network_, environment_.clock,
-                                 environment_.trace};
-  ASSIGN_OR_RETURN(
-      const auto route,
-      edge::OutsideRoute::Open(fiber, devices, issuer_.keys, issuer_.proxies, issuer_.trusted_pem));
+  if (route_ == nullptr) {
+    const edge::TlsDevices devices{environment_.scheduler, network_, environment_.clock,
+                                   environment_.trace};
+    ASSIGN_OR_RETURN(route_, edge::OutsideRoute::Open(fiber, devices, issuer_.keys, issuer_.proxies,
+                                                      issuer_.trusted_pem));
+  }
   edge::HttpRequest request{"GET", issuer_.keys.target, {}, ""};
   request.headers.Add("Accept", "application/json");
-  route->Prepare(request);
-  edge::HttpClient client(*route, issuer_.keys.authority(),
-                          {.limits = {.body_bytes_max = kJwksBytesMax}});
+  const edge::OutsideOptions options{.http = {.limits = {.body_bytes_max = kJwksBytesMax}},
+                                     .may_repeat = true,
+                                     .idle_timeout = kKeyServerIdleTimeout};
   ASSIGN_OR_RETURN(const edge::HttpResponse response,
-                   client.Send(fiber, request, fiber.now() + kKeyFetchTimeout));
-  RETURN_IF_ERROR(route->CheckPassed(response));
+                   route_->Send(fiber, request, fiber.now() + kKeyFetchTimeout, options));
   if (response.status != 200) {
     return edge::WithRetryAfter(
         absl::UnavailableError(absl::StrCat("it answers HTTP ", response.status)),

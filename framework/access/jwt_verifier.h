@@ -6,12 +6,14 @@
 #define LOCKSTEP_FRAMEWORK_ACCESS_JWT_VERIFIER_H_
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "framework/access/key_set.h"
 #include "framework/edge/http/http_url.h"
+#include "framework/edge/http/outside_route.h"
 #include "framework/edge/http/proxy.h"
 #include "framework/fiber/sync.h"
 #include "framework/runtime/environment.h"
@@ -49,6 +51,7 @@ class JwtVerifier final {
   runtime::Environment& environment_;
   runtime::Network& network_;
   const JwtIssuer issuer_;
+  std::unique_ptr<edge::OutsideRoute> route_;  // from the first fetch on
   KeySet keys_;
   absl::Status failure_;  // of the last fetch
   uint64_t started_ = 0;  // fetches, as the next

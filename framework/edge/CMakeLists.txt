@@ -12,8 +12,8 @@ lockstep_library(edge
     http/http_client.cc http/http_message.cc http/http_registry.cc http/http_server.cc http/http_types.cc http/web_socket.cc
     http/retry_policy.cc http/web_socket_session.cc
     tls/digest.cc tls/signature.cc tls/tls_context.cc tls/tls_issuer.cc tls/tls_network.cc tls/tls_revocation.cc tls/tls_stream.cc
-    tls/md5.cc tls/tls_verify.cc
-    http/http_url.cc http/outside_route.cc http/proxy.cc
+    tls/md5.cc tls/tls_bundle.cc tls/tls_verify.cc
+    http/http_url.cc http/outside_pool.cc http/outside_route.cc http/proxy.cc http/response_reading.cc
   HEADERS
     accept_loop.h connection_limit.h host_names.h group_protocol.h hex_digit.h memory_budget.h mutants.h shared_count.h shared_port.h
     memory_lease.h
@@ -22,9 +22,9 @@ lockstep_library(edge
     grpc/grpc_message.h grpc/grpc_method.h grpc/grpc_metrics.h grpc/grpc_server.h grpc/grpc_server_session.h grpc/grpc_service.h
     grpc/grpc_types.h grpc/gzip.h grpc/http2.h grpc/http2_session.h grpc/proto_writer.h grpc/response_overflow.h grpc/stream_places.h
     http/http_client.h http/http_message.h http/http_registry.h http/http_server.h http/http_types.h http/web_socket.h
-    http/http_url.h http/outside_route.h http/proxy.h http/retry_policy.h http/web_socket_session.h
+    http/http_url.h http/outside_pool.h http/outside_route.h http/proxy.h http/response_reading.h http/retry_policy.h http/web_socket_session.h
     tls/digest.h tls/signature.h tls/tls_context.h tls/tls_handles.h tls/tls_issuer.h tls/tls_network.h tls/tls_revocation.h
-    tls/md5.h tls/tls_stream.h tls/tls_verify.h
+    tls/md5.h tls/tls_bundle.h tls/tls_stream.h tls/tls_verify.h
   DEPS lockstep_base lockstep_fiber lockstep_runtime lockstep_metrics
   LIBS absl::cleanup absl::cord absl::function_ref absl::status absl::statusor absl::strings absl::span absl::time
     Boost::headers ${NGHTTP2_LIBRARY} OpenSSL::SSL ZLIB::ZLIB)

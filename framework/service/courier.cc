@@ -1,6 +1,7 @@
 // RunCourier: the leader's side of the outboxes.
 #include <algorithm>
 #include <list>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -18,6 +19,7 @@
 #include "framework/service/post_gate.h"
 #include "framework/service/receivers.h"
 #include "framework/service/service_format.h"
+#include "framework/service/shard_pools.h"
 
 namespace lockstep::service {
 namespace {
@@ -53,8 +55,9 @@ struct Report final {
 class DeliveryAttempt final : public PostGate {
  public:
   // `place` is that which Receivers::Resume has acquired.
-  DeliveryAttempt(Receivers& receivers, uint64_t id, std::optional<Receivers::Key> place)
-      : receivers_(receivers), own_key_{id, SIZE_MAX} {
+  DeliveryAttempt(Receivers& receivers, uint64_t id, std::optional<Receivers::Key> place,
+                  Terms terms)
+      : receivers_(receivers), own_key_{id, SIZE_MAX}, terms_(std::move(terms)) {
     if (place) places_.push_back(*place);
   }
 
@@ -82,6 +85,8 @@ class DeliveryAttempt final : public PostGate {
     paused_url_ = UrlKey(url);
   }
 
+  Terms terms() override { return terms_; }
+
   // Only for a failed attempt: a handler that falls back on another receiver must go on running.
   void PauseAsAsked(MonoTime now) {
     if (pause_ == Duration(0)) return;
@@ -106,6 +111,7 @@ class DeliveryAttempt final : public PostGate {
   Receivers& receivers_;
   // Pauses the message itself, because a signed URL differs from one attempt to the next.
   const Receivers::Key own_key_;
+  const Terms terms_;
   std::vector<Receivers::Key> places_;
   bool has_posted_ = false;
   std::optional<Receivers::Key> waits_for_;
@@ -118,11 +124,12 @@ class DeliveryAttempt final : public PostGate {
 class Courier final {
  public:
   Courier(machine::LeaderContext& leader, Handlers handlers, std::string outbox, uint32_t slot,
-          fiber::Queue<Report>& outcomes)
+          std::shared_ptr<edge::OutsidePool> pool, fiber::Queue<Report>& outcomes)
       : leader_(leader),
         handlers_(handlers),
         outbox_(std::move(outbox)),
         slot_(slot),
+        pool_(std::move(pool)),
         outcomes_(outcomes),
         fibers_(leader.environment().scheduler) {
     fibers_.Spawn("outbox.read", [this](Fiber& fiber) { ReadQueue(fiber); });
@@ -225,7 +232,10 @@ class Courier final {
 
   void Deliver(Fiber& fiber, uint64_t position, const StoredMessage& message,
                std::optional<Receivers::Key> place) {
-    DeliveryAttempt attempt(receivers_, message.id, place);
+    CallKeys keys(history_.KeyOf(message.id), message.notes.calls);
+    DeliveryAttempt attempt(
+        receivers_, message.id, place,
+        {pool_, message.notes.has_call_keys ? &keys : nullptr, MayRepeat(message)});
     absl::StatusOr<std::string> answer =
         absl::DeadlineExceededError("the handler did not return in time");
     fiber::Scope handler(fiber.scheduler());
@@ -246,9 +256,19 @@ class Courier final {
       receivers_.AddWaiting(*attempt.waits_for(), position);
     } else {
       if (!answer.ok()) Warn(fiber.now(), message, answer.status());
-      outcomes_.Push(fiber, ReportOf(position, message, std::move(answer), attempt.pause()));
+      Report report = ReportOf(position, message, std::move(answer), attempt.pause());
+      // Also after a success, because the handler of the answer may fail.
+      report.outcome.calls = keys.Records();
+      report.needs_new_format |= !report.outcome.calls.empty();
+      outcomes_.Push(fiber, std::move(report));
     }
     if (has_slot) FreeSlot();
+  }
+
+  // With a single attempt, the program leaves each repeat to its operator.
+  bool MayRepeat(const StoredMessage& message) const {
+    const auto* handler = handlers_.Find(Handlers::Kind::kOutbox, message.outbox);
+    return handler != nullptr && handler->attempts_max != 1;
   }
 
   void FreeSlot() {
@@ -294,7 +314,7 @@ class Courier final {
     if (!answer.ok()) return answer;
     if (answer->size() > kAnswerBytesMax) return absl::OutOfRangeError("the answer exceeds 1 MiB");
     // As after a leader change, the receiver gets the message twice.
-    const bool may_repeat = message.failures == 0 && handler->attempts_max != 1;
+    const bool may_repeat = message.failures == 0 && MayRepeat(message);
     if (may_repeat && leader_.environment().fault_points.Fire("outbox.lost_outcome"))
       return absl::UnavailableError("the outcome was lost");
     return answer;
@@ -314,6 +334,7 @@ class Courier final {
   const Handlers handlers_;
   const std::string outbox_;
   const uint32_t slot_;
+  const std::shared_ptr<edge::OutsidePool> pool_;
   fiber::Queue<Report>& outcomes_;
   Receivers receivers_;
   OutboxHistory history_;   // of all messages read so far
@@ -329,13 +350,17 @@ class Courier final {
 
 }  // namespace
 
-void RunCourier(Fiber& fiber, machine::LeaderContext& leader, Handlers handlers, uint32_t slot) {
+void RunCourier(Fiber& fiber, machine::LeaderContext& leader, Handlers handlers, uint32_t slot,
+                ShardPools* pools) {
   // An older state would have messages that were delivered long ago.
   while (!leader.CatchUp(fiber, fiber.now() + kReportTimeout).ok()) fiber.SleepFor(kReportPause);
   fiber::Queue<Report> reports(kUnreportedMax());
+  runtime::Environment& environment = leader.environment();
+  const auto pool = pools != nullptr ? pools->Of(environment)
+                                     : std::make_shared<edge::OutsidePool>(environment.scheduler);
   std::list<Courier> couriers;
   for (const auto& [outbox, versions] : handlers.all(Handlers::Kind::kOutbox)) {
-    couriers.emplace_back(leader, handlers, outbox, slot, reports);
+    couriers.emplace_back(leader, handlers, outbox, slot, pool, reports);
   }
   for (;;) {
     std::vector<Outcome> outcomes;
@@ -344,7 +369,7 @@ void RunCourier(Fiber& fiber, machine::LeaderContext& leader, Handlers handlers,
     for (std::optional<Report> next = reports.Pop(fiber); next;
          next = bytes < kReportBytes() ? reports.TryPop() : std::nullopt) {
       is_new |= next->needs_new_format;
-      bytes += next->outcome.text.size();
+      bytes += next->outcome.text.size() + next->outcome.calls.size() * sizeof(CallRecord);
       outcomes.push_back(std::move(next->outcome));
     }
     const std::string command =

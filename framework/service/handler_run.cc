@@ -275,7 +275,7 @@ void HandlerRun::SetTimer(std::string_view timer, std::string_view key,
 
 uint64_t HandlerRun::AddMessage(std::string_view outbox, std::string_view message) {
   RequireHandler(Handlers::Kind::kOutbox, outbox);
-  return QueueMessage(own_, outbox, message);
+  return QueueMessage(own_, outbox, message, {.has_call_keys = position_.has_call_keys});
 }
 
 uint64_t HandlerRun::AddOrderedMessage(std::string_view outbox, std::string_view order_key,
@@ -284,7 +284,9 @@ uint64_t HandlerRun::AddOrderedMessage(std::string_view outbox, std::string_view
   RequireHandler(Handlers::Kind::kOutbox, outbox);
   if (order_key.size() > kOrderKeyBytesMax)
     RefuseCall(absl::StatusCode::kInvalidArgument, "an order key exceeds 4,096 bytes");
-  return QueueMessage(own_, outbox, message, std::string(order_key));
+  return QueueMessage(
+      own_, outbox, message,
+      {.order_key = std::string(order_key), .has_call_keys = position_.has_call_keys});
 }
 
 void HandlerRun::ScheduleTimer(std::string_view timer, std::string_view key,

@@ -2,6 +2,7 @@
 #ifndef LOCKSTEP_FRAMEWORK_SERVICE_HANDLER_RUN_H_
 #define LOCKSTEP_FRAMEWORK_SERVICE_HANDLER_RUN_H_
 
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -19,6 +20,8 @@
 
 namespace lockstep::service {
 
+class ShardPools;
+
 // The agreed protocol version from which a command fails if it sends a letter that the inbox's
 // handler cannot read.
 inline constexpr uint32_t kCheckedLettersVersion = 9;
@@ -29,6 +32,7 @@ struct RunContext final {
   uint32_t slot = 0;
   // For the scans of all queries together. Commands have the limit in the row kScanLimitKey.
   size_t scan_bytes_max = SIZE_MAX;
+  std::shared_ptr<ShardPools> pools{};  // for the outboxes; may be null
   size_t scan_bytes_held = 0;
   SchemaCache types{};
   // Once it can no longer change. Reset it when the state is replaced.
@@ -45,8 +49,9 @@ class HandlerRun final : public Transaction {
     WallTime time{};
     bool is_strict = true;  // see kCheckedValuesVersion
     bool keeps_notes = false;
-    bool checks_letters = true;  // see kCheckedLettersVersion
+    bool checks_letters = true;        // see kCheckedLettersVersion
     bool uses_unbuilt_indexes = true;  // see kUnbuiltIndexesVersion
+    bool has_call_keys = true;         // see kCallKeysVersion
   };
 
   // A run that writes needs the machine's `rows`.

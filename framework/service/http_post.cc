@@ -5,12 +5,13 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/group_protocol.h"
-#include "framework/edge/http/http_client.h"
 #include "framework/edge/http/outside_route.h"
 #include "framework/edge/http/retry_policy.h"
+#include "framework/service/call_keys.h"
 #include "framework/service/post_gate.h"
 #include "lockstep/effects.h"
 #include "lockstep/outside_network.h"
@@ -20,6 +21,10 @@ namespace {
 
 constexpr size_t kPostAnswerHeaderBytesMax = 60'000;
 constexpr size_t kFetchedBodyBytesMax = size_t{1} << 20;
+// Below the 5 s after which Apache and Node close a connection, and short enough for a receiver
+// with one thread that other members call too.
+constexpr Duration kReceiverIdleTimeout = Seconds(4);
+constexpr char kCallKeyHeader[] = "Idempotency-Key";
 
 absl::Status CheckPostHeaders(const edge::HttpHeaders& headers) {
   for (const auto& [name, value] : headers.all()) {
@@ -31,55 +36,96 @@ absl::Status CheckPostHeaders(const edge::HttpHeaders& headers) {
   return absl::OkStatus();
 }
 
-// With `reads_body`, only the statuses that ask for a retry are errors.
-absl::StatusOr<edge::HttpResponse> Exchange(const Delivery& delivery, std::string_view method,
-                                            std::string_view url, std::string body,
-                                            const Delivery::PostOptions& options, bool reads_body) {
-  Fiber& fiber = delivery.fiber;
-  runtime::Environment& environment = delivery.environment;
-  service::PostGate* const gate = delivery.gate;
+absl::StatusOr<edge::HttpUrl> CheckPostTarget(std::string_view method, std::string_view url) {
   if (method.empty() || !std::ranges::all_of(method, absl::ascii_isupper) || method == "HEAD" ||
       method == "CONNECT")
     return absl::InvalidArgumentError("the method is not GET, POST, PUT, DELETE or the like");
-  const std::optional<edge::HttpUrl> target = edge::ParseHttpUrl(url);
-  if (!target) {
-    // The message leaves the URL out, because that of a webhook is often a secret.
-    return absl::InvalidArgumentError(
-        "the URL is not http[s]://HOST[:PORT][/PATH] in printable ASCII without spaces");
+  if (std::optional<edge::HttpUrl> target = edge::ParseHttpUrl(url)) return *std::move(target);
+  // The message leaves the URL out, because that of a webhook is often a secret.
+  return absl::InvalidArgumentError(
+      "the URL is not http[s]://HOST[:PORT][/PATH] in printable ASCII without spaces");
+}
+
+// `shares_key`: the message has no call keys. An older program may have sent its key in front of
+// the handler's own, and the receiver must recognize the repeat.
+edge::HttpHeaders PostHeaders(const Delivery& delivery, const Delivery::PostOptions& options,
+                              const std::string& key, bool shares_key) {
+  edge::HttpHeaders own;
+  for (const auto& [name, value] : options.headers) {
+    // All messages would have the same key.
+    const bool is_blank_key =
+        absl::EqualsIgnoreCase(name, kCallKeyHeader) && absl::StripAsciiWhitespace(value).empty();
+    if (!is_blank_key || shares_key) own.Add(name, value);
   }
-  edge::HttpRequest request{std::string(method), target->target, {}, std::move(body)};
-  request.headers.Add("Content-Type", options.content_type);
-  request.headers.Add("Idempotency-Key", delivery.key);
-  request.headers.Add("Lockstep-Fencing-Token", absl::StrCat(delivery.fencing_token));
-  if (delivery.slot > 0) request.headers.Add("Lockstep-Slot", absl::StrCat(delivery.slot));
-  for (const auto& [name, value] : options.headers) request.headers.Add(name, value);
-  RETURN_IF_ERROR(CheckPostHeaders(request.headers));
-  if (gate != nullptr) gate->Enter(fiber, target->address(), url);
-  if (target->is_https && options.trusted_pem.empty())
-    return absl::InvalidArgumentError("an https:// URL needs PostOptions::trusted_pem");
+  edge::HttpHeaders headers;
+  if (!own.Find("Content-Type")) headers.Add("Content-Type", options.content_type);
+  if (!own.Find(kCallKeyHeader) || shares_key) headers.Add(kCallKeyHeader, key);
+  headers.Add("Lockstep-Fencing-Token", absl::StrCat(delivery.fencing_token));
+  if (delivery.slot > 0) headers.Add("Lockstep-Slot", absl::StrCat(delivery.slot));
+  for (const auto& [name, value] : own.all()) headers.Add(name, value);
+  return headers;
+}
+
+// With `reads_body`, only the statuses that ask for a retry are errors.
+absl::StatusOr<edge::HttpResponse> SendToReceiver(
+    const Delivery& delivery, const edge::HttpUrl& target, edge::HttpRequest& request,
+    const Delivery::PostOptions& options, bool reads_body, const service::PostGate::Terms& terms) {
+  runtime::Environment& environment = delivery.environment;
   const auto network = OutsideNetwork(environment);
   ASSIGN_OR_RETURN(
       const auto route,
       edge::OutsideRoute::Open(
-          fiber, {environment.scheduler, *network, environment.clock, environment.trace}, *target,
-          {options.proxy, options.proxy, options.no_proxy}, options.trusted_pem));
-  route->Prepare(request);
-  edge::HttpClient client(*route, target->authority(),
-                          {.limits = {.header_bytes_max = kPostAnswerHeaderBytesMax,
-                                      .body_bytes_max = kFetchedBodyBytesMax}});
-  const MonoTime deadline = fiber.now() + std::min(options.timeout, Seconds(60));
+          delivery.fiber, {environment.scheduler, *network, environment.clock, environment.trace},
+          target, {options.proxy, options.proxy, options.no_proxy}, options.trusted_pem,
+          terms.pool));
+  const edge::OutsideOptions sending{
+      .http = {.limits = {.header_bytes_max = kPostAnswerHeaderBytesMax,
+                          .body_bytes_max = kFetchedBodyBytesMax}},
+      .may_repeat = terms.may_repeat,
+      .ignores_body = !reads_body,
+      .idle_timeout = kReceiverIdleTimeout};
+  const MonoTime deadline = delivery.fiber.now() + std::min(options.timeout, Seconds(60));
   ASSIGN_OR_RETURN(edge::HttpResponse response,
-                   reads_body ? client.Send(fiber, request, deadline)
-                              : client.SendIgnoringBody(fiber, std::move(request), deadline));
+                   route->Send(delivery.fiber, request, deadline, sending));
   if (response.status / 100 == 2) return response;
-  RETURN_IF_ERROR(route->CheckPassed(response));
   if (reads_body && response.status < 500 && response.status != 408 && response.status != 429)
     return response;
   const Duration pause = edge::RetryAfter(response.headers, environment.clock.Wall());
-  if (gate != nullptr) gate->NoteRetryAfter(url, pause);
   std::string text = absl::StrCat(route->Describe(), " answered HTTP ", response.status);
   if (pause >= Seconds(1)) absl::StrAppend(&text, " and asks to wait ", pause / Seconds(1), " s");
-  return absl::UnavailableError(text);
+  return edge::WithRetryAfter(absl::UnavailableError(text), pause);
+}
+
+absl::StatusOr<edge::HttpResponse> Exchange(const Delivery& delivery, std::string_view method,
+                                            std::string_view url, std::string body,
+                                            const Delivery::PostOptions& options, bool reads_body) {
+  ASSIGN_OR_RETURN(const edge::HttpUrl target, CheckPostTarget(method, url));
+  RETURN_IF_ERROR(
+      CheckPostHeaders(PostHeaders(delivery, options, delivery.key, /*shares_key=*/true)));
+  if (target.is_https && options.trusted_pem.empty())
+    return absl::InvalidArgumentError("an https:// URL needs PostOptions::trusted_pem");
+  // A Delivery that a test has made has no gate.
+  service::PostGate* const gate = delivery.gate;
+  if (gate != nullptr) gate->Enter(delivery.fiber, target.address(), url);
+  const auto terms = gate != nullptr ? gate->terms() : service::PostGate::Terms();
+  service::CallKeys* const keys = terms.keys;
+
+  const size_t call = keys != nullptr ? keys->Begin(method, target, body) : 0;
+  // A handler that has assigned to delivery.key has chosen its own.
+  const bool has_call_key = keys != nullptr && delivery.key == keys->message_key();
+  edge::HttpRequest request{
+      std::string(method), target.target,
+      PostHeaders(delivery, options, has_call_key ? keys->KeyOf(call) : delivery.key,
+                  /*shares_key=*/gate != nullptr && keys == nullptr),
+      std::move(body)};
+  if (keys != nullptr) request.headers.Add(service::kMessageKeyHeader, keys->message_key());
+
+  auto response = SendToReceiver(delivery, target, request, options, reads_body, terms);
+  if (keys != nullptr && (!response.ok() || response->status / 100 != 2)) keys->NoteFailure(call);
+  if (response.ok()) return response;
+  if (gate != nullptr) gate->NoteRetryAfter(url, edge::RetryAfter(response.status()));
+  // Without the payload, which a handler's log would show.
+  return absl::Status(response.status().code(), response.status().message());
 }
 
 }  // namespace

@@ -109,8 +109,9 @@ void RunLeaderDuties(Fiber& fiber, machine::LeaderContext& replica, const RunCon
     });
   }
   if (has_outbox)
-    duties.Spawn("service.outbox",
-                 [&](Fiber& own) { RunCourier(own, leader, handlers, context.slot); });
+    duties.Spawn("service.outbox", [&](Fiber& own) {
+      RunCourier(own, leader, handlers, context.slot, context.pools.get());
+    });
   duties.Spawn("service.backfills",
                [&](Fiber& own) { DriveBackfills(own, leader, context, commands); });
   duties.Spawn("service.scan_limit",

@@ -55,11 +55,10 @@ StoredMessage StoredMessage::Decode(std::string_view row) {
 }
 
 uint64_t QueueMessage(Rows& rows, std::string_view outbox, std::string_view message,
-                      std::optional<std::string> order_key) {
+                      StoredMessage::Notes notes) {
   const uint64_t id = TakePosition(rows);
   NoteMessageHistory(rows, id);
-  const StoredMessage stored{
-      id, 0, std::string(outbox), std::string(message), {std::move(order_key)}};
+  const StoredMessage stored{id, 0, std::string(outbox), std::string(message), std::move(notes)};
   std::string range = kQueuedMessages;
   if (stored.notes.order_key) {
     const std::string line = Pack(stored.outbox, *stored.notes.order_key);
@@ -123,6 +122,7 @@ void ApplyOutcome(Rows& rows, const Outcome& outcome, uint64_t index, Settle set
 
   const Duration backoff = kFirstBackoff * (1 << std::min<uint64_t>(message.failures++, 16));
   message.notes.error = *std::move(error);
+  if (message.notes.has_call_keys && !outcome.calls.empty()) message.notes.calls = outcome.calls;
   marks::Sometimes(outcome.verdict != Outcome::Verdict::kFailed, {"outbox.dead_letter"});
   if (outcome.verdict != Outcome::Verdict::kFailed)
     return rows.Set(kDeadLetters + Pack(message.id), message.Encode());

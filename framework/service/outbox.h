@@ -15,10 +15,13 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "framework/machine/state_machine.h"
+#include "framework/service/call_keys.h"
 #include "framework/service/handlers.h"
 #include "framework/service/rows.h"
 
 namespace lockstep::service {
+
+class ShardPools;
 
 // The name of those timers. No timer of a service can have it.
 inline constexpr char kRedeliveryTimer[] = "";
@@ -29,6 +32,9 @@ struct StoredMessage {
     std::optional<std::string> order_key{};
     std::string error{};  // of the last attempt
     bool is_of_inbox = false;
+    // The message was queued under kCallKeysVersion. All calls for an older one share its key.
+    bool has_call_keys = false;
+    std::vector<CallRecord> calls{};  // of its attempts so far
   };
 
   static StoredMessage Decode(std::string_view row);
@@ -47,8 +53,9 @@ struct Outcome final {
 
   uint64_t position = 0;
   Verdict verdict = Verdict::kFailed;
-  int64_t pause_ns = 0;  // the least, after a failure
-  std::string text{};    // the answer or the error
+  int64_t pause_ns = 0;             // the least, after a failure
+  std::string text{};               // the answer or the error
+  std::vector<CallRecord> calls{};  // only for a message with call keys
 };
 
 inline Outcome::Verdict VerdictOfFailure(const StoredMessage& message, uint64_t attempts_max) {
@@ -58,7 +65,7 @@ inline Outcome::Verdict VerdictOfFailure(const StoredMessage& message, uint64_t 
 
 // Returns the message's id.
 uint64_t QueueMessage(Rows& rows, std::string_view outbox, std::string_view message,
-                      std::optional<std::string> order_key = std::nullopt);
+                      StoredMessage::Notes notes);
 // The handler of kRedeliveryTimer.
 void RequeueMessage(Rows& rows, const std::string& timer_key);
 // For a message whose inbox handler has failed.
@@ -76,9 +83,9 @@ void ApplyOutcome(Rows& rows, const Outcome& outcome, uint64_t index, Settle set
 // For an operator: retries or drops a dead letter, or a message that pauses after a failure.
 absl::Status ResolveMessage(Rows& rows, uint64_t id, bool drops, Settle settle);
 
-// Delivers messages until it is unwound.
+// Delivers messages until it is unwound. `pools` may be null.
 [[noreturn]] void RunCourier(Fiber& fiber, machine::LeaderContext& leader, Handlers handlers,
-                             uint32_t slot);
+                             uint32_t slot, ShardPools* pools);
 
 }  // namespace lockstep::service
 

@@ -47,8 +47,9 @@ std::string ReadEvents(const Rows& rows, std::string_view buckets) {
 
 class TypedMachine final : public machine::StateMachine, public machine::QueryIdentity {
  public:
-  TypedMachine(Handlers handlers, uint32_t slot, size_t scan_bytes_max)
-      : handlers_(handlers), context_{handlers, slot, scan_bytes_max} {}
+  TypedMachine(Handlers handlers, uint32_t slot, size_t scan_bytes_max,
+               std::shared_ptr<ShardPools> pools)
+      : handlers_(handlers), context_{handlers, slot, scan_bytes_max, std::move(pools)} {}
 
   absl::StatusOr<std::string> Apply(Fiber& fiber, std::string_view command,
                                     machine::ApplyContext& entry) override {
@@ -385,8 +386,9 @@ class TypedMachine final : public machine::StateMachine, public machine::QueryId
 }  // namespace
 
 std::unique_ptr<machine::StateMachine> MakeTypedMachine(Handlers handlers, uint32_t slot,
-                                                        size_t scan_bytes_max) {
-  return std::make_unique<TypedMachine>(handlers, slot, scan_bytes_max);
+                                                        size_t scan_bytes_max,
+                                                        std::shared_ptr<ShardPools> pools) {
+  return std::make_unique<TypedMachine>(handlers, slot, scan_bytes_max, std::move(pools));
 }
 
 std::string EncodeCaller(const Caller& caller) {

@@ -9,8 +9,11 @@
 
 namespace lockstep::service {
 
-std::unique_ptr<machine::StateMachine> MakeTypedMachine(Handlers handlers, uint32_t slot = 0,
-                                                        size_t scan_bytes_max = SIZE_MAX);
+class ShardPools;
+
+std::unique_ptr<machine::StateMachine> MakeTypedMachine(
+    Handlers handlers, uint32_t slot = 0, size_t scan_bytes_max = SIZE_MAX,
+    std::shared_ptr<ShardPools> pools = nullptr);
 
 // The answer to a kAuthenticateQuery, whose message is an EncodeCaller.
 struct Identification final {

@@ -11,6 +11,7 @@
 #include "framework/service/outbox_history.h"
 #include "framework/service/service_format.h"
 #include "sim/recorder.h"
+#include "sim/scenario/message_key.h"
 
 namespace lockstep::sim {
 namespace {
@@ -75,7 +76,7 @@ void EffectFaults::Tell(const char* what, const std::string& where, Duration las
 }
 
 std::optional<edge::HttpResponse> EffectFaults::Intercept(const edge::HttpRequest& request) {
-  const auto key = request.headers.Find("Idempotency-Key");
+  const auto key = MessageKeyOf(request);
   if (!key || !request.headers.Find("Lockstep-Fencing-Token")) return std::nullopt;
   const uint64_t id = MessageIdentity(*key, request.headers.Find("Lockstep-Slot").value_or("0"));
   const uint64_t attempt = attempts_[id]++;
@@ -165,7 +166,8 @@ void EffectFaults::ChangeOutcome(uint32_t slot, service::Outcome& outcome) {
   if (outcome.verdict == Verdict::kDelivered && loses_outcomes_ && message.failures == 0 &&
       message.notes.error.empty() && outbox->attempts_max != 1 &&
       Picks("loss " + message.outbox, id)) {
-    outcome = {outcome.position, Verdict::kFailed, 0, "the simulator has lost the outcome"};
+    outcome.verdict = Verdict::kFailed;
+    outcome.text = "the simulator has lost the outcome";
     tally_.Count({kOutbox, message.outbox, Met::kRepeat});
     Tell("a delivery is repeated by", "the outbox " + message.outbox);
   }

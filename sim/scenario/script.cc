@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
 #include "sim/scenario/http_mock.h"
+#include "sim/scenario/message_key.h"
 #include "sim/wrong_event.h"
 
 namespace lockstep::sim {
@@ -65,16 +66,18 @@ void Script::AddHttpHost(const std::string& address, HttpProgram handler) {
       port == 0 || port > UINT16_MAX) {
     return Refuse(absl::StrCat("the address '", address, "' is not NAME:PORT, such as hooks:80"));
   }
-  // Only once for each message, so that it does not use up its attempts.
+  // At the first success of any call, but only once for each message, so that it does not use up
+  // its attempts.
   const auto lossy = [this, handler = std::move(handler),
-                      seen = std::make_shared<std::set<std::string>>()](
+                      seen = std::make_shared<std::set<std::string>>(),
+                      struck = std::make_shared<std::set<std::string>>()](
                          Fiber& fiber, const edge::HttpRequest& request) {
     if (auto refusal = interceptor_ ? interceptor_(request) : std::nullopt)
       return *std::move(refusal);
     edge::HttpResponse answer = handler(fiber, request);
     const auto key = request.headers.Find("Idempotency-Key");
     if (key && answer.status / 100 == 2 && seen->emplace(*key).second && loses_answer_ &&
-        loses_answer_())
+        loses_answer_() && struck->emplace(MessageKeyOf(request).value_or(*key)).second)
       return edge::PlainText(504, "the simulator has lost the answer");
     return answer;
   };

@@ -2,7 +2,7 @@ lockstep_library(trial SOURCES trial.cc DEPS lockstep_edge lockstep_sim_scenario
 
 lockstep_library(edge_trials
   SOURCES edge/budgets.cc edge/certificates.cc edge/grpc_calls.cc edge/grpc_client.cc edge/grpc_overload.cc edge/grpc_port.cc edge/http2_peer.cc
-    edge/http2_server.cc edge/http_client.cc edge/http_server.cc edge/outside_routes.cc edge/tls.cc edge/web_sockets.cc
+    edge/http2_server.cc edge/http_client.cc edge/http_server.cc edge/outside_connections.cc edge/outside_routes.cc edge/tls.cc edge/web_sockets.cc
   DEPS lockstep_trial)
 
 lockstep_library(storage_trials

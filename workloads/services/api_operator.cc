@@ -317,7 +317,11 @@ absl::Status ApiOperator::ResolveFailed(Fiber& fiber, size_t count) {
     const service::Resolution resolution{json.at("id").as_string().c_str(),
                                          attempts_max == 0 || dice_.OneIn(2)};
     mail.answer = "CANCELLED";
-    if (!resolution.drops) mail = {.slot = mail.slot, .answer = "OK posted"};
+    if (!resolution.drops) {
+      // With the same method, because another would make it another call.
+      mail = {.slot = mail.slot, .fetches = mail.fetches};
+      mail.answer = mail.fetches ? "OK 200body" : "OK posted";
+    }
     // A message cannot be dropped while it is being sent.
     const auto resolve = [&] { return Resolve(fiber, resolution); };
     RETURN_IF_ERROR(attempts_max > 0 ? resolve() : ApiCluster::Await(fiber, resolve));

@@ -30,6 +30,16 @@ RowChanges ChangesBetween(LoneMachine::Dump before, const LoneMachine::Dump& aft
   return changes;
 }
 
+// A dry run does not know the agreed protocol version, and counts a message in its newest form.
+int64_t BytesOfCallKeys(const machine::AppliedCommand::Change& change) {
+  const bool is_message = change.key.starts_with(service::kQueuedMessages) ||
+                          change.key.starts_with(service::kOrderedMessages);
+  if (change.column != machine::Column::kIndex || !is_message || !change.after) return 0;
+  auto message = service::StoredMessage::Decode(*change.after);
+  message.notes.has_call_keys = true;
+  return std::ssize(message.Encode()) - std::ssize(*change.after);
+}
+
 access::Growth GrowthBy(const RowChanges& changes) {
   int64_t rows = 0;
   int64_t bytes = 0;
@@ -40,6 +50,7 @@ access::Growth GrowthBy(const RowChanges& changes) {
     bytes +=
         added * std::ssize(key) + std::ssize(after.value_or("")) - std::ssize(before.value_or(""));
   }
+  for (const auto& change : changes) bytes += BytesOfCallKeys(change);
   if (bytes <= 0) return access::Growth::kNone;
   return rows > 0 || bytes > 1024 ? access::Growth::kData : access::Growth::kCleanup;
 }

@@ -6,7 +6,7 @@ target_link_libraries(lockstep-sim PRIVATE
 
 include(${PROJECT_SOURCE_DIR}/cmake/lockstep-schema.cmake)
 lockstep_schema(simulated_jobs_schema jobs.proto ROOT ${PROJECT_SOURCE_DIR}/examples/job-queue)
-lockstep_library(service_sim SOURCES bank_subscriber.cc service_workload.cc slots_workload.cc slotted_bank.cc troubled_receivers.cc
+lockstep_library(service_sim SOURCES bank_subscriber.cc service_workload.cc slots_workload.cc slotted_bank.cc split_payments.cc troubled_receivers.cc
   DEPS lockstep_checkers lockstep_kv_sim lockstep_service lockstep_service_api_sim lockstep_sim_scenario simulated_jobs_schema)
 target_link_libraries(lockstep-sim PRIVATE
   lockstep_components_sim lockstep_docs_alone_sim lockstep_docs_command_sim lockstep_docs_parts_sim lockstep_docs_query_sim lockstep_kv_methods lockstep_kv_models

@@ -17,6 +17,7 @@
 #include "sim/cluster/exemptions.h"
 #include "sim/scenario/scenario_workload.h"
 #include "workloads/kv/delay_witness.h"
+#include "workloads/simulator/split_payments.h"
 #include "workloads/simulator/troubled_receivers.h"
 
 namespace lockstep::cli {
@@ -62,6 +63,7 @@ class SimulatedQueue final : public jobs::JobQueue {
     Handle(TroubledReceivers::kNotices, [receivers](Delivery& delivery, uint64_t notice) {
       return receivers->Deliver(delivery, notice);
     });
+    SplitPayments::AddHandlers(*this);
     Handle(kKeyedCall, [](Transaction&, uint64_t) { return Empty(); });
     Handle(kRemind, [](Transaction& tx, uint64_t id) {
       kReminder.Set(tx, id, Milliseconds(static_cast<int64_t>(id % 997)));
@@ -397,6 +399,7 @@ absl::Status CheckRestoredOutbox(const std::shared_ptr<ReminderWatch>& watch, Fi
 void SetUpQueue(sim::World& world, TroubledReceivers& receivers, bool forgets_keys, Scenario& run) {
   auto& model = run.Make<QueueModel>(world, forgets_keys);
   auto& raw = run.Make<RawCalls>(world, run);
+  auto& payments = run.Make<SplitPayments>(run);
   run.AllowFailedHandlers();
   run.client_options().token = kQueueToken;
   run.AddAction([&, forgets_keys](Turn& turn) {
@@ -406,6 +409,7 @@ void SetUpQueue(sim::World& world, TroubledReceivers& receivers, bool forgets_ke
     if (dice < 32 || dice >= 94) return CallWithOldKeys(raw, turn, forgets_keys ? 30 : 8);
     if (dice < 37) return AskStandardService(run, raw, turn);
     if (dice < 39) return receivers.SendBatch(turn);
+    if (dice < 42) return payments.Pay(turn);
     turn.Send(DrawQueueOperation(turn)).IgnoreError();
   });
   run.OnCommand([&](std::string_view command, std::string_view result, const auto&) {

@@ -9,7 +9,6 @@
 #include "absl/time/time.h"
 #include "framework/backups/s3/xml.h"
 #include "framework/base/status_macros.h"
-#include "framework/edge/http/http_client.h"
 #include "framework/edge/http/retry_policy.h"
 
 namespace lockstep::backups {
@@ -31,14 +30,11 @@ bool FitsHeader(const std::string& value) {
 absl::StatusOr<edge::HttpResponse> AskIssuer(Fiber& fiber, const KeyIssuer& issuer,
                                              edge::HttpRequest request, const char* advice,
                                              const std::string& token = "") {
-  edge::HttpClient client(*issuer.route, issuer.route->url().authority(),
-                          {.limits = {.body_bytes_max = kIssuerBodyBytesMax}});
-  issuer.route->Prepare(request);
   absl::StatusOr<edge::HttpResponse> response =
-      client.Send(fiber, request, fiber.now() + kIssuerTimeout);
+      issuer.route->Send(fiber, request, fiber.now() + kIssuerTimeout,
+                         {.http = {.limits = {.body_bytes_max = kIssuerBodyBytesMax}}});
   if (absl::IsPermissionDenied(response.status())) return response;
   if (!response.ok()) return absl::UnavailableError(response.status().message());
-  RETURN_IF_ERROR(issuer.route->CheckPassed(*response));
   if (response->status == 200) return response;
   const std::string text = DescribeAwsError(response->status, response->body, token);
   const std::string code = XmlText(response->body, "Code");

@@ -138,9 +138,7 @@ S3Client::S3Client(edge::OutsideRoute& route, runtime::Clock& clock, S3Config co
     : route_(route),
       clock_(clock),
       config_(std::move(config)),
-      credentials_(std::move(credentials)),
-      http_(route, config_.host,
-            {.overtime_max = kS3OvertimeMax, .overtime_silence = kS3RequestTimeout}) {}
+      credentials_(std::move(credentials)) {}
 
 bool S3Client::DiscardsKeysAfter(const std::string& code) {
   // Some servers forget expired keys. If no request has succeeded yet, the keys are just wrong.
@@ -158,12 +156,13 @@ absl::StatusOr<edge::HttpResponse> S3Client::SendOnce(Fiber& fiber, S3Request& r
   edge::HttpRequest http = SignS3Request(fiber, config_, keys, clock_.Wall() + clock_offset_,
                                          {request.method, request.key, request.query,
                                           request.headers, std::exchange(request.body, {})});
-  route_.Prepare(http);
-  absl::StatusOr<edge::HttpResponse> response = http_.Send(fiber, http, fiber.now() + timeout);
+  absl::StatusOr<edge::HttpResponse> response =
+      route_.Send(fiber, http, fiber.now() + timeout,
+                  {.http = {.overtime_max = kS3OvertimeMax, .overtime_silence = kS3RequestTimeout},
+                   .may_repeat = true});
   request.body = std::move(http.body);
   if (absl::IsPermissionDenied(response.status())) return response;
   if (!response.ok()) return absl::UnavailableError(response.status().message());
-  RETURN_IF_ERROR(route_.CheckPassed(*response));
   absl::Status status = StatusOfS3(request, *response, keys);
   has_succeeded_ |= status.ok();
   if (status.ok() || contact_ == Contact::kNone) contact_ = Contact::kAnswered;
@@ -171,7 +170,7 @@ absl::StatusOr<edge::HttpResponse> S3Client::SendOnce(Fiber& fiber, S3Request& r
   const std::string code = XmlText(response->body, "Code");
   if (DiscardsKeysAfter(code)) status = absl::UnavailableError(status.message());
   // The server may not have read the whole request, and another connection may reach a better one.
-  if (absl::IsUnavailable(status)) http_.Disconnect();
+  if (absl::IsUnavailable(status)) route_.CloseIdle();
   const auto date = edge::ParseHttpDate(response->headers.Find("Date").value_or(""));
   if (date && code == "RequestTimeTooSkewed" &&
       std::chrono::abs(*date - clock_.Wall() - clock_offset_) > kS3RequestTimeout) {

@@ -7,7 +7,6 @@
 
 #include "absl/status/statusor.h"
 #include "framework/backups/s3/credentials.h"
-#include "framework/edge/http/http_client.h"
 #include "framework/edge/http/outside_route.h"
 #include "framework/runtime/clock.h"
 
@@ -58,7 +57,6 @@ class S3Client final {
   const S3Config config_;
   S3Credentials credentials_;
   bool has_succeeded_ = false;
-  edge::HttpClient http_;
   Contact contact_ = Contact::kNone;
   Duration clock_offset_{0};  // of the server's clock, once it has refused a signature's time
 };

@@ -4,29 +4,10 @@
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
-#include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
-#include "framework/base/tunable.h"
+#include "framework/edge/http/response_reading.h"
 
 namespace lockstep::edge {
-namespace {
-
-constexpr limits::Tunable<size_t> kReadBytes{"http.client_read_bytes", 16 * 1024, 1, 512};
-constexpr Duration kIgnoredBodyTimeout = Milliseconds(250);
-constexpr size_t kIgnoredBodyBytesMax = size_t{4} << 20;
-
-// Closing with unread bytes would reset the connection while the server is writing.
-void DrainIgnoredBody(Fiber& fiber, runtime::Stream& stream) {
-  stream.SetReadDeadline(fiber.now() + kIgnoredBodyTimeout);
-  char buffer[kReadBytes.usual()];
-  for (size_t total = 0; total < kIgnoredBodyBytesMax;) {
-    const size_t count = stream.Read(fiber, absl::MakeSpan(buffer)).value_or(0);
-    if (count == 0) return;
-    total += count;
-  }
-}
-
-}  // namespace
 
 void HttpClient::Disconnect() {
   stream_.reset();
@@ -41,26 +22,7 @@ absl::Status HttpClient::Connect(Fiber& fiber, MonoTime deadline) {
 }
 
 absl::Status HttpClient::Receive(Fiber& fiber, MonoTime deadline) {
-  while (!reader_->is_done()) {
-    char buffer[kReadBytes.usual()];
-    ASSIGN_OR_RETURN(const size_t count,
-                     stream_->Read(fiber, absl::MakeSpan(buffer, kReadBytes())));
-    if (count > 0) {
-      reader_->Feed({buffer, count});
-      if (const Duration late = fiber.now() + options_.overtime_silence - deadline;
-          options_.overtime_max > Duration(0) && late > Duration(0)) {
-        stream_->SetReadDeadline(deadline + std::min(late, options_.overtime_max));
-      }
-    } else {
-      if (!reader_->has_begun()) return absl::UnavailableError("the server closed the connection");
-      reader_->FeedEnd();
-    }
-    if (!reader_->refusal()) continue;
-    const std::string text = absl::StrCat(address_, ": a bad answer: ", reader_->refusal()->reason);
-    return reader_->refusal()->status == 413 ? absl::ResourceExhaustedError(text)
-                                             : absl::UnavailableError(text);
-  }
-  return absl::OkStatus();
+  return ReceiveResponse(fiber, *stream_, address_, options_, deadline, *reader_).status();
 }
 
 absl::StatusOr<HttpResponse> HttpClient::Exchange(Fiber& fiber, const std::string& bytes,

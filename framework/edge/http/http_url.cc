@@ -13,6 +13,8 @@ namespace lockstep::edge {
 namespace {
 
 constexpr uint32_t kUrlPortMax = 65'535;
+// With a final dot. The DNS has no longer name, and TLS could not send one.
+constexpr size_t kUrlHostBytesMax = 254;
 
 // 4 or 16 bytes, or none if the text is not an IP address.
 std::string IpBytesOf(std::string_view text) {
@@ -32,6 +34,7 @@ std::string IpBytesOf(std::string_view text) {
 
 bool IsUrlHost(std::string_view host) {
   if (host.starts_with('[')) return host.find(':') != host.npos && !IpBytesOf(host).empty();
+  if (host.size() > kUrlHostBytesMax) return false;
   // The network would take "unix:80" for a local socket.
   return !host.empty() && host != "unix" && std::ranges::all_of(host, [](char c) {
     return absl::ascii_isalnum(c) || c == '.' || c == '-' || c == '_';

@@ -21,6 +21,8 @@ struct ProxySettings final {
 struct Proxy final {
   runtime::Address address;
   std::string authorization;  // for Proxy-Authorization, or empty. A secret.
+
+  bool operator==(const Proxy&) const = default;
 };
 
 // Returns the value of an environment variable, or null.

@@ -10,6 +10,7 @@
 #include "framework/node/admin_service.h"
 #include "framework/node/backup/history_calls.h"
 #include "framework/service/service_format.h"
+#include "framework/service/shard_pools.h"
 #include "framework/service/slots/slot_backup.h"
 #include "framework/service/typed_machine.h"
 
@@ -63,6 +64,7 @@ void SlotManager::Configure(replica::NodeOptions& options, Handlers handlers,
   // No older program has slots.
   options.assumed_protocol_version =
       std::max(options.assumed_protocol_version, kCheckedValuesVersion);
+  const auto pools = std::make_shared<ShardPools>();
   options.describe_hosted = [=](const replica::HostedGroup& group,
                                 runtime::Environment&) -> absl::StatusOr<replica::HostedService> {
     const std::optional<SlotSpec> spec = SlotSpec::Of(group);
@@ -75,10 +77,11 @@ void SlotManager::Configure(replica::NodeOptions& options, Handlers handlers,
                                                   MonoTime deadline) {
       return NewestPlacement(fiber, own.Of(main), slot, deadline);
     };
-    return replica::HostedService{.machine = MakeTypedMachine(handlers, spec->slot, scan_bytes_max),
-                                  .quiesces = true,
-                                  .newest_placement = newest,
-                                  .initial_machine_version = spec->first_machine_version};
+    return replica::HostedService{
+        .machine = MakeTypedMachine(handlers, spec->slot, scan_bytes_max, pools),
+        .quiesces = true,
+        .newest_placement = newest,
+        .initial_machine_version = spec->first_machine_version};
   };
   options.backup.finish_restore = [=](Fiber& fiber, replica::RestoredGroups& groups) {
     return RestoreSlots(fiber, groups, main, handlers.slots().count);

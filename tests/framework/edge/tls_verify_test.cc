@@ -18,6 +18,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "framework/edge/tls/tls_bundle.h"
 #include "framework/edge/tls/tls_context.h"
 #include "framework/edge/tls/tls_handles.h"
 #include "framework/edge/tls/tls_issuer.h"
@@ -114,14 +115,13 @@ const Identity& Root() {
 }
 
 // What both say of each other; OK if they can talk.
-absl::Status Meet(const TlsCredentials& client, const TlsCredentials& server,
-                  const std::string& host, bool is_mutual = false) {
+absl::Status MeetWith(const absl::StatusOr<std::shared_ptr<const TlsContext>>& client_context,
+                      const TlsCredentials& server, const std::string& host, bool is_mutual) {
   fiber::Scheduler scheduler;
   MemoryNetwork network;
   FixedClock clock;
   TlsPolicy policy;
   policy.requires_client_certificate = is_mutual;
-  const auto client_context = TlsContext::Make(client, {});
   const auto server_context = TlsContext::Make(server, policy);
   if (!client_context.ok()) return client_context.status();
   if (!server_context.ok()) return server_context.status();
@@ -148,6 +148,20 @@ absl::Status Meet(const TlsCredentials& client, const TlsCredentials& server,
   });
   EXPECT_TRUE(RunUntil(scheduler, [&] { return done == 2; }));
   return outcomes[0].ok() ? outcomes[1] : outcomes[0];
+}
+
+// Also checks that a context for outside calls, which parses lazily, comes to the same verdict.
+absl::Status Meet(const TlsCredentials& client, const TlsCredentials& server,
+                  const std::string& host, bool is_mutual = false) {
+  absl::Status verdict = MeetWith(TlsContext::Make(client, {}), server, host, is_mutual);
+  if (is_mutual) return verdict;
+  fiber::Scheduler scheduler;
+  absl::StatusOr<std::shared_ptr<const TlsContext>> lazy;
+  fiber::Scope scope(scheduler);
+  scope.Spawn("bundle", [&](Fiber& fiber) { lazy = MakeBundleContext(fiber, client.trusted, {}); });
+  EXPECT_TRUE(RunUntil(scheduler, [&] { return scope.size() == 0; }));
+  EXPECT_EQ(MeetWith(lazy, server, host, is_mutual).code(), verdict.code()) << verdict;
+  return verdict;
 }
 
 absl::Status Visit(const Identity& server, const std::string& trusted, const std::string& host) {

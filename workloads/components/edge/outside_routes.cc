@@ -16,6 +16,7 @@
 #include "framework/edge/http/retry_policy.h"
 #include "framework/edge/tls/tls_issuer.h"
 #include "framework/edge/tls/tls_stream.h"
+#include "workloads/components/edge/outside_connections.h"
 #include "workloads/components/trials.h"
 
 namespace lockstep::components {
@@ -48,10 +49,11 @@ class OutsideRoutesTrial final : public Trial {
     Equal("a URL", Text(url->is_https, url->address(), url->target),
           Text(is_https, parts[1], parts[2].empty() ? usual : parts[2], target));
     Equal("its authority", url->authority(), parts[1] + (parts[2] == usual ? "" : parts[2]));
-    const std::array<std::string, 4> bad = {
-        PickText({"", "ftp://", "http:/"}),
-        PickText({"", "unix", "u@a", "[192.0.2.1]", "[::g]", "[:::]", "[::1"}),
-        PickText({":", ":65536", ":+1", ":x"}), PickText({"/a b", "/\n"})};
+    const std::array<std::string, 4> bad = {PickText({"", "ftp://", "http:/"}),
+                                            PickText({"", "unix", "u@a", "[192.0.2.1]", "[::g]",
+                                                      "[:::]", "[::1", std::string(255, 'a')}),
+                                            PickText({":", ":65536", ":+1", ":x"}),
+                                            PickText({"/a b", "/\n"})};
     const size_t wrong = Below(parts.size());
     parts[wrong] = bad[wrong];
     Expect("a malformed URL is refused", !edge::ParseHttpUrl(absl::StrJoin(parts, "")),
@@ -149,23 +151,32 @@ class OutsideRoutesTrial final : public Trial {
   }
 
   // Plays both the proxy and the server behind it.
-  void ServeTunnel(Fiber& fiber, const std::string& login, const std::string& answer) {
-    auto stream = listener_->Accept(fiber).value();
-    Equal("the request for a tunnel", Receive(fiber, *stream, kMoment, "\r\n\r\n").bytes,
-          Text("CONNECT s3.test:443 HTTP/1.1\r\nHost: s3.test:443\r\n",
-               login.empty() ? "" : "Proxy-Authorization: Basic dTpw\r\n", "\r\n"));
-    Ok("a write", stream->Write(fiber, answer));
-    if (!answer.starts_with("HTTP/1.1 200")) return;
-    edge::TlsStreamOptions options;
-    options.side = edge::TlsSide::kServer;
-    edge::TlsStream secure(std::move(stream), edge::TlsContext::Make(credentials_, {}).value(),
-                           environment_.scheduler, environment_.clock, options);
-    Ok("a write into the tunnel", secure.Write(fiber, "hello"));
+  void ServeAsProxy(Fiber& fiber, bool is_https, bool has_login, const std::string& answer) {
+    std::unique_ptr<runtime::Stream> stream = listener_->Accept(fiber).value();
+    std::string login = has_login ? "Proxy-Authorization: Basic dTpw\r\n" : "";
+    if (is_https) {
+      Equal("the request for a tunnel", Receive(fiber, *stream, kMoment, "\r\n\r\n").bytes,
+            Text("CONNECT s3.test:443 HTTP/1.1\r\nHost: s3.test:443\r\nUser-Agent: lockstep\r\n",
+                 std::exchange(login, ""), "\r\n"));
+      Ok("a write", stream->Write(fiber, answer));
+      if (!answer.starts_with("HTTP/1.1 200")) return;
+      stream = std::make_unique<edge::TlsStream>(
+          std::move(stream), edge::TlsContext::Make(credentials_, {}).value(),
+          environment_.scheduler, environment_.clock, edge::TlsStreamOptions());
+    }
+    Equal("the request through a proxy", Receive(fiber, *stream, Seconds(1), "\r\n\r\n").bytes,
+          Text(is_https ? "GET / HTTP/1.1\r\nHost: s3.test"
+                        : "GET http://s3.test:443/ HTTP/1.1\r\nHost: s3.test:443",
+               "\r\nUser-Agent: lockstep\r\nConnection: close\r\n", login,
+               "Content-Length: 0\r\n\r\n"));
+    const bool wants_login = answer.starts_with("HTTP/1.1 407");
+    Ok("a write", stream->Write(fiber, Text("HTTP/1.1 ", wants_login ? 407 : 403,
+                                            " No\r\nContent-Length: 5\r\n\r\nhello")));
   }
 
   void UseProxy() {
     using enum absl::StatusCode;
-    const bool is_https = !OneIn(4);
+    const bool is_https = !OneIn(3);
     const std::string login = PickText({"", "u:p@"});
     const auto route =
         Ok("a route",
@@ -174,26 +185,22 @@ class OutsideRoutesTrial final : public Trial {
                {is_https, "s3.test", "443", "/"}, {login + kAddress, login + kAddress},
                credentials_.certificate_chain));
     Equal("a route's name", route->Describe(), "s3.test:443 via server:80");
-    edge::HttpRequest request;
-    route->Prepare(request);
-    Equal("the target for a proxy", request.target, is_https ? "/" : "http://s3.test:443/");
-    Equal("the proxy's login", request.headers.Find("Proxy-Authorization").value_or(""),
-          is_https || login.empty() ? "" : "Basic dTpw");
-    HasCode("a proxy's demand for a login", route->CheckPassed({407, {}, ""}), kPermissionDenied);
-    Ok("the server's own refusal", route->CheckPassed({403, {}, ""}));
-    const auto answer = Pick<std::pair<std::string, absl::StatusCode>>(
-        {{"HTTP/1.1 200 OK\r\n\r\n", kOk},
-         {Text("HTTP/1.1 ", Pick({403, 407}), " No\r\n\r\n"), kPermissionDenied},
-         {PickText({"HTTP/1.1 503 No\r\n\r\n", "", "nonsense\r\n\r\n"}), kUnavailable}});
+    using Answer = std::pair<std::string, absl::StatusCode>;
+    Answer answer = Pick<Answer>(
+        {{"HTTP/1.1 200 OK\r\n\r\n", kOk}, {"HTTP/1.1 407 No\r\n\r\n", kPermissionDenied}});
+    if (is_https && OneIn(2)) {
+      answer = Pick<Answer>(
+          {{"HTTP/1.1 403 No\r\n\r\n", kPermissionDenied},
+           {PickText({"HTTP/1.1 503 No\r\n\r\n", "", "nonsense\r\n\r\n"}), kUnavailable}});
+    }
     fiber::Scope proxy(environment_.scheduler);
-    proxy.Spawn("trial.proxy", [&](Fiber& own) {
-      is_https ? ServeTunnel(own, login, answer.first)
-               : Ok("a write", listener_->Accept(own).value()->Write(own, "hello"));
-    });
-    const auto stream = route->Dial(fiber_, "ignored:1", now() + Seconds(1));
-    HasCode("a connection through a proxy", stream.status(), is_https ? answer.second : kOk);
-    if (stream.ok())
-      Equal("the bytes through a proxy", Receive(fiber_, **stream, kMoment).bytes, "hello");
+    proxy.Spawn("trial.proxy",
+                [&](Fiber& own) { ServeAsProxy(own, is_https, !login.empty(), answer.first); });
+    edge::HttpRequest request;
+    const auto response = route->Send(fiber_, request, now() + Seconds(2));
+    HasCode("a request through a proxy", response.status(), answer.second);
+    if (response.ok())
+      Equal("the server's own refusal", Text(response->status, response->body), "403hello");
   }
 
   const edge::TlsCredentials credentials_ = edge::MakeSelfSigned(
@@ -203,6 +210,9 @@ class OutsideRoutesTrial final : public Trial {
 
 }  // namespace
 
-void TryOutsideRoutes(const Setup& setup) { OutsideRoutesTrial(setup).Run(); }
+void TryOutsideRoutes(const Setup& setup) {
+  OutsideRoutesTrial(setup).Run();
+  TryOutsideConnections(setup);
+}
 
 }  // namespace lockstep::components

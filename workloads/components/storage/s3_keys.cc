@@ -141,8 +141,11 @@ class S3KeysTrial final : public Trial {
     HttpPort port(environment_, server_network_);
     port.handler.answer = [&](Fiber&, const edge::HttpRequest& request) {
       std::string text = Text(request.method, " ", request.target, " ");
-      for (const auto& [name, value] : request.headers.all())
-        text += name == "Host" || name == "Content-Length" ? "" : Text(name, "=", value, " ");
+      for (const auto& [name, value] : request.headers.all()) {
+        const bool is_of_route = name == "Host" || name == "Content-Length" ||
+                                 name == "User-Agent" || name == "Connection";
+        if (!is_of_route) text += Text(name, "=", value, " ");
+      }
       Equal("the request to the issuer", text + request.body,
             next < script.size() ? script[next].request : "none");
       return script[next++].response;

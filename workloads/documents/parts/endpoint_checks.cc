@@ -50,14 +50,14 @@ class EndpointTrial final {
                 std::string(trial_.OneIn(2) ? 1 : 256, 'm'), trial_.Text("`sesame`"), "", 500};
     CheckBadOptions();
     const auto url = mcp::CheckEmbeddingOptions(options_);
-    if (!rig_.Ok(url.status()) ||
-        !rig_.Ok(connections_.Open(
-            rig_.fiber, {devices.scheduler, devices.network, devices.clock, devices.trace}, *url,
-            {}, "")))
-      return;
+    if (!rig_.Ok(url.status())) return;
+    auto route = edge::OutsideRoute::Open(
+        rig_.fiber, {devices.scheduler, devices.network, devices.clock, devices.trace}, *url);
+    if (!rig_.Ok(route.status())) return;
+    route_ = *std::move(route);
     fibers_.Spawn("model", std::bind_front(&EndpointTrial::Serve, this));
     const auto spawn = [this](const mcp::EmbeddingClient::Task& task) {
-      fibers_.Spawn("request", std::bind_front(task, std::ref(connections_)));
+      fibers_.Spawn("request", std::bind_front(task, std::ref(*route_)));
     };
     client_.emplace(options_, *url, spawn, thread_, devices.clock);
     for (int call = 0; call < 5 && answer_.status != 0; ++call) Call();
@@ -140,7 +140,7 @@ class EndpointTrial final {
   std::stop_source stop_;
   std::unique_ptr<runtime::Listener> listener_ =
       rig_.environment.network.Listen("device:81").value();
-  mcp::EmbeddingConnections connections_;
+  std::unique_ptr<edge::OutsideRoute> route_;
   std::optional<mcp::EmbeddingClient> client_;
   fiber::Scope fibers_{rig_.environment.scheduler};
   FiberThread thread_{fibers_};

@@ -1,0 +1,195 @@
+// The idempotency keys and the connections of a handler's outside calls.
+#include "framework/service/call_keys.h"
+
+#include <map>
+#include <set>
+#include <vector>
+
+#include "absl/strings/str_join.h"
+#include "framework/base/status_macros.h"
+#include "lockstep/effects.h"
+#include "sim/scenario/http_mock.h"
+#include "tests/framework/service/test_cluster.h"
+
+namespace lockstep::service {
+namespace {
+
+class KeysOfAttempts : public testing::Test {
+ protected:
+  std::string Post(const std::string& url, const std::string& body, bool fails = false) {
+    const size_t call = keys_->Begin("POST", edge::ParseHttpUrl("http://" + url).value(), body);
+    if (fails) keys_->NoteFailure(call);
+    return keys_->KeyOf(call);
+  }
+  void Retry() { keys_ = std::make_unique<CallKeys>("k", keys_->Records()); }
+  void RetryWithoutRecords() { keys_ = std::make_unique<CallKeys>("k", std::vector<CallRecord>()); }
+
+  std::unique_ptr<CallKeys> keys_ = std::make_unique<CallKeys>("k", std::vector<CallRecord>());
+};
+
+// Receivers remember these keys across our releases.
+TEST_F(KeysOfAttempts, HaveAFixedForm) {
+  EXPECT_EQ(Post("a/reserve", ""), "k");
+  EXPECT_EQ(Post("a/capture", ""), "k-c86cadc9-1");
+  EXPECT_EQ(Post("a/capture", ""), "k-c86cadc9-2");
+}
+
+TEST_F(KeysOfAttempts, SurviveOtherBodiesQueriesAndHostsEvenWithoutRecords) {
+  const std::vector first{Post("a/x?t=1", "1"), Post("a/x?t=1", "2"), Post("a/y", "3")};
+  Retry();
+  EXPECT_EQ((std::vector{Post("b/x?t=2", "4"), Post("b/x?t=2", "5"), Post("b/y", "6")}), first);
+  RetryWithoutRecords();
+  EXPECT_EQ((std::vector{Post("c/x?t=3", "7"), Post("c/x?t=3", "8"), Post("c/y", "9")}), first);
+}
+
+TEST_F(KeysOfAttempts, SurviveCallsThatAreSkippedAddedOrReordered) {
+  const std::vector first{Post("a/x", "1"), Post("a/x", "2"), Post("a/y", "3")};
+  std::set<std::string> all(first.begin(), first.end());
+  Retry();
+  EXPECT_TRUE(all.insert(Post("a/status", "")).second);
+  EXPECT_EQ(Post("a/y", "other"), first[2]);
+  EXPECT_EQ(Post("a/x", "2"), first[1]);
+  EXPECT_TRUE(all.insert(Post("a/x", "new")).second);
+  EXPECT_EQ(Post("a/x", "1"), first[0]);
+}
+
+TEST_F(KeysOfAttempts, OnlyTheSameRequestRepeatsAFailedCall) {
+  const std::string failed = Post("a/x", "1", /*fails=*/true);
+  const std::set others{Post("a/x", "2"), Post("b/x", "1"), failed};
+  EXPECT_EQ(others.size(), 3u);
+  EXPECT_EQ(Post("a/x", "1"), failed);
+  EXPECT_FALSE(others.contains(Post("a/x", "1")));
+}
+
+TEST_F(KeysOfAttempts, StayApartBeyondTheRecords) {
+  const auto attempt = [this] {
+    std::vector<std::string> keys(3 * CallKeys::kRecordsMax);
+    for (size_t i = 0; i < keys.size(); ++i) keys[i] = Post(absl::StrCat("a/", i % 3), "");
+    return keys;
+  };
+  const std::vector<std::string> first = attempt();
+  EXPECT_EQ(std::set(first.begin(), first.end()).size(), first.size());
+  EXPECT_EQ(keys_->Records().size(), CallKeys::kRecordsMax);
+  Retry();
+  EXPECT_EQ(attempt(), first);
+}
+
+// The argument tells the handler how to behave.
+constexpr Command<std::string, Empty> kCheckOut{"check-out"};
+constexpr Outbox<std::string> kCheckOuts{"check-outs"};
+constexpr Outbox<std::string> kSingleShots{"single-shots", /*attempts_max=*/1};
+
+absl::Status ReserveAndCapture(Delivery& delivery, const std::string& habit) {
+  if (habit != "skips" || delivery.failures == 0)
+    RETURN_IF_ERROR(delivery.Post("http://n3/reserve", habit));
+  Delivery::PostOptions options;
+  if (habit == "own") options.headers = {{"IDEMPOTENCY-key", "mine"}, {"user-agent", "shop"}};
+  if (habit == "blank") options.headers = {{"Idempotency-Key", " "}};
+  if (habit == "assigns") delivery.key = "assigned";
+  return delivery.Fetch("POST", "http://n3/capture", habit, options).status();
+}
+
+class CheckOuts : public TestCluster {
+ protected:
+  CheckOuts() {
+    shop_.Handle(kCheckOut, [](Transaction& tx, const std::string& habit) {
+      (habit == "once" ? kSingleShots : kCheckOuts).Send(tx, habit);
+      return Empty();
+    });
+    shop_.Handle(kCheckOuts, ReserveAndCapture);
+    shop_.Handle(kSingleShots, ReserveAndCapture);
+    served = &shop_;
+  }
+
+  void PlayAt(const char* version, const std::function<void()>& script) {
+    Play([&] {
+      fiber::Scope provider(environment->scheduler);
+      provider.Spawn("provider", [this](Fiber& fiber) {
+        sim::HttpMockProgram("n3:80", std::bind_front(&CheckOuts::Answer, this))(fiber,
+                                                                                 *environment);
+      });
+      Agree(version);
+      script();
+    });
+  }
+  void Agree(const char* version) {
+    ASSERT_EQ(Grpc(Leader(), "/lockstep.Group/Agree", version).message, "");
+  }
+  void CheckOut(const char* habit) {
+    ASSERT_TRUE(Call(kCheckOut(habit)).ok());
+    self->SleepFor(Seconds(1));
+  }
+  // The one key, or list of keys, that all requests of the call had.
+  std::string KeyOf(const std::string& call) {
+    EXPECT_EQ(keys[call].size(), 1u) << call;
+    return absl::StrJoin(keys[call], " or ");
+  }
+
+  bool refuses_captures = false;
+  std::map<std::string, std::set<std::string>> keys;  // by body and path
+  std::set<std::string> captured;
+  std::set<std::string> connections;
+  std::set<std::string> agents;
+
+ private:
+  edge::HttpResponse Answer(Fiber&, const edge::HttpRequest& request) {
+    std::vector<std::string> sent;
+    for (const auto& [name, value] : request.headers.all()) {
+      if (absl::EqualsIgnoreCase(name, "Idempotency-Key")) sent.push_back(value);
+      if (absl::EqualsIgnoreCase(name, "User-Agent")) agents.insert(request.body + " " + value);
+    }
+    keys[request.body + request.target].insert(absl::StrJoin(sent, ","));
+    connections.insert(request.peer);
+    if (request.target != "/capture") return edge::PlainText(200, "reserved");
+    if (!refuses_captures) captured.insert(request.body);
+    return edge::PlainText(refuses_captures ? 503 : 200, "");
+  }
+
+  Adder shop_;
+};
+
+TEST_F(CheckOuts, EachCallKeepsItsOwnKeyUnderANewLeader) {
+  PlayAt("9", [&] {
+    refuses_captures = true;
+    const std::set<std::string> habits{"plain", "skips", "own", "blank", "assigns"};
+    for (const std::string& habit : habits) CheckOut(habit.c_str());
+    hosts[Leader()].PowerLoss();
+    self->SleepFor(Seconds(1));
+    refuses_captures = false;
+    self->SleepFor(Seconds(40));
+    EXPECT_EQ(captured, habits);
+    for (const std::string habit : {"plain", "skips", "blank"})
+      EXPECT_EQ(KeyOf(habit + "/capture"), KeyOf(habit + "/reserve") + "-c86cadc9-1");
+    EXPECT_EQ(KeyOf("own/capture"), "mine");
+    EXPECT_EQ(KeyOf("assigns/capture"), "assigned");
+    EXPECT_TRUE(agents.contains("own shop") && agents.contains("plain lockstep"));
+  });
+}
+
+TEST_F(CheckOuts, AMessageFromBeforeTheAgreementKeepsItsKeys) {
+  PlayAt("8", [&] {
+    refuses_captures = true;
+    CheckOut("plain");
+    CheckOut("own");
+    Agree("9");
+    CheckOut("new");
+    refuses_captures = false;
+    self->SleepFor(Seconds(20));
+    EXPECT_EQ(captured.size(), 3u);
+    EXPECT_EQ(KeyOf("plain/capture"), KeyOf("plain/reserve"));
+    EXPECT_EQ(KeyOf("own/capture"), KeyOf("own/reserve") + ",mine");
+    EXPECT_NE(KeyOf("new/capture"), KeyOf("new/reserve"));
+  });
+}
+
+TEST_F(CheckOuts, ShareAConnectionUnlessTheyHaveOneAttempt) {
+  PlayAt("9", [&] {
+    for (int i = 0; i < 10; ++i) CheckOut("plain");
+    EXPECT_EQ(connections.size(), 1u);
+    CheckOut("once");
+    EXPECT_EQ(connections.size(), 3u);
+  });
+}
+
+}  // namespace
+}  // namespace lockstep::service
