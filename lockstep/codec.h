@@ -33,6 +33,10 @@ struct DefaultCodec;
 // A plain struct has public fields, no base class and no constructor. A later version may append
 // fields. In older rows they are zero or empty, whatever their initializers say.
 //
+// A plain struct with `static constexpr bool kIsKey = true` is stored as the tuple of its fields.
+// So it sorts by them, its first fields are a prefix, and it can replace that tuple. It cannot
+// grow.
+//
 // Specialize it for a type of your own. Equal values must give equal bytes in every process, and
 // Decode returns nothing for bytes that it cannot read. The type's C++ name is stored with its
 // table. To rename the type, add `static constexpr std::string_view kStoredName = "old::Name"` to
@@ -59,6 +63,21 @@ std::optional<double> DecodeDouble(std::string_view bytes);
 
 template <typename T>
 concept Protobuf = std::derived_from<T, google::protobuf::MessageLite>;
+
+template <typename T>
+concept KeyStruct = std::is_aggregate_v<T> && T::kIsKey;
+
+// The tuple as which a key is stored.
+template <typename Key>
+struct StoredAs {
+  using Tuple = Key;
+};
+template <KeyStruct Key>
+struct StoredAs<Key> {
+  using Tuple = decltype(boost::pfr::structure_to_tuple(std::declval<const Key&>()));
+};
+template <size_t kPosition, typename Key>
+using KeyElement = std::tuple_element_t<kPosition, typename StoredAs<Key>::Tuple>;
 
 }  // namespace internal
 
@@ -185,6 +204,21 @@ struct DefaultCodec {
       if (taken) field = *std::move(taken);
     });
     return is_valid ? std::optional(std::move(value)) : std::nullopt;
+  }
+};
+
+template <KeyStruct T>
+struct DefaultCodec<T> {
+  using BuiltIn = T;
+  using Fields = Codec<typename StoredAs<T>::Tuple>;
+
+  static std::string Encode(const T& key) {
+    return Fields::Encode(boost::pfr::structure_to_tuple(key));
+  }
+  static std::optional<T> Decode(std::string_view bytes) {
+    auto fields = Fields::Decode(bytes);
+    if (!fields) return std::nullopt;
+    return std::apply([](auto&... field) { return T{std::move(field)...}; }, *fields);
   }
 };
 

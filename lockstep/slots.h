@@ -47,9 +47,9 @@ constexpr auto FirstElementsFor() {
   if constexpr (std::is_invocable_v<const KeyOf&, const First&...>) {
     return std::type_identity<std::tuple<First...>>();
   } else {
-    static_assert(sizeof...(First) < std::tuple_size_v<Key>,
+    static_assert(sizeof...(First) < std::tuple_size_v<typename StoredAs<Key>::Tuple>,
                   "the function of a SlotKey takes the table's key, or its first elements");
-    return FirstElementsFor<Key, KeyOf, First..., std::tuple_element_t<sizeof...(First), Key>>();
+    return FirstElementsFor<Key, KeyOf, First..., KeyElement<sizeof...(First), Key>>();
   }
 }
 

@@ -174,7 +174,7 @@ class Table final {
     transaction.SetRow(name_, Codec<Key>::Encode(key), std::nullopt);
   }
 
-  // For tuple keys: the range of the keys that begin with these elements.
+  // For tuples and key structs: the range of the keys that begin with these elements.
   template <typename... First>
   static Range Prefix(const First&... first) {
     return {.prefix = EncodePrefix(std::index_sequence_for<First...>(), first...)};
@@ -200,11 +200,11 @@ class Table final {
   // Returns copies in key order. The call fails with RESOURCE_EXHAUSTED if they need more than an
   // eighth of --memory-limit, so set a limit or use Walk if the table can be large.
   std::vector<Row> Scan(View& view, const Range& range = {}) const { return Read(view, "", range); }
-  // For tuple keys: only the rows whose first element is `first`.
+  // For tuples and key structs: only the rows whose first element is `first`.
   template <typename K = Key>
-  std::vector<Row> ScanPrefix(View& view, const std::tuple_element_t<0, K>& first,
+  std::vector<Row> ScanPrefix(View& view, const internal::KeyElement<0, K>& first,
                               const Range& range = {}) const {
-    return Read(view, Codec<std::tuple<std::tuple_element_t<0, K>>>::Encode({first}), range);
+    return Read(view, Codec<std::tuple<internal::KeyElement<0, K>>>::Encode({first}), range);
   }
   std::optional<Row> First(View& view) const {
     std::vector<Row> rows = Scan(view, {.limit = 1});
@@ -234,8 +234,8 @@ class Table final {
   }
   template <size_t... I, typename... First>
   static std::string EncodePrefix(std::index_sequence<I...> /*places*/, const First&... first) {
-    return Codec<std::tuple<std::tuple_element_t<I, Key>...>>::Encode(
-        {std::tuple_element_t<I, Key>(first)...});
+    return Codec<std::tuple<internal::KeyElement<I, Key>...>>::Encode(
+        {internal::KeyElement<I, Key>(first)...});
   }
   static internal::RowRange Encode(const Range& range) {
     internal::RowRange encoded{

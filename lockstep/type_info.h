@@ -124,6 +124,10 @@ constexpr TypeInfo MakeTypeInfo() {
     return {.kind = std::same_as<T, std::optional<Element>> ? Kind::kOptional : Kind::kVector,
             .elements = ElementsOf<std::tuple<Element>>::kAll,
             .decodes = Decodes<T>};
+  } else if constexpr (KeyStruct<T>) {
+    return {.kind = Kind::kTuple,
+            .elements = FieldsOf<T>::Types::kAll,
+            .field_signatures = FieldsOf<T>::kSignatures};
   } else if constexpr (std::is_aggregate_v<T>) {
     return {.kind = Kind::kStruct,
             .elements = FieldsOf<T>::Types::kAll,

@@ -250,7 +250,7 @@ def production_comes_to_the_desk(tools, directory):
     flags += ["--replay-slot", str(entry["group"] - 1000)]
     check(all(one["index"] < entry["index"] for one in replay(*flags, "--replay-until", str(entry["index"] - 1))), "--replay-until")
     if shutil.which("gdb"):
-        debugged = run(["gdb", "-batch", "-ex", "run", "-ex", "rbreak ^ledger::Post(", "-ex", "continue", "--args", *ledger.programs[0],
+        debugged = run(["gdb", "-batch", "-ex", "run", "-ex", "rbreak ^ledger::Transfer(", "-ex", "continue", "--args", *ledger.programs[0],
                         *flags, "--replay-break", str(entry["index"])], timeout=200)
         check("SIGTRAP" in debugged.stdout, debugged.stdout[-1000:] + debugged.stderr[-1000:])
 

@@ -14,7 +14,8 @@ EXAMPLE = pathlib.Path(SOURCE) / "examples/ledger"
 def the_example_uses_only_the_public_api(_tools, _directory):
     text = "".join(path.read_text() for pattern in ("*.h", "*.cc", "*.proto") for path in EXAMPLE.glob(pattern))
     for header in re.findall(r'#include ["<](.*)[">]', text):
-        check(header.startswith(("lockstep/", "ledger.")), header)
+        is_standard = "/" not in header and "." not in header
+        check(is_standard or header.startswith(("lockstep/", "ledger", "absl/")), header)
 
 
 def it_migrates_a_million_rows(tools, directory):

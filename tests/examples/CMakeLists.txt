@@ -22,8 +22,10 @@ set_target_properties(counter PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY
 
 # For e2e_ledger_example.
 lockstep_schema(ledger_example_schema ledger.proto ROOT ${examples}/ledger)
+add_library(ledger_example_book ${examples}/ledger/ledger.cc ${examples}/ledger/ledger_handlers.cc)
+target_link_libraries(ledger_example_book PUBLIC lockstep_flags ledger_example_schema lockstep_service)
 lockstep_test(ledger_example_test SOURCES ${examples}/ledger/ledger_test.cc ledger_rehearsal_test.cc
-  DEPS lockstep_service lockstep_sim_scenario lockstep_sim_interpose ledger_example_schema MUTANTS)
-add_executable(ledger-example ledger_example_main.cc)
-target_link_libraries(ledger-example PRIVATE lockstep_flags ledger_example_schema lockstep_service lockstep_server lockstep_mutants_off)
+  DEPS lockstep_service lockstep_sim_scenario lockstep_sim_interpose ledger_example_book MUTANTS)
+add_executable(ledger-example changed_book.cc ledger_example_main.cc)
+target_link_libraries(ledger-example PRIVATE lockstep_flags ledger_example_book lockstep_server lockstep_mutants_off)
 set_target_properties(ledger-example PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)

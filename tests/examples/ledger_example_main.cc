@@ -1,8 +1,10 @@
-// examples/ledger with both of its versions in one program, which saves a build.
+// examples/ledger with all of its versions in one program, which saves a build.
+#include <cstdint>
 #include <cstdlib>
-#include <string_view>
+#include <string>
 
 #include "examples/ledger/ledger.h"
+#include "tests/examples/changed_book.h"
 
 namespace {
 
@@ -11,13 +13,18 @@ struct ImpatientBook final : ledger::Book {
   ImpatientBook() { Declare(lockstep::Slots{.count = 4, .dead_after = lockstep::Seconds(8)}); }
 };
 
+std::string Variable(const char* name, const char* fallback) {
+  // NOLINTNEXTLINE(concurrency-mt-unsafe): no thread has started
+  const char* const value = std::getenv(name);
+  return value != nullptr ? value : fallback;
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
-  // NOLINTNEXTLINE(concurrency-mt-unsafe): no thread has started
-  const char* const version = std::getenv("BOOK_VERSION");
-  if (version != nullptr && std::string_view(version) == "impatient")
-    return lockstep::Serve(argc, argv, ImpatientBook());
-  const bool is_first = version != nullptr && std::string_view(version) == "1";
-  return lockstep::Serve(argc, argv, ledger::Book(is_first ? 1 : 2));
+  const std::string version = Variable("BOOK_VERSION", "2");
+  if (version == "impatient") return lockstep::Serve(argc, argv, ImpatientBook());
+  const auto number = static_cast<uint32_t>(std::stoul(version));
+  if (number <= 2) return lockstep::Serve(argc, argv, ledger::Book(number));
+  return lockstep::Serve(argc, argv, *ledger::MakeChangedBook(number, Variable("BOOK_CHANGE", "")));
 }

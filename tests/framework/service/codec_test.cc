@@ -2,6 +2,7 @@
 
 #include <vector>
 
+#include "framework/calls/type_changes.h"
 #include "lockstep/capnp.h"
 #include "notes.pb.h"
 #include "shape.capnp.h"
@@ -22,6 +23,32 @@ TEST(Codec, TuplesSortAsInCpp) {
     EXPECT_EQ(Codec<Key>::Decode(Codec<Key>::Encode(a)), a);
     for (const Key& b : keys) EXPECT_EQ(Codec<Key>::Encode(a) < Codec<Key>::Encode(b), a < b);
   }
+}
+
+struct SeatKey {
+  static constexpr bool kIsKey = true;
+  std::string row;
+  int32_t number;
+};
+struct SwappedSeatKey {
+  static constexpr bool kIsKey = true;
+  std::string number;
+  int32_t row;
+};
+
+TEST(Codec, AKeyStructIsStoredAsTheTupleOfItsFields) {
+  using Tuple = std::tuple<std::string, int32_t>;
+  const std::string bytes = Codec<SeatKey>::Encode({"a", -3});
+  EXPECT_EQ(bytes, Codec<Tuple>::Encode({"a", -3}));
+  EXPECT_EQ(Codec<SeatKey>::Decode(bytes).value().number, -3);
+  EXPECT_FALSE(Codec<SeatKey>::Decode(bytes + "x").has_value());
+  EXPECT_TRUE(bytes.starts_with(Table<SeatKey, Empty>::Prefix("a").prefix));
+  const auto graph = [](const internal::TypeInfo& key) {
+    return service::TypeGraph::Of({&key, &internal::kTypeOf<Empty>});
+  };
+  const service::TypeGraph named = graph(internal::kTypeOf<SeatKey>);
+  EXPECT_FALSE(service::BreakingChange(graph(internal::kTypeOf<Tuple>), named).has_value());
+  EXPECT_TRUE(service::BreakingChange(named, graph(internal::kTypeOf<SwappedSeatKey>)).has_value());
 }
 
 TEST(Codec, IntegersWidenAndDoNotTruncate) {
