@@ -9,7 +9,7 @@ endif()
 lockstep_messages(server_proto admin/admin)
 lockstep_library(server
   SOURCES
-    embedded_node.cc replay.cc serve.cc serve_force.cc serve_identity.cc serve_join.cc service_main.cc tls_files.cc
+    deploy_check.cc embedded_node.cc replay.cc serve.cc serve_force.cc serve_identity.cc serve_join.cc service_main.cc tls_files.cc
     admin/admin_guard.cc admin/backup_download.cc admin/client.cc admin/command_loop.cc admin/token_file.cc
     bootstrap/auto_bootstrap.cc bootstrap/force_check.cc bootstrap/peer_access.cc bootstrap/srv_discovery.cc bootstrap/srv_records.cc
     config/config_file.cc config/log_outputs.cc config/open_ports.cc config/plain_text.cc config/serve_flags.cc config/serve_plan.cc
@@ -21,7 +21,7 @@ lockstep_library(server
     process/long_turns.cc process/memory_limit.cc process/process_figures.cc process/serve_process.cc process/service_manager.cc directory/encryption_keys.cc
     backups/s3_access.cc config/dialing_tls.cc
   HEADERS
-    replay.h serve.h serve_force.h serve_identity.h serve_join.h tls_files.h
+    deploy_check.h replay.h serve.h serve_force.h serve_identity.h serve_join.h tls_files.h
     admin/admin_guard.h admin/backup_download.h admin/client.h admin/command_loop.h admin/token_file.h
     bootstrap/auto_bootstrap.h bootstrap/force_check.h bootstrap/peer_access.h bootstrap/srv_discovery.h bootstrap/srv_records.h
     config/config_file.h config/log_outputs.h config/open_ports.h config/plain_text.h config/serve_flags.h config/serve_plan.h

@@ -20,6 +20,7 @@
 #include "server/admin/token_file.h"
 #include "server/config/serve_flags.h"
 #include "server/config/service_plan.h"
+#include "server/deploy_check.h"
 #include "server/directory/service_restore.h"
 #include "server/process/serve_process.h"
 #include "server/replay.h"
@@ -81,10 +82,13 @@ class ServiceCommand final {
     }
     flags_.AddTo(app_);
     AddReplayFlags();
+    AddDeployFlags();
     if (const std::optional<int> done = cli::ParseArguments(app_, words)) return *done;
     const absl::StatusOr<server::ServePlan> plan = Plan();
     if (plan.ok() && !plan->only_checks && is_restore()) return Restore(*plan);
     if (plan.ok() && !plan->only_checks && is_replay()) return Replay(*plan);
+    if (plan.ok() && !plan->only_checks && checks_deploy()) return CheckDeploy(*plan);
+    if (plan.ok() && !plan->only_checks && prints_manifest_) return PrintManifest(*plan);
     return server::ServeProcess(plan, service_, [this](const std::string& text) { Report(text); });
   }
 
@@ -93,11 +97,29 @@ class ServiceCommand final {
 
   bool is_replay() const { return !replay_.sources.empty(); }
 
+  bool checks_deploy() const { return deploy_option_->count() > 0; }
+
+  // A released service may have a flag of its own with such a name, and keeps it.
+  std::string FreeFlagName(const std::string& name) {
+    return (flags_.Find(name) != nullptr ? "--lockstep-" : "--") + name;
+  }
+
+  void AddDeployFlags() {
+    deploy_option_ =
+        app_.add_option(
+                FreeFlagName("check-deploy"), deploy_source_,
+                "Check this program against a backup or an earlier manifest, and exit. With "
+                "a backup it runs every migration. Exit status: 0 safe, 1 not safe")
+            ->type_name("FILE")
+            ->group("Deploys");
+    app_.add_flag(FreeFlagName("print-manifest"), prints_manifest_,
+                  "Print the types and functions on which stored data depends, and exit")
+        ->group("Deploys");
+  }
+
   void AddReplayFlags() {
-    // A released service may have a flag of its own with such a name, and keeps it.
     const auto add = [&](const std::string& name, auto& value, const char* help) {
-      const std::string prefix = flags_.Find(name) != nullptr ? "--lockstep-" : "--";
-      return app_.add_option(prefix + name, value, help)->group("Replay");
+      return app_.add_option(FreeFlagName(name), value, help)->group("Replay");
     };
     add("replay", replay_.sources,
         "Print what each logged command of a stopped data directory changes, and exit. A backup "
@@ -125,7 +147,7 @@ class ServiceCommand final {
     flags_.Find("advertise-client-urls")->row.default_text = "--listen-client-urls";
     flags_.Find("initial-advertise-peer-urls")->row.default_text = "--listen-peer-urls";
     flags_.Find("backup-key-file")->row.help =
-        "File with the 256-bit key of scheduled backups, --restore-from and --replay";
+        "File with the 256-bit key of the backups that this program writes or reads";
     flags_.Find("disk-reserve-bytes")->row.help = "Free disk space below which /health fails";
   }
 
@@ -178,15 +200,20 @@ class ServiceCommand final {
       if (token_file_.empty()) return absl::InvalidArgumentError("--admin-token-file is empty");
       ASSIGN_OR_RETURN(admin_.token, server::ReadToken(token_file_));
     }
-    // The shell may have a member's variables, and a replay is no member.
-    if (is_replay()) flags_.settings().node.initial_cluster.clear();
+    // The shell may have a member's variables, and these are no members.
+    if (is_replay() || checks_deploy() || prints_manifest_)
+      flags_.settings().node.initial_cluster.clear();
     if (is_replay() && is_restore())
       return absl::InvalidArgumentError("--replay excludes --restore-from");
+    if (int{is_replay() || is_restore()} + int{checks_deploy()} + int{prints_manifest_} > 1) {
+      return absl::InvalidArgumentError(
+          "pass only one of --check-deploy, --print-manifest, --replay and --restore-from");
+    }
     for (const CLI::Option* const option : replay_options_) {
       if (option->count() > 0 && !is_replay())
         return absl::InvalidArgumentError(option->get_name() + " requires --replay");
     }
-    if (!backup_key_file_.empty() && !is_restore() && !is_replay())
+    if (!backup_key_file_.empty() && !is_restore() && !is_replay() && !checks_deploy())
       return absl::InvalidArgumentError("--encrypt-key-file requires --restore-from or --replay");
     if (is_restore() && !flags_.settings().join.empty()) {
       return absl::InvalidArgumentError("--restore-from starts a new cluster: leave out --join");
@@ -221,10 +248,38 @@ class ServiceCommand final {
     return replayed.ok() ? 0 : server::kExitNodeFailed;
   }
 
-  // The text may quote another server, which must not control the terminal.
-  void Report(std::string text) const {
+  int CheckDeploy(const server::ServePlan& plan) const {
+    const auto verdict = server::CheckDeployBlocking(
+        deploy_source_, backup_key_file_, plan, service_,
+        [this](const std::string& text) { Report("warning: " + text); });
+    if (!verdict.ok()) {
+      Report(absl::StrCat("cannot check ", deploy_source_, ": ", verdict.status().message()));
+      return server::kExitBadFlags;
+    }
+    const bool is_safe = verdict->problems.empty();
+    PrintLine(stdout, is_safe ? "safe to deploy" : "not safe to deploy");
+    for (const std::string& line : is_safe ? verdict->notes : verdict->problems)
+      PrintLine(stdout, "- " + line);
+    return is_safe ? 0 : server::kExitNodeFailed;
+  }
+
+  int PrintManifest(const server::ServePlan& plan) const {
+    const absl::StatusOr<std::string> manifest = server::ManifestOf(plan, service_);
+    if (!manifest.ok()) {
+      Report(std::string(manifest.status().message()));
+      return server::kExitBadFlags;
+    }
+    if (std::fputs(manifest->c_str(), stdout) >= 0 && std::fflush(stdout) == 0) return 0;
+    Report("cannot write the manifest to standard output; is the disk full?");
+    return server::kExitNodeFailed;
+  }
+
+  void Report(const std::string& text) const { PrintLine(stderr, app_.get_name() + ": " + text); }
+
+  // The text may quote a row or another server, which must not control the terminal.
+  static void PrintLine(std::FILE* stream, std::string text) {
     std::ranges::replace_if(text, absl::ascii_iscntrl, ' ');
-    std::fprintf(stderr, "%s: %s\n", app_.get_name().c_str(), text.c_str());
+    std::fprintf(stream, "%s\n", text.c_str());
   }
 
   const NodeService& service_;
@@ -237,6 +292,9 @@ class ServiceCommand final {
   std::vector<CLI::Option*> replay_options_;
   std::vector<std::string> backups_;
   std::string backup_key_file_;
+  CLI::Option* deploy_option_ = nullptr;
+  std::string deploy_source_;
+  bool prints_manifest_ = false;
 };
 
 }  // namespace

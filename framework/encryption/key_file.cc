@@ -82,14 +82,17 @@ absl::StatusOr<KeyFile> DecodeKeyFile(std::string_view body) {
   return file;
 }
 
+crypto::SecretKey RandomKey(runtime::Random& random) {
+  return crypto::SecretKey(RandomBytes(crypto::kKeyBytes, random));
+}
+
 WrappedKey NewDataKey(const crypto::SecretKey& master, const KeyFile& file,
                       runtime::Random& random) {
   WrappedKey key;
   key.id = static_cast<uint32_t>(random.Draw("node.key"));
   while (key.id == 0 || HasKeyId(file, key.id)) ++key.id;
   key.salt = RandomBytes(kWrappingSaltBytes, random);
-  crypto::AesGcm(WrappingKey(master, key))
-      .Seal(0, "", RandomBytes(crypto::kKeyBytes, random), &key.sealed);
+  crypto::AesGcm(WrappingKey(master, key)).Seal(0, "", RandomKey(random).bytes(), &key.sealed);
   return key;
 }
 

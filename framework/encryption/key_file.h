@@ -39,6 +39,7 @@ std::string EncodeKeyFile(const KeyFile& file);
 // FAILED_PRECONDITION: a newer release wrote it. DATA_LOSS: it is malformed.
 absl::StatusOr<KeyFile> DecodeKeyFile(std::string_view body);
 
+crypto::SecretKey RandomKey(runtime::Random& random);
 // A random data key whose id is not in `file`.
 WrappedKey NewDataKey(const crypto::SecretKey& master, const KeyFile& file,
                       runtime::Random& random);

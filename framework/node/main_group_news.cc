@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "framework/node/public_id.h"
-#include "framework/replica/founding.h"
 #include "lockstep/module.h"
 
 namespace lockstep::replica {
@@ -15,18 +14,14 @@ bool MayFound(const NodeOptions& options) {
   return options.is_new_cluster || options.may_be_new_cluster;
 }
 
-void AnnounceVersions(runtime::Environment& environment, ShardDirectory& directory,
-                      ClusterVersions agreed) {
+template <typename Change>
+void Announce(runtime::Environment& environment, ShardDirectory& directory, Change change) {
   for (ShardId shard(0); shard.value() < directory.shard_count(); ++shard) {
-    // A shard that opens its store again replays older versions.
-    const auto raise = [&slot = directory.slot(shard), agreed] {
-      slot.news->protocol_version = std::max(slot.news->protocol_version, agreed.protocol);
-      slot.news->machine_version = std::max(slot.news->machine_version, agreed.machine);
-    };
+    const auto tell = [&slot = directory.slot(shard), change] { change(*slot.news); };
     if (shard == environment.shard) {
-      raise();
+      tell();
     } else {
-      environment.mailbox.Post(shard, raise);
+      environment.mailbox.Post(shard, tell);
     }
   }
 }
@@ -42,7 +37,14 @@ std::shared_ptr<const FoundingOptions> MainGroupFounding(runtime::Environment& e
   if (founding->founds || options.describe_hosted || !options.groups.empty() ||
       !options.more_groups.empty()) {
     founding->on_agreed = [&environment, &directory](ClusterVersions agreed) {
-      AnnounceVersions(environment, directory, agreed);
+      Announce(environment, directory, [agreed](MainGroupNews& news) {
+        // A shard that opens its store again replays older versions.
+        news.protocol_version = std::max(news.protocol_version, agreed.protocol);
+        news.machine_version = std::max(news.machine_version, agreed.machine);
+      });
+    };
+    founding->on_build = [&environment, &directory](ClusterBuild build) {
+      Announce(environment, directory, [build](MainGroupNews& news) { news.build = build; });
     };
   }
   return founding;
@@ -55,6 +57,7 @@ std::shared_ptr<const FoundingOptions> FurtherGroupFounding(ShardDirectory& dire
   founding->cluster_versions = [&slot = directory.slot(shard)] {
     return ClusterVersions{slot.news->protocol_version, slot.news->machine_version};
   };
+  founding->cluster_build = [&slot = directory.slot(shard)] { return slot.news->build; };
   return founding;
 }
 

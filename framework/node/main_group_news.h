@@ -13,6 +13,7 @@
 
 #include "framework/node/group_client.h"
 #include "framework/node/node_options.h"
+#include "framework/replica/founding.h"
 #include "framework/replica/held_entry.h"
 
 namespace lockstep::replica {
@@ -24,6 +25,7 @@ struct MainGroupNews final {
   uint32_t machine_version = 0;
   // Removed members that it still keeps. Only on its shard and on shard 0.
   std::set<NodeId> departing;
+  ClusterBuild build;
   uint64_t history = 0;  // its HistoryTag
   // Only on shard 0: where each shard's replicas are held (holds/held_groups.h).
   std::map<ShardId, std::vector<HeldEntry>> held;

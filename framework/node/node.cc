@@ -36,6 +36,7 @@
 #include "framework/node/threads/client_threads.h"
 #include "framework/node/threads/view_lender.h"
 #include "framework/node/timeouts.h"
+#include "framework/replica/group_build.h"
 #include "framework/replica/replay_check.h"
 #include "framework/replica/store_space.h"
 #include "framework/telemetry/request_monitor.h"
@@ -189,7 +190,9 @@ class NodeShard final {
     if (!options_.replay.is_guarded) return;
     // The remedy for a refused replay or an exception in Apply is another program.
     if (ended.ok() || IsRefusedReplay(ended) || absl::IsInternal(ended)) shard_->Stop();
-    if (ended.ok()) shard_->SaveState(fiber, fiber.now() + kFinalFlushTimeout);
+    // The other members' program could not replay what this one has rightly applied.
+    if (ended.ok() || IsRefusalOfBuild(std::string(ended.message())))
+      shard_->SaveState(fiber, fiber.now() + kFinalFlushTimeout);
   }
 
   // It ended so that the store that was set aside can take this one's place.

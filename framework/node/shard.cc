@@ -22,7 +22,9 @@
 #include "framework/node/storage/file_purge.h"
 #include "framework/node/storage/lost_tail.h"
 #include "framework/raft/configuration.h"
+#include "framework/replica/divergence_alarm.h"
 #include "framework/replica/entry_hold.h"
+#include "framework/replica/group_build.h"
 #include "framework/replica/outcome_journal.h"
 #include "framework/replica/store_space.h"
 
@@ -379,7 +381,8 @@ void Shard::HandOver(Fiber& fiber, MonoTime deadline) {
 
 void Shard::MaintainJournal(Fiber& fiber) {
   for (;;) {
-    for (auto& [id, replica] : groups_) journal_->DropUpTo(id, replica->raft().snapshot().index);
+    for (auto& [id, replica] : groups_)
+      journal_->DropUpTo(id, DivergenceAlarm::Of(*replica).builds().UnneededUpTo());
     journal_->Maintain(fiber);
     fiber.SleepFor(kJournalPause);
   }
@@ -395,7 +398,7 @@ void Shard::SaveState(Fiber& fiber, MonoTime deadline) {
   // As long as a diverged state is not flushed, the right program repairs it by a replay.
   const bool has_diverged = std::ranges::any_of(groups_, [](const auto& one) {
     const std::optional<Divergence>& divergence = one.second->divergence();
-    return divergence && !divergence->is_serving;
+    return divergence && !divergence->is_serving && !IsRefusalOfBuild(divergence->message);
   });
   absl::Status flushed = absl::DeadlineExceededError("the flush took too long");
   fiber::Event done;

@@ -30,10 +30,10 @@ absl::Status LoadedBackup::Load(Fiber& fiber, BackupReader& backup) {
   }
 }
 
-absl::StatusOr<std::unique_ptr<machine::StateMachine>> LoadedBackup::MakeMachine(
-    runtime::Environment& environment, const NodeOptions& options, GroupId id) const {
-  if (const std::optional<HostedGroup>& hosted = groups_.at(id).hosted;
-      hosted && options.describe_hosted) {
+absl::StatusOr<std::unique_ptr<machine::StateMachine>> MakeMachineOf(
+    runtime::Environment& environment, const NodeOptions& options, GroupId id,
+    const std::optional<HostedGroup>& hosted) {
+  if (hosted && options.describe_hosted) {
     ASSIGN_OR_RETURN(HostedService service, options.describe_hosted(*hosted, environment));
     return std::move(service.machine);
   }

@@ -14,6 +14,11 @@
 
 namespace lockstep::replica {
 
+// The state machine that a node with these options runs in the group.
+absl::StatusOr<std::unique_ptr<machine::StateMachine>> MakeMachineOf(
+    runtime::Environment& environment, const NodeOptions& options, GroupId id,
+    const std::optional<HostedGroup>& hosted);
+
 class LoadedBackup final {
  public:
   struct Group final {
@@ -28,9 +33,10 @@ class LoadedBackup final {
   const BackupManifest& manifest() const { return manifest_; }
   std::map<GroupId, Group>& groups() { return groups_; }
 
-  // The state machine that a node with these options runs in the group.
   absl::StatusOr<std::unique_ptr<machine::StateMachine>> MakeMachine(
-      runtime::Environment& environment, const NodeOptions& options, GroupId id) const;
+      runtime::Environment& environment, const NodeOptions& options, GroupId id) const {
+    return MakeMachineOf(environment, options, id, groups_.at(id).hosted);
+  }
 
  private:
   BackupManifest manifest_;

@@ -13,6 +13,7 @@
 #include "framework/node/backup/placed_backup.h"
 #include "framework/recovery/combined_backup.h"
 #include "framework/recovery/log_tail.h"
+#include "framework/recovery/offline_context.h"
 #include "framework/replica/apply_failure.h"
 #include "framework/replica/row_segments.h"
 #include "framework/wire/codec.h"
@@ -22,25 +23,6 @@ namespace lockstep::replica {
 namespace {
 
 using machine::Column;
-
-class RestoreContext final : public machine::ApplyContext {
- public:
-  RestoreContext(machine::StoreTransaction& store, const raft::SnapshotMeta& entry,
-                 uint32_t version)
-      : store_(store), entry_(entry), version_(version) {}
-
-  machine::StoreTransaction& store() override { return store_; }
-  uint64_t index() const override { return entry_.index.value(); }
-  uint64_t term() const override { return entry_.term.value(); }
-  WallTime time() const override { return {entry_.timestamp_ns}; }
-  void Publish(std::string) override {}
-  uint32_t machine_version() const override { return version_; }
-
- private:
-  machine::StoreTransaction& store_;
-  const raft::SnapshotMeta& entry_;
-  const uint32_t version_;
-};
 
 absl::StatusOr<uint32_t> ReadAgreedVersion(Fiber& fiber, machine::GroupStore& rows,
                                            const GroupSeed& seed) {
@@ -256,7 +238,7 @@ absl::StatusOr<std::string> RestoredGroups::Apply(Fiber& fiber, GroupId group,
   ASSIGN_OR_RETURN(Lineage lineage, ReadLineage(fiber, *transaction));
   ++lineage.other_entries;
   WriteLineage(lineage, *transaction);
-  RestoreContext context(*transaction, target.seed.applied, version);
+  OfflineContext context(*transaction, target.seed.applied, version);
   ASSIGN_OR_RETURN(std::string result, target.machine->Apply(fiber, command, context));
   RETURN_IF_ERROR(CommitWaiting(fiber, *target.rows, std::move(transaction)));
   return result;

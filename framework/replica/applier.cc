@@ -17,9 +17,11 @@
 #include "framework/members/history_keeper.h"
 #include "framework/members/keys.h"
 #include "framework/replica/apply_failure.h"
+#include "framework/replica/build_check.h"
 #include "framework/replica/crash_report.h"
 #include "framework/replica/digesting_transaction.h"
 #include "framework/replica/entry_hold.h"
+#include "framework/replica/group_build.h"
 #include "framework/replica/hash_history.h"
 #include "framework/replica/keyed_results.h"
 #include "framework/replica/malformed_row.h"
@@ -88,6 +90,10 @@ bool IsCoveredByStaged(Fiber& fiber, const Applier::Parts& parts, raft::Index in
   const auto stored = wire::DecodeSnapshotMeta(row.value_or(std::nullopt).value_or(""));
   return stored.ok() && stored->index <= index &&
          parts.snapshots.Read(fiber, parts.group, index).ok();
+}
+
+BuildCheck* BuildCheckOf(const Applier::Parts& parts) {
+  return parts.replay != nullptr ? parts.replay->builds() : nullptr;
 }
 
 absl::StatusOr<bool> HasServiceRows(Fiber& fiber, const machine::StoreView& view) {
@@ -375,6 +381,7 @@ absl::Status Applier::ApplyBatch(Fiber& fiber) {
     // Results stay in memory until the batch ends.
     bytes += requests.back().result.size();
   }
+  if (parts_.replay != nullptr) RETURN_IF_ERROR(parts_.replay->ConfirmBatch(fiber, hashes_.get()));
   // Planted bug M11: the entry after a full batch is believed to be in it.
   if (mutant::Enabled(mutant::kM11PagingSkipsEntry) && !queue_.empty() && !install_) {
     reached.index = queue_.front().index;
@@ -442,13 +449,17 @@ std::optional<std::string> Applier::Predict(
 absl::Status Applier::HashEntry(const Context& context, std::string_view result) {
   if (digesting_ == nullptr) return absl::OkStatus();
   const EntryDigest& digest = digesting_->FinishEntry(result, context.is_refused);
-  if (hashes_ != nullptr) hashes_->Add(digest, context.agreed);
   const raft::Entry& entry = context.entry();
+  absl::Status replayed;
+  if (parts_.replay != nullptr) replayed = parts_.replay->Check(entry, digest, context.agreed);
+  BuildCheck* const builds = BuildCheckOf(parts_);
+  if (hashes_ != nullptr && (builds == nullptr || !builds->HoldsBack(digest, context.agreed)))
+    hashes_->Add(digest, context.agreed);
   if (parts_.observer != nullptr && entry.kind == raft::EntryKind::kCommand) {
     parts_.observer->OnEntryDigest(parts_.group, entry.index, digest,
                                    [&] { return DescribeEntry(parts_.machine, entry); });
   }
-  return parts_.replay != nullptr ? parts_.replay->Check(entry, digest) : absl::OkStatus();
+  return replayed;
 }
 
 bool Applier::HasNextEntry() {
@@ -463,6 +474,9 @@ absl::Status Applier::BeginEntry(Context& context) {
 bool Applier::BatchEnds(size_t entries, size_t bytes) {
   // A snapshot that arrives while Apply waits empties the queue.
   if (install_ || !HasNextEntry()) return true;
+  // A replica can give up its state only after the log's first entry, which runs no command.
+  if (entries > 0 && applied_.index == raft::Index(0) && BuildCheckOf(parts_) != nullptr)
+    return true;
   if (entries >= kApplyBatchEntries() || bytes >= kApplyBatchBytes()) return true;
   return entries > 0 && parts_.fault_points.Fire("applier.full_batch");
 }
@@ -506,6 +520,7 @@ absl::StatusOr<AppliedRequest> Applier::ApplyCommand(Fiber& fiber, const raft::E
                          context.unhashed_store());
     history_->ApplyRelease(envelope->command, context.unhashed_store());
     ApplyBackupReceipt(envelope->command, context.unhashed_store());
+    ApplyGroupBuild(envelope->command, context.unhashed_store());
     context.agreed = envelope->command;
     if (envelope->command == kAcceptClockCommand) AcceptClock(context);
   } else if (agreed_version() >= kPostponementVersion && MustPostpone(sessions_, *envelope)) {

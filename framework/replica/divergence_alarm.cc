@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "framework/machine/changing_program.h"
 #include "framework/raft/configuration.h"
 #include "framework/replica/dormancy.h"
 #include "framework/replica/refusal_notice.h"
@@ -25,7 +26,26 @@ const char* AdviceOn(const Divergence& divergence) {
   return "this member has stopped serving; correct the program and repair the member";
 }
 
+// Returns 0 if the replica does not compare its outcomes with those of other builds.
+uint64_t CheckedBuild(const ReplicaOptions& options, const machine::StateMachine& machine,
+                      const OutcomeJournal* journal) {
+  const bool has_outcomes =
+      options.replay.is_guarded && journal != nullptr && journal->records_outcomes();
+  const bool may_change = dynamic_cast<const machine::ChangingProgram*>(&machine) != nullptr;
+  return has_outcomes && may_change ? options.replay.build : 0;
+}
+
 }  // namespace
+
+DivergenceAlarm::DivergenceAlarm(Replica& replica, ReplayCheck& replay, OutcomeJournal* journal)
+    : replica_(replica),
+      replay_(replay),
+      journal_(journal),
+      builds_({replica, replica.peers_, replica.environment_,
+               CheckedBuild(replica.options_, *replica.machine_, journal), replay.recorded(),
+               replica.options_.founding.get()}) {
+  if (builds_.is_on()) replay.set_builds(&builds_);
+}
 
 void DivergenceAlarm::Arm(HashHistory& history, raft::Index confirmed) {
   check_ = std::make_unique<DivergenceCheck>(replica_, history, replica_.peers_,
@@ -136,6 +156,7 @@ void DivergenceAlarm::CompareStates(Fiber& fiber) {
     UpdateDivergence();
   }
   if (replica_.is_dormant()) return;
+  builds_.RunRound(fiber);
   check_->RunRound();
   UpdateDivergence();
   const std::string_view restart = check_->TakeWantedRestart();
@@ -152,6 +173,10 @@ void DivergenceAlarm::CompareStates(Fiber& fiber) {
 }
 
 void DivergenceAlarm::ReceiveStateReport(NodeId from, const wire::StateReport& report) {
+  if (report.hashes.empty()) {
+    if (auto builds = DecodeBuildReport(report.keys))
+      return builds_.Receive(from, *std::move(builds));
+  }
   if (replica_.is_dormant() || has_conflict() || !replay_.refusal().ok()) return;
   if (const auto outcomes = ReadRefusalNotice(report))
     return replay_.Learn(*outcomes, replica_.raft());

@@ -10,6 +10,7 @@
 #include <string>
 
 #include "framework/raft/conflict.h"
+#include "framework/replica/build_check.h"
 #include "framework/replica/divergence_check.h"
 #include "framework/replica/outcome_journal.h"
 #include "framework/replica/replica.h"
@@ -19,15 +20,15 @@ namespace lockstep::replica {
 // Why a replica with an intact store waits for a snapshot.
 struct MalformedRows final {
   std::string cause;
-  NodeId sender;  // of the rejected snapshot; 0: Apply has met the row
+  NodeId sender;             // of the rejected snapshot; 0: Apply has met the row
+  bool is_malformed = true;  // false: the replica only cannot follow the others (NeedsOtherState)
 };
 
 // Owned by the Replica.
 class DivergenceAlarm final {
  public:
   // `journal` may be null.
-  DivergenceAlarm(Replica& replica, ReplayCheck& replay, OutcomeJournal* journal)
-      : replica_(replica), replay_(replay), journal_(journal) {}
+  DivergenceAlarm(Replica& replica, ReplayCheck& replay, OutcomeJournal* journal);
 
   static DivergenceAlarm& Of(Replica& replica) { return *replica.alarm_; }
 
@@ -42,6 +43,8 @@ class DivergenceAlarm final {
   void Arm(HashHistory& history, raft::Index confirmed);
   // Null: no hashes are compared.
   DivergenceCheck* check() const { return check_.get(); }
+
+  BuildCheck& builds() { return builds_; }
 
   // See Replica.
   void CompareStates(Fiber& fiber);
@@ -84,6 +87,7 @@ class DivergenceAlarm final {
   Replica& replica_;
   ReplayCheck& replay_;
   OutcomeJournal* const journal_;
+  BuildCheck builds_;
   raft::Index applied_before_;  // by earlier processes
   MonoTime next_malformed_report_;
   std::unique_ptr<DivergenceCheck> check_;

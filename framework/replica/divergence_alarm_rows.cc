@@ -1,6 +1,7 @@
 // A row that is corrupted in memory gets valid checksums, and snapshots copy it. A replica that
 // meets one continues as with a lost state. It deletes nothing, because a bug fails on all replicas
-// alike: only the snapshot of a peer that could apply the entry replaces its rows.
+// alike: only the snapshot of a peer that could apply the entry replaces its rows. A replica that
+// cannot repeat what the others have applied does the same.
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -23,6 +24,20 @@ raft::SnapshotMeta EarliestLogStart(const raft::Raft& core) {
   return core.snapshot();
 }
 
+void ReportGivenUpState(runtime::Trace& trace, GroupId group, const absl::Status& failure) {
+  if (!IsMalformedRow(failure)) {
+    return trace.Emit(runtime::TraceLevel::kWarning, "replica.state_given_up",
+                      {{"group", group.value()}, {"cause", failure.message()}});
+  }
+  trace.Emit(
+      runtime::TraceLevel::kError, "replica.state_malformed",
+      {{"group", group.value()},
+       {"cause", failure.ToString()},
+       {"advice",
+        "this member fetches the state of one that can apply the entry; if none can, run lockstep "
+        "doctor (docs/operations/storage.md, \"Malformed rows\")"}});
+}
+
 }  // namespace
 
 bool DivergenceAlarm::GiveUpState(const absl::Status& failure) {
@@ -34,20 +49,9 @@ bool DivergenceAlarm::GiveUpState(const absl::Status& failure) {
   // An empty state has no row to blame, and a sole voter has nobody to ask.
   if (core.applied() == raft::Index(0) || std::ranges::all_of(core.configuration().voters, is_self))
     return false;
-  if (IsMalformedRow(failure)) {
-    replica_.environment_.trace.Emit(
-        runtime::TraceLevel::kError, "replica.state_malformed",
-        {{"group", replica_.group().value()},
-         {"cause", failure.ToString()},
-         {"advice",
-          "this member fetches the state of one that can apply the entry; if none can, run "
-          "lockstep doctor (docs/operations/storage.md, \"Malformed rows\")"}});
-  } else {
-    replica_.environment_.trace.Emit(
-        runtime::TraceLevel::kWarning, "replica.state_given_up",
-        {{"group", replica_.group().value()}, {"cause", failure.message()}});
-  }
-  malformed_rows_ = MalformedRows{std::string(failure.message()), NodeId()};
+  ReportGivenUpState(replica_.environment_.trace, replica_.group(), failure);
+  malformed_rows_ =
+      MalformedRows{std::string(failure.message()), NodeId(), IsMalformedRow(failure)};
   snapshot_index_min_ = core.commit();
   raft::Effects effects = core.role() == raft::Role::kFollower ? core.Wake() : core.Withdraw();
   effects.committed.clear();

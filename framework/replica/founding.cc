@@ -9,6 +9,8 @@
 #include "framework/base/status_macros.h"
 #include "framework/machine/history.h"
 #include "framework/members/agreement.h"
+#include "framework/replica/divergence_alarm.h"
+#include "framework/replica/group_build.h"
 #include "framework/replica/version_agreement.h"
 
 namespace lockstep::replica {
@@ -93,6 +95,8 @@ absl::Status Founding::AgreeOnVersions(Fiber& fiber) {
   if (chosen_protocol_ > applier_.agreed_version())
     RETURN_IF_ERROR(replica_.ProposeAgreement(fiber, EncodeVersion(chosen_protocol_), deadline));
   CHECK_GE(applier_.agreed_version(), chosen_protocol_);
+  if (applier_.agreed_version() >= kGroupBuildVersion)
+    RETURN_IF_ERROR(DivergenceAlarm::Of(replica_).builds().NameOwnBuild(fiber, deadline));
   // Programs before that protocol version would ignore the entry.
   if (HasFirstMachineVersion() && applier_.agreed_version() >= wire::kStateReportsVersion) {
     const uint32_t common = versions_.CommonMachineVersion(fiber, deadline);
@@ -125,8 +129,12 @@ absl::Status Founding::AdoptClusterVersions(Fiber& fiber, MonoTime deadline) {
   // One request proposes for all that wait.
   if (!adopting_.Acquire(fiber, deadline)) return NotFoundedInTime();
   const absl::Cleanup release = [this] { adopting_.Release(); };
-  if (const uint32_t version = MissingVersions().protocol; version > 0)
+  if (const uint32_t version = MissingVersions().protocol; version > 0) {
+    // First, because other requests go ahead as soon as the group has the version.
+    static_assert(kAdoptionVersion >= kGroupBuildVersion);
+    RETURN_IF_ERROR(DivergenceAlarm::Of(replica_).builds().AdoptClusterBuild(fiber, deadline));
     RETURN_IF_ERROR(replica_.ProposeAgreement(fiber, EncodeVersion(version), deadline));
+  }
   if (const uint32_t version = MissingVersions().machine; version > 0)
     RETURN_IF_ERROR(replica_.ProposeAgreement(fiber, EncodeMachineVersion(version), deadline));
   return absl::OkStatus();

@@ -21,6 +21,15 @@ struct ClusterVersions final {
   bool operator==(const ClusterVersions&) const = default;
 };
 
+// What the main group knows of the members' builds (build_check.h).
+struct ClusterBuild final {
+  uint64_t build = 0;  // of the main group; 0: it has none
+  // All other members are connected, and none of them runs this member's build.
+  bool is_alone = false;
+
+  bool operator==(const ClusterBuild&) const = default;
+};
+
 struct FoundingOptions final {
   // For the main group. Without it, a new group begins at the oldest protocol version.
   bool founds = false;
@@ -31,6 +40,9 @@ struct FoundingOptions final {
   std::function<void(ClusterVersions)> on_agreed{};
   // Only a further group has it. Returns the newest that `on_agreed` was told.
   std::function<ClusterVersions()> cluster_versions{};
+  // The same two for the build.
+  std::function<void(ClusterBuild)> on_build{};
+  std::function<ClusterBuild()> cluster_build{};
 };
 
 // The main group is new until its member list first changes, which every node causes by registering

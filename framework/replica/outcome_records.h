@@ -21,6 +21,9 @@ struct EntryOutcome final {
   uint32_t writes = 0;
   uint32_t result = 0;  // 0: not comparable
 
+  bool Matches(const EntryOutcome& other) const {
+    return writes == other.writes && (result == other.result || result == 0 || other.result == 0);
+  }
   bool operator==(const EntryOutcome&) const = default;
 };
 

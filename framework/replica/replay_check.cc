@@ -8,6 +8,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/members/envelope.h"
 #include "framework/replica/apply_failure.h"
+#include "framework/replica/build_check.h"
 #include "framework/replica/keyed_results.h"
 
 namespace lockstep::replica {
@@ -36,7 +37,7 @@ absl::Status ReplayCheck::LoadTail(Fiber& fiber, const machine::StoreView& view)
   tail_.reset();
   added_.clear();  // of a batch that failed
   if (row) tail_ = DecodeTailOutcomes(*row);
-  return absl::OkStatus();
+  return builds_ != nullptr ? builds_->Load(fiber, view) : absl::OkStatus();
 }
 
 raft::Index ReplayCheck::Start(raft::Index applied, const std::vector<raft::Entry>& log) {
@@ -52,7 +53,8 @@ raft::Index ReplayCheck::Start(raft::Index applied, const std::vector<raft::Entr
   return known_->run.upholds != 0 ? certain : std::min(certain, raft::Index(known_->run.confirmed));
 }
 
-absl::Status ReplayCheck::Check(const raft::Entry& entry, const EntryDigest& digest) {
+absl::Status ReplayCheck::Check(const raft::Entry& entry, const EntryDigest& digest,
+                                std::string_view agreed) {
   RETURN_IF_ERROR(refusal_);
   const EntryOutcome outcome{static_cast<uint32_t>(digest.writes),
                              digest.is_refused ? 0 : static_cast<uint32_t>(digest.result)};
@@ -65,7 +67,22 @@ absl::Status ReplayCheck::Check(const raft::Entry& entry, const EntryDigest& dig
   const bool is_before = entry.index < known_->first && !has_accepted_;
   if (!added_.empty() || (!is_known && !is_before)) added_.push_back(outcome);
   if (!has_begun_run_ && (!is_old || entry.index == log_end_)) BeginRun();
+  if (builds_ == nullptr) return absl::OkStatus();
+  // The results of other entries are the framework's.
+  const bool has_command = HasMachineCommand(entry);
+  const bool is_settled = is_known || is_in_tail || (is_old && has_accepted_);
+  builds_->Note(entry, {outcome.writes, has_command ? outcome.result : 0},
+                /*needs_peer=*/!is_settled && (has_command || outcome.writes != 0), agreed);
   return absl::OkStatus();
+}
+
+absl::Status ReplayCheck::ConfirmBatch(Fiber& fiber, HashHistory* hashes) {
+  if (builds_ == nullptr) return absl::OkStatus();
+  absl::Status confirmed = builds_->Confirm(fiber, hashes);
+  if (absl::IsAborted(confirmed)) return Refuse(std::string(confirmed.message()));
+  // A peer's notice may have arrived meanwhile.
+  confirmed.Update(refusal_);
+  return confirmed;
 }
 
 absl::StatusOr<bool> ReplayCheck::Compare(const raft::Entry& entry, EntryOutcome outcome,
@@ -173,6 +190,7 @@ void ReplayCheck::FinishBatch(raft::Index last, machine::StoreTransaction& store
     parts_.journal->Record(parts_.group, last + 1 - added_.size(), added_);
   }
   added_.clear();
+  if (builds_ != nullptr) builds_->OnRecorded();
 }
 
 void ReplayCheck::BeginRun() {

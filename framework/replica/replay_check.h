@@ -19,10 +19,12 @@
 
 namespace lockstep::replica {
 
+class BuildCheck;
+
 // Whether a node or a restore ended because of this check.
 bool IsRefusedReplay(const absl::Status& status);
 
-// One for each Applier. Only LoadTail suspends.
+// One for each Applier. Only LoadTail and ConfirmBatch suspend.
 class ReplayCheck final {
  public:
   struct Parts {
@@ -44,12 +46,22 @@ class ReplayCheck final {
   bool is_active() const { return known_ != nullptr || tail_.has_value(); }
 
   // Takes the next entry before its batch is committed. ABORTED: the batch must be dropped.
-  absl::Status Check(const raft::Entry& entry, const EntryDigest& digest);
+  // `agreed` is as for HashHistory::Add.
+  absl::Status Check(const raft::Entry& entry, const EntryDigest& digest,
+                     std::string_view agreed = {});
+  // Has the peers confirm what the journal could not. Errors as BuildCheck::Confirm.
+  absl::Status ConfirmBatch(Fiber& fiber, HashHistory* hashes);
   void FinishBatch(raft::Index last, machine::StoreTransaction& store);
+
+  // Null, or the check against the outcomes of peers.
+  BuildCheck* builds() const { return builds_; }
+  void set_builds(BuildCheck* builds) { builds_ = builds; }
 
   // Takes a peer's outcomes (refusal_notice.h) for the recovered entries that had none here.
   // Refuses the replay if one of them has been applied differently since.
   void Learn(const GroupOutcomes& theirs, const raft::Raft& log);
+  // The journal's outcomes of this group; null without a journal.
+  const GroupOutcomes* recorded() const { return known_; }
   // What to tell the peers.
   GroupOutcomes outcomes() const { return known_ != nullptr ? *known_ : GroupOutcomes(); }
   // OK until the replay is refused.
@@ -83,6 +95,7 @@ class ReplayCheck final {
 
   const Parts parts_;
   const GroupOutcomes* const known_;  // the journal's
+  BuildCheck* builds_ = nullptr;
   std::optional<TailOutcomes> tail_;
   // The end of the recovered log. Until it is applied, the journal keeps the earlier run, so that
   // its program can still start after a refusal.

@@ -702,6 +702,11 @@ void Replica::Tick(uint64_t number) {
   // Gives it a time to continue from if the voters' clocks part.
   if (stamping_ == nullptr && number % options_.raft.election_ticks == 0) ReadMajorityClock();
   LeaveIfFull();
+  // Older members cannot tell a held leader that they have applied its entry.
+  if (hold_->held() && agreed_version() < kEntryDecisionVersion &&
+      number % (4 * options_.raft.election_ticks) == 0) {
+    GiveUpLeadership();
+  }
   ApproachWanted();
   const bool leads = raft_->leader() == id();
   // Our own log does not lose what it took; only refused proposals are overdue for long.

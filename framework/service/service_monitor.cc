@@ -17,7 +17,7 @@ std::string WithError(const std::string& problem, const std::string& error) {
   return error.empty() ? problem : absl::StrCat(problem, " (", error, ")");
 }
 
-void ReportBacklog(const Backlog& backlog, std::vector<Condition>& found) {
+void ReportBacklog(const Backlog& backlog, uint32_t version, std::vector<Condition>& found) {
   const auto warn = [&](const char* check, std::string problem, std::vector<RepairStep> repair) {
     found.push_back({Condition::Severity::kWarning, check, std::move(problem), std::move(repair),
                      /*is_of_cluster=*/true});
@@ -34,14 +34,17 @@ void ReportBacklog(const Backlog& backlog, std::vector<Condition>& found) {
              "lockstep outbox list"}});
     }
     if (work.dead > 0) {
-      warn("dead_letters",
-           WithError(
-               absl::StrCat(work.dead, " messages of ", Quoted(work.name), " are dead letters"),
-               work.error),
-           {{"See why they failed, and repair their receiver or their handler.",
-             "lockstep outbox list --dead"},
-            {"Try them again. To give one up instead, pass its id to `lockstep outbox drop`.",
-             "lockstep outbox retry --all"}});
+      warn(
+          "dead_letters",
+          WithError(
+              absl::StrCat(work.dead, " messages of ", Quoted(work.name), " are dead letters"),
+              work.error),
+          {{absl::StrCat("See why they failed, and repair their receiver or their rows. To correct "
+                         "the handler of an inbox or of an answer, deploy it as version ",
+                         version + 1, " and finish that upgrade."),
+            "lockstep outbox list --dead"},
+           {"Try them again. To give one up instead, pass its id to `lockstep outbox drop`.",
+            "lockstep outbox retry --all"}});
     }
   }
   for (const Backlog::Work& work : backlog.timers) {
@@ -49,10 +52,14 @@ void ReportBacklog(const Backlog& backlog, std::vector<Condition>& found) {
          WithError(absl::StrCat("the timer ", Quoted(work.name), " keeps failing for ", work.stuck,
                                 " keys"),
                    work.error),
-         {{"The leader logs the cause as timer.failed. Correct the handler or its rows; the timers "
-           "fire "
-           "again every 10 s.",
-           "lockstep service timers"}});
+         {{"The leader logs the cause as timer.failed.", "lockstep service timers"},
+          // Beside the old handler, a corrected one without a version would be refused.
+          {absl::StrCat("If the handler is wrong, raise the service's version to ", version + 1,
+                        ", add the corrected handler with Since{", version + 1,
+                        "}, restart the members one by one, and finish the upgrade. If a row is "
+                        "wrong, correct it with a command instead. The timers fire again every "
+                        "10 s."),
+           "lockstep upgrade finish"}});
   }
   for (const Backlog::Progress& backfill : backlog.backfills) {
     if (backfill.error.empty()) continue;
@@ -91,7 +98,7 @@ Backlog ServiceMonitor::ReadBacklog(Fiber& fiber) {
 }
 
 void ServiceMonitor::Examine(Fiber& fiber, std::vector<Condition>& found) {
-  ReportBacklog(ReadBacklog(fiber), found);
+  ReportBacklog(ReadBacklog(fiber), groups_.handlers().version(), found);
   std::string mismatch;
   for (uint32_t slot = 0; slot <= groups_.slots(); ++slot) {
     if (!groups_.IsHere(slot)) continue;

@@ -24,6 +24,7 @@
 #include "framework/service/routing_records.h"
 #include "framework/service/service_format.h"
 #include "framework/service/slots/slot_map.h"
+#include "framework/service/typed_program.h"
 #include "framework/service/upgrade/migration_trial.h"
 
 namespace lockstep::service {
@@ -45,7 +46,9 @@ std::string ReadEvents(const Rows& rows, std::string_view buckets) {
   return indexes;
 }
 
-class TypedMachine final : public machine::StateMachine, public machine::QueryIdentity {
+class TypedMachine final : public machine::StateMachine,
+                           public machine::QueryIdentity,
+                           public TypedProgram {
  public:
   TypedMachine(Handlers handlers, uint32_t slot, size_t scan_bytes_max,
                std::shared_ptr<ShardPools> pools)
@@ -173,6 +176,9 @@ class TypedMachine final : public machine::StateMachine, public machine::QueryId
   void SetTrace(runtime::Trace& trace) override { output_.set_trace(trace); }
 
  private:
+  const RunContext& context() const override { return context_; }
+  const CommandRunner& commands() const override { return commands_; }
+
   // Keys would be looked for in other groups than those that have them.
   absl::Status CheckSlotCount(HandlerRun& run) const {
     const uint64_t stored = run.own_rows().GetNumber(kSlotCountKey);

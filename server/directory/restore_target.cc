@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "disk/data_directory.h"
 #include "framework/base/status_macros.h"
+#include "framework/encryption/key_file.h"
 #include "framework/recovery/directory_builder.h"
 #include "server/directory/encryption_keys.h"
 #include "server/directory/etcd_fence.h"
@@ -35,8 +36,9 @@ absl::Status CheckIsEmpty(Fiber& fiber, runtime::Disk& disk, const std::string& 
 
 absl::Status RestoreLocked(Fiber& fiber, runtime::Environment& environment,
                            const RestoreTarget& target, replica::NodeConfig& config,
-                           const encryption::MasterKeys& masters, const DirectoryWork& restore) {
+                           encryption::MasterKeys masters, const DirectoryWork& restore) {
   runtime::Disk& disk = environment.disk;
+  if (target.is_scratch) masters.current = encryption::RandomKey(environment.random);
   RETURN_IF_ERROR(FenceOutEtcdBlocking(target.data_dir));
   RETURN_IF_ERROR(disk.RemoveDirectory(fiber, kOldStagingName));
   disk.Remove(fiber, kServiceFileName).IgnoreError();

@@ -19,6 +19,8 @@ struct RestoreTarget final {
   std::string wal_dir;  // "": in data_dir (log_place.h)
   replica::NodeSettings node;
   std::string encryption_key_file{};  // "": the directory is plaintext
+  // Only this process will read the directory, which is encrypted with a key that is not stored.
+  bool is_scratch = false;
 };
 
 void AddRestoreTargetFlags(CLI::App& app, RestoreTarget& target);

@@ -62,8 +62,8 @@ Simulation::operator sim::RunOptions() const {
   sim::ScenarioPlan plan{service_, old_service_, setups_};
   plan.drills_handlers = true;
   if (!backup_file_.empty()) {
-    plan.start =
-        sim::StartingState::Read(backup_file_, key_file_, old_service_ ? *old_service_ : *service_);
+    plan.start = sim::StartingState::Read(backup_file_, key_file_,
+                                          old_service_ ? *old_service_ : *service_, *service_);
     // Without the old program, the new one runs at the backup's version until the upgrade.
     if (old_service_ == nullptr) plan.old_service = service_;
   }

@@ -16,6 +16,7 @@
 #include "framework/machine/program_notes.h"
 #include "framework/recovery/loaded_backup.h"
 #include "framework/recovery/log_tail.h"
+#include "framework/recovery/rehearsal.h"
 #include "framework/recovery/restore.h"
 #include "framework/service/service_format.h"
 #include "framework/service/slots/slot_map.h"
@@ -73,7 +74,7 @@ absl::Status CopyGroup(Fiber& fiber, const machine::StoreView& view, bool is_typ
 
 absl::Status ReadGroups(Fiber& fiber, runtime::Environment& environment,
                         replica::BackupReader& backup, const NodeService& service,
-                        StartingState& state) {
+                        const NodeService& next, StartingState& state) {
   replica::NodeOptions options = OptionsOf(service);
   options.backup.service = service.name();
   RETURN_IF_ERROR(replica::CheckCanRestore(environment, options, backup.manifest()));
@@ -100,6 +101,8 @@ absl::Status ReadGroups(Fiber& fiber, runtime::Environment& environment,
     StartingState::Group& copy = state.groups[spec ? spec->slot : 0];
     copy.last_index = applied.index.value();
     RETURN_IF_ERROR(CopyGroup(fiber, *view, TypedHandlersOf(service).has_value(), copy));
+    ASSIGN_OR_RETURN(const auto deployed, loaded.MakeMachine(environment, OptionsOf(next), id));
+    RETURN_IF_ERROR(replica::RehearseDeploy(fiber, id, *group.rows, *deployed).status());
   }
   const auto handlers = TypedHandlersOf(service);
   if (state.groups.size() == 1 + (handlers ? handlers->slots().count : 0)) return absl::OkStatus();
@@ -107,7 +110,7 @@ absl::Status ReadGroups(Fiber& fiber, runtime::Environment& environment,
 }
 
 absl::Status ReadState(const std::string& backup_file, const std::string& key_file,
-                       const NodeService& service, StartingState& state) {
+                       const NodeService& service, const NodeService& next, StartingState& state) {
   ASSIGN_OR_RETURN(std::string bytes, ReadWholeFile(backup_file));
   backups::Key key;
   if (!key_file.empty()) {
@@ -124,7 +127,7 @@ absl::Status ReadState(const std::string& backup_file, const std::string& key_fi
     ASSIGN_OR_RETURN(replica::BackupReader backup,
                      backups::ReadBackup(fiber, std::make_shared<BytesInMemory>(std::move(bytes)),
                                          backup_file, key));
-    return ReadGroups(fiber, environment, backup, service, state);
+    return ReadGroups(fiber, environment, backup, service, next, state);
   };
   return RunUntilCrash(node, 0, false, read).value_or(absl::OkStatus());
 }
@@ -178,9 +181,10 @@ class StartingMachine final : public machine::ForwardingMachine {
 
 std::shared_ptr<const StartingState> StartingState::Read(const std::string& backup_file,
                                                          const std::string& key_file,
-                                                         const NodeService& service) {
+                                                         const NodeService& service,
+                                                         const NodeService& next) {
   auto state = std::make_shared<StartingState>();
-  const absl::Status read = ReadState(backup_file, key_file, service, *state);
+  const absl::Status read = ReadState(backup_file, key_file, service, next, *state);
   if (read.ok()) return state;
   *state = StartingState();
   state->status = {read.code(),

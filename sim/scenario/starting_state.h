@@ -22,11 +22,13 @@ struct StartingState final {
     std::vector<wire::SnapshotRow> rows;
   };
 
-  // `service` applies the entries of an offline backup. Reads real files, so call it before any
-  // run.
+  // `service` applies the entries of an offline backup. The deploy of `next` must then succeed on
+  // all rows, because a run may end before its migrations do. Reads real files, so call it before
+  // any run.
   static std::shared_ptr<const StartingState> Read(const std::string& backup_file,
                                                    const std::string& key_file,
-                                                   const NodeService& service);
+                                                   const NodeService& service,
+                                                   const NodeService& next);
 
   absl::Status status;  // the rest is empty unless it is OK
   uint32_t version = 0;

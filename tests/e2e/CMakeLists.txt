@@ -167,6 +167,7 @@ lockstep_e2e(manifest)
 lockstep_e2e(slot_upgrades)
 set_tests_properties(e2e_slot_upgrades PROPERTIES TIMEOUT 600)
 lockstep_e2e(ledger_example tenants_are_apart_and_leave_no_secret a_feed_resumes_and_a_stalled_one_hurts_nobody members_stop_cleanly_while_feeds_wait)
+lockstep_e2e(ledger_deploys)
 add_test(NAME e2e_ledger_operations COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/ledger_example.py ${CMAKE_BINARY_DIR}
   a_payout_with_a_bad_answer_waits_for_the_operator production_comes_to_the_desk it_grows_to_six_nodes_and_migrates_under_kills
   the_doctor_brings_back_a_lost_slot no_slot_waits_for_absent_founders

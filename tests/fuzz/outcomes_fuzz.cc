@@ -1,10 +1,12 @@
-// The records of the outcome journal: what is read encodes to bytes that read the same.
+// The records of the outcome journal, and the reports that carry them to peers: what is read
+// encodes to bytes that read the same.
 #include <cstdint>
 #include <cstring>
 #include <string>
 
 #include "framework/base/check.h"
 #include "framework/base/checksum.h"
+#include "framework/replica/build_report.h"
 #include "framework/replica/outcome_records.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
@@ -22,5 +24,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     const std::string tail = replica::EncodeTailOutcomes({known.end(), known});
     CHECK(replica::DecodeTailOutcomes(tail).known == known);
   }
+  if (const auto report = replica::DecodeBuildReport("builds/1" + bytes))
+    CHECK(replica::DecodeBuildReport(replica::EncodeBuildReport(*report)) == report);
   return 0;
 }

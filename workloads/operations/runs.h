@@ -16,6 +16,11 @@ sim::RunOptions VolumesRun();
 // or rewrite history does not serve, and the previous one still finds every acknowledged write.
 sim::RunOptions DeploysRun();
 
+// Three members get new builds under load: one by one, at once, or while one is away. Most builds
+// change a handler without a new version. No member diverges or shows another balance, only a
+// build that differs is refused, and every member serves in the end.
+sim::RunOptions RolloutsRun();
+
 // One or three members turn encryption at rest on, rotate keys and turn it off, while they crash,
 // their disks fill up or fail, and a bit rots. No write is lost, no file of an encrypted member has
 // a stored key or value, and a start with a wrong key changes no byte.

@@ -163,7 +163,7 @@ sim::RunResult RunDirected(const ChosenRun& run, const sim::Tape* replay) {
 sim::RunOptions ChooseOperationsRun(uint64_t seed) {
   constexpr std::array kRuns = {operations::EncryptionRun, operations::EncryptionRun,
                                 operations::DeploysRun,    operations::VolumesRun,
-                                operations::VolumesRun,    operations::VolumesRun};
+                                operations::VolumesRun,    operations::RolloutsRun};
   return kRuns[ChooseEvenly(seed, kRuns.size())]();
 }
 

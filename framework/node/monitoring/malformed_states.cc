@@ -63,7 +63,7 @@ absl::StatusOr<std::vector<Condition>> FindMalformedStates(Fiber& fiber, GroupCl
     // Other checks report a group that does not answer.
     const std::optional<MalformedRows> rows =
         first.Of(group).Ask(fiber, deadline, ask).value_or(std::nullopt);
-    if (rows) found.push_back(DescribeMalformedRows(group, *rows, *list));
+    if (rows && rows->is_malformed) found.push_back(DescribeMalformedRows(group, *rows, *list));
   }
   return found;
 }

@@ -11,17 +11,32 @@ jobs:
     runs-on: ubuntu-latest
     container: debian:12
     steps:
+      - name: Install git, so that the checkout has a history
+        run: apt-get update && apt-get install -y ca-certificates git
       - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
       - name: Install Lockstep
         env:
           PACKAGES: ${{ vars.LOCKSTEP_PACKAGES }}
         run: |
           : "${PACKAGES:?set the repository variable LOCKSTEP_PACKAGES}"
-          apt-get update && apt-get install -y ca-certificates cmake curl g++ libgtest-dev ninja-build
+          apt-get install -y cmake curl g++ libgtest-dev ninja-build
           curl -fsSL "$PACKAGES" -o /tmp/packages.tar && tar -xf /tmp/packages.tar -C /tmp
           apt-get install -y /tmp/liblockstep-dev_*.deb /tmp/liblockstep-docs1_*.deb
       - name: Build, and run the fixed seeds
         run: cmake -B build -G Ninja && cmake --build build && ctest --test-dir build --output-on-failure
+      - name: Check that this build can take over the data of the one before
+        env:
+          BEFORE: ${{ github.event.pull_request.base.sha || github.event.before }}
+        run: |
+          if git -c safe.directory='*' show "${BEFORE:-HEAD}:./counter.manifest" >before.manifest; then
+            build/counter --check-deploy before.manifest
+          else
+            build/counter --check-deploy counter.manifest
+          fi
+          build/counter --print-manifest | diff counter.manifest - ||
+            { echo "run build/counter --print-manifest >counter.manifest, and commit that file"; exit 1; }
       - name: Run seeds that no earlier run has tried
         run: build/counter_test --seed "$((GITHUB_RUN_NUMBER * 1000))" --seeds 1000 --double 5
       - name: Keep the tapes and timelines of failures

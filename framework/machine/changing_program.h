@@ -1,0 +1,44 @@
+// ChangingProgram: a state machine whose program users change and deploy by themselves.
+#ifndef LOCKSTEP_FRAMEWORK_MACHINE_CHANGING_PROGRAM_H_
+#define LOCKSTEP_FRAMEWORK_MACHINE_CHANGING_PROGRAM_H_
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/functional/function_ref.h"
+#include "absl/status/statusor.h"
+#include "framework/machine/ordered_store.h"
+
+namespace lockstep::machine {
+
+// A StateMachine derives from this too. Its replicas then compare the outcomes of different builds
+// (framework/replica/build_check.h), and the deploy check can use the methods below. Those with a
+// Fiber may suspend. Errors name the cause and the row.
+class ChangingProgram {
+ public:
+  // Applies a command as the next entry, and commits it.
+  using ApplyCommand = absl::FunctionRef<absl::StatusOr<std::string>(std::string_view)>;
+
+  virtual ~ChangingProgram() = default;
+
+  // See framework/service/manifest_file.h.
+  virtual std::string WriteManifest() const = 0;
+  virtual absl::StatusOr<std::vector<std::string>> CheckManifest(
+      std::string_view earlier) const = 0;
+
+  // Does what the leader would do in the background, until no migration of `rows` is running.
+  // FAILED_PRECONDITION: one has stopped.
+  virtual absl::Status FinishMigrations(Fiber& fiber, GroupStore& rows, ApplyCommand apply) = 0;
+  // Why MigrateToMachineVersion has just refused.
+  virtual std::string DescribeRefusedMigration() const = 0;
+  // Reads all rows as this program would. REQUIRES: no migration is running.
+  virtual absl::Status CheckRows(Fiber& fiber, const StoreView& view) = 0;
+  // Names the parts of the program that will never run on this state again.
+  virtual absl::StatusOr<std::vector<std::string>> FindUnusedCode(Fiber& fiber,
+                                                                  const StoreView& view) = 0;
+};
+
+}  // namespace lockstep::machine
+
+#endif  // LOCKSTEP_FRAMEWORK_MACHINE_CHANGING_PROGRAM_H_

@@ -1,0 +1,490 @@
+#include "framework/replica/build_check.h"
+
+#include <algorithm>
+#include <set>
+
+#include "absl/strings/str_cat.h"
+#include "framework/base/check.h"
+#include "framework/base/marks.h"
+#include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
+#include "framework/raft/configuration.h"
+#include "framework/raft/quorum.h"
+#include "framework/replica/apply_failure.h"
+#include "framework/replica/entry_hold.h"
+#include "framework/replica/group_build.h"
+#include "framework/replica/malformed_row.h"
+
+namespace lockstep::replica {
+namespace {
+
+// One request gets the outcomes of so many entries, and holds for so long.
+constexpr limits::Tunable<uint64_t> kRequestedOutcomes{"builds.requested_outcomes", 16'384, 1, 8};
+constexpr Duration kRequestLifetime = Seconds(2);
+constexpr Duration kRepeatedRequestPause = Milliseconds(100);
+// Members that are restarted together connect within this time.
+constexpr Duration kAbsentVoterTimeout = Seconds(2);
+constexpr Duration kBuildLease = kAbsentVoterTimeout / 2;
+// A voter that stays connected and reports nothing must not stop the group.
+constexpr Duration kSilentVoterTimeout = Seconds(5);
+constexpr Duration kBuildNamingTimeout = Seconds(1);
+// A leader keeps the outcomes that a lagging follower will ask for, up to 8 MiB of them.
+constexpr uint64_t kOutcomesKeptForFollowers = uint64_t{1} << 20;
+// A follower that has told nothing is taken to have applied all but so many of its entries.
+constexpr uint64_t kAssumedUnappliedEntries = 4096;
+
+bool KeepsOutcome(const BuildReport& report, raft::Index index) {
+  return report.kept_from <= index && index < report.kept_end;
+}
+
+bool WillApplyWith(const BuildReport& report, uint64_t build) {
+  return report.has_state && !report.is_held && report.build == build;
+}
+
+absl::Status Forgotten(const std::string& entry) {
+  marks::Reach({"builds.forgotten_outcome_takes_snapshot"});
+  return NeedsOtherStateError(
+      absl::StrCat("another build has applied ", entry, ", and no member remembers the outcome"));
+}
+
+}  // namespace
+
+BuildCheck::BuildCheck(const Parts& parts) : parts_(parts) {
+  // An answer to this node's previous process must not count.
+  if (is_on()) last_request_ = parts.environment.random.Draw("builds.request") >> 1;
+}
+
+absl::Status BuildCheck::Load(Fiber& fiber, const machine::StoreView& view) {
+  if (!is_on()) return absl::OkStatus();
+  ASSIGN_OR_RETURN(const auto row, view.Get(fiber, machine::Column::kSystem, kGroupBuildKey));
+  group_build_ = row && row->size() == sizeof(uint64_t) ? base::ReadBigEndian(*row) : 0;
+  held_.clear();
+  held_digests_.clear();
+  decides_in_.reset();
+  lease_end_ = {};
+  return absl::OkStatus();
+}
+
+void BuildCheck::Note(const raft::Entry& entry, EntryOutcome outcome, bool needs_peer,
+                      std::string_view agreed) {
+  if (!is_on()) return;
+  const bool is_free = group_build_ == parts_.build ? HasLease() : group_build_ == 0 && is_unnamed_;
+  if (needs_peer && !is_free) {
+    CHECK(held_.empty() || held_.back().index < entry.index);
+    held_.push_back({entry.index, entry.term, outcome, group_build_});
+  }
+  const std::optional<uint64_t> named = BuildNamedBy(agreed);
+  if (!named || *named == group_build_) return;
+  group_build_ = *named;
+  decides_in_.reset();
+  AnnounceClusterBuild();
+}
+
+bool BuildCheck::HasLease() const { return Leads() || now() < lease_end_; }
+
+bool BuildCheck::HoldsBack(const EntryDigest& digest, std::string_view agreed) {
+  if (held_.empty()) return false;
+  held_digests_.emplace_back(digest, agreed);
+  return true;
+}
+
+absl::Status BuildCheck::Confirm(Fiber& fiber, HashHistory* hashes) {
+  if (held_.empty()) return absl::OkStatus();
+  const raft::Index last = held_.back().index;
+  RETURN_IF_ERROR(AwaitOutcomes(fiber));
+  for (const auto& [digest, agreed] : held_digests_) hashes->Add(digest, agreed);
+  held_digests_.clear();
+  for (auto& [node, peer] : peers_) peer.outcomes.DropUpTo(last);
+  return absl::OkStatus();
+}
+
+absl::Status BuildCheck::AwaitOutcomes(Fiber& fiber) {
+  MonoTime since = now();
+  decides_batch_ = false;
+  lease_request_.reset();
+  while (!held_.empty()) {
+    const HeldEntry& entry = held_.front();
+    const std::optional<EntryOutcome> reported = ReportedOutcome(entry.index);
+    std::optional<absl::Status> verdict;
+    if (LeaderHasOwnBuild()) lease_end_ = now() + kBuildLease;
+    if (entry.group_build == parts_.build && HasLease()) {
+      verdict = absl::OkStatus();
+    } else if (!reported) {
+      verdict = entry.group_build == parts_.build ? JudgeWithoutLease(entry, since)
+                                                  : JudgeUnreported(entry, since);
+    } else if (reported->Matches(entry.outcome)) {
+      marks::Reach({"builds.outcome_confirmed"});
+      verdict = absl::OkStatus();
+      since = now();
+    } else {
+      verdict = JudgeDifference(entry, since);
+    }
+    if (verdict) {
+      RETURN_IF_ERROR(*verdict);
+      held_.pop_front();
+      continue;
+    }
+    // Under load, an earlier request brings this outcome too.
+    const bool is_requested = asked_at_ && entry.index >= asked_from_ &&
+                              entry.index < asked_from_ + kRequestedOutcomes() &&
+                              now() < *asked_at_ + kRequestLifetime / 2;
+    if (!is_requested || now() >= std::max(since, *asked_at_) + kRepeatedRequestPause)
+      Ask(entry.index);
+    reported_.Wait(fiber, now() + kRepeatedRequestPause);
+  }
+  return absl::OkStatus();
+}
+
+// All that voters have stored is equal, so any of them will do.
+std::optional<EntryOutcome> BuildCheck::ReportedOutcome(raft::Index index) const {
+  for (const auto& [node, peer] : peers_) {
+    if (const std::optional<EntryOutcome> outcome = peer.outcomes.At(index)) return outcome;
+  }
+  return std::nullopt;
+}
+
+// A refusal ends the process with all its groups. So the others must all go on without this member,
+// and a majority must still run the program to go back to.
+std::optional<absl::Status> BuildCheck::JudgeDifference(const HeldEntry& entry,
+                                                        MonoTime since) const {
+  const bool is_other = entry.group_build != 0 && entry.group_build != parts_.build;
+  const bool is_outvoted = is_other && HasMajority(entry.group_build, since);
+  if (is_outvoted && IsAlone()) {
+    marks::Reach({"builds.difference_refused"});
+    return absl::AbortedError(absl::StrCat(
+        "this program applies ", Name(entry), kDiffersFromMembers,
+        ". Nothing of it was stored. Start that program here. To deploy a change, put it under a "
+        "new version"));
+  }
+  const Survey survey = SurveyOn(entry, since);
+  const bool may_learn_more = is_outvoted || !survey.is_complete || survey.lacks_voter;
+  if (may_learn_more && now() < since + kAbsentVoterTimeout) return std::nullopt;
+  marks::Reach({"builds.difference_takes_snapshot"});
+  return NeedsOtherStateError(
+      absl::StrCat("another build has applied ", Name(entry),
+                   " differently; if this repeats, the program has changed without a new version"));
+}
+
+std::optional<absl::Status> BuildCheck::JudgeUnreported(const HeldEntry& entry, MonoTime since) {
+  if (decides_batch_ || AppliesFreely(entry)) {
+    decides_batch_ = Leads();
+    is_unnamed_ |= group_build_ == 0 && Leads();
+    return absl::OkStatus();
+  }
+  const Survey survey = SurveyOn(entry, since);
+  const Duration waited = now() - since;
+  if ((!survey.is_complete || survey.is_promised) && waited < kSilentVoterTimeout)
+    return std::nullopt;
+  if (survey.is_forgotten) return Forgotten(Name(entry));
+  if (parts_.replica.is_dormant() && waited >= kAbsentVoterTimeout) {
+    return NeedsOtherStateError(absl::StrCat("another build has applied ", Name(entry),
+                                             ", and this replica has moved away"));
+  }
+  if (!Leads()) return IsStuck(since) ? std::optional(absl::OkStatus()) : std::nullopt;
+  // An absent voter may have applied the entry and answered a client, or may still have its lease.
+  if (survey.lacks_voter && entry.group_build != 0 && waited < kAbsentVoterTimeout)
+    return std::nullopt;
+  marks::Reach({"builds.leader_decides"});
+  decides_batch_ = true;
+  if (entry.group_build == group_build_) decides_in_ = parts_.replica.raft().term();
+  return absl::OkStatus();
+}
+
+// This replica has the group's build, but a leader with another one may have passed it over.
+std::optional<absl::Status> BuildCheck::JudgeWithoutLease(const HeldEntry& entry, MonoTime since) {
+  if (parts_.replica.is_dormant() || LeaderTakesNoPart() || IsStuck(since)) return absl::OkStatus();
+  if (!lease_request_) {
+    lease_request_ = last_request_ + 1;
+    Ask(entry.index);
+  }
+  const BuildReport* const leader = LeaderAnswer();
+  if (leader == nullptr || KeepsOutcome(*leader, entry.index)) return std::nullopt;
+  if (leader->has_state && leader->applied >= entry.index) return Forgotten(Name(entry));
+  // The leader has heard of this replica, and waits for its outcomes if it is a voter.
+  if (!Votes(parts_.environment.node)) return std::nullopt;
+  marks::Reach({"builds.lease_from_other_build"});
+  lease_end_ = now() + kBuildLease;
+  return absl::OkStatus();
+}
+
+const BuildReport* BuildCheck::LeaderAnswer() const {
+  const auto leader = peers_.find(parts_.replica.leader());
+  if (!lease_request_ || leader == peers_.end()) return nullptr;
+  const BuildReport& report = leader->second.last;
+  return report.answered >= *lease_request_ && report.answered <= last_request_ ? &report : nullptr;
+}
+
+bool BuildCheck::LeaderHasOwnBuild() const {
+  const BuildReport* const leader = LeaderAnswer();
+  return leader != nullptr && leader->build == parts_.build;
+}
+
+// Nobody would decide then.
+bool BuildCheck::LeaderTakesNoPart() const {
+  const NodeId leader = parts_.replica.leader();
+  const uint32_t speaks = leader == NodeId(0) ? 0 : parts_.peers.VersionOf(leader);
+  if (speaks < kGroupBuildVersion) return speaks > 0;
+  const auto peer = peers_.find(leader);
+  return peer != peers_.end() && peer->second.last.build == 0 &&
+         now() < peer->second.heard_at + kRequestLifetime;
+}
+
+// A replica that has not applied a committed change of members does not campaign. If that holds for
+// a majority, no leader will come.
+bool BuildCheck::IsStuck(MonoTime since) const {
+  return parts_.replica.leader() == NodeId(0) && now() - since >= kSilentVoterTimeout &&
+         HasMajority(std::nullopt, now() - kRequestLifetime);
+}
+
+bool BuildCheck::AppliesFreely(const HeldEntry& entry) const {
+  if (!Leads()) return (entry.group_build == 0 && is_unnamed_) || LeaderTakesNoPart();
+  // No follower applies a leader's own entry before that leader has reported it.
+  const raft::Term term = parts_.replica.raft().term();
+  return entry.term == term && (entry.group_build == 0 || decides_in_ == term);
+}
+
+BuildCheck::Survey BuildCheck::SurveyOn(const HeldEntry& entry, MonoTime since) const {
+  Survey survey;
+  for (const NodeId node : OtherVoters()) {
+    const auto peer = peers_.find(node);
+    if (!CanReach(node)) {
+      survey.lacks_voter = true;
+    } else if (peer == peers_.end() || peer->second.heard_at < since) {
+      survey.is_complete = false;
+    } else if (const BuildReport& report = peer->second.last; report.has_state) {
+      const bool has_applied = report.applied >= entry.index;
+      const bool keeps = KeepsOutcome(report, entry.index);
+      survey.is_promised |= keeps || (!has_applied && WillApplyWith(report, entry.group_build));
+      survey.is_forgotten |= has_applied && !keeps;
+    }
+  }
+  return survey;
+}
+
+// Counts the peers that have reported since then.
+bool BuildCheck::HasMajority(std::optional<uint64_t> build, MonoTime since) const {
+  const Replica& replica = parts_.replica;
+  const auto runs_it = [&](ReplicaId voter) -> std::optional<bool> {
+    if (voter == replica.id()) return !build || *build == parts_.build;
+    const NodeId node = replica.ids().NodeOf(voter);
+    const auto peer = peers_.find(node);
+    return peer != peers_.end() && CanReach(node) && peer->second.heard_at >= since &&
+           peer->second.last.has_state && (!build || peer->second.last.build == *build);
+  };
+  const raft::Configuration& configuration = replica.raft().configuration();
+  return !configuration.voters.empty() &&
+         raft::Outcome(configuration, runs_it) == raft::VoteOutcome::kWon;
+}
+
+bool BuildCheck::IsAlone() const {
+  if (!is_main() && !parts_.founding->cluster_build().is_alone) return false;
+  return std::ranges::all_of(parts_.replica.members()->members, [this](const Member& member) {
+    if (member.id == parts_.environment.node) return true;
+    if (!CanReach(member.id)) return false;
+    // Only the main group is on all members.
+    if (!is_main()) return true;
+    const auto peer = peers_.find(member.id);
+    return peer != peers_.end() && now() < peer->second.heard_at + kRequestLifetime &&
+           peer->second.last.has_state && peer->second.last.build != parts_.build;
+  });
+}
+
+void BuildCheck::AnnounceClusterBuild() {
+  if (parts_.founding == nullptr || !parts_.founding->on_build) return;
+  const ClusterBuild news{group_build_, group_build_ != parts_.build && IsAlone()};
+  if (std::exchange(announced_, news) != news) parts_.founding->on_build(news);
+}
+
+// A new member's configuration may be old and lack the leader.
+std::vector<NodeId> BuildCheck::OtherVoters() const {
+  const Replica& replica = parts_.replica;
+  const raft::Configuration nodes = replica.ids().NodesOf(replica.raft().configuration());
+  std::vector<NodeId> voters = raft::Members(nodes);
+  std::erase_if(voters, [&](NodeId node) { return !raft::IsVoter(nodes, node); });
+  if (std::ranges::count(voters, replica.leader()) == 0) voters.push_back(replica.leader());
+  std::erase(voters, NodeId(0));
+  std::erase(voters, parts_.environment.node);
+  return voters;
+}
+
+bool BuildCheck::Votes(NodeId node) const {
+  return raft::IsVoter(parts_.replica.raft().configuration(), parts_.replica.ids().ReplicaAt(node));
+}
+
+bool BuildCheck::CanReach(NodeId node) const {
+  return parts_.peers.VersionOf(node) >= kGroupBuildVersion;
+}
+
+bool BuildCheck::IsHeld() const { return EntryHold::Of(parts_.replica).held().has_value(); }
+
+bool BuildCheck::Leads() const { return parts_.replica.raft().role() == raft::Role::kLeader; }
+
+std::string BuildCheck::Name(const HeldEntry& entry) const {
+  const raft::Raft& log = parts_.replica.raft();
+  std::string name = absl::StrCat("the entry at index ", entry.index.value(), " of group ",
+                                  parts_.replica.group().value());
+  // A snapshot may have replaced the log meanwhile.
+  if (entry.index >= log.first_index() && entry.index <= log.last_index()) {
+    absl::StrAppend(&name, " (", DescribeEntry(parts_.replica.machine(), log.EntryAt(entry.index)),
+                    ")");
+  }
+  return name;
+}
+
+void BuildCheck::Ask(raft::Index from) {
+  asked_at_ = now();
+  asked_from_ = from;
+  BuildReport request = MakeReport();
+  request.wanted_from = from;
+  request.request = ++last_request_;
+  const Replica& replica = parts_.replica;
+  std::set<NodeId> asked = {replica.leader()};
+  for (const ReplicaId member : replica.raft().AllMembers())
+    asked.insert(replica.ids().NodeOf(member));
+  asked.erase(parts_.environment.node);
+  asked.erase(NodeId(0));
+  for (const NodeId node : asked) Send(node, request);
+}
+
+void BuildCheck::Receive(NodeId from, BuildReport report) {
+  if (report.wanted_from > raft::Index(0)) {
+    Subscriber& subscriber = subscribers_[from];
+    subscriber = {report.wanted_from, report.wanted_from + kRequestedOutcomes(),
+                  now() + kRequestLifetime, report.request};
+    SendOutcomes(from, subscriber);
+  }
+  if (!is_on()) return;
+  if (WillApplyWith(report, group_build_) && Votes(from)) decides_in_.reset();
+  // Such a leader does not wait for a learner.
+  if (from == parts_.replica.leader() && report.build != parts_.build &&
+      !Votes(parts_.environment.node)) {
+    lease_end_ = {};
+  }
+  Peer& peer = peers_[from];
+  // A request answers nothing, and must not hide an earlier answer.
+  if (report.answered == 0 && report.build == peer.last.build) report.answered = peer.last.answered;
+  // If the voters took a learner's word, they might all give up their states.
+  if (!report.outcomes.empty() && std::ranges::count(OtherVoters(), from) > 0)
+    peer.outcomes.ReplaceFrom(report.first, report.outcomes);
+  report.outcomes = {};
+  // The leader's state must be the newer one, and must have no build.
+  is_unnamed_ |= from == parts_.replica.leader() && report.has_state && report.group_build == 0 &&
+                 report.applied >= parts_.replica.raft().applied();
+  peer.last = std::move(report);
+  peer.heard_at = now();
+  reported_.WakeAll();
+  AnnounceClusterBuild();
+}
+
+void BuildCheck::OnRecorded() {
+  std::erase_if(subscribers_, [this](const auto& one) {
+    return now() >= one.second.until || one.second.next >= one.second.end;
+  });
+  for (auto& [node, subscriber] : subscribers_) SendOutcomes(node, subscriber);
+}
+
+void BuildCheck::SendOutcomes(NodeId to, Subscriber& subscriber) {
+  BuildReport report = MakeReport();
+  report.answered = subscriber.request;
+  report.first = subscriber.next;
+  while (subscriber.next < subscriber.end && KeepsOutcome(report, subscriber.next)) {
+    report.outcomes.push_back(parts_.known->outcomes[subscriber.next - parts_.known->first]);
+    ++subscriber.next;
+  }
+  Send(to, report);
+}
+
+BuildReport BuildCheck::MakeReport() const {
+  BuildReport report;
+  report.build = parts_.build;
+  report.has_state = is_on() && parts_.replica.CheckReadable().ok();
+  if (!report.has_state) return report;
+  report.is_held = IsHeld();
+  report.group_build = group_build_;
+  report.applied = parts_.replica.raft().applied();
+  report.kept_from = parts_.known->first;
+  report.kept_end = parts_.known->end();
+  return report;
+}
+
+void BuildCheck::Send(NodeId to, const BuildReport& report) {
+  if (!CanReach(to)) return;
+  wire::StateReport frame;
+  frame.group = parts_.replica.group();
+  frame.keys = EncodeBuildReport(report);
+  parts_.peers.SendFrame(to, std::move(frame));
+}
+
+void BuildCheck::RunRound(Fiber& fiber) {
+  Replica& replica = parts_.replica;
+  if (!is_on()) return;
+  const bool has_leader = Leads() || (replica.leader() != NodeId(0) && CanReach(replica.leader()));
+  if (HasLease() && has_leader && !IsHeld()) lease_end_ = now() + kBuildLease;
+  if (Leads() && IsHeld()) return YieldToOtherBuild(fiber);
+  AnnounceClusterBuild();
+  if (group_build_ == parts_.build || replica.agreed_version() < kGroupBuildVersion ||
+      replica.leader() == NodeId(0) || !replica.CheckReadable().ok()) {
+    return;
+  }
+  const bool decides = Leads() && (group_build_ == 0 || decides_in_ == replica.raft().term());
+  if (decides || HasMajority(parts_.build, asked_at_.value_or(now()))) {
+    // After a failure, the next round tries again.
+    NameOwnBuild(fiber, fiber.now() + kBuildNamingTimeout).IgnoreError();
+  } else if (!asked_at_ || now() >= *asked_at_ + kRequestLifetime / 2) {
+    Ask(held_.empty() ? replica.raft().applied() + 1 : held_.front().index);
+  }
+}
+
+// A corrected program may get past the entry that crashed this one, and only a leader decides.
+void BuildCheck::YieldToOtherBuild(Fiber& fiber) {
+  const auto heir = std::ranges::find_if(peers_, [this](const auto& one) {
+    const auto& [node, peer] = one;
+    return peer.last.has_state && !peer.last.is_held && peer.last.build != parts_.build &&
+           Votes(node) && now() < peer.heard_at + kBuildLease;
+  });
+  if (heir == peers_.end()) return;
+  // After a failure, the next round tries again.
+  parts_.replica.TransferLeadership(fiber, heir->first, fiber.now() + kBuildNamingTimeout)
+      .IgnoreError();
+}
+
+absl::Status BuildCheck::NameOwnBuild(Fiber& fiber, MonoTime deadline) {
+  const uint64_t before = group_build_;
+  if (!is_on() || before == parts_.build) return absl::OkStatus();
+  RETURN_IF_ERROR(
+      parts_.replica.ProposeAgreement(fiber, GroupBuildCommand(parts_.build), deadline));
+  if (before == 0) return absl::OkStatus();
+  marks::Reach({"builds.group_build_changed"});
+  parts_.environment.trace.Emit(
+      runtime::TraceLevel::kInfo, "replica.build_changed",
+      {{"group", parts_.replica.group().value()},
+       {"build", absl::StrCat(absl::Hex(parts_.build, absl::kZeroPad16))}});
+  return absl::OkStatus();
+}
+
+absl::Status BuildCheck::AdoptClusterBuild(Fiber& fiber, MonoTime deadline) {
+  if (!is_on() || group_build_ != 0 || is_main()) return absl::OkStatus();
+  // This member may be the first to try a new build, which must not decide yet.
+  const uint64_t build = parts_.founding->cluster_build().build;
+  return parts_.replica.ProposeAgreement(
+      fiber, GroupBuildCommand(build != 0 ? build : parts_.build), deadline);
+}
+
+raft::Index BuildCheck::UnneededUpTo() const {
+  const raft::Raft& core = parts_.replica.raft();
+  const raft::Index cut = core.snapshot().index;
+  if (!is_on()) return cut;
+  raft::Index least = cut;
+  // A lagging follower is fed from the log's files (log_feed.h), and asks from what it has applied.
+  for (const raft::PeerStatus& peer : core.Peers()) {
+    least = std::min(least, peer.match - std::min(peer.match.value(), kAssumedUnappliedEntries));
+    const auto known = peers_.find(parts_.replica.ids().NodeOf(peer.id));
+    if (known != peers_.end() && now() < known->second.heard_at + kSilentVoterTimeout &&
+        known->second.last.has_state) {
+      least = std::min(least, known->second.last.applied);
+    }
+  }
+  return cut - least > kOutcomesKeptForFollowers ? cut - kOutcomesKeptForFollowers : least;
+}
+
+}  // namespace lockstep::replica

@@ -1,0 +1,156 @@
+// BuildCheck: keeps replicas equal while they run different builds (docs/decisions/0146).
+//
+// A replica with the group's build (group_build.h) applies entries freely. Any other replica stores
+// a batch only after a voter has reported the same outcomes. So a program that changed without a
+// new version neither stores nor answers anything that the group has not. Once a majority of the
+// voters runs another build, that becomes the group's.
+//
+// A leader that finds no voter with the group's build decides by itself. So a follower with that
+// build applies freely only under a lease, which ends before the leader can have passed it over.
+#ifndef LOCKSTEP_FRAMEWORK_REPLICA_BUILD_CHECK_H_
+#define LOCKSTEP_FRAMEWORK_REPLICA_BUILD_CHECK_H_
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "framework/replica/build_report.h"
+#include "framework/replica/entry_digest.h"
+#include "framework/replica/founding.h"
+#include "framework/replica/hash_history.h"
+#include "framework/replica/replica.h"
+
+namespace lockstep::replica {
+
+// Owned by the DivergenceAlarm. Only methods with a Fiber suspend.
+class BuildCheck final {
+ public:
+  struct Parts final {
+    Replica& replica;
+    PeerLink& peers;
+    runtime::Environment& environment;
+    uint64_t build;              // 0: this replica checks nothing, and tells that to those who ask
+    const GroupOutcomes* known;  // the journal's; null only if `build` is 0
+    const FoundingOptions* founding;  // may be null
+  };
+
+  explicit BuildCheck(const Parts& parts);
+
+  bool is_on() const { return parts_.build != 0; }
+
+  // The applier makes the next five calls.
+  // Reads the group's build from a state that was recovered or installed.
+  absl::Status Load(Fiber& fiber, const machine::StoreView& view);
+  // Takes each entry of a batch. `needs_peer`: the program may change what the entry does, and this
+  // replica has no record of that. `agreed` is as for HashHistory::Add.
+  void Note(const raft::Entry& entry, EntryOutcome outcome, bool needs_peer,
+            std::string_view agreed);
+  // Peers must not see the hash of an outcome that may yet be dropped. True: Confirm will add it.
+  bool HoldsBack(const EntryDigest& digest, std::string_view agreed);
+  // Waits until the batch may be stored. Otherwise it must be dropped. ABORTED: all other members
+  // run builds that apply an entry differently. NeedsOtherState: this replica needs a
+  // peer's state. `hashes` may be null.
+  absl::Status Confirm(Fiber& fiber, HashHistory* hashes);
+  // The journal has the batch's outcomes.
+  void OnRecorded();
+
+  void Receive(NodeId from, BuildReport report);
+  // Makes this replica's build the group's if it is time. The Shard calls it regularly.
+  void RunRound(Fiber& fiber);
+  // Does that now. Errors as Replica::Propose. REQUIRES: all members speak kGroupBuildVersion.
+  absl::Status NameOwnBuild(Fiber& fiber, MonoTime deadline);
+  // For a further group without a build: names that of the main group. Errors and REQUIRES as
+  // above.
+  absl::Status AdoptClusterBuild(Fiber& fiber, MonoTime deadline);
+  // The journal may drop the outcomes up to this index.
+  raft::Index UnneededUpTo() const;
+
+ private:
+  struct HeldEntry final {
+    raft::Index index;
+    raft::Term term;
+    EntryOutcome outcome;
+    uint64_t group_build;
+  };
+  struct Peer final {
+    BuildReport last;  // without its outcomes
+    MonoTime heard_at;
+    GroupOutcomes outcomes;
+  };
+  // A peer that is sent outcomes as soon as there are any.
+  struct Subscriber final {
+    raft::Index next;
+    raft::Index end;
+    MonoTime until;
+    uint64_t request = 0;
+  };
+  // What the other voters have said about one entry.
+  struct Survey final {
+    bool is_complete = true;    // all that are connected have answered
+    bool lacks_voter = false;   // one is not connected
+    bool is_promised = false;   // one has the outcome, or runs the group's build and will have it
+    bool is_forgotten = false;  // one has applied the entry, and has no outcome of it
+  };
+
+  bool HasLease() const;
+  absl::Status AwaitOutcomes(Fiber& fiber);
+  std::optional<EntryOutcome> ReportedOutcome(raft::Index index) const;
+  // Each returns nothing while it must wait for more answers. `since`: when the wait began.
+  std::optional<absl::Status> JudgeDifference(const HeldEntry& entry, MonoTime since) const;
+  std::optional<absl::Status> JudgeUnreported(const HeldEntry& entry, MonoTime since);
+  std::optional<absl::Status> JudgeWithoutLease(const HeldEntry& entry, MonoTime since);
+  // The leader's answer to the wait for a lease; null until it has come.
+  const BuildReport* LeaderAnswer() const;
+  bool LeaderHasOwnBuild() const;
+  bool LeaderTakesNoPart() const;
+  bool IsStuck(MonoTime since) const;
+  bool AppliesFreely(const HeldEntry& entry) const;
+  Survey SurveyOn(const HeldEntry& entry, MonoTime since) const;
+  // `build` is nothing for any build.
+  bool HasMajority(std::optional<uint64_t> build, MonoTime since) const;
+  bool IsAlone() const;
+  void AnnounceClusterBuild();
+  bool is_main() const { return parts_.founding == nullptr || !parts_.founding->cluster_build; }
+  std::vector<NodeId> OtherVoters() const;
+  bool Votes(NodeId node) const;
+  bool CanReach(NodeId node) const;
+  bool Leads() const;
+  bool IsHeld() const;
+  void YieldToOtherBuild(Fiber& fiber);
+  MonoTime now() const { return parts_.environment.scheduler.now(); }
+  std::string Name(const HeldEntry& entry) const;
+  void Ask(raft::Index from);
+  void SendOutcomes(NodeId to, Subscriber& subscriber);
+  BuildReport MakeReport() const;
+  void Send(NodeId to, const BuildReport& report);
+
+  const Parts parts_;
+  uint64_t group_build_ = 0;  // after the last entry that was noted
+  MonoTime lease_end_;
+  uint64_t last_request_ = 0;
+  // The first request since the wait for a lease began; nothing while there is no such wait.
+  std::optional<uint64_t> lease_request_;
+  std::deque<HeldEntry> held_;
+  std::vector<std::pair<EntryDigest, std::string>> held_digests_;
+  std::map<NodeId, Peer> peers_;
+  std::map<NodeId, Subscriber> subscribers_;
+  fiber::WaitQueue reported_;
+  std::optional<MonoTime> asked_at_;
+  raft::Index asked_from_;
+  ClusterBuild announced_;
+  // In this term, this replica leads and has found no voter with the group's build and a state.
+  std::optional<raft::Term> decides_in_;
+  // It has decided an entry of this batch. It must not wait again before the journal has that.
+  bool decides_batch_ = false;
+  // The leader has said that the group has no build yet, so nobody checks.
+  bool is_unnamed_ = false;
+};
+
+}  // namespace lockstep::replica
+
+#endif  // LOCKSTEP_FRAMEWORK_REPLICA_BUILD_CHECK_H_

@@ -1,0 +1,41 @@
+// BuildReport: what replicas tell each other while they run different builds (build_check.h).
+#ifndef LOCKSTEP_FRAMEWORK_REPLICA_BUILD_REPORT_H_
+#define LOCKSTEP_FRAMEWORK_REPLICA_BUILD_REPORT_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "framework/raft/types.h"
+#include "framework/replica/outcome_records.h"
+
+namespace lockstep::replica {
+
+struct BuildReport final {
+  uint64_t build = 0;        // of the sender; 0: it takes no part in the check
+  uint64_t group_build = 0;  // as the sender has applied it
+  bool has_state = false;    // the sender's state is current and has not diverged
+  bool is_held = false;      // it applies nothing for now (entry_hold.h)
+  raft::Index applied;
+  // The sender has the outcomes of the entries in [kept_from, kept_end).
+  raft::Index kept_from;
+  raft::Index kept_end;
+  raft::Index wanted_from;  // above 0, the sender asks for a report with outcomes from there on
+  uint64_t request = 0;     // numbers that request
+  uint64_t answered = 0;    // the receiver's latest request that the sender has seen
+  raft::Index first;        // of `outcomes`
+  std::vector<EntryOutcome> outcomes;
+
+  bool operator==(const BuildReport&) const = default;
+};
+
+// The bytes travel as the `keys` of a wire::StateReport without hashes.
+std::string EncodeBuildReport(const BuildReport& report);
+// Nothing if the bytes are malformed, or something else.
+std::optional<BuildReport> DecodeBuildReport(std::string_view bytes);
+
+}  // namespace lockstep::replica
+
+#endif  // LOCKSTEP_FRAMEWORK_REPLICA_BUILD_REPORT_H_

@@ -1,0 +1,118 @@
+#include "framework/service/typed_program.h"
+
+#include <algorithm>
+#include <iterator>
+#include <optional>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "framework/base/status_macros.h"
+#include "framework/service/backfills.h"
+#include "framework/service/leader_duties.h"
+#include "framework/service/manifest_file.h"
+#include "framework/service/service_format.h"
+#include "framework/service/tables.h"
+#include "framework/service/value_check.h"
+#include "framework/service/value_json.h"
+
+namespace lockstep::service {
+namespace {
+
+absl::Status CheckRowsOfTable(Fiber& fiber, const Rows& rows, std::string_view table,
+                              const internal::RowType& type) {
+  internal::RowCursor cursor(
+      {}, [&](const internal::RowRange& part) { return ScanTable(rows, table, part); });
+  while (const machine::Row* const row = cursor.Next()) {
+    auto flaw = ValueFlaw(*type.key, row->key, std::nullopt);
+    if (!flaw) flaw = ValueFlaw(*type.value, row->value, std::nullopt);
+    if (!flaw) continue;
+    return absl::FailedPreconditionError(
+        absl::StrCat("this program cannot read the row ",
+                     ValueJson(fiber).Render(TypeGraph::Of(type), ValueJson::Part::kKey, row->key),
+                     " of the table ", Quoted(table), ": a field ", flaw->reason));
+  }
+  return absl::OkStatus();
+}
+
+// Of the handlers that have a successor at `version`.
+void AddReplacedHandlers(Handlers handlers, Handlers::Kind kind, uint32_t version,
+                         std::vector<std::string>& unused) {
+  for (const auto& [name, versions] : handlers.all(kind)) {
+    const auto later = versions.upper_bound(version);
+    if (std::distance(versions.begin(), later) < 2) continue;
+    unused.push_back(absl::StrCat(kind == Handlers::Kind::kTable ? "the types" : "the handlers",
+                                  " of ", Quoted(name), " before version ",
+                                  std::prev(later)->first));
+  }
+}
+
+}  // namespace
+
+std::string TypedProgram::WriteManifest() const {
+  return service::WriteManifest(context().handlers.service());
+}
+
+absl::StatusOr<std::vector<std::string>> TypedProgram::CheckManifest(
+    std::string_view earlier) const {
+  return service::CheckManifest(context().handlers.service(), earlier);
+}
+
+absl::Status TypedProgram::FinishMigrations(Fiber& fiber, machine::GroupStore& rows,
+                                            ApplyCommand apply) {
+  // This program may correct a migration that had stopped.
+  RETURN_IF_ERROR(apply(internal::EncodeRequest(kResumeCommand, "")).status());
+  for (std::string result; result != kBackfillsDone;) {
+    ASSIGN_OR_RETURN(result, apply(internal::EncodeRequest(kBackfillCommand, "")));
+  }
+  const auto view = rows.Snapshot();
+  ASSIGN_OR_RETURN(const uint32_t version, machine::ReadMachineVersion(fiber, *view));
+  return CatchStoreFailure([&]() -> absl::Status {
+    const Rows own(fiber, *view);
+    if (UnfinishedBackfills(own).empty() && HasStarted(own, context(), version))
+      return absl::OkStatus();
+    return absl::FailedPreconditionError(commands().last_failure());
+  });
+}
+
+absl::Status TypedProgram::CheckRows(Fiber& fiber, const machine::StoreView& view) {
+  const Handlers handlers = context().handlers;
+  ASSIGN_OR_RETURN(const uint32_t version, machine::ReadMachineVersion(fiber, view));
+  return CatchStoreFailure([&]() -> absl::Status {
+    const Rows rows(fiber, view, machine::Column::kPrimary);
+    for (const auto& [table, versions] : handlers.all(Handlers::Kind::kTable)) {
+      const internal::RowType* type = handlers.TypeOf(internal::Storage::kTable, table, version);
+      if (type != nullptr && !handlers.IgnoresType(table))
+        RETURN_IF_ERROR(CheckRowsOfTable(fiber, rows, table, *type));
+    }
+    return absl::OkStatus();
+  });
+}
+
+absl::StatusOr<std::vector<std::string>> TypedProgram::FindUnusedCode(
+    Fiber& fiber, const machine::StoreView& view) {
+  using Kind = Handlers::Kind;
+  const Handlers handlers = context().handlers;
+  ASSIGN_OR_RETURN(const uint32_t version, machine::ReadMachineVersion(fiber, view));
+  return CatchStoreFailure([&]() -> absl::StatusOr<std::vector<std::string>> {
+    std::vector<std::string> unused;
+    if (!UnfinishedBackfills(Rows(fiber, view)).empty()) return unused;
+    for (const Kind kind : {Kind::kMethod, Kind::kTimer, Kind::kInbox, Kind::kHook, Kind::kTable})
+      AddReplacedHandlers(handlers, kind, version, unused);
+    for (const DeclaredBackfill& one : BackfillsAt(handlers, version)) {
+      if (one.index.empty()) unused.push_back(DescribeBackfill(one.id));
+    }
+    for (const auto& [table, versions] : handlers.all(Kind::kBackfill)) {
+      if (IsConverted(handlers, table, version))
+        unused.push_back(Named(internal::Storage::kTable, table));
+    }
+    for (const auto& [name, versions] : handlers.all(Kind::kIndex)) {
+      if (versions.begin()->first > version) continue;
+      const Handlers::Handler* const index = IndexAt(handlers, name, version);
+      if (index == nullptr || IsConverted(handlers, index->table, version))
+        unused.push_back(DescribeBackfill(IndexBackfillId(name)));
+    }
+    return unused;
+  });
+}
+
+}  // namespace lockstep::service

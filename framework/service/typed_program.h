@@ -1,0 +1,33 @@
+// TypedProgram: what the deploy check needs of a typed service's state machine.
+#ifndef LOCKSTEP_FRAMEWORK_SERVICE_TYPED_PROGRAM_H_
+#define LOCKSTEP_FRAMEWORK_SERVICE_TYPED_PROGRAM_H_
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "framework/machine/changing_program.h"
+#include "framework/service/command_runner.h"
+
+namespace lockstep::service {
+
+// A base of the typed machine.
+class TypedProgram : public machine::ChangingProgram {
+ public:
+  std::string WriteManifest() const override;
+  absl::StatusOr<std::vector<std::string>> CheckManifest(std::string_view earlier) const override;
+  absl::Status FinishMigrations(Fiber& fiber, machine::GroupStore& rows,
+                                ApplyCommand apply) override;
+  std::string DescribeRefusedMigration() const override { return commands().last_failure(); }
+  absl::Status CheckRows(Fiber& fiber, const machine::StoreView& view) override;
+  absl::StatusOr<std::vector<std::string>> FindUnusedCode(Fiber& fiber,
+                                                          const machine::StoreView& view) override;
+
+ private:
+  virtual const RunContext& context() const = 0;
+  virtual const CommandRunner& commands() const = 0;
+};
+
+}  // namespace lockstep::service
+
+#endif  // LOCKSTEP_FRAMEWORK_SERVICE_TYPED_PROGRAM_H_

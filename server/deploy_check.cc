@@ -1,0 +1,208 @@
+#include "server/deploy_check.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdlib>
+#include <filesystem>
+#include <fstream>
+#include <memory>
+#include <optional>
+#include <sstream>
+#include <system_error>
+#include <utility>
+
+#include "absl/cleanup/cleanup.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "framework/base/status_macros.h"
+#include "framework/calls/slot_group.h"
+#include "framework/machine/changing_program.h"
+#include "framework/recovery/loaded_backup.h"
+#include "framework/recovery/rehearsal.h"
+#include "framework/recovery/restore.h"
+#include "framework/replica/replay_check.h"
+#include "server/backups/locations.h"
+#include "server/directory/restore_target.h"
+#include "server/directory/service_restore.h"
+
+namespace lockstep::server {
+namespace {
+
+constexpr uintmax_t kManifestFileBytesMax = uintmax_t{64} << 20;
+
+// Every backup has a zero among its first bytes.
+std::optional<std::string> ReadIfText(const std::string& path) {
+  std::error_code error;
+  if (std::filesystem::file_size(path, error) > kManifestFileBytesMax || error) return std::nullopt;
+  std::ifstream file(path, std::ios::binary);
+  std::string text;
+  std::getline(file, text, '\0');
+  return file.is_open() && file.eof() ? std::optional(std::move(text)) : std::nullopt;
+}
+
+template <typename Use>
+auto WithProgram(const replica::NodeOptions& options, const Use& use)
+    -> decltype(use(std::declval<machine::ChangingProgram&>())) {
+  const auto machine = options.make_machine ? options.make_machine() : nullptr;
+  if (auto* program = dynamic_cast<machine::ChangingProgram*>(machine.get())) return use(*program);
+  return absl::FailedPreconditionError(
+      "a plain state machine has no manifest; pass a backup to --check-deploy");
+}
+
+absl::StatusOr<DeployVerdict> CheckAgainstManifest(const std::string& manifest,
+                                                   const replica::NodeOptions& options) {
+  return WithProgram(
+      options, [&](const machine::ChangingProgram& program) -> absl::StatusOr<DeployVerdict> {
+        ASSIGN_OR_RETURN(std::vector<std::string> problems, program.CheckManifest(manifest));
+        return DeployVerdict{
+            std::move(problems),
+            {"a manifest has no rows, so no migration was run; check a backup too"}};
+      });
+}
+
+std::string NameOfGroup(GroupId id, const replica::NodeOptions& options) {
+  if (id == options.group) return "the main group";
+  const uint64_t first_slot = service::GroupOfSlot(1).value();
+  if (id.value() < first_slot) return absl::StrCat("group ", id.value());
+  return absl::StrCat("slot ", id.value() - first_slot + 1);
+}
+
+class BackupCheck final {
+ public:
+  BackupCheck(const ServePlan& plan, const NodeService& service) : config_(plan.config) {
+    config_.node = NodeOptionsOf(plan, service);
+  }
+
+  absl::StatusOr<DeployVerdict> Run(const std::string& source, const backups::Key& key,
+                                    const ServePlan& plan, const replica::RecoveryReport& report) {
+    std::error_code error;
+    std::string directory = std::filesystem::temp_directory_path(error) / "lockstep-check-XXXXXX";
+    if (error || mkdtemp(directory.data()) == nullptr) {
+      return absl::FailedPreconditionError(
+          absl::StrCat("cannot create a temporary directory: ",
+                       (error ? error : std::error_code(errno, std::generic_category())).message(),
+                       "; set TMPDIR to a directory with room for the data"));
+    }
+    const absl::Cleanup remove = [&] { std::filesystem::remove_all(directory, error); };
+    const auto restore = [&](Fiber& fiber, runtime::Environment& environment) {
+      return WithServiceBackup(fiber, environment, source, key, plan, report,
+                               [&](replica::BackupReader& backup) {
+                                 return RestoreAndRehearse(fiber, environment, backup, report);
+                               });
+    };
+    RETURN_IF_ERROR(RestoreIntoBlocking(
+        {.data_dir = directory, .wal_dir = "", .node = {}, .is_scratch = true}, config_, restore));
+    return Conclude();
+  }
+
+ private:
+  absl::Status RestoreAndRehearse(Fiber& fiber, runtime::Environment& environment,
+                                  replica::BackupReader& backup,
+                                  const replica::RecoveryReport& report) {
+    replica::NodeOptions options = config_.node;
+    RETURN_IF_ERROR(replica::CheckCanRestore(environment, options, backup.manifest()));
+    std::optional<absl::Status> rehearsed;
+    options.backup.finish_restore = [&](Fiber& own, replica::RestoredGroups& groups) {
+      const auto& finish = config_.node.backup.finish_restore;
+      const absl::Status finished = finish ? finish(own, groups) : absl::OkStatus();
+      rehearsed = RehearseAll(own, environment, groups);
+      // The fault may be the program's, such as another number of slots. Then a group reports it.
+      if (!finished.ok() && verdict_.problems.empty()) {
+        rehearsed = {finished.code(), absl::StrCat("the check needs a whole backup, best of the "
+                                                   "running cluster: ",
+                                                   finished.message())};
+      }
+      // The copy is of no further use.
+      return absl::CancelledError("the rehearsal has ended");
+    };
+    absl::Status restored =
+        replica::RestoreBackup(fiber, environment, options, backup, report).status();
+    if (rehearsed && absl::IsCancelled(restored)) return *rehearsed;
+    // A member would refuse the data for the same reason.
+    if (!absl::IsFailedPrecondition(restored) && !replica::IsRefusedReplay(restored))
+      return restored;
+    verdict_.problems.emplace_back(restored.message());
+    return absl::OkStatus();
+  }
+
+  absl::Status RehearseAll(Fiber& fiber, runtime::Environment& environment,
+                           replica::RestoredGroups& groups) {
+    for (const replica::BackupGroup& group : groups.manifest().groups) {
+      if (!groups.Has(group.id)) continue;
+      absl::Status status = Rehearse(fiber, environment, group, groups.Rows(group.id));
+      if (status.ok()) continue;
+      // These come from the temporary directory's disk.
+      if (absl::IsUnavailable(status) || absl::IsResourceExhausted(status)) return status;
+      // A program that does not match the schema would be reported for each slot.
+      if (std::ranges::count(causes_, status.message()) > 0) continue;
+      causes_.emplace_back(status.message());
+      verdict_.problems.push_back(
+          absl::StrCat("in ", NameOfGroup(group.id, config_.node), ", ", status.message()));
+    }
+    return absl::OkStatus();
+  }
+
+  absl::Status Rehearse(Fiber& fiber, runtime::Environment& environment,
+                        const replica::BackupGroup& group, machine::GroupStore& rows) {
+    ASSIGN_OR_RETURN(const auto machine,
+                     replica::MakeMachineOf(environment, config_.node, group.id, group.hosted));
+    ASSIGN_OR_RETURN(replica::Rehearsed rehearsed,
+                     replica::RehearseDeploy(fiber, group.id, rows, *machine));
+    if (!common_) {
+      highest_version_ = machine->HighestMachineVersion();
+      common_ = std::move(rehearsed);
+      return absl::OkStatus();
+    }
+    common_->first_version = std::min(common_->first_version, rehearsed.first_version);
+    common_->skips_invariants |= rehearsed.skips_invariants;
+    std::erase_if(common_->unused_code, [&](const std::string& code) {
+      return std::ranges::count(rehearsed.unused_code, code) == 0;
+    });
+    return absl::OkStatus();
+  }
+
+  DeployVerdict Conclude() {
+    if (!verdict_.problems.empty() || !common_) return verdict_;
+    const uint32_t first = common_->first_version;
+    verdict_.notes.push_back(first < highest_version_
+                                 ? absl::StrCat("the upgrade from version ", first, " to ",
+                                                highest_version_, " ran to its end on the backup")
+                                 : absl::StrCat("the backup has this program's version, ", first));
+    if (common_->skips_invariants)
+      verdict_.notes.emplace_back("CheckInvariants was skipped, because it needs too much memory");
+    if (first > machine::kFirstMachineVersion && !common_->unused_code.empty()) {
+      verdict_.notes.push_back(absl::StrCat(
+          "this cluster no longer needs ", absl::StrJoin(common_->unused_code, ", "),
+          ", or other code for versions below ", first, "; backups of those versions still do"));
+    }
+    return verdict_;
+  }
+
+  replica::NodeConfig config_;
+  DeployVerdict verdict_;
+  std::vector<std::string> causes_;
+  std::optional<replica::Rehearsed> common_;  // what holds for all groups
+  uint32_t highest_version_ = 0;
+};
+
+}  // namespace
+
+absl::StatusOr<DeployVerdict> CheckDeployBlocking(const std::string& source,
+                                                  const std::string& backup_key_file,
+                                                  const ServePlan& plan, const NodeService& service,
+                                                  const replica::RecoveryReport& report) {
+  if (const std::optional<std::string> manifest = ReadIfText(source))
+    return CheckAgainstManifest(*manifest, NodeOptionsOf(plan, service));
+  ASSIGN_OR_RETURN(const backups::Key key,
+                   ReadBackupKeyBlocking("--encrypt-key-file", backup_key_file));
+  return BackupCheck(plan, service).Run(source, key, plan, report);
+}
+
+absl::StatusOr<std::string> ManifestOf(const ServePlan& plan, const NodeService& service) {
+  return WithProgram(NodeOptionsOf(plan, service),
+                     [](const machine::ChangingProgram& program) -> absl::StatusOr<std::string> {
+                       return program.WriteManifest();
+                     });
+}
+
+}  // namespace lockstep::server

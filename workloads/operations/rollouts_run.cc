@@ -1,0 +1,334 @@
+// RolloutsRun of runs.h.
+#include <algorithm>
+#include <array>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <string>
+#include <tuple>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "framework/base/status_macros.h"
+#include "framework/node/node.h"
+#include "lockstep/client.h"
+#include "lockstep/service.h"
+#include "sim/cluster/simulated_store.h"
+#include "sim/scenario/stage.h"
+#include "workloads/operations/pod.h"
+#include "workloads/operations/runs.h"
+
+namespace lockstep::operations {
+namespace {
+
+constexpr int kRollouts = 4;
+constexpr int64_t kPlainSavingMax = 50;
+constexpr Duration kRolloutPatience = Seconds(60);
+constexpr std::array kSavers = {"ann", "bob"};
+
+using Saving = std::tuple<std::string, int64_t>;  // account, amount
+std::string SaverOf(const Saving& saving) { return std::get<0>(saving); }
+std::string WholeName(const std::string& account) { return account; }
+constexpr Command<Saving, int64_t> kSave{"save", SaverOf};
+constexpr Query<std::string, int64_t> kSavings{"savings", WholeName};
+
+// All have version 1, so one with another bonus has forgotten to raise it.
+struct SavingsBuild final {
+  uint64_t id = 1;
+  int64_t bonus = 0;  // for a large amount
+};
+
+class SavingsService final : public Service {
+ public:
+  SavingsService(int64_t bonus, uint32_t slots) : Service("savings") {
+    const Table<std::string, int64_t> balances{"balances"};
+    if (slots > 0) Declare(Slots{slots});
+    Declare(balances);
+    Handle(kSave, [=](Transaction& tx, const Saving& saving) {
+      const auto& [account, amount] = saving;
+      const int64_t balance =
+          balances.Get(tx, account).value_or(0) + amount + (amount > kPlainSavingMax ? bonus : 0);
+      balances.Put(tx, account, balance);
+      return balance;
+    });
+    Handle(kSavings, [=](View& view, const std::string& account) {
+      return balances.Get(view, account).value_or(0);
+    });
+  }
+};
+
+class RolloutOperator final {
+ public:
+  explicit RolloutOperator(sim::Stage& stage) : stage_(stage) {
+    for (size_t pod = 0; pod < 3; ++pod) {
+      members_.push_back({stage.AddHost({NodeId(pod + 1), PodName(pod)})});
+      members_.back().host.trace().set_on_emit([this](const sim::TraceEvent& event) {
+        if (event.name == "replica.diverged") stage_.Fail("a deploy made the members diverge");
+      });
+    }
+  }
+
+  void Run() {
+    stage_.Boot(desk_, [this](Fiber& fiber, runtime::Environment&) { return Operate(fiber); });
+    stage_.Await(20 * kRolloutPatience, "the operator hangs", [this] { return !desk_.running(); });
+  }
+
+ private:
+  struct Member final {
+    std::string address() const { return host.name() + ":2379"; }
+
+    sim::SimNode& host;
+    SavingsBuild build{};
+    bool has_data = false;
+    bool is_stopping = false;
+    bool has_refused = false;
+  };
+
+  absl::Status Operate(Fiber& fiber) {
+    Member& last = members_.back();
+    // It will get the first entries of the log with a later program.
+    const bool is_last_late = slots_ == 0 && Below(2) == 0;
+    for (Member& member : members_) {
+      if (&member != &last || !is_last_late) Start(member, newest_);
+    }
+    fiber::Scope work(fiber.scheduler());
+    work.Spawn("supervisor", [this](Fiber& own) { Supervise(own); });
+    for (size_t saver = 0; saver < kSavers.size(); ++saver)
+      work.Spawn("saver", [this, saver](Fiber& own) { stage_.Judge(desk_, Save(own, saver)); });
+    RETURN_IF_ERROR(AwaitServing(fiber, members_.front()));
+    for (int rollout = 0; rollout < kRollouts; ++rollout) {
+      Pause(fiber, Seconds(2));
+      newest_ = {newest_.id + 1, newest_.bonus + (Below(3) == 0 ? 0 : 1000)};
+      const uint64_t manner = last.has_data ? Below(4) : 0;
+      if (manner == 0) {
+        RETURN_IF_ERROR(DeployWithout(fiber, last));
+      } else if (manner == 1) {
+        RETURN_IF_ERROR(DeployAtOnce(fiber, nullptr));
+      } else {
+        RETURN_IF_ERROR(Roll(fiber));
+      }
+    }
+    is_ending_ = true;
+    while (ended_savers_ < kSavers.size() && !stage_.has_failed()) fiber.SleepFor(Seconds(1));
+    for (Member& member : members_) RETURN_IF_ERROR(AwaitServing(fiber, member));
+    // The alarm takes a few rounds.
+    fiber.SleepFor(Seconds(2));
+    return absl::OkStatus();
+  }
+
+  absl::Status Roll(Fiber& fiber) {
+    const size_t first = Below(members_.size());
+    for (size_t step = 0; step < members_.size(); ++step) {
+      Member& member = members_[(first + step) % members_.size()];
+      Stop(fiber, member);
+      Pause(fiber, Seconds(1));
+      // With rare large amounts, a rollout gets past its first member.
+      large_one_in_ = Below(2) == 0 ? 3 : 200;
+      Start(member, newest_);
+      RETURN_IF_ERROR(AwaitServing(fiber, member));
+      Pause(fiber, Seconds(2));
+      if (stage_.Happens("nemesis.crash", Below(4) == 0))
+        RETURN_IF_ERROR(Crash(fiber, members_[Below(members_.size())]));
+    }
+    large_one_in_ = 3;
+    return absl::OkStatus();
+  }
+
+  // Each member is back before the others give up waiting for what it has applied.
+  absl::Status DeployAtOnce(Fiber& fiber, const Member* absent) {
+    for (Member& member : members_) member.is_stopping = true;
+    for (Member& member : members_) Stop(fiber, member);
+    for (Member& member : members_) {
+      if (&member != absent) Start(member, newest_);
+      Pause(fiber, Milliseconds(200));
+    }
+    for (Member& member : members_) {
+      if (&member != absent) RETURN_IF_ERROR(AwaitServing(fiber, member));
+    }
+    return absl::OkStatus();
+  }
+
+  // The absent member misses entries of two builds, and may come back with its old one.
+  absl::Status DeployWithout(Fiber& fiber, Member& absent) {
+    for (Member& member : members_) {
+      if (member.has_data) RETURN_IF_ERROR(AwaitServing(fiber, member));
+    }
+    Stop(fiber, absent);
+    fiber.SleepFor(Seconds(1));
+    const bool keeps_its_build = absent.has_data && Below(3) == 0;
+    RETURN_IF_ERROR(DeployAtOnce(fiber, &absent));
+    Pause(fiber, Seconds(2));
+    Start(absent, keeps_its_build ? absent.build : newest_);
+    return AwaitServing(fiber, absent);
+  }
+
+  absl::Status Crash(Fiber& fiber, Member& member) {
+    for (Member& one : members_) RETURN_IF_ERROR(AwaitServing(fiber, one));
+    if (!member.host.running() || member.has_refused) return absl::OkStatus();
+    member.host.Kill();
+    AwaitOff(fiber, member);
+    Start(member, member.build);
+    return AwaitServing(fiber, member);
+  }
+
+  // Does what a refusal advises.
+  [[noreturn]] void Supervise(Fiber& fiber) {
+    for (;; fiber.SleepFor(Milliseconds(50))) {
+      for (size_t pod = 0; pod < members_.size(); ++pod) {
+        Member& member = members_[pod];
+        if (!member.has_refused || member.is_stopping || member.host.running()) continue;
+        AwaitOff(fiber, member);
+        if (!member.has_refused || member.is_stopping) continue;
+        Start(member, advised_[pod]);
+      }
+    }
+  }
+
+  // The process has about a second left when it refuses, so this is the moment to judge it.
+  void OnRefusal(size_t pod) {
+    const SavingsBuild& own = members_[pod].build;
+    const SavingsBuild& next = members_[(pod + 1) % members_.size()].build;
+    const SavingsBuild& other = members_[(pod + 2) % members_.size()].build;
+    // One of them may have been restarted since it reported its build.
+    const SavingsBuild& majority = next.id == newest_.id ? other : next;
+    if (majority.bonus == own.bonus && other.bonus == own.bonus && next.bonus == own.bonus)
+      stage_.Fail("a member refused a build that applies all commands as the others do");
+    advised_[pod] = majority;
+    stage_.Count({"rollouts.refused"});
+  }
+
+  void Start(Member& member, SavingsBuild build) {
+    const bool is_new = !std::exchange(member.has_data, true);
+    member.build = build;
+    member.is_stopping = member.has_refused = false;
+    stage_.Boot(member.host, [this, &member, build, is_new](Fiber& fiber,
+                                                            runtime::Environment& environment) {
+      replica::NodeOptions options = OptionsOf(member);
+      options.is_new_cluster = is_new;
+      options.replay.build = build.id;
+      const SavingsService service(build.bonus, slots_);
+      service.Configure(options);
+      replica::NodeShared shared(1);
+      fiber::Event stop;
+      fiber::Scope signals(environment.scheduler);
+      signals.Spawn("signal", [&](Fiber& own) {
+        while (!member.is_stopping) own.SleepFor(Milliseconds(10));
+        stop.Set();
+      });
+      absl::Status ended = replica::RunNode(fiber, environment, options, shared, stop);
+      if (!absl::StrContains(ended.message(), "than the program that the other members run"))
+        return ended;
+      member.has_refused = true;
+      OnRefusal(member.host.id().value() - 1);
+      return absl::OkStatus();
+    });
+  }
+
+  replica::NodeOptions OptionsOf(const Member& member) const {
+    replica::NodeOptions options;
+    options.cluster = ClusterId(1);
+    for (const Member& one : members_) options.members[one.host.id()] = {one.host.name() + ":2380"};
+    options.name = member.host.name();
+    options.client_listen = {member.address()};
+    // The default timeouts, with fewer events.
+    options.tick = Milliseconds(100);
+    options.raft.heartbeat_ticks = 1;
+    options.raft.election_ticks = 10;
+    options.log.segment_bytes = 64 << 10;
+    options.log_bytes_retained = retained_bytes_;
+    options.open_store = sim::OpenSimulatedRocks(member.host);
+    options.store_name = "db";
+    return options;
+  }
+
+  static void Stop(Fiber& fiber, Member& member) {
+    member.is_stopping = true;
+    AwaitOff(fiber, member);
+  }
+
+  static void AwaitOff(Fiber& fiber, const Member& member) {
+    while (member.host.state() != sim::SimNode::State::kOff) fiber.SleepFor(Milliseconds(10));
+  }
+
+  // Each answer must continue the one before, and any member must show it afterwards.
+  absl::Status Save(Fiber& fiber, size_t saver) {
+    const std::string account = kSavers[saver];
+    Client client(environment(), {.endpoints = {members_[0].address(), members_[1].address(),
+                                                members_[2].address()},
+                                  .discovers_members = false});
+    for (uint64_t number = 0; !is_ending_; ++number) {
+      const bool is_large = large_one_in_ > 0 && random_.Below(large_one_in_) == 0;
+      const int64_t amount = is_large ? kPlainSavingMax + 1 : 1;
+      is_saving_[saver] = true;
+      const CallOptions options{.timeout = kRolloutPatience,
+                                .idempotency_key = absl::StrCat(account, number)};
+      ASSIGN_OR_RETURN(const int64_t balance,
+                       client.Call(fiber, kSave({account, amount}), options));
+      const int64_t bonus = balance - balances_[saver] - amount;
+      if (bonus < 0 || bonus % 1000 != 0 || bonus > (is_large ? newest_.bonus : 0))
+        return absl::DataLossError("a balance does not continue the one before");
+      balances_[saver] = balance;
+      is_saving_[saver] = false;
+      const absl::Status shown = CheckBalance(fiber, members_[random_.Below(3)], saver);
+      if (absl::IsDataLoss(shown)) return shown;
+      fiber.SleepFor(Milliseconds(static_cast<int64_t>(random_.Below(200))));
+    }
+    ++ended_savers_;
+    return absl::OkStatus();
+  }
+
+  absl::Status CheckBalance(Fiber& fiber, const Member& member, size_t saver) {
+    const int64_t before = balances_[saver];
+    Client client(environment(), {.endpoints = {member.address()},
+                                  .timeout = Milliseconds(300),
+                                  .discovers_members = false});
+    ASSIGN_OR_RETURN(const int64_t balance, client.Call(fiber, kSavings(kSavers[saver])));
+    if (balance >= before && (balance <= balances_[saver] || is_saving_[saver]))
+      return absl::OkStatus();
+    return absl::DataLossError(absl::StrCat(
+        "a member shows another balance than was answered: ", balance, ", not ", balances_[saver]));
+  }
+
+  absl::Status AwaitServing(Fiber& fiber, const Member& member) {
+    const MonoTime end = fiber.now() + kRolloutPatience;
+    for (size_t saver = 0; saver < kSavers.size();) {
+      absl::Status shown = CheckBalance(fiber, member, saver);
+      if (absl::IsDataLoss(shown)) return shown;
+      if (fiber.now() > end)
+        return absl::UnavailableError("a member does not serve after a deploy");
+      saver += shown.ok() ? 1 : 0;
+      fiber.SleepFor(Milliseconds(50));
+    }
+    return absl::OkStatus();
+  }
+
+  void Pause(Fiber& fiber, Duration most) {
+    fiber.SleepFor(most * static_cast<int64_t>(Below(11)) / 10);
+  }
+  uint64_t Below(uint64_t bound) { return stage_.Choose("operator.choice", choices_, bound); }
+  runtime::Environment& environment() { return desk_.environment(ShardId(0)); }
+
+  sim::Stage& stage_;
+  sim::SimNode& desk_ = stage_.AddHost({NodeId(101), "operator"});
+  base::SequentialRandom choices_{stage_.seed()};
+  base::SequentialRandom random_{stage_.seed() + 1};
+  const uint32_t slots_ = Below(3) == 0 ? 2 : 0;
+  // With a short log, the members forget outcomes.
+  const uint64_t retained_bytes_ = Below(3) == 0 ? 4096 : 0;
+  std::deque<Member> members_;
+  std::array<SavingsBuild, 3> advised_{};
+  SavingsBuild newest_;
+  uint64_t large_one_in_ = 3;  // 0: never
+  std::array<int64_t, kSavers.size()> balances_{};
+  std::array<bool, kSavers.size()> is_saving_{};
+  bool is_ending_ = false;
+  size_t ended_savers_ = 0;
+};
+
+}  // namespace
+
+sim::RunOptions RolloutsRun() {
+  return sim::DirectedBy<RolloutOperator>("deploys", OperatorProfile());
+}
+
+}  // namespace lockstep::operations
