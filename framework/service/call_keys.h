@@ -10,10 +10,12 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "absl/status/statusor.h"
 #include "framework/edge/http/http_url.h"
 
 namespace lockstep::service {
@@ -41,10 +43,16 @@ class CallKeys final {
   CallKeys(std::string message_key, const std::vector<CallRecord>& earlier);
 
   const std::string& message_key() const { return message_key_; }
-  // Returns the number of the call.
-  size_t Begin(std::string_view method, const edge::HttpUrl& url, std::string_view body);
+  // The key of a call that changes nothing at its receiver, or nothing for other calls. Whether a
+  // handler makes such a call often depends on a cache, so it must not move the keys of the others.
+  std::optional<std::string> KeyOfLookup(std::string_view method, const edge::HttpUrl& url,
+                                         std::string_view body) const;
+  // Returns the number of the call. FAILED_PRECONDITION: the request may repeat one that has
+  // another key, and must not be sent.
+  absl::StatusOr<size_t> Begin(std::string_view method, const edge::HttpUrl& url,
+                               std::string_view body);
   // The same request is from now on a repeat of this call.
-  void NoteFailure(size_t call);
+  void NoteFailure(size_t call, bool has_timed_out = false);
   // The message's first call has the message's key.
   std::string KeyOf(size_t call) const;
   std::vector<CallRecord> Records() const;
@@ -54,6 +62,10 @@ class CallKeys final {
   struct Call final {
     CallRecord record;
     State state = State::kOfEarlierAttempt;
+    // Of an earlier attempt, if another request has taken its place in this one.
+    std::optional<uint64_t> displaced{};
+    std::string host{};
+    bool has_timed_out = false;
   };
 
   // calls_.size() for a new call.

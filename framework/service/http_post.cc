@@ -66,6 +66,15 @@ edge::HttpHeaders PostHeaders(const Delivery& delivery, const Delivery::PostOpti
   return headers;
 }
 
+bool HasOwnKey(const Delivery& delivery, const Delivery::PostOptions& options,
+               const service::CallKeys& keys) {
+  const auto is_key = [](const auto& header) {
+    return absl::EqualsIgnoreCase(header.first, kCallKeyHeader) &&
+           !absl::StripAsciiWhitespace(header.second).empty();
+  };
+  return delivery.key != keys.message_key() || std::ranges::any_of(options.headers, is_key);
+}
+
 // With `reads_body`, only the statuses that ask for a retry are errors.
 absl::StatusOr<edge::HttpResponse> SendToReceiver(
     const Delivery& delivery, const edge::HttpUrl& target, edge::HttpRequest& request,
@@ -110,18 +119,24 @@ absl::StatusOr<edge::HttpResponse> Exchange(const Delivery& delivery, std::strin
   const auto terms = gate != nullptr ? gate->terms() : service::PostGate::Terms();
   service::CallKeys* const keys = terms.keys;
 
-  const size_t call = keys != nullptr ? keys->Begin(method, target, body) : 0;
-  // A handler that has assigned to delivery.key has chosen its own.
-  const bool has_call_key = keys != nullptr && delivery.key == keys->message_key();
-  edge::HttpRequest request{
-      std::string(method), target.target,
-      PostHeaders(delivery, options, has_call_key ? keys->KeyOf(call) : delivery.key,
-                  /*shares_key=*/gate != nullptr && keys == nullptr),
-      std::move(body)};
+  std::optional<std::string> key;
+  std::optional<size_t> call;
+  if (keys != nullptr && !HasOwnKey(delivery, options, *keys)) {
+    key = keys->KeyOfLookup(method, target, body);
+    if (!key) {
+      ASSIGN_OR_RETURN(call, keys->Begin(method, target, body));
+      key = keys->KeyOf(*call);
+    }
+  }
+  edge::HttpRequest request{std::string(method), target.target,
+                            PostHeaders(delivery, options, key.value_or(delivery.key),
+                                        /*shares_key=*/gate != nullptr && keys == nullptr),
+                            std::move(body)};
   if (keys != nullptr) request.headers.Add(service::kMessageKeyHeader, keys->message_key());
 
   auto response = SendToReceiver(delivery, target, request, options, reads_body, terms);
-  if (keys != nullptr && (!response.ok() || response->status / 100 != 2)) keys->NoteFailure(call);
+  if (call && (!response.ok() || response->status / 100 != 2))
+    keys->NoteFailure(*call, absl::IsDeadlineExceeded(response.status()));
   if (response.ok()) return response;
   if (gate != nullptr) gate->NoteRetryAfter(url, edge::RetryAfter(response.status()));
   // Without the payload, which a handler's log would show.

@@ -164,10 +164,12 @@ absl::StatusOr<HttpResponse> OutsideRoute::Transmit(Fiber& fiber, const HttpRequ
   if (connection)
     exchange = ExchangeOn(fiber, *connection->stream, url_, request, deadline, options);
   if (!connection || exchange.was_closed) {
-    const OutsidePool::FirstRequest first(*pool_, key_);
+    std::optional<OutsidePool::FirstRequest> first(std::in_place, *pool_, key_);
     connection = OutsidePool::Connection{nullptr, fiber.now()};
     ASSIGN_OR_RETURN(connection->stream,
                      Dial(fiber, std::min(deadline, fiber.now() + options.http.dial_timeout)));
+    // A handshake shows that the server attends to this connection, whatever others it has.
+    if (url_.is_https) first.reset();
     exchange = ExchangeOn(fiber, *connection->stream, url_, request, deadline, options);
   }
   if (exchange.is_reusable && options.may_repeat && !EndsItsConnection(request))

@@ -17,9 +17,10 @@ namespace {
 class KeysOfAttempts : public testing::Test {
  protected:
   std::string Post(const std::string& url, const std::string& body, bool fails = false) {
-    const size_t call = keys_->Begin("POST", edge::ParseHttpUrl("http://" + url).value(), body);
-    if (fails) keys_->NoteFailure(call);
-    return keys_->KeyOf(call);
+    const auto call = keys_->Begin("POST", edge::ParseHttpUrl("http://" + url).value(), body);
+    if (!call.ok()) return "refused";
+    if (fails) keys_->NoteFailure(*call, /*has_timed_out=*/body.starts_with("slow"));
+    return keys_->KeyOf(*call);
   }
   void Retry() { keys_ = std::make_unique<CallKeys>("k", keys_->Records()); }
   void RetryWithoutRecords() { keys_ = std::make_unique<CallKeys>("k", std::vector<CallRecord>()); }
@@ -59,6 +60,30 @@ TEST_F(KeysOfAttempts, OnlyTheSameRequestRepeatsAFailedCall) {
   EXPECT_EQ(others.size(), 3u);
   EXPECT_EQ(Post("a/x", "1"), failed);
   EXPECT_FALSE(others.contains(Post("a/x", "1")));
+}
+
+TEST_F(KeysOfAttempts, ARequestThatHasLostItsKeyIsNotSentWithAnother) {
+  Post("a/api", "charge");
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    Retry();
+    Post("a/api", "look up");
+    EXPECT_EQ(Post("a/api", "charge"), "refused");
+  }
+}
+
+TEST_F(KeysOfAttempts, AChangedRepeatAfterATimeoutWaitsForTheNextAttempt) {
+  const std::string first = Post("a/x", "slow at 1", /*fails=*/true);
+  EXPECT_EQ(Post("a/x", "slow at 2"), "refused");
+  Retry();
+  EXPECT_EQ(Post("a/x", "slow at 3"), first);
+}
+
+TEST_F(KeysOfAttempts, LookupsAndTokenRequestsTakeNoPlace) {
+  const edge::HttpUrl url = edge::ParseHttpUrl("http://a/x").value();
+  EXPECT_NE(keys_->KeyOfLookup("GET", url, "").value_or("k"), "k");
+  EXPECT_NE(keys_->KeyOfLookup("POST", url, "a=b&grant_type=client_credentials").value_or("k"),
+            "k");
+  EXPECT_FALSE(keys_->KeyOfLookup("POST", url, "amount=1").has_value());
 }
 
 TEST_F(KeysOfAttempts, StayApartBeyondTheRecords) {
