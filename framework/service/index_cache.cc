@@ -22,7 +22,7 @@ void IndexChunk::Add(std::string_view entry, std::string_view row_key) {
 }
 
 void IndexChunk::AddFailing(std::string row_key) {
-  failing_bytes_ += sizeof(row_key) + row_key.size();
+  failing_bytes_ += sizeof(std::string) + row_key.size();
   failing_.push_back(std::move(row_key));
 }
 

@@ -226,7 +226,7 @@ class TypedMachine final : public machine::StateMachine,
     ASSIGN_OR_RETURN(const uint32_t from, machine::ReadMachineVersion(fiber, view));
     const UpgradeState state = ReadUpgradeState(Rows(fiber, view), handlers_, from);
     if (!state.awaited.empty()) return AwaitedMigrationError(state);
-    const absl::Status tried = Try(fiber, view, {handlers_.version(), 0, now.ns}).status();
+    absl::Status tried = Try(fiber, view, {handlers_.version(), 0, now.ns}).status();
     if (!absl::IsFailedPrecondition(tried)) return tried;
     return absl::FailedPreconditionError(
         absl::StrCat(tried.message(), ". The cluster stays at version ", from,

@@ -5,6 +5,7 @@
 
 #include "absl/strings/match.h"
 #include "framework/base/marks.h"
+#include "framework/calls/routes.h"
 #include "framework/calls/upgrade_progress.h"
 #include "lockstep/client.h"
 #include "workloads/services/api_cluster.h"

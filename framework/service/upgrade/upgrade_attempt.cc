@@ -23,7 +23,7 @@ constexpr int kSettlingTries = 3;
 }  // namespace
 
 absl::Status UpgradeAttempt::Run(Fiber& fiber) {
-  const absl::Status raised = RaiseInSteps(fiber);
+  absl::Status raised = RaiseInSteps(fiber);
   if (raised.ok() || version_ == 0) return raised;
   return {raised.code(), absl::StrCat(raised.message(), ". ", Standing())};
 }
@@ -186,7 +186,7 @@ absl::Status UpgradeAttempt::RaiseProtocolAndCommit(Fiber& fiber, uint32_t versi
 
 absl::Status UpgradeAttempt::Commit(Fiber& fiber, uint32_t version) {
   const uint64_t attempt = groups_.environment().random.Draw("service.upgrade_attempt") | 1;
-  const absl::Status decided = PauseAndDecide(fiber, attempt, version);
+  absl::Status decided = PauseAndDecide(fiber, attempt, version);
   marks::Sometimes(absl::IsFailedPrecondition(decided), {"service.paused_upgrade_refused"});
   // UpgradeRecovery makes up for each of these steps that fails.
   if (!decided.ok()) {
