@@ -124,10 +124,10 @@ struct Delivery final {
   // requests in flight, its host 64, or a Retry-After has not elapsed, the handler is unwound in
   // its first Post and called again later. That does not count as a failure.
   //
-  // Each call has its own idempotency key: the first has `key`, and the others a suffix. A later
-  // attempt sends the same keys, and knows a call by its method, its path and its place among the
-  // calls with those (docs/service-outbox.md). The receiver may also get a request twice within one
-  // attempt, if it closes a kept connection, unless the outbox's attempts_max is 1.
+  // Each call has its own idempotency key: `key` with a suffix. A later attempt sends the same
+  // keys, and knows a call by its method, its path and its place among the calls with those
+  // (docs/service-outbox.md). The receiver may also get a request twice within one attempt, if it
+  // closes a kept connection, unless the outbox's attempts_max is 1.
   absl::Status Post(std::string_view url, std::string body, const PostOptions& options) const;
   absl::Status Post(std::string_view url, std::string body) const;
   // As Post, for any method, and returns the response. UNAVAILABLE stands for the statuses that ask
@@ -148,7 +148,7 @@ struct Delivery final {
   Fiber& fiber;
   runtime::Environment& environment;
   service::PostGate* gate = nullptr;  // for the framework
-  // A receiver drops repeats by it. The same in all attempts, also after a restore, and used by no
+  // The stem of idempotency keys. The same in all attempts, also after a restore, and used by no
   // other message of any cluster. Before the members have agreed on protocol version 8, it is `id`.
   // If the handler assigns another value, its calls send that as it is.
   std::string key = std::to_string(id);

@@ -43,10 +43,7 @@ size_t CallKeys::Find(const CallRecord& wanted) const {
 
 std::optional<std::string> CallKeys::KeyOfLookup(std::string_view method, const edge::HttpUrl& url,
                                                  std::string_view body) const {
-  // RFC 6749 has the client send a form with this field.
-  const bool asks_for_token =
-      body.starts_with("grant_type=") || body.find("&grant_type=") != std::string_view::npos;
-  if (method != "GET" && method != "OPTIONS" && !asks_for_token) return std::nullopt;
+  if (method != "GET" && method != "OPTIONS") return std::nullopt;
   const uint64_t request = base::Checksum64(body, base::Checksum64(url.target));
   return absl::StrCat(message_key_, "-", absl::Hex(request, absl::kZeroPad16));
 }
@@ -86,7 +83,6 @@ void CallKeys::NoteFailure(size_t call, bool has_timed_out) {
 }
 
 std::string CallKeys::KeyOf(size_t call) const {
-  if (call == 0) return message_key_;
   const uint32_t route = calls_.at(call).record.route;
   size_t place = 0;
   for (size_t i = 0; i <= call; ++i) place += calls_[i].record.route == route ? 1 : 0;

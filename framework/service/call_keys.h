@@ -53,7 +53,7 @@ class CallKeys final {
                                std::string_view body);
   // The same request is from now on a repeat of this call.
   void NoteFailure(size_t call, bool has_timed_out = false);
-  // The message's first call has the message's key.
+  // The first call has a suffix too, because a new leader may begin with another, such as a login.
   std::string KeyOf(size_t call) const;
   std::vector<CallRecord> Records() const;
 

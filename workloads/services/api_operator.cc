@@ -87,7 +87,10 @@ void ApiOperator::Receive(Fiber& fiber, runtime::Stream& stream) {
   const uint64_t serial = std::stoull(HeaderIn(head, "Serial"));
   const std::string leader =
       HeaderIn(head, "Lockstep-Fencing-Token") + "/" + HeaderIn(head, "Lockstep-Slot");
-  if (HeaderIn(head, "Sender") != HeaderIn(head, "Idempotency-Key") + "/" + leader)
+  const std::string message = HeaderIn(head, "Lockstep-Message");
+  const std::string key = HeaderIn(head, "Idempotency-Key");
+  if (HeaderIn(head, "Sender") != (message.empty() ? key : message) + "/" + leader ||
+      (!message.empty() && !(key.starts_with(message + "-") && key.ends_with("-1"))))
     cluster_.stage.Fail("wrong headers of a delivery: " + head);
   if (++in_flight_[leader] > deliveries_max_) cluster_.stage.Fail("too many requests to one URL");
   fiber.SleepFor(Milliseconds(serial % 5 == 2 && mail_.at(serial).succeeds() ? 600 : 20));

@@ -44,7 +44,7 @@ class OutsidePool final {
     MonoTime dialed;
   };
 
-  // Lives from a dial until the first response. Borrows its arguments.
+  // Lives from a dial until the server has answered. Borrows its arguments.
   class FirstRequest final {
    public:
     FirstRequest(OutsidePool& pool, const Key& key)

@@ -24,6 +24,7 @@ Service Shop(Keys keys) {
   });
   shop.Handle(kPayments, [keys](Delivery& delivery, uint64_t order) {
     const std::string body = std::to_string(order);
+    if (keys == Keys::kOneForBoth) delivery.key = "order-" + body;
     absl::Status reserved = delivery.Post("http://provider/reserve", body);
     if (!reserved.ok()) return reserved;
     std::string key = keys == Keys::kOneForBoth ? delivery.key : "capture-" + body;
