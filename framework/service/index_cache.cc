@@ -6,9 +6,17 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "framework/base/check.h"
+#include "framework/base/checksum.h"
 #include "framework/base/marks.h"
 
 namespace lockstep::service {
+namespace {
+
+uint32_t HashOfIndexEntry(std::string_view entry) {
+  return static_cast<uint32_t>(base::Checksum64(entry));
+}
+
+}  // namespace
 
 void IndexChunk::Add(std::string_view entry, std::string_view row_key) {
   const auto here = [this] { return static_cast<uint32_t>(text_.size()); };
@@ -37,6 +45,20 @@ std::string_view IndexChunk::EntryAt(const Span& span) const {
   return std::string_view(text_).substr(span.begin, span.entry_end - span.begin);
 }
 
+IndexChunk IndexChunk::ToFilter() const {
+  IndexChunk filter;
+  filter.is_filter_ = true;
+  filter.end_ = end_;
+  filter.hashes_.reserve(spans_.size());
+  for (const Span& span : spans_) filter.hashes_.push_back(HashOfIndexEntry(EntryAt(span)));
+  std::ranges::sort(filter.hashes_);
+  return filter;
+}
+
+bool IndexChunk::MayHave(std::string_view entry) const {
+  return std::ranges::binary_search(hashes_, HashOfIndexEntry(entry));
+}
+
 void IndexChunk::Visit(const internal::RowRange& range, Visitor visit) const {
   const std::string& lowest = std::max(range.from, range.prefix);
   auto first = std::partition_point(spans_.begin(), spans_.end(),
@@ -60,9 +82,11 @@ void IndexCache::Walk(Fiber& fiber, const Reader& reader, const std::string& fro
   for (std::optional<std::string> next = from; next;) {
     std::shared_ptr<const IndexChunk> chunk = Find(reader, *next);
     marks::Sometimes(chunk != nullptr, {"service.index_chunk_reused"});
-    if (chunk == nullptr) chunk = Load(fiber, reader, *next, read);
+    const bool must_read = chunk == nullptr ||
+                           (chunk->is_filter() && (!reader.entry || chunk->MayHave(*reader.entry)));
+    if (must_read) chunk = Load(fiber, reader, *next, read);
     CHECK(chunk->EndsAfter(*next)) << "a chunk of an index covers no key";
-    visit(*chunk);
+    if (!chunk->is_filter()) visit(*chunk);
     next = chunk->end();
   }
 }
@@ -77,17 +101,37 @@ std::shared_ptr<const IndexChunk> IndexCache::Find(const Reader& reader, const s
 
 std::shared_ptr<const IndexChunk> IndexCache::Load(Fiber& fiber, const Reader& reader,
                                                    const std::string& from, Read read) {
-  loading_.Acquire(fiber);
-  const absl::Cleanup release = [this] { loading_.Release(); };
-  if (auto loaded = Find(reader, from)) return loaded;
+  if (!reader.is_command) loading_.Acquire(fiber);
+  const absl::Cleanup release = [&] {
+    if (!reader.is_command) loading_.Release();
+  };
+  if (auto loaded = Find(reader, from); loaded != nullptr && !loaded->is_filter()) return loaded;
   std::optional<std::string> to;
   const Chunks& chunks = indexes_[reader.index];
   if (const auto later = chunks.upper_bound(from); later != chunks.end()) to = later->first;
   auto chunk = std::make_shared<const IndexChunk>(read(from, to));
-  // `read` suspends, so the cache may have been cleared.
-  if (CountBytes() + chunk->bytes() <= reader.bytes_max)
-    indexes_[reader.index][from] = {reader.position, chunk};
+  // `read` suspends, so the cache may have been cleared, or may have these rows by now.
+  if (Find(reader, from) == nullptr) Keep(reader, from, chunk);
   return chunk;
+}
+
+void IndexCache::Keep(const Reader& reader, const std::string& from,
+                      std::shared_ptr<const IndexChunk> chunk) {
+  Chunks& chunks = indexes_[reader.index];
+  size_t used = CountBytes();
+  const auto fits = [&] { return used + chunk->bytes() <= reader.bytes_max; };
+  if (!fits() && reader.entry) {
+    // Each write to a unique index looks at all chunks, so their filters come before whole chunks.
+    chunk = std::make_shared<const IndexChunk>(chunk->ToFilter());
+    for (auto kept = chunks.rbegin(); kept != chunks.rend() && !fits(); ++kept) {
+      std::shared_ptr<const IndexChunk>& other = kept->second.chunk;
+      if (other->is_filter()) continue;
+      used -= other->bytes();
+      other = std::make_shared<const IndexChunk>(other->ToFilter());
+      used += other->bytes();
+    }
+  }
+  if (fits()) chunks[from] = {reader.position, std::move(chunk)};
 }
 
 size_t IndexCache::CountBytes() const {

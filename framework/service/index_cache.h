@@ -34,12 +34,21 @@ class IndexChunk final {
   // Call it after the last row. `end` is the key at which the next chunk begins, if there is one.
   void Seal(std::optional<std::string> end);
 
+  // A chunk that has only the hashes of these entries.
+  IndexChunk ToFilter() const;
+  bool is_filter() const { return is_filter_; }
+  // REQUIRES: is_filter().
+  bool MayHave(std::string_view entry) const;
+
   // In the order of the range, whose limits it ignores.
   void Visit(const internal::RowRange& range, Visitor visit) const;
   const std::vector<std::string>& failing() const { return failing_; }
   const std::optional<std::string>& end() const { return end_; }
   bool EndsAfter(const std::string& row_key) const { return !end_ || *end_ > row_key; }
-  size_t bytes() const { return text_.size() + spans_.size() * sizeof(Span) + failing_bytes_; }
+  size_t bytes() const {
+    return text_.size() + spans_.size() * sizeof(Span) + failing_bytes_ +
+           hashes_.size() * sizeof(uint32_t);
+  }
 
  private:
   // Of text_. The entry begins at `begin`, and the row's key ends at `end`. They may overlap.
@@ -57,6 +66,8 @@ class IndexChunk final {
   std::vector<std::string> failing_;
   size_t failing_bytes_ = 0;
   std::optional<std::string> end_;
+  bool is_filter_ = false;
+  std::vector<uint32_t> hashes_;  // of a filter, sorted
 };
 
 // For the fibers of one replica.
@@ -66,12 +77,16 @@ class IndexCache final {
   using Read =
       absl::FunctionRef<IndexChunk(const std::string& from, const std::optional<std::string>& to)>;
   struct Reader final {
-    std::string index;      // names the index and the functions that make its entries
-    uint64_t position = 0;  // the log index of the reader's state
-    size_t bytes_max = 0;   // for all indexes; chunks beyond it are read again each time
+    std::string index;        // names the index and the functions that make its entries
+    uint64_t position = 0;    // the log index of the reader's state
+    size_t bytes_max = 0;     // for all indexes; chunks beyond it are read again each time
+    bool is_command = false;  // it holds up its group, so it does not wait for other readers
+    // The only entry that it looks for. Chunks beyond bytes_max then leave a filter.
+    std::optional<std::string_view> entry{};
   };
 
-  // Passes on chunks that cover all rows from `from` on, in key order. May suspend.
+  // Passes on chunks that cover all rows from `from` on, in key order. It may leave out those that
+  // lack Reader::entry. May suspend.
   void Walk(Fiber& fiber, const Reader& reader, const std::string& from, Read read,
             absl::FunctionRef<void(const IndexChunk&)> visit);
   void Clear() { indexes_.clear(); }
@@ -86,10 +101,11 @@ class IndexCache final {
   std::shared_ptr<const IndexChunk> Find(const Reader& reader, const std::string& from);
   std::shared_ptr<const IndexChunk> Load(Fiber& fiber, const Reader& reader,
                                          const std::string& from, Read read);
+  void Keep(const Reader& reader, const std::string& from, std::shared_ptr<const IndexChunk> chunk);
   size_t CountBytes() const;
 
   std::map<std::string, Chunks> indexes_;
-  fiber::Semaphore loading_{1};  // so that concurrent readers share the work
+  fiber::Semaphore loading_{1};  // so that concurrent queries share the work
 };
 
 }  // namespace lockstep::service

@@ -99,7 +99,9 @@ class Tables final {
                                             const Handlers::Handler& index) const;
   IndexChunk ReadChunk(const Rows& rows, std::string_view name, const Handlers::Handler& index,
                        const internal::RowRange& range) const;
+  // With an `entry`, it may leave out the chunks that lack it.
   void WalkUnindexed(std::string_view name, const Handlers::Handler& index, const std::string& from,
+                     std::optional<std::string_view> entry,
                      absl::FunctionRef<void(const IndexChunk&)> visit) const;
   bool HasUnindexedDuplicate(std::string_view name, const Handlers::Handler& index,
                              const std::string& entry, std::string_view key) const;

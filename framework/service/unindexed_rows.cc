@@ -96,7 +96,7 @@ IndexChunk Tables::ReadChunk(const Rows& rows, std::string_view name,
 }
 
 void Tables::WalkUnindexed(std::string_view name, const Handlers::Handler& index,
-                           const std::string& from,
+                           const std::string& from, std::optional<std::string_view> entry,
                            absl::FunctionRef<void(const IndexChunk&)> visit) const {
   const UnbuiltIndexes& unbuilt = parts_.unbuilt;
   std::optional<uint64_t> position = unbuilt.command_index;
@@ -111,7 +111,8 @@ void Tables::WalkUnindexed(std::string_view name, const Handlers::Handler& index
   };
   const std::optional<Source> source = SourceOf(index.table);
   const IndexCache::Reader reader{Pack(std::string(name), parts_.version, source ? source->id : ""),
-                                  position.value_or(0), kIndexCacheCap(unbuilt.cache_bytes_max)};
+                                  position.value_or(0), kIndexCacheCap(unbuilt.cache_bytes_max),
+                                  /*is_command=*/unbuilt.command_index.has_value(), entry};
   (is_shared ? *unbuilt.cache : *own_chunks_).Walk(fiber_, reader, from, read, visit);
 }
 
@@ -122,7 +123,7 @@ bool Tables::HasUnindexedDuplicate(std::string_view name, const Handlers::Handle
   if (!from) return false;
   const std::string own = entry.substr(TableKey(name, "").size());
   bool is_found = false;
-  WalkUnindexed(name, index, *from, [&](const IndexChunk& chunk) {
+  WalkUnindexed(name, index, *from, own, [&](const IndexChunk& chunk) {
     chunk.Visit({.from = own, .to = own + '\0'}, [&](std::string_view, std::string_view other) {
       is_found |= other != key && other >= *from && RowOf(name, index, {entry, std::string(other)});
       return !is_found;
@@ -157,7 +158,7 @@ std::vector<machine::Row> Tables::ScanUnbuiltIndex(std::string_view name,
     if (found.size() > range.limit) found.erase(last());
     return true;
   };
-  WalkUnindexed(name, index, from, [&](const IndexChunk& chunk) {
+  WalkUnindexed(name, index, from, std::nullopt, [&](const IndexChunk& chunk) {
     CheckFailingRows(name, index, chunk);
     chunk.Visit(range, offer);
   });
