@@ -8,6 +8,8 @@
 #include "framework/base/tunable.h"
 #include "framework/service/handler_failure.h"
 #include "framework/service/service_format.h"
+#include "framework/service/stored_schema.h"
+#include "framework/service/value_json.h"
 
 namespace lockstep::service {
 namespace {
@@ -303,6 +305,16 @@ bool Tables::DropEntries(const std::string& id, BackfillState state) {
   return batch.empty();
 }
 
+std::string Tables::KeyAsJson(std::string_view table, std::string_view key) const {
+  constexpr internal::Storage kStorage = internal::Storage::kTable;
+  const internal::RowType* const declared = parts_.handlers.TypeOf(kStorage, table, parts_.version);
+  const std::optional<TypeGraph> type =
+      declared != nullptr
+          ? TypeGraph::Of(*declared)
+          : StoredTypeOf(Rows(fiber_, store_, machine::Column::kSystem), kStorage, table);
+  return ValueJson(fiber_).Render(type, ValueJson::Part::kKey, key);
+}
+
 bool Tables::RunBatch(
     const std::string& id, BackfillState state,
     absl::FunctionRef<void(const Handlers::Handler&, const machine::Row&)> visit) {
@@ -317,6 +329,7 @@ bool Tables::RunBatch(
   const std::vector<machine::Row> batch = Scan(found->table, range);
   is_converting_ = found->index.empty() && found->handler->derive;
   for (machine::Row row : batch) {
+    std::optional<HandlerFailure> failure;
     try {
       if (found->index.empty()) {
         // The handler of an earlier row may have changed this one.
@@ -325,15 +338,19 @@ bool Tables::RunBatch(
                                                : std::move(row.value);
         if (value) visit(*found->handler, {row.key, *std::move(value)});
       } else if (const auto entry = EntryOf(found->index, *found->handler, row.key, row.value)) {
-        if (const auto other = DuplicateOf(found->index, *found->handler, *entry, row.key))
-          FailHandler("the row " + Quoted(*other) + " has the same key in this unique index");
+        if (const auto other = DuplicateOf(found->index, *found->handler, *entry, row.key)) {
+          FailHandler("the row " + Quoted(*other) + " has the same key in this unique index",
+                      "the other row is " + KeyAsJson(found->table, *other));
+        }
         entries_.Set(*entry, row.key);
       }
     } catch (...) {  // lint: allow(catch_all) CurrentFailure rethrows a cancellation
-      const HandlerFailure failure = CurrentFailure();
-      FailHandler(absl::StrCat("at the row ", Quoted(row.key), ", ", failure.message),
-                  failure.detail);
+      failure = CurrentFailure();
     }
+    if (!failure) continue;
+    FailHandler(absl::StrCat("at the row ", Quoted(row.key), ", ", failure->message),
+                absl::StrCat(failure->detail, failure->detail.empty() ? "" : "; ",
+                             "the failing row is ", KeyAsJson(found->table, row.key)));
   }
   is_converting_ = false;
   state = batch.empty() ? BackfillState{Phase::kDone, "", "", state.rows}

@@ -92,6 +92,8 @@ class Tables final {
   void DropUnusedIndexes();
   bool FitsItsEntries(const DeclaredBackfill& index) const;
   bool DropEntries(const std::string& id, BackfillState state);
+  // For a failure's detail, because it depends on the program's types.
+  std::string KeyAsJson(std::string_view table, std::string_view key) const;
 
   // These are in unindexed_rows.cc.
   // The key from which rows may lack their entries. Nothing if the index is complete.
