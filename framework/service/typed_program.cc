@@ -34,6 +34,11 @@ absl::Status CheckRowsOfTable(Fiber& fiber, const Rows& rows, std::string_view t
   return absl::OkStatus();
 }
 
+absl::StatusOr<UpgradePause> ReadPauseOf(Fiber& fiber, const machine::StoreView& view) {
+  return CatchStoreFailure(
+      [&]() -> absl::StatusOr<UpgradePause> { return UpgradePause::Read(Rows(fiber, view)); });
+}
+
 // Of the handlers that have a successor at `version`.
 void AddReplacedHandlers(Handlers handlers, Handlers::Kind kind, uint32_t version,
                          std::vector<std::string>& unused) {
@@ -59,9 +64,15 @@ absl::StatusOr<std::vector<std::string>> TypedProgram::CheckManifest(
 
 absl::Status TypedProgram::FinishMigrations(Fiber& fiber, machine::GroupStore& rows,
                                             ApplyCommand apply) {
+  // A backup may have caught the pause of an upgrade, and no coordinator will end it here.
+  ASSIGN_OR_RETURN(const UpgradePause pause, ReadPauseOf(fiber, *rows.Snapshot()));
+  if (pause.is_on()) {
+    const UpgradeStep end{UpgradeStep::Verb::kEnd, pause.attempt};
+    RETURN_IF_ERROR(apply(internal::EncodeRequest(kUpgradeCommand, Encoded(end))).status());
+  }
   // This program may correct a migration that had stopped.
   RETURN_IF_ERROR(apply(internal::EncodeRequest(kResumeCommand, "")).status());
-  for (std::string result; result != kBackfillsDone;) {
+  for (std::string result = kBackfillsGoOn; result == kBackfillsGoOn;) {
     ASSIGN_OR_RETURN(result, apply(internal::EncodeRequest(kBackfillCommand, "")));
   }
   const auto view = rows.Snapshot();
