@@ -14,6 +14,7 @@
 #include "absl/strings/str_join.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "lockstep/group.h"
 #include "lockstep/module.h"
 #include "lockstep/node.h"
 #include "server/config/service_plan.h"
@@ -239,7 +240,7 @@ Node::~Node() = default;
 absl::StatusOr<std::string> Node::Propose(std::string command, Duration timeout) {
   return runner_->Call<std::string>(
       timeout, [&](Fiber& fiber, replica::GroupClient& client, MonoTime deadline) {
-        return client.Propose(fiber, std::move(command), deadline);
+        return Group(client).Propose(fiber, std::move(command), deadline);
       });
 }
 

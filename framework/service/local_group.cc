@@ -61,6 +61,8 @@ absl::Status LocalGroup::Start(Fiber& fiber, MonoTime deadline) {
     const auto started = client().Propose(fiber, internal::EncodeRequest(kStartCommand, ""),
                                           deadline, machine::Purpose::kUpkeep);
     RETURN_IF_ERROR(started.status());
+    // A later call tries again. An error would keep out the step that ends the pause.
+    if (IsPausedResult(*started)) return absl::OkStatus();
   }
   is_started_ = true;
   return absl::OkStatus();
@@ -116,9 +118,10 @@ absl::StatusOr<std::string> LocalGroup::Write(Fiber& fiber, const GroupCall& cal
   }
 }
 
-void LocalGroup::AwaitHeld(Fiber& fiber, MonoTime deadline) const {
+bool LocalGroup::AwaitHeld(Fiber& fiber, MonoTime deadline) const {
   while (open_writes_ > 0 && fiber.now() < std::min(deadline, held_until_))
     fiber.SleepFor(kShortestPauseLook);
+  return open_writes_ == 0;
 }
 
 std::optional<UpgradeState> LocalGroup::StaleUpgradeState(Fiber& fiber) {

@@ -31,8 +31,8 @@ class LocalGroup final : public GroupLink {
   std::optional<UpgradeState> StaleUpgradeState(Fiber& fiber);
   // Until then, Run proposes only the steps of an upgrade. Other commands wait.
   void HoldWrites(MonoTime until) { held_until_ = until; }
-  // Suspends until the commands from before HoldWrites have ended.
-  void AwaitHeld(Fiber& fiber, MonoTime deadline) const;
+  // Suspends until the commands from before HoldWrites have ended. Returns whether they have.
+  bool AwaitHeld(Fiber& fiber, MonoTime deadline) const;
 
   replica::GroupClient& client() { return group_.client(); }
   GroupQuota& quota() { return quota_; }

@@ -1,8 +1,10 @@
 #include "lockstep/group.h"
 
+#include <string_view>
 #include <utility>
 
 #include "framework/base/status_macros.h"
+#include "framework/machine/changing_program.h"
 #include "framework/node/group_client.h"
 #include "framework/node/modules/group_modules.h"
 #include "framework/replica/time_jumps.h"
@@ -15,6 +17,16 @@ static_assert(Group::kTimeStepMax == replica::kTimeStepMax);
 constexpr Duration kMachineUpgradePollPause = Milliseconds(100);
 constexpr Duration kMachineUpgradeRetryPause = Seconds(1);
 constexpr Duration kMachineUpgradeTimeout = Seconds(5);
+
+// The same bytes as service::kPausedPrefix, which is in a higher layer.
+constexpr std::string_view kPausedCommandPrefix = "\xffwait\xff\xff";
+
+bool RunsTypedService(Fiber& fiber, replica::GroupClient& group) {
+  const auto ask = [](Fiber&, replica::Replica& one) {
+    return dynamic_cast<machine::ChangingProgram*>(&one.machine()) != nullptr;
+  };
+  return group.Ask(fiber, fiber.now() + kMachineUpgradeTimeout, ask).value_or(true);
+}
 
 bool ExcludesOldPrograms(Fiber& fiber, replica::GroupClient& first) {
   const auto ask = [](Fiber&, replica::Replica& one) { return one.agreed_version(); };
@@ -42,7 +54,12 @@ Group Group::Of(GroupId other) const {
 
 absl::StatusOr<std::string> Group::Propose(Fiber& fiber, std::string command,
                                            MonoTime deadline) const {
-  return client_->Propose(fiber, std::move(command), deadline);
+  ASSIGN_OR_RETURN(std::string result, client_->Propose(fiber, std::move(command), deadline));
+  // A plain state machine may return any bytes.
+  if (!result.starts_with(kPausedCommandPrefix) || !RunsTypedService(fiber, *client_))
+    return result;
+  return absl::UnavailableError(
+      "commands pause while the service is upgraded; nothing was written, so try again");
 }
 
 absl::StatusOr<std::string> Group::Query(Fiber& fiber, std::string request,

@@ -165,12 +165,21 @@ absl::StatusOr<uint32_t> UpgradeAttempt::TryGroup(Fiber& fiber, uint32_t slot,
   }
 }
 
+// A command that waits for an election stays open for longer than one poll.
+absl::StatusOr<MonoTime> UpgradeAttempt::HoldWrites(Fiber& fiber) {
+  for (const MonoTime deadline = fiber.now() + timeout_;; fiber.SleepFor(kUpgradeRetryPause)) {
+    const MonoTime held_until = fiber.now() + timeout_;
+    const absl::Status held = members_.HoldWrites(fiber, timeout_);
+    if (held.ok()) return held_until;
+    if (fiber.now() >= deadline) return held;
+  }
+}
+
 // A pause needs the new protocol, which shuts out the previous release for good. So the members
 // first hold their writes in memory, and one more trial sees what the pause will see.
 absl::Status UpgradeAttempt::RaiseProtocolAndCommit(Fiber& fiber, uint32_t version) {
   const auto raise = [&]() -> absl::Status {
-    const MonoTime deadline = fiber.now() + timeout_;
-    RETURN_IF_ERROR(members_.HoldWrites(fiber, timeout_));
+    ASSIGN_OR_RETURN(const MonoTime deadline, HoldWrites(fiber));
     RETURN_IF_ERROR(TryAll(fiber, {version}, deadline).status());
     const absl::Status agreed =
         groups_.main().client().EnsureAgreed(fiber, kUpgradePauseVersion, deadline);

@@ -42,6 +42,8 @@ class UpgradeAttempt final {
   absl::StatusOr<uint32_t> TryAll(Fiber& fiber, MigrationTrial trial, MonoTime deadline);
   absl::StatusOr<uint32_t> TryGroup(Fiber& fiber, uint32_t slot, const MigrationTrial& trial,
                                     MonoTime deadline);
+  // Returns the time up to which all members hold their writes.
+  absl::StatusOr<MonoTime> HoldWrites(Fiber& fiber);
   absl::Status RaiseProtocolAndCommit(Fiber& fiber, uint32_t version);
   absl::Status Commit(Fiber& fiber, uint32_t version);
   absl::Status PauseAndDecide(Fiber& fiber, uint64_t attempt, uint32_t version);

@@ -32,8 +32,11 @@ void UpgradeMembers::Serve(Fiber& fiber) {
       const MonoTime until = own.now() + std::clamp(Duration(*hold_ns), {}, kLongestWriteHold);
       for (uint32_t slot = 0; slot <= groups_.slots(); ++slot)
         groups_.local(slot).HoldWrites(until);
-      for (uint32_t slot = 0; slot <= groups_.slots(); ++slot)
-        groups_.local(slot).AwaitHeld(own, deadline - kUpgradePollTimeout / 2);
+      for (uint32_t slot = 0; *hold_ns > 0 && slot <= groups_.slots(); ++slot) {
+        if (groups_.local(slot).AwaitHeld(own, deadline - kUpgradePollTimeout / 2)) continue;
+        return absl::AbortedError("has commands for " + GroupName(slot) +
+                                  " that do not end; see `lockstep doctor`, and try again");
+      }
     }
     return Encoded(groups_.handlers().version());
   };
@@ -76,6 +79,7 @@ absl::Status UpgradeMembers::Ask(Fiber& fiber, NodeId node, std::optional<Durati
   }
   const UpgradePoll poll{hold ? std::optional(hold->count()) : std::nullopt};
   const auto reply = calls.Call(fiber, node, replica::kUpgradeMethod, Encoded(poll), deadline);
+  if (absl::IsAborted(reply.status())) return reply.status();
   const uint32_t version = Codec<uint32_t>::Decode(reply.value_or("")).value_or(0);
   if (version == groups_.handlers().version()) return absl::OkStatus();
   if (version == 0)

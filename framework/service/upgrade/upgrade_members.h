@@ -22,6 +22,7 @@ class UpgradeMembers final {
   absl::Status Check(Fiber& fiber) { return AskAll(fiber, std::nullopt); }
   // The same, and each member then proposes no command of a client or an inbox for that long. It
   // leaves no trace in the log, and a member that restarts forgets it. Zero ends it.
+  // FAILED_PRECONDITION also if an earlier command is still open.
   absl::Status HoldWrites(Fiber& fiber, Duration time) { return AskAll(fiber, time); }
 
  private:

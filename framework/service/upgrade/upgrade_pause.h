@@ -59,7 +59,7 @@ struct UpgradeState final {
 };
 
 // A command that meets a pause gets a waiting result, for a bucket that no event has. Idempotency
-// keys do not store a result with this prefix.
+// keys do not store a result with this prefix, and Group::Propose turns it into an error.
 inline constexpr std::string_view kPausedPrefix = "\xffwait\xff\xff";
 std::string PausedResult();
 inline bool IsPausedResult(std::string_view result) { return result.starts_with(kPausedPrefix); }
