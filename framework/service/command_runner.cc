@@ -41,9 +41,7 @@ HandlerRun CommandRunner::RunAt(Fiber& fiber, machine::ApplyContext& entry, RunK
   HandlerRun::Position position{entry.machine_version(), entry.index(), entry.time(),
                                 entry.protocol_version() >= kCheckedValuesVersion,
                                 /*keeps_notes=*/entry.term() == leading_term_};
-  position.checks_letters = entry.protocol_version() >= kCheckedLettersVersion;
-  position.uses_unbuilt_indexes = entry.protocol_version() >= kUnbuiltIndexesVersion;
-  position.has_call_keys = entry.protocol_version() >= kCallKeysVersion;
+  position.UseProtocol(entry.protocol_version());
   // A migration must do just what its trial did.
   if (IsPaused(fiber, entry)) {
     position.index = pause_->index;

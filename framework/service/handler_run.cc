@@ -7,6 +7,7 @@
 #include "framework/base/checksum.h"
 #include "framework/base/limits.h"
 #include "framework/calls/routes.h"
+#include "framework/service/call_keys.h"
 #include "framework/service/channels.h"
 #include "framework/service/outbox.h"
 #include "framework/service/proto_schema.h"
@@ -38,6 +39,12 @@ uint16_t BucketOf(std::string_view event) {
 }
 
 }  // namespace
+
+void HandlerRun::Position::UseProtocol(uint32_t protocol) {
+  checks_letters = protocol >= kCheckedLettersVersion;
+  uses_unbuilt_indexes = protocol >= kUnbuiltIndexesVersion;
+  has_call_keys = protocol >= kCallKeysVersion;
+}
 
 std::optional<HandlerFailure> HandlerRun::Try(absl::FunctionRef<void()> body) {
   try {

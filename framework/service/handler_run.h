@@ -44,6 +44,9 @@ struct RunContext final {
 class HandlerRun final : public Transaction {
  public:
   struct Position {
+    // Sets the last three flags as that agreed protocol version has them.
+    void UseProtocol(uint32_t protocol);
+
     uint32_t version;
     uint64_t index = 0;
     WallTime time{};

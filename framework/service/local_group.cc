@@ -93,9 +93,12 @@ absl::StatusOr<std::string> LocalGroup::Read(Fiber& fiber, GroupCall call, MonoT
 
 absl::Status LocalGroup::RaiseVersion(Fiber& fiber, uint32_t version, MonoTime deadline) {
   RETURN_IF_ERROR(Start(fiber, deadline));
-  return client().Ask(fiber, deadline, [version, deadline](Fiber& own, replica::Replica& replica) {
-    return replica.ProposeAgreement(own, replica::EncodeMachineVersion(version), deadline);
-  });
+  return client().Ask(
+      fiber, deadline, [version, deadline](Fiber& own, replica::Replica& replica) -> absl::Status {
+        // A slot adopts the main group's protocol here, which its trial has assumed.
+        RETURN_IF_ERROR(replica.AwaitFounding(own, deadline));
+        return replica.ProposeAgreement(own, replica::EncodeMachineVersion(version), deadline);
+      });
 }
 
 absl::StatusOr<std::string> LocalGroup::Write(Fiber& fiber, const GroupCall& call,

@@ -26,6 +26,7 @@
 #include "framework/service/slots/slot_map.h"
 #include "framework/service/typed_program.h"
 #include "framework/service/upgrade/migration_trial.h"
+#include "framework/wire/frames.h"
 
 namespace lockstep::service {
 namespace {
@@ -84,6 +85,7 @@ class TypedMachine final : public machine::StateMachine,
     HandlerRun run(fiber, view, context_, RunKind::kQuery, {version});
     return CatchStoreFailure([&]() -> absl::Status {
       RETURN_IF_ERROR(CheckSlotCount(run));
+      RETURN_IF_ERROR(CheckDecidedVersion(run));
       if (const auto mismatch = run.schema().CheckProgram()) {
         return absl::FailedPreconditionError(absl::StrCat(
             "this program does not match the stored schema: ", mismatch->problem,
@@ -166,10 +168,12 @@ class TypedMachine final : public machine::StateMachine,
     return outcome;
   }
 
-  // A trial run of a command begins with the time.
   std::string_view IdentityOfQuery(std::string_view request) const override {
     const CallParts call = SplitRequest(request);
+    // Each attempt of an upgrade sends other bytes for the same migration.
+    if (call.method == kTrialQuery) return kTrialQuery;
     if (call.method != kDryRunQuery && call.method != kGrowthQuery) return request;
+    // A trial run of a command begins with the time.
     return call.message.substr(std::min(sizeof(int64_t), call.message.size()));
   }
 
@@ -190,6 +194,16 @@ class TypedMachine final : public machine::StateMachine,
         " slots, and the cluster was created with ", stored,
         ". The data is unchanged: declare that number, or create a new cluster and copy the data "
         "through the service's methods"));
+  }
+
+  // The group raises its version next, and this program could not apply that entry.
+  absl::Status CheckDecidedVersion(HandlerRun& run) const {
+    const uint32_t decided = UpgradePause::Read(run.own_rows()).decided_version;
+    if (decided <= handlers_.version()) return absl::OkStatus();
+    return absl::FailedPreconditionError(absl::StrCat(
+        "the cluster has decided on state machine version ", decided,
+        ", and this program supports only version ", handlers_.version(),
+        ". The data is unchanged: start the newer program, which completes the upgrade"));
   }
 
   // Replicas with different indexes or migrations would diverge.
@@ -226,7 +240,10 @@ class TypedMachine final : public machine::StateMachine,
     ASSIGN_OR_RETURN(const uint32_t from, machine::ReadMachineVersion(fiber, view));
     const UpgradeState state = ReadUpgradeState(Rows(fiber, view), handlers_, from);
     if (!state.awaited.empty()) return AwaitedMigrationError(state);
-    const absl::Status tried = Try(fiber, view, {handlers_.version(), 0, now.ns}).status();
+    // The coordinator has already tried it at the agreed protocol version.
+    const MigrationTrial trial{
+        .version = handlers_.version(), .time_ns = now.ns, .protocol = wire::kProtocolVersion};
+    const absl::Status tried = Try(fiber, view, trial).status();
     if (!absl::IsFailedPrecondition(tried)) return tried;
     return absl::FailedPreconditionError(
         absl::StrCat(tried.message(), ". The cluster stays at version ", from,

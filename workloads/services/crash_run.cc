@@ -107,6 +107,10 @@ class CrashRun final : Judge {
 
   void Fuse(BankMember& member, uint64_t amount) {
     if (amount != fatal_ || !member.node.host.running()) return;
+    // The trial in a pause has the same index as the migration, but is a query.
+    const Fiber* const caller = member.node.host.environment(ShardId(0)).scheduler.current();
+    const bool is_of_upgrade = amount == kMigrateAmount || amount == kBackfillAmount;
+    if (is_of_upgrade && caller->name() != "replica.apply") return;
     member.has_run_it = true;
     if (!member.is_faulty) return;
     if (member.crashes_left-- == 0) stage_.Fail(member.node.host.name() + " crashes too often");

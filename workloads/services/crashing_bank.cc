@@ -63,7 +63,7 @@ CrashingBank::CrashingBank(uint32_t slots, std::function<void(uint64_t)> fuse)
 
 void CrashingBank::Migrate(Transaction& tx, uint32_t) const { FuseUnlessTrial(tx, kMigrateAmount); }
 
-// As a crash that depends on rows which were written after the trial.
+// As a crash that no trial shows. The fuse itself has to recognize the trial in a pause.
 void CrashingBank::FuseUnlessTrial(const Transaction& tx, uint64_t amount) const {
   constexpr uint64_t kLogIndexMax = uint64_t{1} << 40;
   if (tx.index() > 0 && tx.index() < kLogIndexMax) fuse_(amount);

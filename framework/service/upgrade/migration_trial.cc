@@ -63,6 +63,7 @@ absl::StatusOr<uint32_t> TryMigrations(Fiber& fiber, const machine::StoreView& v
                                        const RunContext& context, const MigrationTrial& trial) {
   ASSIGN_OR_RETURN(uint32_t reached, machine::ReadMachineVersion(fiber, view));
   HandlerRun::Position position{reached, kTrialIndex, WallTime{trial.time_ns}};
+  position.UseProtocol(trial.protocol);
   if (trial.attempt != 0) {
     const UpgradePause pause = UpgradePause::Read(Rows(fiber, view));
     if (pause.attempt != trial.attempt) return absl::AbortedError("the pause ran out of time");

@@ -17,6 +17,7 @@ struct MigrationTrial final {
   int64_t time_ns = 0;   // for a group without a pause
   // Whether it also tries the steps behind a short batched migration.
   bool looks_ahead = false;
+  uint32_t protocol = 0;  // the agreed version at which the migration will be applied
 };
 
 // Returns the version that one entry would reach, because a step waits for the batched migrations

@@ -48,7 +48,8 @@ absl::Status UpgradeAttempt::RaiseInSteps(Fiber& fiber) {
     if (version_ >= target_) return absl::OkStatus();
     ASSIGN_OR_RETURN(const replica::ReplicaStatus main,
                      groups_.main().client().Status(fiber, fiber.now() + timeout_));
-    const bool may_pause = std::max(protocol_, main.agreed_version) >= kUpgradePauseVersion;
+    const uint32_t protocol = std::max(protocol_, main.agreed_version);
+    const bool may_pause = protocol >= kUpgradePauseVersion;
     const MonoTime patient_until =
         fiber.now() + (version_ > first_version_ ? timeout_ : Duration());
     if (may_pause) RETURN_IF_ERROR(AwaitMembers(fiber, patient_until));
@@ -61,8 +62,7 @@ absl::Status UpgradeAttempt::RaiseInSteps(Fiber& fiber) {
     // The rehearsal finds most failures without a pause or a log entry, and measures the trials.
     progress_ = "it tries the migration while the service goes on";
     const MonoTime begun = fiber.now();
-    ASSIGN_OR_RETURN(const uint32_t next, TryAll(fiber, {.version = target_, .looks_ahead = true},
-                                                 begun + kRehearsalTimeout));
+    ASSIGN_OR_RETURN(const uint32_t next, Rehearse(fiber, protocol));
     if (!may_pause) return absl::OkStatus();
     // The loop's clock stands still during a migration.
     fiber.SleepFor(Duration(1));
@@ -100,6 +100,7 @@ absl::StatusOr<UpgradeAttempt::States> UpgradeAttempt::Settle(Fiber& fiber) {
     };
     if (std::ranges::all_of(states, is_settled)) return states;
     progress_ = absl::StrCat("it waits for the slots to reach version ", version_);
+    if (tries == 0 && version_ >= target_) RETURN_IF_ERROR(RaiseProtocolForLaggards(fiber));
     const bool is_last = ++tries > kSettlingTries;
     RETURN_IF_ERROR(InGroups(fiber, 1, [&](Fiber& own, uint32_t slot) {
       if (is_settled(states[slot])) return absl::OkStatus();
@@ -109,11 +110,25 @@ absl::StatusOr<UpgradeAttempt::States> UpgradeAttempt::Settle(Fiber& fiber) {
   }
 }
 
+// A slot's migration may need the new protocol, and the main group has no step left that raises it.
+absl::Status UpgradeAttempt::RaiseProtocolForLaggards(Fiber& fiber) {
+  replica::GroupClient& main = groups_.main().client();
+  ASSIGN_OR_RETURN(const replica::ReplicaStatus status, main.Status(fiber, fiber.now() + timeout_));
+  if (protocol_ < kUpgradePauseVersion || status.agreed_version >= protocol_)
+    return absl::OkStatus();
+  RETURN_IF_ERROR(members_.Check(fiber));
+  return main.EnsureAgreed(fiber, protocol_, fiber.now() + timeout_);
+}
+
 // A slot lags if an earlier release has upgraded the cluster, or after some restores.
 absl::Status UpgradeAttempt::ExplainLag(Fiber& fiber, uint32_t slot, const UpgradeState& state) {
   if (state.pause.is_on()) return absl::AbortedError("another member is upgrading it");
   if (!state.awaited.empty()) return AwaitedMigrationError(state);
-  const MigrationTrial trial{version_, 0, groups_.environment().clock.Wall().ns};
+  ASSIGN_OR_RETURN(const replica::ReplicaStatus main,
+                   groups_.main().client().Status(fiber, fiber.now() + timeout_));
+  const MigrationTrial trial{.version = version_,
+                             .time_ns = groups_.environment().clock.Wall().ns,
+                             .protocol = main.agreed_version};
   RETURN_IF_ERROR(TryGroup(fiber, slot, trial, fiber.now() + kRehearsalTimeout).status());
   return absl::FailedPreconditionError(absl::StrCat(
       "it stays at version ", state.version, "; its leader logs the cause as handler.failed"));
@@ -134,14 +149,33 @@ absl::StatusOr<bool> UpgradeAttempt::AreMigrationsOver(const States& states) {
   return are_over;
 }
 
+// One group at a time, because a trial that looks ahead holds many batches in memory. A migration
+// that crashes then also ends a member only once: its group refuses the next trial, and no later
+// group is tried.
+absl::StatusOr<uint32_t> UpgradeAttempt::Rehearse(Fiber& fiber, uint32_t protocol) {
+  const MigrationTrial trial{.version = target_,
+                             .time_ns = groups_.environment().clock.Wall().ns,
+                             .looks_ahead = true,
+                             .protocol = protocol};
+  uint32_t common = target_;
+  for (uint32_t slot = 0; slot <= groups_.slots(); ++slot) {
+    const absl::StatusOr<uint32_t> reached =
+        TryGroup(fiber, slot, trial, fiber.now() + kRehearsalTimeout);
+    // Only below kUpgradePauseVersion may a member be too old for the query.
+    if (absl::IsUnimplemented(reached.status())) continue;
+    RETURN_IF_ERROR(OfGroup(slot, reached.status()));
+    common = std::min(common, *reached);
+  }
+  return common;
+}
+
 absl::StatusOr<uint32_t> UpgradeAttempt::TryAll(Fiber& fiber, MigrationTrial trial,
                                                 MonoTime deadline) {
   trial.time_ns = groups_.environment().clock.Wall().ns;
+  trial.protocol = kUpgradePauseVersion;
   uint32_t common = trial.version;
   RETURN_IF_ERROR(InGroups(fiber, 0, [&](Fiber& own, uint32_t slot) {
     const absl::StatusOr<uint32_t> reached = TryGroup(own, slot, trial, deadline);
-    // Only below kUpgradePauseVersion may a member be too old for the query.
-    if (absl::IsUnimplemented(reached.status()) && trial.attempt == 0) return absl::OkStatus();
     common = std::min(common, reached.value_or(common));
     return reached.status();
   }));

@@ -25,6 +25,8 @@ class UpgradeAttempt final {
   // kUpgradePauseVersion it only tries the migrations, and leaves the rest to the caller. Suspends.
   absl::Status Run(Fiber& fiber);
   uint32_t protocol() const { return protocol_; }
+  // Of the main group, as Run has last seen it.
+  uint32_t version() const { return version_; }
   // For the operator: what Run is doing.
   const std::string& progress() const { return progress_; }
 
@@ -35,10 +37,12 @@ class UpgradeAttempt final {
   absl::Status RaiseInSteps(Fiber& fiber);
   // Waits until no group is paused, and none is below the main group's version.
   absl::StatusOr<States> Settle(Fiber& fiber);
+  absl::Status RaiseProtocolForLaggards(Fiber& fiber);
   absl::Status ExplainLag(Fiber& fiber, uint32_t slot, const UpgradeState& state);
   // Returns whether the next version can begin. Refuses it unless this attempt has begun the wait.
   absl::StatusOr<bool> AreMigrationsOver(const States& states);
-  // Returns the version that all groups reach.
+  // These two return the version that all groups reach.
+  absl::StatusOr<uint32_t> Rehearse(Fiber& fiber, uint32_t protocol);
   absl::StatusOr<uint32_t> TryAll(Fiber& fiber, MigrationTrial trial, MonoTime deadline);
   absl::StatusOr<uint32_t> TryGroup(Fiber& fiber, uint32_t slot, const MigrationTrial& trial,
                                     MonoTime deadline);

@@ -12,8 +12,8 @@ namespace lockstep::service {
 namespace {
 
 constexpr Duration kUpgradeCallTimeout = Seconds(7);
-// For an operator whose command ended before its attempt did.
-constexpr Duration kUpgradeRefusalLifetime = Seconds(300);
+// For a command that is between two of its calls. A later command may follow a repair.
+constexpr Duration kUpgradeRefusalLifetime = Seconds(10);
 
 }  // namespace
 
@@ -43,9 +43,11 @@ void UpgradeCoordinator::Spawn(fiber::Scope& work) {
 
 absl::Status UpgradeCoordinator::Finish(Fiber& fiber, uint32_t protocol, MonoTime deadline) {
   const bool leads = groups_.main().LeaderStatus(fiber).has_value();
-  // Only a refusal is worth keeping: a new attempt confirms a success.
+  const uint32_t version = groups_.main().StaleUpgradeState(fiber).value_or(UpgradeState()).version;
+  // Only a refusal is worth keeping: a new attempt confirms a success. It is outdated once another
+  // member has raised the version.
   if (job_ != nullptr && job_->done.is_set() &&
-      (!absl::IsFailedPrecondition(job_->outcome) ||
+      (!absl::IsFailedPrecondition(job_->outcome) || version > job_->attempt.version() ||
        fiber.now() - job_->ended > kUpgradeRefusalLifetime))
     job_ = nullptr;
   if (job_ == nullptr) {
@@ -66,6 +68,8 @@ void UpgradeCoordinator::RunJobs(Fiber& fiber) {
     while (job_ == nullptr || job_->done.is_set()) job_wanted_.Wait(fiber);
     const std::shared_ptr<Job> job = job_;
     job->outcome = job->attempt.Run(fiber);
+    // The loop's clock stands still during a migration.
+    fiber.SleepFor(Duration(1));
     job->ended = fiber.now();
     job->done.Set();
     if (job->outcome.ok()) continue;

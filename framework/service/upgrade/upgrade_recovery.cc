@@ -46,7 +46,10 @@ absl::Status ConcludeUpgrade(Fiber& fiber, ServiceGroups& groups, uint32_t slot,
   }
   if (own.version < version) {
     const GroupCall raise{.verb = GroupCall::Verb::kRaiseVersion, .index = version};
-    RETURN_IF_ERROR(group.Run(fiber, raise, deadline).status());
+    absl::Status raised = group.Run(fiber, raise, deadline).status();
+    // An operator has skipped it after a crash. The group then goes on at its old version.
+    const bool is_skipped = is_over && absl::IsInternal(raised);
+    if (!raised.ok() && !is_skipped) return raised;
   }
   // Also if a migration that is not deterministic has failed after its trial.
   if (!is_over) return absl::OkStatus();
