@@ -92,6 +92,8 @@ class Tables final {
   void DropUnusedIndexes();
   bool FitsItsEntries(const DeclaredBackfill& index) const;
   bool DropEntries(const std::string& id, BackfillState state);
+  // For a failure's detail, because it depends on the program's types.
+  std::string KeyAsJson(std::string_view table, std::string_view key) const;
 
   // These are in unindexed_rows.cc.
   // The key from which rows may lack their entries. Nothing if the index is complete.
@@ -99,7 +101,9 @@ class Tables final {
                                             const Handlers::Handler& index) const;
   IndexChunk ReadChunk(const Rows& rows, std::string_view name, const Handlers::Handler& index,
                        const internal::RowRange& range) const;
+  // With an `entry`, it may leave out the chunks that lack it.
   void WalkUnindexed(std::string_view name, const Handlers::Handler& index, const std::string& from,
+                     std::optional<std::string_view> entry,
                      absl::FunctionRef<void(const IndexChunk&)> visit) const;
   bool HasUnindexedDuplicate(std::string_view name, const Handlers::Handler& index,
                              const std::string& entry, std::string_view key) const;
