@@ -65,18 +65,12 @@ bool RevealsKey(const std::string& row_key, const std::string& slot_key) {
 
 // The command's own method comes first, in case there is no room for all.
 std::vector<RememberedCall> CallsWithKey(Handlers handlers, const Handlers::Handler& command,
-                                         std::string_view request, const std::string& key) {
+                                         const std::string& key) {
   std::vector<RememberedCall> calls;
   size_t bytes = 0;
   const auto add = [&](const Handlers::Handler& method) {
     if (!method.key_of || handlers.IgnoresType(method.name)) return;
-    const TypeGraph argument = ArgumentOf(method);
-    Sample sample;
-    if (HasOpaqueType(argument) && method.type.key == command.type.key) {
-      sample.key = request;
-    } else if (IsUtf8Text(key)) {
-      sample = SampleWith(argument, key);
-    }
+    Sample sample = SampleWith(ArgumentOf(method), key);
     if (sample.key.empty() || sample.key.size() > kRememberedRequestBytesMax) return;
     const uint16_t result = ResultOfFunction(handlers, method, sample);
     bytes += method.name.size() + sample.key.size();
@@ -120,12 +114,12 @@ bool RememberedKeys::EndCommand(Handlers handlers, uint32_t version, uint32_t sl
   if (!key) return true;
   if (SlotOf(*key, handlers.slots().count) != slot) return false;
   // Until its upgrade is finished, the program may be rolled back and corrected.
-  if (handlers.version() > version || key->size() > kRememberedKeyBytesMax) return true;
+  if (handlers.version() > version) return true;
+  if (key->size() > kRememberedKeyBytesMax || !IsUtf8Text(*key)) return true;
   const auto witness = std::ranges::find_if(
       written_, [&](const std::string& row_key) { return RevealsKey(row_key, *key); });
   if (witness == written_.end()) return true;
-  const RememberedKey remembered{base::Checksum64(*witness),
-                                 CallsWithKey(handlers, handler, request, *key)};
+  const RememberedKey remembered{base::Checksum64(*witness), CallsWithKey(handlers, handler, *key)};
   if (!remembered.calls.empty()) records_.Set(KeyOfRemembered(remembered.row), Encoded(remembered));
   return true;
 }

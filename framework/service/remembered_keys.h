@@ -2,8 +2,9 @@
 // function that has changed only for keys of a form that no synthetic sample has.
 //
 // A key is remembered only if it is part of a row's key, and only until that row is deleted. The
-// samples are synthetic requests that are filled with it. Only a request whose type is opaque to
-// sample_values.h is kept as it is. They are program notes, so each replica keeps its own.
+// samples are synthetic requests that are filled with it. A real request is never kept, because it
+// would outlive its user's other rows. So a method that cannot read a synthetic request is left
+// out. The samples are program notes, so each replica keeps its own.
 #ifndef LOCKSTEP_FRAMEWORK_SERVICE_REMEMBERED_KEYS_H_
 #define LOCKSTEP_FRAMEWORK_SERVICE_REMEMBERED_KEYS_H_
 

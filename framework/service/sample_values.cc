@@ -268,13 +268,4 @@ Sample SampleWith(const TypeGraph& graph, std::string_view text) {
   return SampleWriter(graph, 0, text).Write();
 }
 
-bool HasOpaqueType(const TypeGraph& graph) {
-  const TypeGraph::Node& request = graph.nodes[graph.nodes[0].fields.at(0).node];
-  // A lite message shows no fields, and "struct" is that of Cap'n Proto.
-  return (request.kind == "message" && request.fields.empty()) ||
-         std::ranges::any_of(graph.nodes, [](const TypeGraph::Node& node) {
-           return node.kind == "custom" || node.kind == "struct";
-         });
-}
-
 }  // namespace lockstep::service

@@ -26,8 +26,6 @@ struct Sample final {
 Sample SampleOf(const TypeGraph& graph, size_t number);
 // Has `text` in every string field, and its first digits in every number.
 Sample SampleWith(const TypeGraph& graph, std::string_view text);
-// Whether the graph has a type whose bytes are unknown here, such as one with a codec of its own.
-bool HasOpaqueType(const TypeGraph& graph);
 
 }  // namespace lockstep::service
 

@@ -1,6 +1,5 @@
 // MakeManifestSteps of steps.h: the first build of changing_service.h stores some things, and a
 // changed build is then judged by the main group, by a slot and by the first build's manifest file.
-#include <algorithm>
 #include <optional>
 
 #include "absl/strings/match.h"
@@ -50,6 +49,7 @@ Verdict VerdictOn(Change change, const Past& past) {
     case Change::kNewMethod:
     case Change::kRemovedQuery:
     case Change::kStricterKey:
+    case Change::kKeyOfOpaqueRequest:  // only a slot key would find it
     case Change::kVersionedResponse:
       return {};
     case Change::kKeyPrefix:
@@ -60,8 +60,6 @@ Verdict VerdictOn(Change change, const Past& past) {
       return {"book", true, false, true};
     case Change::kKeyOfRareForm:
       return {"book", false, has_key, false};
-    case Change::kKeyOfOpaqueRequest:
-      return {"redeem", false, has_voucher, false};
     case Change::kKeyOfQuery:
       return {"get", true, has_key, true};
     case Change::kTypeOfQuery:
@@ -186,13 +184,17 @@ class ManifestSteps final : public Steps {
 
   absl::Status CheckPrivacy(const Past& past) {
     bool has_seat = false;
+    bool has_voucher = false;
     slot_->Edit([&](machine::StoreTransaction& rows) {
       const auto notes =
           rows.ReadRows(fiber_, machine::Column::kSystem, {&machine::kProgramNotes, 1}, SIZE_MAX);
-      has_seat = std::ranges::any_of(notes.value(), [&](const machine::Row& note) {
-        return absl::StrContains(note.value, seat_);
-      });
+      for (const machine::Row& note : notes.value()) {
+        if (!absl::StrContains(note.value, seat_)) continue;
+        has_seat = true;
+        if (absl::StrContains(note.value, "redeem")) has_voucher = true;
+      }
     });
+    RETURN_IF_ERROR(Require(!has_voucher, "the manifest has a real request"));
     return Same("presence of a user's key in the manifest", has_seat,
                 (past.has_booked || past.has_redeemed) && !past.has_erased);
   }
