@@ -63,7 +63,8 @@ template <typename Cursor>
 concept EditableCursor = std::same_as<Cursor, std::string> ||
     (std::integral<Cursor> && sizeof(Cursor) == sizeof(uint64_t));
 
-// Returns malformed bytes as they are.
+// Returns the bytes as they are if they are malformed or the cursor stays, because setting a field
+// makes it present and clears the rest of its oneof.
 template <typename T>
 std::string EditCursor(std::string_view bytes, CursorEditor& editor) {
   std::optional<T> message = Codec<T>::Decode(bytes);
@@ -74,6 +75,7 @@ std::string EditCursor(std::string_view bytes, CursorEditor& editor) {
   } else {
     cursor = editor.Edit(std::move(cursor));
   }
+  if (cursor == CursorOf(*message)) return std::string(bytes);
   if constexpr (Protobuf<T>) {
     message->set_cursor(std::move(cursor));
   } else {
@@ -138,7 +140,8 @@ using Query = Method<Input, Response, true>;
 //
 // A restore discards messages, and later ones get their cursors. So a restored cluster marks the
 // cursors that are strings or 64-bit integers, and refuses any other but an empty one or 0 with
-// OUT_OF_RANGE. The handler never sees the mark. See also View::StreamCursor.
+// OUT_OF_RANGE. The handler never sees the mark. Other methods that share these cursors use
+// View::StreamCursor and View::PlainCursor.
 template <typename Input, typename Message>
 using ServerStream = Query<Input, std::vector<Message>>;
 

@@ -15,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/status/statusor.h"
 #include "framework/base/time.h"
 #include "framework/machine/ordered_store.h"
 #include "framework/runtime/trace.h"
@@ -51,6 +52,10 @@ class View {
   // to follow a stream of the same slot. It differs from `cursor` only after a restore.
   virtual uint64_t StreamCursor(uint64_t cursor) { return cursor; }
   virtual std::string StreamCursor(std::string cursor) { return cursor; }
+  // The reverse, for another method that takes such a cursor. A stream's own handler calls neither.
+  // OUT_OF_RANGE: the cursor is from before a restore.
+  virtual absl::StatusOr<uint64_t> PlainCursor(uint64_t cursor) { return cursor; }
+  virtual absl::StatusOr<std::string> PlainCursor(std::string cursor) { return cursor; }
   // Writes a line to the node's log: Log("payout.sent", {{"id", id}}). A query logs where it runs.
   // A command logs once, on the leader that accepted it, and not at all if that leader is replaced
   // first. A run that waits logs nothing. A group logs up to 1,000 lines a second.

@@ -81,6 +81,12 @@ StatusOr<Page> ReadEntries(View& view, lockstep::Table<ItemKey, Row> table, cons
   return page;
 }
 
+// Its cursors are the plain numbers of the entries.
+StatusOr<Page> ReadStatement(View& view, const Page& request) {
+  if (view.version() < 2) return ReadEntries(view, kLines, request, ToEntry);
+  return ReadEntries(view, kEntries, request, std::identity());
+}
+
 }  // namespace
 
 Tenant AddTenant(Transaction& tx, const Tenant& tenant) {
@@ -175,9 +181,16 @@ void Settle(Transaction& tx, const Order& order, const StatusOr<bool>& is_paid) 
   Post(tx, payer, order.move.amount(), "refund");
 }
 
-StatusOr<Page> Statement(View& view, const Page& request) {
-  if (view.version() < 2) return ReadEntries(view, kLines, request, ToEntry);
-  return ReadEntries(view, kEntries, request, std::identity());
+// It shares its cursors with Feed. After a restore those have a mark, which the framework adds and
+// removes only for a stream.
+StatusOr<Page> Statement(View& view, Page request) {
+  const StatusOr<uint64_t> after = view.PlainCursor(request.cursor());
+  if (!after.ok()) return after.status();
+  request.set_cursor(*after);
+  StatusOr<Page> page = ReadStatement(view, request);
+  if (!page.ok()) return page;
+  for (Entry& entry : *page->mutable_entries()) entry.set_cursor(view.StreamCursor(entry.cursor()));
+  return page;
 }
 
 // The framework calls it again and again, each time with the cursor of the last entry.
@@ -187,7 +200,7 @@ StatusOr<std::vector<Entry>> Feed(View& view, Page request) {
   if (request.cursor() > account->entries())
     return absl::OutOfRangeError("the account has no such cursor; start from 0");
   request.clear_token();
-  const StatusOr<Page> page = Statement(view, request);
+  const StatusOr<Page> page = ReadStatement(view, request);
   if (!page.ok()) return page.status();
   if (page->entries().empty()) view.WaitFor(account->id(), lockstep::Seconds(1));
   return std::vector<Entry>(page->entries().begin(), page->entries().end());

@@ -25,7 +25,7 @@ void Release(lockstep::Transaction& tx, const ItemKey& hold);
 absl::StatusOr<Move> Payout(lockstep::Transaction& tx, Move payout);
 void Settle(lockstep::Transaction& tx, const Order& order, const absl::StatusOr<bool>& is_paid);
 
-absl::StatusOr<Page> Statement(lockstep::View& view, const Page& request);
+absl::StatusOr<Page> Statement(lockstep::View& view, Page request);
 absl::StatusOr<std::vector<Entry>> Feed(lockstep::View& view, Page request);
 
 // The conversion of version 2.

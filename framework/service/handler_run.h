@@ -121,6 +121,12 @@ class HandlerRun final : public Transaction {
   std::string StreamCursor(std::string cursor) override {
     return MarkCursor(GetHistoryMark(), std::move(cursor));
   }
+  absl::StatusOr<uint64_t> PlainCursor(uint64_t cursor) override {
+    return UnmarkCursor(GetHistoryMark(), cursor);
+  }
+  absl::StatusOr<std::string> PlainCursor(std::string cursor) override {
+    return UnmarkCursor(GetHistoryMark(), std::move(cursor));
+  }
   void Log(std::string_view event, std::initializer_list<runtime::TraceField> fields) override {
     if (position_.keeps_notes) notes_.Log(event, fields);
   }

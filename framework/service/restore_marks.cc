@@ -105,6 +105,22 @@ class CursorUnmarker final : public internal::CursorEditor {
   bool is_foreign_ = false;
 };
 
+absl::Status ForeignCursorError() {
+  return absl::OutOfRangeError(
+      "the cursor is from before a restore, which may have discarded messages that you have seen; "
+      "read again from the start, without a cursor. If another method has just returned this "
+      "cursor, its handler must pass it through View::StreamCursor");
+}
+
+template <typename Cursor>
+absl::StatusOr<Cursor> WithoutMark(internal::HistoryMark history, Cursor cursor) {
+  if (history.own == 0) return cursor;
+  CursorUnmarker unmarker(history);
+  Cursor plain = unmarker.Edit(std::move(cursor));
+  if (unmarker.is_foreign()) return ForeignCursorError();
+  return plain;
+}
+
 }  // namespace
 
 RestoreMarks RestoreMarks::Read(Fiber& fiber, const machine::StoreView& view, uint64_t index) {
@@ -122,17 +138,21 @@ std::string MarkCursor(internal::HistoryMark history, std::string cursor) {
   return cursor.empty() ? cursor : std::move(cursor) + MarkSuffix(history.own);
 }
 
+absl::StatusOr<uint64_t> UnmarkCursor(internal::HistoryMark history, uint64_t cursor) {
+  return WithoutMark(history, cursor);
+}
+
+absl::StatusOr<std::string> UnmarkCursor(internal::HistoryMark history, std::string cursor) {
+  return WithoutMark(history, std::move(cursor));
+}
+
 absl::StatusOr<std::string> RunStream(
     const Handlers::Handler& handler, internal::HistoryMark history, std::string_view request,
     absl::FunctionRef<absl::StatusOr<std::string>(std::string_view)> run) {
   if (history.own == 0) return run(request);
   CursorUnmarker unmarker(history);
   const std::string plain = handler.edit_request(request, unmarker);
-  if (unmarker.is_foreign()) {
-    return absl::OutOfRangeError(
-        "the cursor is from before a restore, which may have discarded messages that you have "
-        "seen; follow the stream from its start again");
-  }
+  if (unmarker.is_foreign()) return ForeignCursorError();
   ASSIGN_OR_RETURN(const std::string list, run(plain));
   auto messages = Decoded<std::vector<std::string>>(list);
   CursorMarker marker(history);

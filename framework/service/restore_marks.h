@@ -31,6 +31,9 @@ struct RestoreMarks final {
 // an index, which no later history uses again.
 uint64_t MarkCursor(internal::HistoryMark history, uint64_t cursor);
 std::string MarkCursor(internal::HistoryMark history, std::string cursor);
+// The reverse. OUT_OF_RANGE: the cursor is from another history.
+absl::StatusOr<uint64_t> UnmarkCursor(internal::HistoryMark history, uint64_t cursor);
+absl::StatusOr<std::string> UnmarkCursor(internal::HistoryMark history, std::string cursor);
 
 // Calls `run` with the request's plain cursor, and marks those of the messages that it returns.
 // OUT_OF_RANGE: the cursor is from another history. REQUIRES: the handler has `edit_request`.

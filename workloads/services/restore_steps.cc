@@ -34,6 +34,8 @@ constexpr ServerStream<NumberedLine, NumberedLine> kByNumber{"by-number"};
 constexpr ServerStream<NamedLine, NamedLine> kByName{"by-name"};
 constexpr Query<std::string, JournalPage> kByPage{"by-page"};
 constexpr Query<uint64_t, std::tuple<uint64_t, std::string>> kCursorsAt{"cursors"};
+constexpr Query<uint64_t, uint64_t> kPlainNumber{"plain-number"};
+constexpr Query<std::string, std::string> kPlainName{"plain-name"};
 
 std::shared_ptr<Service> MakeJournal() {
   auto journal = std::make_shared<Service>("journal");
@@ -60,6 +62,10 @@ std::shared_ptr<Service> MakeJournal() {
   journal->Handle(kCursorsAt, [](View& view, uint64_t number) {
     return std::tuple(view.StreamCursor(number), view.StreamCursor(std::string(number, 'i')));
   });
+  journal->Handle(kPlainNumber,
+                  [](View& view, uint64_t cursor) { return view.PlainCursor(cursor); });
+  journal->Handle(kPlainName,
+                  [](View& view, const std::string& cursor) { return view.PlainCursor(cursor); });
   return journal;
 }
 
@@ -141,7 +147,10 @@ class RestoreSteps final : public Steps {
     const auto by_number = Call(kByNumber({reader.number}));
     const auto by_name = Call(kByName({reader.name}));
     const auto by_page = Call(kByPage(reader.token));
-    for (const absl::Status& status : {by_number.status(), by_name.status(), by_page.status()}) {
+    const auto number = Call(kPlainNumber(reader.number));
+    const auto name = Call(kPlainName(reader.name));
+    for (const absl::Status& status :
+         {by_number.status(), by_name.status(), by_page.status(), number.status(), name.status()}) {
       RETURN_IF_ERROR(HasCode("answer to a resumption", status,
                               is_foreign ? absl::StatusCode::kOutOfRange : absl::StatusCode::kOk));
     }
@@ -155,6 +164,8 @@ class RestoreSteps final : public Steps {
     }
     marks::Sometimes(is_foreign, {"service.cursor_of_lost_history"});
     if (is_foreign) return absl::OkStatus();
+    RETURN_IF_ERROR(Same("plain number", *number, reader.seen.size()));
+    RETURN_IF_ERROR(Same("plain name", *name, std::string(reader.seen.size(), 'i')));
     const uint64_t next = ids_[reader.seen.size()];
     for (const uint64_t id : {by_number->at(0).id, by_name->at(0).id, by_page->id})
       RETURN_IF_ERROR(Same("line after a cursor", id, next));
