@@ -219,7 +219,7 @@ class Service : public NodeService {
     Register(Kind::kIndex, index.name_, since, {});
   }
   void Declare(Slots slots);
-  // For a table that has rows, raise the version and pass `since`, because calls may now fail.
+  // In a running service, raise the version and pass `since`, because calls may now fail.
   template <typename Key, typename Value, typename KeyOf>
   void Declare(SlotKey<Key, Value, KeyOf> slot_key, Since since = {1}) {
     if constexpr (std::is_invocable_v<const KeyOf&, const Key&>) {
@@ -230,6 +230,11 @@ class Service : public NodeService {
           slot_key.table.name_, since,
           [key_of = slot_key.key_of](const First& first) { return std::apply(key_of, first); });
     }
+  }
+  // From that version on, the table has no slot key. Keep its Declare too, for the versions before.
+  template <typename Key, typename Value, typename KeyOf>
+  void Drop(SlotKey<Key, Value, KeyOf> slot_key, Since since) {
+    Register(Kind::kSlotKey, slot_key.table.name_, since, {});
   }
   // Forgets what the manifest has about the table, timer, outbox, inbox or method with this name,
   // and stops checking it. For data that you abandon, or a change that you know to be safe. A

@@ -11,6 +11,7 @@
 #include "framework/service/remembered_keys.h"
 #include "framework/service/rows.h"
 #include "framework/service/service_format.h"
+#include "framework/service/slot_keys.h"
 
 // The switches of this file have no default, so that they name every kind.
 #pragma GCC diagnostic push
@@ -127,8 +128,8 @@ std::optional<StorageRules> RulesIfKnown(Storage storage) {
                kKeepKeyFunction}};
     case Storage::kSlotKey:
       return {{"slot-key", "the slot key of the table", Kind::kSlotKey, KeptIn::kTable, true, false,
-               "Rows stay in their slots, so keep the old function, or deploy once without the "
-               "SlotKey"}};
+               "Rows stay in their slots, so keep the old function. To replace or remove it, raise "
+               "the version, and pass Since to a second SlotKey or to Service::Drop"}};
     // A member has better samples for these two: the stored rows (Tables::CheckProgram).
     case Storage::kIndex:
       return {{"index", "the index", Kind::kIndex, KeptIn::kOtherPlaces, true, false,
@@ -170,8 +171,7 @@ std::string MigrationName(const std::string& table, uint32_t since) {
 // The handler whose function a member uses at `version`, or null.
 const Handlers::Handler* FunctionOf(Handlers handlers, uint32_t version, const RecordName& record) {
   if (record.storage == Storage::kIndex) return IndexAt(handlers, record.name, version);
-  if (record.storage == Storage::kSlotKey)
-    return handlers.Find(Handlers::Kind::kSlotKey, record.name, version);
+  if (record.storage == Storage::kSlotKey) return SlotKeyAt(handlers, record.name, version);
   // The port does not know the version at which a call will be applied.
   return handlers.slots().count > 0 ? handlers.Find(Handlers::Kind::kMethod, record.name) : nullptr;
 }
@@ -347,18 +347,25 @@ Incompatibility LacksHandler(Storage storage, std::string_view name) {
           /*is_removal=*/true};
 }
 
-std::vector<Incompatibility> CheckLaterInboxes(Handlers handlers, uint32_t version) {
+std::vector<Incompatibility> CheckLaterHandlers(Handlers handlers, uint32_t version) {
   std::vector<Incompatibility> found;
-  for (const auto& [name, versions] : handlers.all(Handlers::Kind::kInbox)) {
-    if (!IsDeclared(handlers, version, {Storage::kInbox, name})) continue;
-    const TypeGraph writer = TypeGraph::Of(*handlers.TypeOf(Storage::kInbox, name, version));
-    for (auto later = versions.upper_bound(version); later != versions.end(); ++later) {
-      const auto change = BreakingChange(writer, TypeGraph::Of(later->second.type));
-      if (!change) continue;
-      found.push_back(
-          {absl::StrCat("the handler of ", Named(Storage::kInbox, name), " for version ",
-                        later->first, " cannot read earlier letters: their ", *change),
-           std::string(RulesOf(Storage::kInbox).way_out)});
+  for (const Storage storage : {Storage::kInbox, Storage::kCommand, Storage::kCursor}) {
+    for (const auto& [name, versions] : handlers.all(Handlers::KindOf(storage))) {
+      if (handlers.IgnoresType(name)) continue;
+      std::string record;
+      for (const auto& [since, handler] : versions) {
+        const internal::RowType* const type = handlers.TypeOf(storage, name, since);
+        if (type == nullptr) continue;
+        if (since <= version) record.clear();
+        if (const auto change =
+                record.empty() ? std::nullopt : ChangeFrom(storage, record, *type)) {
+          found.push_back({absl::StrCat(Named(storage, name), " has another type in version ",
+                                        since, " than before: its ", *change),
+                           std::string(RulesOf(storage).way_out)});
+        }
+        if (since != versions.rbegin()->first)
+          record += TypeEntry(TypeGraph::Of(*type), /*is_ahead=*/false);
+      }
     }
   }
   return found;

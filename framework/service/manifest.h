@@ -85,8 +85,9 @@ struct Incompatibility final {
 std::optional<Incompatibility> CheckRecord(Handlers handlers, uint32_t version,
                                            const RecordName& name, std::string_view record);
 Incompatibility LacksHandler(internal::Storage storage, std::string_view name);
-// Letters that are sent at `version` may arrive after an upgrade, so later handlers must read them.
-std::vector<Incompatibility> CheckLaterInboxes(Handlers handlers, uint32_t version);
+// Letters, requests, stored responses and cursors of `version` outlive an upgrade, so the handlers
+// of later versions must read them.
+std::vector<Incompatibility> CheckLaterHandlers(Handlers handlers, uint32_t version);
 
 }  // namespace lockstep::service
 

@@ -56,7 +56,7 @@ std::optional<std::string> CheckIdentity(Handlers handlers, const ManifestText& 
 }
 
 std::vector<Incompatibility> CheckEntries(Handlers handlers, const ManifestText& earlier) {
-  std::vector<Incompatibility> found = CheckLaterInboxes(handlers, earlier.version);
+  std::vector<Incompatibility> found = CheckLaterHandlers(handlers, earlier.version);
   std::set<RecordName> known;
   for (const ManifestText::Entry& entry : earlier.entries) {
     known.insert(entry.name);

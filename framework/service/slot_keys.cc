@@ -35,9 +35,14 @@ std::optional<uint32_t> SlotOfPart(Handlers handlers, const Handlers::Handler& s
 
 }  // namespace
 
+const Handlers::Handler* SlotKeyAt(Handlers handlers, std::string_view table, uint32_t version) {
+  const Handlers::Handler* const slot_key = handlers.Find(Handlers::Kind::kSlotKey, table, version);
+  return slot_key != nullptr && slot_key->key_of ? slot_key : nullptr;
+}
+
 std::optional<uint32_t> SlotOfRow(Handlers handlers, uint32_t version, std::string_view table,
                                   std::string_view key) {
-  const Handlers::Handler* const slot_key = handlers.Find(Handlers::Kind::kSlotKey, table, version);
+  const Handlers::Handler* const slot_key = SlotKeyAt(handlers, table, version);
   if (slot_key == nullptr) return std::nullopt;
   return SlotOfPart(handlers, *slot_key,
                     TakesElements(*slot_key) ? FirstElementsOf(*slot_key->type.key, key) : key);
@@ -45,7 +50,7 @@ std::optional<uint32_t> SlotOfRow(Handlers handlers, uint32_t version, std::stri
 
 std::optional<uint32_t> SlotOfRange(Handlers handlers, uint32_t version, std::string_view table,
                                     const internal::RowRange& range) {
-  const Handlers::Handler* const slot_key = handlers.Find(Handlers::Kind::kSlotKey, table, version);
+  const Handlers::Handler* const slot_key = SlotKeyAt(handlers, table, version);
   if (slot_key == nullptr || !TakesElements(*slot_key)) return std::nullopt;
   std::optional<std::string_view> part = FirstElementsOf(*slot_key->type.key, range.prefix);
   if (!part && range.to) {

@@ -10,6 +10,8 @@
 
 namespace lockstep::service {
 
+// Null if the table has none at `version`, or it was dropped.
+const Handlers::Handler* SlotKeyAt(Handlers handlers, std::string_view table, uint32_t version);
 // Nothing if the table has no slot key at `version`. Exceptions of the service's function pass.
 std::optional<uint32_t> SlotOfRow(Handlers handlers, uint32_t version, std::string_view table,
                                   std::string_view key);

@@ -134,6 +134,7 @@ StoredSchema::Mismatch StoredSchema::CheckWrite(const internal::Stored& stored) 
 std::optional<Incompatibility> StoredSchema::CheckProgram() {
   if (auto found = CheckRecords(/*only_convertible=*/false)) return found;
   if (auto found = CheckLetters()) return found;
+  if (auto found = CheckUpgrade()) return found;
   return CheckNewSlotKeys();
 }
 
@@ -175,12 +176,16 @@ std::optional<Incompatibility> StoredSchema::CheckLetters() const {
         found = LacksHandler(Storage::kInbox, *inbox);
       return found.has_value();
     });
-    if (has_orphan) return found;
+    if (has_orphan) break;
   }
-  // A new cluster begins at the program's version, so no earlier handler sends anything.
+  return found;
+}
+
+std::optional<Incompatibility> StoredSchema::CheckUpgrade() const {
+  // A new cluster begins at the program's version, so no earlier handler runs.
   if (parts_.own.Scan({.limit = 1}).empty() && parts_.tables.Scan({.limit = 1}).empty())
     return std::nullopt;
-  std::vector<Incompatibility> later = CheckLaterInboxes(parts_.handlers, parts_.version);
+  std::vector<Incompatibility> later = CheckLaterHandlers(parts_.handlers, parts_.version);
   return later.empty() ? std::nullopt : std::optional(std::move(later.front()));
 }
 
@@ -188,7 +193,7 @@ std::optional<Incompatibility> StoredSchema::CheckLetters() const {
 std::optional<Incompatibility> StoredSchema::CheckNewSlotKeys() const {
   for (const auto& [table, versions] : parts_.handlers.all(Handlers::Kind::kSlotKey)) {
     const uint32_t since = versions.rbegin()->first;
-    if (parts_.handlers.IgnoresType(table) ||
+    if (parts_.handlers.IgnoresType(table) || SlotKeyAt(parts_.handlers, table, since) == nullptr ||
         (since <= parts_.version && records_.Get(RecordKey(Storage::kSlotKey, table))))
       continue;
     // A migration may yet give the table another key.

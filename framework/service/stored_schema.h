@@ -89,6 +89,7 @@ class StoredSchema final {
   Mismatch CheckWrite(const internal::Stored& stored);
   std::optional<Incompatibility> CheckRecords(bool only_convertible);
   std::optional<Incompatibility> CheckLetters() const;
+  std::optional<Incompatibility> CheckUpgrade() const;
   std::optional<Incompatibility> CheckNewSlotKeys() const;
   // Whether data of the record is left that the incompatibility would harm.
   bool IsHarmed(internal::Storage storage, std::string_view name,

@@ -67,6 +67,7 @@ class Build final : public Service {
     HandleGifts();
     Is(Change::kAnswer) ? HandlePayments<std::string>() : HandlePayments<int64_t>();
     Is(Change::kCursor) ? HandleStream<std::string>() : HandleStream<uint64_t>();
+    if (Is(Change::kLaterCursor)) HandleStream<std::string>(Since{2});
   }
 
  private:
@@ -76,9 +77,11 @@ class Build final : public Service {
     Declare(kSeatRows);
     Declare(kSeatEvents);
     if (!Is(Change::kTableRemoved)) Declare(kRedeemed);
-    Declare(SlotKey{kSeatRows, [is_changed = Is(Change::kSlotKey)](const std::string& name) {
-                      return is_changed && name.size() > 30 ? name.substr(0, 30) : name;
-                    }});
+    const auto seat_of = [is_changed = Is(Change::kSlotKey)](const std::string& name) {
+      return is_changed && name.size() > 30 ? name.substr(0, 30) : name;
+    };
+    Declare(SlotKey{kSeatRows, seat_of});
+    if (Is(Change::kSlotKeyDropped)) Drop(SlotKey{kSeatRows, seat_of}, Since{2});
     Declare(SlotKey{kSeatEvents, [](uint64_t /*hall*/, const std::string& name) { return name; }});
     const auto by_price = [step = Is(Change::kIndex) ? 1 : 0](const std::string&, int64_t price) {
       return std::tuple(price + step);
@@ -136,7 +139,7 @@ class Build final : public Service {
       HandleBook<Seat, uint64_t>(KeyOfBooking());
     }
     if (Is(Change::kKeyOfLaterHandler)) HandleBook<Seat, uint64_t>(WithPrefix, Since{2});
-    if (Is(Change::kVersionedResponse)) HandleBook<Seat, int64_t>(NameOf<Seat>, Since{2});
+    if (Is(Change::kLaterResponse)) HandleBook<Seat, int64_t>(NameOf<Seat>, Since{2});
     Is(Change::kAddedResponse) ? HandleErase<Seat>() : HandleErase<Empty>();
     Command<Voucher, Empty> redeem{kRedeem.name, [](const Voucher& one) { return one.seat; }};
     if (Is(Change::kKeyOfOpaqueRequest))
@@ -222,9 +225,10 @@ class Build final : public Service {
   }
 
   template <typename Cursor>
-  void HandleStream() {
-    Handle(ServerStream<Place<Cursor>, Place<Cursor>>{"news", NameOf<Place<Cursor>>},
-           [](View&, const Place<Cursor>&) { return std::vector<Place<Cursor>>(); });
+  void HandleStream(Since since = {1}) {
+    Handle(
+        ServerStream<Place<Cursor>, Place<Cursor>>{"news", NameOf<Place<Cursor>>},
+        [](View&, const Place<Cursor>&) { return std::vector<Place<Cursor>>(); }, since);
   }
 
   const Change change_;

@@ -50,7 +50,7 @@ Verdict VerdictOn(Change change, const Past& past) {
     case Change::kRemovedQuery:
     case Change::kStricterKey:
     case Change::kKeyOfOpaqueRequest:  // only a slot key would find it
-    case Change::kVersionedResponse:
+    case Change::kSlotKeyDropped:
       return {};
     case Change::kKeyPrefix:
     case Change::kKeyRemoved:
@@ -78,6 +78,10 @@ Verdict VerdictOn(Change change, const Past& past) {
       return {"gift", false, past.has_letter, true, /*can_be_ignored=*/false};
     case Change::kResponse:
       return {"book", false, past.has_booked, true};
+    case Change::kLaterResponse:
+      return {"book", true, true, true, /*can_be_ignored=*/false};
+    case Change::kLaterCursor:
+      return {"news", true, true, true, /*can_be_ignored=*/false};
     case Change::kCursor:
       return {"news", true, true, true};
     case Change::kAnswer:
@@ -279,10 +283,15 @@ class ManifestSteps final : public Steps {
     return Same("objections to another service", with_first.size(), 1);
   }
 
-  // As if another program had routed the calls.
-  absl::Status MisplaceRow() {
+  std::string SeatOfOtherSlot() const {
     std::string other = "stalls";
     while (service::SlotOf(other, kSlotCount) == slot_number_) other += 's';
+    return other;
+  }
+
+  // As if another program had routed the calls.
+  absl::Status MisplaceRow() {
+    const std::string other = SeatOfOtherSlot();
     RETURN_IF_ERROR(slot_->Start(first_));
     RETURN_IF_ERROR(Call(kRedeem({other})));
     ASSIGN_OR_RETURN(const std::string mismatch,
@@ -322,13 +331,15 @@ class ManifestSteps final : public Steps {
 
   // A harmless build can be rolled back until its upgrade is finished, and restarts after that.
   absl::Status Upgrade() {
-    const std::shared_ptr<Service> next =
-        MakeBuild(dice_.Pick({Change::kAddedFields, Change::kAddedResponse, Change::kNewMethod,
-                              Change::kVersionedResponse}));
+    const Change change = dice_.Pick({Change::kAddedFields, Change::kAddedResponse,
+                                      Change::kNewMethod, Change::kSlotKeyDropped});
+    const std::shared_ptr<Service> next = MakeBuild(change);
     for (LoneMachine* const group : {&*main_, &*slot_}) RETURN_IF_ERROR(group->Start(next));
     RETURN_IF_ERROR(RecordRoutes(*next));
     RETURN_IF_ERROR(Call(kBook({seat_, 40})));
     RETURN_IF_ERROR(Call(kErase({seat_})));
+    RETURN_IF_ERROR(HasCode("wrong slot before an upgrade", Call(kErase({SeatOfOtherSlot()})),
+                            absl::StatusCode::kInternal));
     for (LoneMachine* const group : {&*main_, &*slot_}) {
       RETURN_IF_ERROR(HasCode("rollback", group->TryStart(*first_), absl::StatusCode::kOk));
       ASSIGN_OR_RETURN(const bool has_agreed, group->Migrate());
@@ -337,7 +348,9 @@ class ManifestSteps final : public Steps {
     RETURN_IF_ERROR(RecordRoutes(*next));
     for (LoneMachine* const group : {&*main_, &*slot_})
       RETURN_IF_ERROR(HasCode("restart", group->TryStart(*next), absl::StatusCode::kOk));
-    return absl::OkStatus();
+    return HasCode(
+        "wrong slot after an upgrade", Call(kErase({SeatOfOtherSlot()})),
+        change == Change::kSlotKeyDropped ? absl::StatusCode::kOk : absl::StatusCode::kInternal);
   }
 
   const std::shared_ptr<const Service> first_ = MakeBuild(Change::kNone);
