@@ -52,6 +52,7 @@ class Handlers final {
     return !all(Kind::kTable).empty() && !all(Kind::kTable).contains(name);
   }
   bool IgnoresType(std::string_view name) const { return service_->ignored_types_.contains(name); }
+  bool IgnoresAnyType() const { return !is_plain() && !service_->ignored_types_.empty(); }
   // Whether the service has an rpc at `version`.
   bool ServesJson(uint32_t version) const;
   // The handlers that declare things of this kind.

@@ -13,6 +13,7 @@
 #include "framework/node/backup/history_calls.h"
 #include "framework/node/node_options.h"
 #include "framework/service/admin_methods.h"
+#include "framework/service/ignored_records.h"
 #include "framework/service/proto_schema.h"
 #include "framework/service/routing_guard.h"
 #include "framework/service/service_monitor.h"
@@ -125,6 +126,10 @@ class TypedServiceModule final : public Module {
   void Spawn(fiber::Scope& work) override {
     relay_.Spawn(work);
     routing_.Spawn(work);
+    if (groups_.handlers().IgnoresAnyType()) {
+      work.Spawn("service.ignored",
+                 [this](Fiber& own) { service::DeleteIgnoredRecords(own, groups_); });
+    }
     if (is_first_group_) upgrades_.Spawn(work);
     if (!setup_.begins_history) return;
     work.Spawn("service.history",

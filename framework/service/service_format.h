@@ -73,6 +73,8 @@ inline constexpr std::string_view kMetricsQuery{"\0metrics", 8};
 inline constexpr std::string_view kInspectQuery{"\0inspect", 8};
 inline constexpr std::string_view kEventsQuery{"\0events", 7};
 inline constexpr std::string_view kMismatchQuery{"\0mismatch", 9};
+// Not empty if the replica will delete records of the manifest with its next command.
+inline constexpr std::string_view kDeletionsQuery{"\0deletions", 10};
 // The latest mistake of a handler in a command, with its details.
 inline constexpr std::string_view kFailureQuery{"\0failure", 8};
 inline constexpr std::string_view kDryRunQuery{"\0dry-run", 8};

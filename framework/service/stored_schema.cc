@@ -67,6 +67,10 @@ void SchemaCache::WriteAdopted(Fiber& fiber, machine::StoreTransaction& store, u
   of_queries.clear();
 }
 
+bool SchemaCache::HasDeletions() const {
+  return std::ranges::any_of(adopted, [](const auto& one) { return !one.second.record; });
+}
+
 StoredSchema::Mismatch StoredSchema::CheckUse(const internal::Stored& stored, bool writes) {
   const SchemaCache::Use use{stored.storage, stored.type, parts_.version, writes};
   const auto known = uses().find(stored.name);
@@ -259,9 +263,9 @@ void StoredSchema::AdoptDeclared() {
     const std::optional<std::string> record = records_.Get(key);
     // The slot key of an empty table may have changed.
     if (record && !CheckRecord(parts_.handlers, parts_.version, name, *record)) continue;
-    parts_.cache.adopted[key] = {parts_.version,
-                                 DeclaredRecord(parts_.handlers, parts_.version, name),
-                                 /*replaces=*/true};
+    std::optional<std::string> declared = DeclaredRecord(parts_.handlers, parts_.version, name);
+    if (record || declared)
+      parts_.cache.adopted[key] = {parts_.version, std::move(declared), /*replaces=*/true};
   }
 }
 

@@ -40,6 +40,8 @@ struct SchemaCache final {
 
   // Moves `adopted` into the store.
   void WriteAdopted(Fiber& fiber, machine::StoreTransaction& store, uint32_t version);
+  // Whether that would delete a record.
+  bool HasDeletions() const;
 
   Uses of_commands;
   Uses of_queries;  // apart, because a query may see an older state

@@ -264,6 +264,7 @@ class TypedMachine final : public machine::StateMachine,
       CheckOwnRows(rows);
       return context_.types.mismatch;
     }
+    if (call.method == kDeletionsQuery) return context_.types.HasDeletions() ? "1" : "";
     if (call.method == kFailureQuery) return commands_.last_failure();
     if (call.method == kBacklogQuery) return Encoded(Backlog::Read(rows));
     if (call.method == kSlotMapQuery) return rows.Get(kSlotMapKey).value_or("");

@@ -86,6 +86,23 @@ def changed_programs_are_refused(tools, directory):
         wait_until("a healthy cluster", lambda: office.call("doctor").returncode == 0, 60)
 
 
+def an_idle_service_forgets_an_ignored_type(tools, directory):
+    with BoxOffice(tools, directory) as office:
+        office.start()
+        node = office.nodes[0]
+        call(node, "Book", name="bob")
+        call(node, "Give", name="row0", text="bob", points=5)
+        wait_until("the gift", lambda: call(node, "Get", name="bob").get("points") == "5", 60)
+        same(node.terminate(), 0)
+        expect_refusal(node, "gift", "the inbox 'gift'", "IgnoreStoredType")
+        start(node, "ignored-gift")
+        wait_until("the deletions", lambda: "service.types_forgotten" in node.log(), 60)
+        same(node.terminate(), 0)
+        start(node, "gift")
+        call(node, "Give", name="row0", text="bob", points=2)
+        wait_until("the new gift", lambda: call(node, "Get", name="bob").get("points") == "7", 60)
+
+
 def a_new_member_does_not_route_by_another_key_function(tools, directory):
     with BoxOffice(tools, directory) as office:
         office.start()
@@ -147,4 +164,5 @@ def cursors_tokens_and_ids_notice_a_restore(tools, directory):
 
 
 if __name__ == "__main__":
-    main([changed_programs_are_refused, a_new_member_does_not_route_by_another_key_function, cursors_tokens_and_ids_notice_a_restore])
+    main([changed_programs_are_refused, an_idle_service_forgets_an_ignored_type,
+          a_new_member_does_not_route_by_another_key_function, cursors_tokens_and_ids_notice_a_restore])

@@ -78,7 +78,8 @@ class BoxOffice final : public lockstep::Service {
     Handle(Command{"seats.Seats/Announce", KeyOf}, Announce);
     Handle(lockstep::ServerStream<Seat, Seat>{"seats.Seats/News", KeyOf}, News);
     Handle(Query{"seats.Seats/Archive", KeyOf}, Archive);
-    Has("gift") ? HandleGifts<SwappedGift>() : HandleGifts<Gift>();
+    Has("gift") || Has("ignored-gift") ? HandleGifts<SwappedGift>() : HandleGifts<Gift>();
+    if (Has("ignored-gift")) IgnoreStoredType("gift");
   }
 
  private:

@@ -309,6 +309,15 @@ class ManifestSteps final : public Steps {
                   "events");
   }
 
+  // As DeleteIgnoredRecords does.
+  absl::Status DeleteIgnored(LoneMachine& group) {
+    const std::string query = internal::EncodeRequest(service::kDeletionsQuery, "");
+    ASSIGN_OR_RETURN(const std::string before, group.Query(query));
+    if (!before.empty()) RETURN_IF_ERROR(ApplyOwn(group, service::kStartCommand, ""));
+    ASSIGN_OR_RETURN(const std::string after, group.Query(query));
+    return Same("deletions left", after, "");
+  }
+
   // What a refusal advises: one deploy that ignores the name, after which the change is accepted.
   absl::Status Ignore(Change change, const Past& past) {
     const Verdict verdict = VerdictOn(change, past);
@@ -319,7 +328,7 @@ class ManifestSteps final : public Steps {
     RETURN_IF_ERROR(Same("verdict of the file on an ignored name", absl::StrJoin(found, "; "), ""));
     for (LoneMachine* const group : {&*main_, &*slot_}) {
       RETURN_IF_ERROR(HasCode("start that ignores", group->Start(ignoring), absl::StatusCode::kOk));
-      RETURN_IF_ERROR(ApplyOwn(*group, service::kStartCommand, ""));
+      RETURN_IF_ERROR(DeleteIgnored(*group));
     }
     RETURN_IF_ERROR(RecordRoutes(*ignoring));
     for (LoneMachine* const group : {&*main_, &*slot_}) {
