@@ -111,7 +111,7 @@ struct Method final {
   std::string_view name;  // stored in the log, so it must not change
   // In a service with slots (slots.h), the call runs in the slot of this key. Without a function,
   // it runs in the main group. The function must cope with any request, because a member tries it
-  // on synthetic ones. It must never change: the member then refuses to start.
+  // on synthetic ones; it may throw. It must never change: the member then refuses to start.
   std::string (*key)(const Input&) = nullptr;
 
   Request<Response> operator()(const Input& input = {}) const {

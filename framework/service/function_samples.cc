@@ -8,6 +8,7 @@
 #include "framework/replica/apply_failure.h"
 #include "framework/service/handler_failure.h"
 #include "framework/service/rows.h"
+#include "framework/service/sample_crashes.h"
 
 namespace lockstep::service {
 namespace {
@@ -44,6 +45,7 @@ bool HasFunction(const Handlers::Handler& handler) { return handler.derive || ha
 
 uint16_t ResultOfFunction(Handlers handlers, const Handlers::Handler& handler,
                           const Sample& sample) {
+  const RunningSample running(handler);
   std::optional<std::string> place;
   replica::ExceptionOf([&] { place = PlaceOfSample(handlers, handler, sample); });
   return place ? static_cast<uint16_t>(1 + base::Checksum64(*place) % UINT16_MAX) : uint16_t{0};

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
+#include "framework/service/sample_crashes.h"
 #include "framework/service/service_format.h"
 
 namespace lockstep::service {
@@ -59,6 +60,7 @@ absl::Status RoutingGuard::Read(Fiber& fiber, bool is_linearizable) {
                    is_linearizable ? groups_.main().Query(fiber, kRoutingQuery, "", deadline)
                                    : groups_.main().QueryStale(fiber, kRoutingQuery, "", deadline));
   if (bytes == read_bytes_) return absl::OkStatus();
+  SampleCrashReport crash_report(fiber, groups_.handlers(), /*slot=*/0);
   return CatchStoreFailure([&] {
     const auto stored = Decoded<StoredRoutes>(bytes);
     refused_ = stored.Check(groups_.handlers());

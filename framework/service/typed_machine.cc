@@ -22,6 +22,7 @@
 #include "framework/service/outbox_history.h"
 #include "framework/service/own_requests.h"
 #include "framework/service/routing_records.h"
+#include "framework/service/sample_crashes.h"
 #include "framework/service/service_format.h"
 #include "framework/service/slots/slot_map.h"
 #include "framework/service/typed_program.h"
@@ -84,6 +85,7 @@ class TypedMachine final : public machine::StateMachine,
     HandlerRun run(fiber, view, context_, RunKind::kQuery, {version});
     return CatchStoreFailure([&]() -> absl::Status {
       RETURN_IF_ERROR(CheckSlotCount(run));
+      SampleCrashReport crash_report(fiber, handlers_, context_.slot);
       if (const auto mismatch = run.schema().CheckProgram()) {
         return absl::FailedPreconditionError(absl::StrCat(
             "this program does not match the stored schema: ", mismatch->problem,

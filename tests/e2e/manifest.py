@@ -5,6 +5,7 @@ import contextlib
 import copy
 import http.client
 import json
+import re
 import shutil
 import uuid
 
@@ -78,6 +79,10 @@ def changed_programs_are_refused(tools, directory):
         log = expect_refusal(node, "rare-key", "has changed for the key of a stored row")
         check(not any(name in log for name in names), "the log shows a user's key")
         expect_refusal(node, "gift", "the inbox 'gift'", "an inbox with a new name")
+        start(node, "fragile-key")
+        wait_until("the crash", lambda: not node.alive(), 60)
+        node.kill()
+        check(re.search("The key function of 'seats.Seats/.*synthetic sample.*IgnoreStoredType", node.log()), node.log()[-2000:])
         start(node)
         same({code_of(call(node, "Book", name=name)) for name in names}, {ALREADY_EXISTS})
         call(node, "Book", name="bob")

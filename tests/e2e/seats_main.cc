@@ -36,6 +36,7 @@ bool Has(std::string_view change) {
 }
 
 std::string KeyOf(const Seat& seat) {
+  if (Has("fragile-key") && seat.name().empty()) std::abort();
   const bool moves = Has("key") || (Has("rare-key") && seat.name().starts_with("box"));
   return moves ? "eu/" + seat.name() : seat.name();
 }
