@@ -16,6 +16,11 @@ Book::Book(uint32_t version, uint32_t slots) : Service("ledger", version) {
   Declare(kHolds);
   Declare(kPayouts);
   Declare(kPayoutsByMemo);
+  Declare(lockstep::SlotKey{kAccounts, kSlotOfAccount});
+  Declare(lockstep::SlotKey{kLines, kSlotOfAccount});
+  Declare(lockstep::SlotKey{kEntries, kSlotOfAccount});
+  Declare(lockstep::SlotKey{kHolds, kSlotOfAccount});
+  Declare(lockstep::SlotKey{kPayouts, kSlotOfAccount});
 
   Handle(lockstep::kAuthentication, &Book::Identify);
   Handle(kAddTenant, AddTenant);

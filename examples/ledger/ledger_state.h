@@ -46,6 +46,11 @@ constexpr lockstep::Table<ItemKey, Entry> kEntries{"entries"};  // from version 
 constexpr lockstep::Table<ItemKey, Move> kHolds{"holds"};
 constexpr lockstep::Table<ItemKey, Move> kPayouts{"payouts"};
 
+// A row is in the slot of its account. A handler that looks for it in another slot fails.
+constexpr auto kSlotOfAccount = [](const std::string& /*tenant*/, const std::string& account) {
+  return account;
+};
+
 constexpr auto kMemoOf = [](const ItemKey& key, const Move& payout) {
   return std::tuple(key.tenant, key.account, payout.memo());
 };

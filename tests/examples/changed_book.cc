@@ -53,8 +53,8 @@ class ChangedBook final : public lockstep::Service {
   }
 
   void Migrate(Transaction& tx, uint32_t version) const override {
-    if (change_ == "migrate" && version == 5 && kAccounts.Get(tx, {"acme", kOddAccount}))
-      throw std::runtime_error("an odd account");
+    if (change_ != "migrate" || version != 5 || !tx.IsSlotOf(kOddAccount)) return;
+    if (kAccounts.Get(tx, {"acme", kOddAccount})) throw std::runtime_error("an odd account");
   }
 
   std::vector<lockstep::Setting> DeclareSettings() const override {
@@ -73,8 +73,13 @@ class ChangedBook final : public lockstep::Service {
     Declare(kHolds);
     Declare(kPayouts);
     Declare(kPayoutsByMemo);
+    Declare(lockstep::SlotKey{kAccounts, kSlotOfAccount});
+    Declare(lockstep::SlotKey{kEntries, kSlotOfAccount});
+    Declare(lockstep::SlotKey{kHolds, kSlotOfAccount});
+    Declare(lockstep::SlotKey{kPayouts, kSlotOfAccount});
     if (change_ == "tidy") return Declare(kEntriesByAmount);
     Declare(kLines);
+    Declare(lockstep::SlotKey{kLines, kSlotOfAccount});
     Handle(lockstep::Conversion{kLines, kEntries}, ToEntry, Since{2});
     if (version >= 3) Declare(kEntriesByAmount, Since{3});
   }
