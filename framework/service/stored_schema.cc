@@ -67,6 +67,10 @@ void SchemaCache::WriteAdopted(Fiber& fiber, machine::StoreTransaction& store, u
   of_queries.clear();
 }
 
+bool SchemaCache::HasDeletions() const {
+  return std::ranges::any_of(adopted, [](const auto& one) { return !one.second.record; });
+}
+
 StoredSchema::Mismatch StoredSchema::CheckUse(const internal::Stored& stored, bool writes) {
   const SchemaCache::Use use{stored.storage, stored.type, parts_.version, writes};
   const auto known = uses().find(stored.name);
@@ -134,6 +138,7 @@ StoredSchema::Mismatch StoredSchema::CheckWrite(const internal::Stored& stored) 
 std::optional<Incompatibility> StoredSchema::CheckProgram() {
   if (auto found = CheckRecords(/*only_convertible=*/false)) return found;
   if (auto found = CheckLetters()) return found;
+  if (auto found = CheckUpgrade()) return found;
   return CheckNewSlotKeys();
 }
 
@@ -175,12 +180,16 @@ std::optional<Incompatibility> StoredSchema::CheckLetters() const {
         found = LacksHandler(Storage::kInbox, *inbox);
       return found.has_value();
     });
-    if (has_orphan) return found;
+    if (has_orphan) break;
   }
-  // A new cluster begins at the program's version, so no earlier handler sends anything.
+  return found;
+}
+
+std::optional<Incompatibility> StoredSchema::CheckUpgrade() const {
+  // A new cluster begins at the program's version, so no earlier handler runs.
   if (parts_.own.Scan({.limit = 1}).empty() && parts_.tables.Scan({.limit = 1}).empty())
     return std::nullopt;
-  std::vector<Incompatibility> later = CheckLaterInboxes(parts_.handlers, parts_.version);
+  std::vector<Incompatibility> later = CheckLaterHandlers(parts_.handlers, parts_.version);
   return later.empty() ? std::nullopt : std::optional(std::move(later.front()));
 }
 
@@ -188,7 +197,7 @@ std::optional<Incompatibility> StoredSchema::CheckLetters() const {
 std::optional<Incompatibility> StoredSchema::CheckNewSlotKeys() const {
   for (const auto& [table, versions] : parts_.handlers.all(Handlers::Kind::kSlotKey)) {
     const uint32_t since = versions.rbegin()->first;
-    if (parts_.handlers.IgnoresType(table) ||
+    if (parts_.handlers.IgnoresType(table) || SlotKeyAt(parts_.handlers, table, since) == nullptr ||
         (since <= parts_.version && records_.Get(RecordKey(Storage::kSlotKey, table))))
       continue;
     // A migration may yet give the table another key.
@@ -254,9 +263,9 @@ void StoredSchema::AdoptDeclared() {
     const std::optional<std::string> record = records_.Get(key);
     // The slot key of an empty table may have changed.
     if (record && !CheckRecord(parts_.handlers, parts_.version, name, *record)) continue;
-    parts_.cache.adopted[key] = {parts_.version,
-                                 DeclaredRecord(parts_.handlers, parts_.version, name),
-                                 /*replaces=*/true};
+    std::optional<std::string> declared = DeclaredRecord(parts_.handlers, parts_.version, name);
+    if (record || declared)
+      parts_.cache.adopted[key] = {parts_.version, std::move(declared), /*replaces=*/true};
   }
 }
 

@@ -40,6 +40,8 @@ struct SchemaCache final {
 
   // Moves `adopted` into the store.
   void WriteAdopted(Fiber& fiber, machine::StoreTransaction& store, uint32_t version);
+  // Whether that would delete a record.
+  bool HasDeletions() const;
 
   Uses of_commands;
   Uses of_queries;  // apart, because a query may see an older state
@@ -89,6 +91,7 @@ class StoredSchema final {
   Mismatch CheckWrite(const internal::Stored& stored);
   std::optional<Incompatibility> CheckRecords(bool only_convertible);
   std::optional<Incompatibility> CheckLetters() const;
+  std::optional<Incompatibility> CheckUpgrade() const;
   std::optional<Incompatibility> CheckNewSlotKeys() const;
   // Whether data of the record is left that the incompatibility would harm.
   bool IsHarmed(internal::Storage storage, std::string_view name,

@@ -22,6 +22,7 @@
 #include "framework/service/outbox_history.h"
 #include "framework/service/own_requests.h"
 #include "framework/service/routing_records.h"
+#include "framework/service/sample_crashes.h"
 #include "framework/service/service_format.h"
 #include "framework/service/slots/slot_map.h"
 #include "framework/service/typed_program.h"
@@ -86,6 +87,7 @@ class TypedMachine final : public machine::StateMachine,
     return CatchStoreFailure([&]() -> absl::Status {
       RETURN_IF_ERROR(CheckSlotCount(run));
       RETURN_IF_ERROR(CheckDecidedVersion(run));
+      SampleCrashReport crash_report(fiber, handlers_, context_.slot);
       if (const auto mismatch = run.schema().CheckProgram()) {
         return absl::FailedPreconditionError(absl::StrCat(
             "this program does not match the stored schema: ", mismatch->problem,
@@ -281,6 +283,7 @@ class TypedMachine final : public machine::StateMachine,
       CheckOwnRows(rows);
       return context_.types.mismatch;
     }
+    if (call.method == kDeletionsQuery) return context_.types.HasDeletions() ? "1" : "";
     if (call.method == kFailureQuery) return commands_.last_failure();
     if (call.method == kBacklogQuery) return Encoded(Backlog::Read(rows));
     if (call.method == kSlotMapQuery) return rows.Get(kSlotMapKey).value_or("");

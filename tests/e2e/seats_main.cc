@@ -36,6 +36,7 @@ bool Has(std::string_view change) {
 }
 
 std::string KeyOf(const Seat& seat) {
+  if (Has("fragile-key") && seat.name().empty()) std::abort();
   const bool moves = Has("key") || (Has("rare-key") && seat.name().starts_with("box"));
   return moves ? "eu/" + seat.name() : seat.name();
 }
@@ -78,7 +79,8 @@ class BoxOffice final : public lockstep::Service {
     Handle(Command{"seats.Seats/Announce", KeyOf}, Announce);
     Handle(lockstep::ServerStream<Seat, Seat>{"seats.Seats/News", KeyOf}, News);
     Handle(Query{"seats.Seats/Archive", KeyOf}, Archive);
-    Has("gift") ? HandleGifts<SwappedGift>() : HandleGifts<Gift>();
+    Has("gift") || Has("ignored-gift") ? HandleGifts<SwappedGift>() : HandleGifts<Gift>();
+    if (Has("ignored-gift")) IgnoreStoredType("gift");
   }
 
  private:

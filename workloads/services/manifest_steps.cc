@@ -1,6 +1,5 @@
 // MakeManifestSteps of steps.h: the first build of changing_service.h stores some things, and a
 // changed build is then judged by the main group, by a slot and by the first build's manifest file.
-#include <algorithm>
 #include <optional>
 
 #include "absl/strings/match.h"
@@ -50,7 +49,8 @@ Verdict VerdictOn(Change change, const Past& past) {
     case Change::kNewMethod:
     case Change::kRemovedQuery:
     case Change::kStricterKey:
-    case Change::kVersionedResponse:
+    case Change::kKeyOfOpaqueRequest:  // only a slot key would find it
+    case Change::kSlotKeyDropped:
       return {};
     case Change::kKeyPrefix:
     case Change::kKeyRemoved:
@@ -60,8 +60,6 @@ Verdict VerdictOn(Change change, const Past& past) {
       return {"book", true, false, true};
     case Change::kKeyOfRareForm:
       return {"book", false, has_key, false};
-    case Change::kKeyOfOpaqueRequest:
-      return {"redeem", false, has_voucher, false};
     case Change::kKeyOfQuery:
       return {"get", true, has_key, true};
     case Change::kTypeOfQuery:
@@ -80,6 +78,10 @@ Verdict VerdictOn(Change change, const Past& past) {
       return {"gift", false, past.has_letter, true, /*can_be_ignored=*/false};
     case Change::kResponse:
       return {"book", false, past.has_booked, true};
+    case Change::kLaterResponse:
+      return {"book", true, true, true, /*can_be_ignored=*/false};
+    case Change::kLaterCursor:
+      return {"news", true, true, true, /*can_be_ignored=*/false};
     case Change::kCursor:
       return {"news", true, true, true};
     case Change::kAnswer:
@@ -186,13 +188,17 @@ class ManifestSteps final : public Steps {
 
   absl::Status CheckPrivacy(const Past& past) {
     bool has_seat = false;
+    bool has_voucher = false;
     slot_->Edit([&](machine::StoreTransaction& rows) {
       const auto notes =
           rows.ReadRows(fiber_, machine::Column::kSystem, {&machine::kProgramNotes, 1}, SIZE_MAX);
-      has_seat = std::ranges::any_of(notes.value(), [&](const machine::Row& note) {
-        return absl::StrContains(note.value, seat_);
-      });
+      for (const machine::Row& note : notes.value()) {
+        if (!absl::StrContains(note.value, seat_)) continue;
+        has_seat = true;
+        if (absl::StrContains(note.value, "redeem")) has_voucher = true;
+      }
     });
+    RETURN_IF_ERROR(Require(!has_voucher, "the manifest has a real request"));
     return Same("presence of a user's key in the manifest", has_seat,
                 (past.has_booked || past.has_redeemed) && !past.has_erased);
   }
@@ -277,10 +283,15 @@ class ManifestSteps final : public Steps {
     return Same("objections to another service", with_first.size(), 1);
   }
 
-  // As if another program had routed the calls.
-  absl::Status MisplaceRow() {
+  std::string SeatOfOtherSlot() const {
     std::string other = "stalls";
     while (service::SlotOf(other, kSlotCount) == slot_number_) other += 's';
+    return other;
+  }
+
+  // As if another program had routed the calls.
+  absl::Status MisplaceRow() {
+    const std::string other = SeatOfOtherSlot();
     RETURN_IF_ERROR(slot_->Start(first_));
     RETURN_IF_ERROR(Call(kRedeem({other})));
     ASSIGN_OR_RETURN(const std::string mismatch,
@@ -298,6 +309,15 @@ class ManifestSteps final : public Steps {
                   "events");
   }
 
+  // As DeleteIgnoredRecords does.
+  absl::Status DeleteIgnored(LoneMachine& group) {
+    const std::string query = internal::EncodeRequest(service::kDeletionsQuery, "");
+    ASSIGN_OR_RETURN(const std::string before, group.Query(query));
+    if (!before.empty()) RETURN_IF_ERROR(ApplyOwn(group, service::kStartCommand, ""));
+    ASSIGN_OR_RETURN(const std::string after, group.Query(query));
+    return Same("deletions left", after, "");
+  }
+
   // What a refusal advises: one deploy that ignores the name, after which the change is accepted.
   absl::Status Ignore(Change change, const Past& past) {
     const Verdict verdict = VerdictOn(change, past);
@@ -308,7 +328,7 @@ class ManifestSteps final : public Steps {
     RETURN_IF_ERROR(Same("verdict of the file on an ignored name", absl::StrJoin(found, "; "), ""));
     for (LoneMachine* const group : {&*main_, &*slot_}) {
       RETURN_IF_ERROR(HasCode("start that ignores", group->Start(ignoring), absl::StatusCode::kOk));
-      RETURN_IF_ERROR(ApplyOwn(*group, service::kStartCommand, ""));
+      RETURN_IF_ERROR(DeleteIgnored(*group));
     }
     RETURN_IF_ERROR(RecordRoutes(*ignoring));
     for (LoneMachine* const group : {&*main_, &*slot_}) {
@@ -320,13 +340,15 @@ class ManifestSteps final : public Steps {
 
   // A harmless build can be rolled back until its upgrade is finished, and restarts after that.
   absl::Status Upgrade() {
-    const std::shared_ptr<Service> next =
-        MakeBuild(dice_.Pick({Change::kAddedFields, Change::kAddedResponse, Change::kNewMethod,
-                              Change::kVersionedResponse}));
+    const Change change = dice_.Pick({Change::kAddedFields, Change::kAddedResponse,
+                                      Change::kNewMethod, Change::kSlotKeyDropped});
+    const std::shared_ptr<Service> next = MakeBuild(change);
     for (LoneMachine* const group : {&*main_, &*slot_}) RETURN_IF_ERROR(group->Start(next));
     RETURN_IF_ERROR(RecordRoutes(*next));
     RETURN_IF_ERROR(Call(kBook({seat_, 40})));
     RETURN_IF_ERROR(Call(kErase({seat_})));
+    RETURN_IF_ERROR(HasCode("wrong slot before an upgrade", Call(kErase({SeatOfOtherSlot()})),
+                            absl::StatusCode::kInternal));
     for (LoneMachine* const group : {&*main_, &*slot_}) {
       RETURN_IF_ERROR(HasCode("rollback", group->TryStart(*first_), absl::StatusCode::kOk));
       ASSIGN_OR_RETURN(const bool has_agreed, group->Migrate());
@@ -335,7 +357,9 @@ class ManifestSteps final : public Steps {
     RETURN_IF_ERROR(RecordRoutes(*next));
     for (LoneMachine* const group : {&*main_, &*slot_})
       RETURN_IF_ERROR(HasCode("restart", group->TryStart(*next), absl::StatusCode::kOk));
-    return absl::OkStatus();
+    return HasCode(
+        "wrong slot after an upgrade", Call(kErase({SeatOfOtherSlot()})),
+        change == Change::kSlotKeyDropped ? absl::StatusCode::kOk : absl::StatusCode::kInternal);
   }
 
   const std::shared_ptr<const Service> first_ = MakeBuild(Change::kNone);
