@@ -380,6 +380,9 @@ absl::Status Applier::ApplyBatch(Fiber& fiber) {
     if (auto answer = context.TakeAnswer()) requests.back().result = *std::move(answer);
     // Results stay in memory until the batch ends.
     bytes += requests.back().result.size();
+    // A replica reports outcomes only after its batch. With entries of two builds in one batch,
+    // each build would wait for the other.
+    if (BuildNamedBy(context.agreed)) break;
   }
   if (parts_.replay != nullptr) RETURN_IF_ERROR(parts_.replay->ConfirmBatch(fiber, hashes_.get()));
   // Planted bug M11: the entry after a full batch is believed to be in it.

@@ -215,6 +215,25 @@ std::optional<Incompatibility> CheckUndeclaredTable(Handlers handlers, const std
            way_out}};
 }
 
+// No migration converts letters, requests or cursors, so every later handler must read them.
+std::optional<Incompatibility> CheckLaterReaders(Handlers handlers, uint32_t version,
+                                                 const RecordName& record_name,
+                                                 std::string_view record) {
+  const auto& [storage, name] = record_name;
+  if (storage != Storage::kInbox && storage != Storage::kCommand && storage != Storage::kCursor)
+    return std::nullopt;
+  const auto& by_name = handlers.all(Handlers::KindOf(storage));
+  const auto versions = by_name.find(name);
+  if (versions == by_name.end()) return std::nullopt;
+  for (const auto& [since, handler] : versions->second) {
+    const internal::RowType* const type = handlers.TypeOf(storage, name, since);
+    if (since <= version || type == nullptr) continue;
+    if (const std::optional<std::string> change = ChangeFrom(storage, record, *type))
+      return {{OfAnotherType(storage, name, *change), std::string(RulesOf(storage).way_out)}};
+  }
+  return std::nullopt;
+}
+
 }  // namespace
 
 StorageRules RulesOf(Storage storage) { return RulesIfKnown(storage).value(); }
@@ -329,6 +348,7 @@ std::optional<Incompatibility> CheckRecord(Handlers handlers, uint32_t version,
              std::string(rules.way_out)}};
   }
   if (rules.is_function) return CheckFunction(handlers, version, record_name, record);
+  if (auto later = CheckLaterReaders(handlers, version, record_name, record)) return later;
   if (const internal::RowType* type = handlers.TypeOf(storage, name, version)) {
     const std::optional<std::string> change = ChangeFrom(storage, record, *type);
     if (!change) return std::nullopt;

@@ -58,7 +58,11 @@ absl::StatusOr<RestoreMarks> ReadRestoreMarks(Fiber& fiber, const machine::Store
   ASSIGN_OR_RETURN(machine::History history, machine::ReadHistory(fiber, view));
   RestoreMarks marks{.is_final = !history.is_restored() || history.has_begun()};
   // The last entries of an offline backup were answered in its history, and are applied again.
-  if (index <= history.restored_index) history.restored_index = history.earlier_restored_index;
+  // A migration has the index of its pause, which can be in the backup too.
+  if (index <= history.restored_index) {
+    marks.is_final = false;
+    history.restored_index = history.earlier_restored_index;
+  }
   if (!history.is_restored()) return marks;
   ASSIGN_OR_RETURN(const bool is_marked, MarksItsHistory(fiber, view, history));
   if (!is_marked) return marks;

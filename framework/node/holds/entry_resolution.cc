@@ -135,6 +135,12 @@ class EntryResolution final {
     if (crashed == nullptr) return NotHeld();
     std::set<std::string> absent;
     for (const auto& [node, view] : views) {
+      if (view.has_begun && !view.has_applied && !view.is_serving) {
+        return absl::FailedPreconditionError(absl::StrCat(
+            calls_.NameOf(node),
+            " has begun the entry, but the held members cannot copy its state. Start its program "
+            "on a voter, or stop it and add --force"));
+      }
       if (view.has_begun) {
         return absl::FailedPreconditionError(absl::StrCat(
             calls_.NameOf(node), view.has_applied ? " has applied" : " may have applied",

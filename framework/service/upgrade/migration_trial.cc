@@ -16,6 +16,25 @@ constexpr uint64_t kTrialIndex = uint64_t{1} << 62;
 // A trial holds all that its batches write in memory.
 constexpr int kLookAheadBatches = 32;
 
+bool ChangesStoredType(Handlers handlers, uint32_t version) {
+  for (const internal::Storage storage : {internal::Storage::kTable, internal::Storage::kTimer}) {
+    for (const auto& [name, versions] : handlers.all(Handlers::KindOf(storage))) {
+      const internal::RowType* const before = handlers.TypeOf(storage, name, version - 1);
+      const internal::RowType* const after = handlers.TypeOf(storage, name, version);
+      if (before != nullptr && after != nullptr && *before != *after) return true;
+    }
+  }
+  return false;
+}
+
+// All steps of a trial share one run, where a row that an earlier step wrote counts as converted.
+// So a step that changes a type must be the first of its trial.
+uint32_t LastExactStep(Handlers handlers, uint32_t from) {
+  uint32_t last = from + 1;
+  while (last < handlers.version() && !ChangesStoredType(handlers, last + 1)) ++last;
+  return last;
+}
+
 // Call its methods within HandlerRun::Try.
 class TrialSteps final {
  public:
@@ -74,8 +93,12 @@ absl::StatusOr<uint32_t> TryMigrations(Fiber& fiber, const machine::StoreView& v
   HandlerRun run(fiber, view, apart, RunKind::kMigration, position);
   TrialSteps steps(run, context.handlers, trial.version);
   const auto failure = run.Try([&] {
+    const uint32_t from = reached;
     steps.Migrate();
-    if (std::exchange(reached, run.version()) == run.version()) return;
+    reached = run.version();
+    if (reached == from) return;
+    // The rehearsal chooses the version of the pause.
+    if (trial.looks_ahead) reached = std::min(reached, LastExactStep(context.handlers, from));
     steps.RunBatches();
     for (int left = kLookAheadBatches; trial.looks_ahead && !steps.has_arrived() && left > 0;
          --left) {
