@@ -128,7 +128,7 @@ def make_mistakes(operator):
         operator.expect_refusal(program, cause)
     operator.expect_refusal(operator.build(4, "fee"), "replay refused: this program applies .*Transfer")
 
-    operator.expect_unsafe(operator.build(5, "convert"), r"in slot \d, .*account-7.*an odd entry")
+    operator.expect_unsafe(operator.build(5, "convert"), r'in slot \d, .*an odd entry.*"account-7"')
     program = operator.build(5, "migrate")
     operator.expect_unsafe(program, "an odd account")
     operator.roll(program)
