@@ -80,7 +80,7 @@ class OutsideBench final {
 
 int main(int argc, char** argv) {
   const auto url = lockstep::edge::ParseHttpUrl(argc > 1 ? argv[1] : "");
-  const int calls = argc > 3 ? std::atoi(argv[3]) : 2000;
+  const int calls = argc > 3 ? std::stoi(argv[3]) : 2000;
   std::string trusted;
   if (argc > 2) std::getline(std::ifstream(argv[2]), trusted, '\0');
   if (!url || calls < 1 || (url->is_https && trusted.empty())) {

@@ -63,8 +63,8 @@ constexpr const char* kSampleTexts[] = {
     "vip-1",
     "_hidden",
     "9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08",
-    "a-long-name-that-a-function-may-cut-or-hash/with-more-than-one-hundred-and-twenty-eight-bytes/"
-    "so-that-the-usual-limits-of-length-apply-to-it",
+    ("a-long-name-that-a-function-may-cut-or-hash/with-more-than-one-hundred-and-twenty-eight-"
+     "bytes/so-that-the-usual-limits-of-length-apply-to-it"),
 };
 static_assert(std::size(kSampleTexts) == kSampleCount);
 

@@ -168,8 +168,10 @@ class Build final : public Service {
     const auto of_child = [](const Rich& rich) { return rich.plain().child().text(); };
     const auto of_choice = [](const Rich& rich) { return rich.plain().name(); };
     HandleRouted<Rich>("nested", Is(Change::kKeyOfNestedMessage) ? +of_choice : +of_child);
-    const auto of_first = [](const Composite& one) { return std::get<1>(one.parts.front()); };
-    const auto of_last = [](const Composite& one) { return std::get<1>(one.parts.back()); };
+    const auto of_first = [](const Composite& one) { return std::get<1>(one.parts.at(0)); };
+    const auto of_last = [](const Composite& one) {
+      return std::get<1>(one.parts.at(one.parts.size() - 1));
+    };
     HandleRouted<Composite>("composite", Is(Change::kKeyOfComposite) ? +of_last : +of_first);
     Handle(Query<Seat, bool>{kTouch.name, NameOf<Seat>}, Touch);
   }

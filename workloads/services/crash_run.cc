@@ -7,6 +7,7 @@
 #include <system_error>
 
 #include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
 #include "framework/calls/routes.h"
 #include "framework/edge/group_protocol.h"
 #include "framework/edge/http/http_client.h"
@@ -219,7 +220,7 @@ class CrashRun final : Judge {
         const std::string command = "lockstep entry skip ";
         const size_t at = report.find(command);
         RETURN_IF_ERROR(Require(at != std::string::npos && absl::StrContains(report, handler),
-                                "doctor names no crash in " + handler + ": " + report));
+                                absl::StrCat("doctor names no crash in ", handler, ": ", report)));
         const std::string rest = report.substr(at + command.size());
         entries.insert(rest.substr(0, rest.find('"')));
       }

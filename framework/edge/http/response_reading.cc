@@ -10,7 +10,7 @@
 namespace lockstep::edge {
 namespace {
 
-constexpr limits::Tunable<size_t> kReadBytes{"http.client_read_bytes", 16 * 1024, 1, 512};
+constexpr limits::Tunable<size_t> kReadBytes{"http.client_read_bytes", 16 << 10, 1, 512};
 constexpr Duration kIgnoredBodyTimeout = Milliseconds(250);
 constexpr size_t kIgnoredBodyBytesMax = size_t{4} << 20;
 

@@ -203,7 +203,7 @@ absl::StatusOr<uint32_t> UpgradeAttempt::TryGroup(Fiber& fiber, uint32_t slot,
 absl::StatusOr<MonoTime> UpgradeAttempt::HoldWrites(Fiber& fiber) {
   for (const MonoTime deadline = fiber.now() + timeout_;; fiber.SleepFor(kUpgradeRetryPause)) {
     const MonoTime held_until = fiber.now() + timeout_;
-    const absl::Status held = members_.HoldWrites(fiber, timeout_);
+    absl::Status held = members_.HoldWrites(fiber, timeout_);
     if (held.ok()) return held_until;
     if (fiber.now() >= deadline) return held;
   }
