@@ -14,6 +14,10 @@
 namespace lockstep::service {
 namespace {
 
+constexpr char kLongSampleText[] =
+    "a-long-name-that-a-function-may-cut-or-hash/with-more-than-one-hundred-and-twenty-eight-bytes/"
+    "so-that-the-usual-limits-of-length-apply-to-it";
+
 // The forms that ids have, and that a function may fold, trim, cut or split.
 constexpr const char* kSampleTexts[] = {
     "ann",
@@ -63,8 +67,7 @@ constexpr const char* kSampleTexts[] = {
     "vip-1",
     "_hidden",
     "9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08",
-    ("a-long-name-that-a-function-may-cut-or-hash/with-more-than-one-hundred-and-twenty-eight-"
-     "bytes/so-that-the-usual-limits-of-length-apply-to-it"),
+    kLongSampleText,
 };
 static_assert(std::size(kSampleTexts) == kSampleCount);
 
