@@ -26,6 +26,11 @@ constexpr size_t kFetchedBodyBytesMax = size_t{1} << 20;
 constexpr Duration kReceiverIdleTimeout = Seconds(4);
 constexpr char kCallKeyHeader[] = "Idempotency-Key";
 
+bool IsCallKeyHeader(const std::string& name) {
+  return absl::EqualsIgnoreCase(name, kCallKeyHeader);
+}
+bool IsBlankHeader(const std::string& value) { return absl::StripAsciiWhitespace(value).empty(); }
+
 absl::Status CheckPostHeaders(const edge::HttpHeaders& headers) {
   for (const auto& [name, value] : headers.all()) {
     if (name.empty() || name.find_first_of(": ") != name.npos ||
@@ -53,8 +58,7 @@ edge::HttpHeaders PostHeaders(const Delivery& delivery, const Delivery::PostOpti
   edge::HttpHeaders own;
   for (const auto& [name, value] : options.headers) {
     // All messages would have the same key.
-    const bool is_blank_key =
-        absl::EqualsIgnoreCase(name, kCallKeyHeader) && absl::StripAsciiWhitespace(value).empty();
+    const bool is_blank_key = IsCallKeyHeader(name) && IsBlankHeader(value);
     if (!is_blank_key || shares_key) own.Add(name, value);
   }
   edge::HttpHeaders headers;
@@ -69,8 +73,7 @@ edge::HttpHeaders PostHeaders(const Delivery& delivery, const Delivery::PostOpti
 bool HasOwnKey(const Delivery& delivery, const Delivery::PostOptions& options,
                const service::CallKeys& keys) {
   const auto is_key = [](const auto& header) {
-    return absl::EqualsIgnoreCase(header.first, kCallKeyHeader) &&
-           !absl::StripAsciiWhitespace(header.second).empty();
+    return IsCallKeyHeader(header.first) && !IsBlankHeader(header.second);
   };
   return delivery.key != keys.message_key() || std::ranges::any_of(options.headers, is_key);
 }
