@@ -377,6 +377,8 @@ void Shard::DialPeers() {
 void Shard::HandOver(Fiber& fiber, MonoTime deadline) {
   for (auto& [id, replica] : groups_) replica->PrepareToStop();
   for (auto& [id, replica] : groups_) replica->AwaitHeir(fiber, deadline);
+  for (auto& [id, replica] : groups_)
+    DivergenceAlarm::Of(*replica).builds().AwaitSuccessor(fiber, deadline);
 }
 
 void Shard::MaintainJournal(Fiber& fiber) {

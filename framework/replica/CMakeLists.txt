@@ -1,5 +1,5 @@
 lockstep_library(replica
-  SOURCES applier.cc build_check.cc build_report.cc client_sessions.cc effect_runner.cc keyed_results.cc late_registration.cc leader_calls.cc log_backlog.cc log_feed.cc proposals.cc reads.cc reconfiguration.cc replica.cc
+  SOURCES applier.cc build_check.cc build_check_absence.cc build_check_probation.cc build_report.cc client_sessions.cc effect_runner.cc keyed_results.cc late_registration.cc leader_calls.cc log_backlog.cc log_feed.cc proposals.cc reads.cc reconfiguration.cc replica.cc
           version_agreement.cc replica_ids.cc replica_leadership.cc replica_stamps.cc row_segments.cc snapshot_store.cc stamping.cc
           store_space.cc write_window.cc majority_clock.cc replica_time.cc time_jumps.cc
           outcome_journal.cc outcome_records.cc postponement.cc promotion_check.cc refusal_notice.cc replay_check.cc

@@ -33,25 +33,18 @@ constexpr uint64_t kOutcomesKeptForFollowers = uint64_t{1} << 20;
 // A follower that has told nothing is taken to have applied all but so many of its entries.
 constexpr uint64_t kAssumedUnappliedEntries = 4096;
 
-bool KeepsOutcome(const BuildReport& report, raft::Index index) {
-  return report.kept_from <= index && index < report.kept_end;
-}
-
-bool WillApplyWith(const BuildReport& report, uint64_t build) {
-  return report.has_state && !report.is_held && report.build == build;
-}
-
-absl::Status Forgotten(const std::string& entry) {
-  marks::Reach({"builds.forgotten_outcome_takes_snapshot"});
-  return NeedsOtherStateError(
-      absl::StrCat("another build has applied ", entry, ", and no member remembers the outcome"));
-}
-
 }  // namespace
 
 BuildCheck::BuildCheck(const Parts& parts) : parts_(parts) {
   // An answer to this node's previous process must not count.
   if (is_on()) last_request_ = parts.environment.random.Draw("builds.request") >> 1;
+}
+
+void BuildCheck::Start(bool has_log, uint16_t strangers) {
+  had_log_ = has_log;
+  earlier_strangers_ = strangers;
+  started_at_ = now();
+  BeginProbation();
 }
 
 absl::Status BuildCheck::Load(Fiber& fiber, const machine::StoreView& view) {
@@ -62,13 +55,17 @@ absl::Status BuildCheck::Load(Fiber& fiber, const machine::StoreView& view) {
   held_digests_.clear();
   decides_in_.reset();
   lease_end_ = {};
+  has_replaced_state_ |= own_from_.has_value();
+  own_from_.reset();
   return absl::OkStatus();
 }
 
 void BuildCheck::Note(const raft::Entry& entry, EntryOutcome outcome, bool needs_peer,
                       std::string_view agreed) {
   if (!is_on()) return;
-  const bool is_free = group_build_ == parts_.build ? HasLease() : group_build_ == 0 && is_unnamed_;
+  if (!own_from_) own_from_ = entry.index;
+  const bool is_free = group_build_ == parts_.build ? HasLease() && !IsOnProbation()
+                                                    : group_build_ == 0 && is_unnamed_;
   if (needs_peer && !is_free) {
     CHECK(held_.empty() || held_.back().index < entry.index);
     held_.push_back({entry.index, entry.term, outcome, group_build_});
@@ -107,16 +104,14 @@ absl::Status BuildCheck::AwaitOutcomes(Fiber& fiber) {
     const std::optional<EntryOutcome> reported = ReportedOutcome(entry.index);
     std::optional<absl::Status> verdict;
     if (LeaderHasOwnBuild()) lease_end_ = now() + kBuildLease;
-    if (entry.group_build == parts_.build && HasLease()) {
-      verdict = absl::OkStatus();
-    } else if (!reported) {
-      verdict = entry.group_build == parts_.build ? JudgeWithoutLease(entry, since)
-                                                  : JudgeUnreported(entry, since);
+    if (!reported) {
+      verdict = JudgeUnconfirmed(entry, since);
     } else if (reported->Matches(entry.outcome)) {
       marks::Reach({"builds.outcome_confirmed"});
       verdict = absl::OkStatus();
       since = now();
     } else {
+      NoteDifferingPeers(entry);
       verdict = JudgeDifference(entry, since);
     }
     if (verdict) {
@@ -143,26 +138,47 @@ std::optional<EntryOutcome> BuildCheck::ReportedOutcome(raft::Index index) const
   return std::nullopt;
 }
 
+absl::Status BuildCheck::Refusal(const HeldEntry& entry) const {
+  return absl::AbortedError(absl::StrCat(
+      "this program applies ", Name(entry), kDiffersFromMembers, ". Nothing of it was stored. ",
+      entry.group_build == parts_.build
+          ? "It has their build id, so start it with their flags, environment and libraries"
+          : "Start that program here",
+      ". To deploy a change, put it under a new version"));
+}
+
+absl::Status BuildCheck::Forgotten(const std::string& entry) {
+  marks::Reach({"builds.forgotten_outcome_takes_snapshot"});
+  return NeedsOtherStateError(absl::StrCat("another program may have applied ", entry,
+                                           ", and no member remembers the outcome"));
+}
+
 // A refusal ends the process with all its groups. So the others must all go on without this member,
 // and a majority must still run the program to go back to.
 std::optional<absl::Status> BuildCheck::JudgeDifference(const HeldEntry& entry,
                                                         MonoTime since) const {
   const bool is_other = entry.group_build != 0 && entry.group_build != parts_.build;
   const bool is_outvoted = is_other && HasMajority(entry.group_build, since);
-  if (is_outvoted && IsAlone()) {
+  const std::optional<bool> is_misconfigured = DiffersFromAllSeniors(entry);
+  if ((is_outvoted && IsAlone()) || is_misconfigured.value_or(false)) {
     marks::Reach({"builds.difference_refused"});
-    return absl::AbortedError(absl::StrCat(
-        "this program applies ", Name(entry), kDiffersFromMembers,
-        ". Nothing of it was stored. Start that program here. To deploy a change, put it under a "
-        "new version"));
+    return Refusal(entry);
   }
   const Survey survey = SurveyOn(entry, since);
-  const bool may_learn_more = is_outvoted || !survey.is_complete || survey.lacks_voter;
+  const bool may_learn_more =
+      is_outvoted || !is_misconfigured || !survey.is_complete || survey.lacks_voter;
   if (may_learn_more && now() < since + kAbsentVoterTimeout) return std::nullopt;
   marks::Reach({"builds.difference_takes_snapshot"});
   return NeedsOtherStateError(
-      absl::StrCat("another build has applied ", Name(entry),
+      absl::StrCat("another program has applied ", Name(entry),
                    " differently; if this repeats, the program has changed without a new version"));
+}
+
+std::optional<absl::Status> BuildCheck::JudgeUnconfirmed(const HeldEntry& entry, MonoTime since) {
+  if (entry.group_build != parts_.build) return JudgeUnreported(entry, since);
+  std::optional<absl::Status> verdict =
+      HasLease() ? absl::OkStatus() : JudgeWithoutLease(entry, since);
+  return verdict && verdict->ok() && IsOnProbation() ? JudgeOnProbation(entry, since) : verdict;
 }
 
 std::optional<absl::Status> BuildCheck::JudgeUnreported(const HeldEntry& entry, MonoTime since) {
@@ -181,9 +197,10 @@ std::optional<absl::Status> BuildCheck::JudgeUnreported(const HeldEntry& entry, 
                                              ", and this replica has moved away"));
   }
   if (!Leads()) return IsStuck(since) ? std::optional(absl::OkStatus()) : std::nullopt;
-  // An absent voter may have applied the entry and answered a client, or may still have its lease.
+  // An absent voter may still have its lease.
   if (survey.lacks_voter && entry.group_build != 0 && waited < kAbsentVoterTimeout)
     return std::nullopt;
+  if (MustAwaitAbsentVoter(entry, since)) return std::nullopt;
   marks::Reach({"builds.leader_decides"});
   decides_batch_ = true;
   if (entry.group_build == group_build_) decides_in_ = parts_.replica.raft().term();
@@ -198,7 +215,7 @@ std::optional<absl::Status> BuildCheck::JudgeWithoutLease(const HeldEntry& entry
     Ask(entry.index);
   }
   const BuildReport* const leader = LeaderAnswer();
-  if (leader == nullptr || KeepsOutcome(*leader, entry.index)) return std::nullopt;
+  if (leader == nullptr || leader->Keeps(entry.index)) return std::nullopt;
   if (leader->has_state && leader->applied >= entry.index) return Forgotten(Name(entry));
   // The leader has heard of this replica, and waits for its outcomes if it is a voter.
   if (!Votes(parts_.environment.node)) return std::nullopt;
@@ -225,7 +242,7 @@ bool BuildCheck::LeaderTakesNoPart() const {
   const uint32_t speaks = leader == NodeId(0) ? 0 : parts_.peers.VersionOf(leader);
   if (speaks < kGroupBuildVersion) return speaks > 0;
   const auto peer = peers_.find(leader);
-  return peer != peers_.end() && peer->second.last.build == 0 &&
+  return peer != peers_.end() && peer->second.has_reported && peer->second.last.build == 0 &&
          now() < peer->second.heard_at + kRequestLifetime;
 }
 
@@ -253,8 +270,8 @@ BuildCheck::Survey BuildCheck::SurveyOn(const HeldEntry& entry, MonoTime since) 
       survey.is_complete = false;
     } else if (const BuildReport& report = peer->second.last; report.has_state) {
       const bool has_applied = report.applied >= entry.index;
-      const bool keeps = KeepsOutcome(report, entry.index);
-      survey.is_promised |= keeps || (!has_applied && WillApplyWith(report, entry.group_build));
+      const bool keeps = report.Keeps(entry.index);
+      survey.is_promised |= keeps || (!has_applied && report.WillApplyWith(entry.group_build));
       survey.is_forgotten |= has_applied && !keeps;
     }
   }
@@ -332,6 +349,7 @@ std::string BuildCheck::Name(const HeldEntry& entry) const {
 }
 
 void BuildCheck::Ask(raft::Index from) {
+  NoteAbsences();
   asked_at_ = now();
   asked_from_ = from;
   BuildReport request = MakeReport();
@@ -348,13 +366,14 @@ void BuildCheck::Ask(raft::Index from) {
 
 void BuildCheck::Receive(NodeId from, BuildReport report) {
   if (report.wanted_from > raft::Index(0)) {
+    NoteAbsences();
     Subscriber& subscriber = subscribers_[from];
     subscriber = {report.wanted_from, report.wanted_from + kRequestedOutcomes(),
                   now() + kRequestLifetime, report.request};
     SendOutcomes(from, subscriber);
   }
   if (!is_on()) return;
-  if (WillApplyWith(report, group_build_) && Votes(from)) decides_in_.reset();
+  if (report.WillApplyWith(group_build_) && Votes(from)) decides_in_.reset();
   // Such a leader does not wait for a learner.
   if (from == parts_.replica.leader() && report.build != parts_.build &&
       !Votes(parts_.environment.node)) {
@@ -370,13 +389,16 @@ void BuildCheck::Receive(NodeId from, BuildReport report) {
   // The leader's state must be the newer one, and must have no build.
   is_unnamed_ |= from == parts_.replica.leader() && report.has_state && report.group_build == 0 &&
                  report.applied >= parts_.replica.raft().applied();
+  peer.has_reported = true;
   peer.last = std::move(report);
   peer.heard_at = now();
+  peer.differs &= IsSenior(peer);
   reported_.WakeAll();
   AnnounceClusterBuild();
 }
 
 void BuildCheck::OnRecorded() {
+  YieldSeniorityIfOutvoted();
   std::erase_if(subscribers_, [this](const auto& one) {
     return now() >= one.second.until || one.second.next >= one.second.end;
   });
@@ -387,16 +409,18 @@ void BuildCheck::SendOutcomes(NodeId to, Subscriber& subscriber) {
   BuildReport report = MakeReport();
   report.answered = subscriber.request;
   report.first = subscriber.next;
-  while (subscriber.next < subscriber.end && KeepsOutcome(report, subscriber.next)) {
+  while (subscriber.next < subscriber.end && report.Keeps(subscriber.next)) {
     report.outcomes.push_back(parts_.known->outcomes[subscriber.next - parts_.known->first]);
     ++subscriber.next;
   }
-  Send(to, report);
+  Send(to, std::move(report));
 }
 
 BuildReport BuildCheck::MakeReport() const {
   BuildReport report;
   report.build = parts_.build;
+  report.age = now() - started_at_;
+  report.cut_offs = cut_offs_;
   report.has_state = is_on() && parts_.replica.CheckReadable().ok();
   if (!report.has_state) return report;
   report.is_held = IsHeld();
@@ -404,11 +428,14 @@ BuildReport BuildCheck::MakeReport() const {
   report.applied = parts_.replica.raft().applied();
   report.kept_from = parts_.known->first;
   report.kept_end = parts_.known->end();
+  report.own_from = own_from_.value_or(report.applied + 1);
   return report;
 }
 
-void BuildCheck::Send(NodeId to, const BuildReport& report) {
+void BuildCheck::Send(NodeId to, BuildReport report) {
   if (!CanReach(to)) return;
+  const auto peer = peers_.find(to);
+  report.differs = peer != peers_.end() && peer->second.differs;
   wire::StateReport frame;
   frame.group = parts_.replica.group();
   frame.keys = EncodeBuildReport(report);
@@ -418,6 +445,7 @@ void BuildCheck::Send(NodeId to, const BuildReport& report) {
 void BuildCheck::RunRound(Fiber& fiber) {
   Replica& replica = parts_.replica;
   if (!is_on()) return;
+  NoteAbsences();
   const bool has_leader = Leads() || (replica.leader() != NodeId(0) && CanReach(replica.leader()));
   if (HasLease() && has_leader && !IsHeld()) lease_end_ = now() + kBuildLease;
   if (Leads() && IsHeld()) return YieldToOtherBuild(fiber);

@@ -5,8 +5,12 @@
 // new version neither stores nor answers anything that the group has not. Once a majority of the
 // voters runs another build, that becomes the group's.
 //
-// A leader that finds no voter with the group's build decides by itself. So a follower with that
-// build applies freely only under a lease, which ends before the leader can have passed it over.
+// A leader that finds no voter with the group's build decides by itself, unless an absent one may
+// have applied the entry (build_check_absence.cc). So a follower with that build applies freely
+// only under a lease, which ends before the leader can have passed it over.
+//
+// The same build may behave differently after a restart, with other flags, variables or libraries.
+// So a replica that has just started is on probation (build_check_probation.cc).
 #ifndef LOCKSTEP_FRAMEWORK_REPLICA_BUILD_CHECK_H_
 #define LOCKSTEP_FRAMEWORK_REPLICA_BUILD_CHECK_H_
 
@@ -37,13 +41,19 @@ class BuildCheck final {
     uint64_t build;              // 0: this replica checks nothing, and tells that to those who ask
     const GroupOutcomes* known;  // the journal's; null only if `build` is 0
     const FoundingOptions* founding;  // may be null
+    bool is_accepted;  // the operator has said that this build applies all as the one before
   };
 
   explicit BuildCheck(const Parts& parts);
 
   bool is_on() const { return parts_.build != 0; }
 
-  // The applier makes the next five calls.
+  // The applier makes the next seven calls.
+  // `has_log`: an earlier process has left entries. `strangers`: what Strangers returned there.
+  void Start(bool has_log, uint16_t strangers);
+  // Has a bit, in the order of the configuration, for each voter that cannot have got an entry from
+  // this replica, or given it one, that it has not applied. The top bit is 0.
+  uint16_t Strangers() const;
   // Reads the group's build from a state that was recovered or installed.
   absl::Status Load(Fiber& fiber, const machine::StoreView& view);
   // Takes each entry of a batch. `needs_peer`: the program may change what the entry does, and this
@@ -60,6 +70,8 @@ class BuildCheck final {
   void OnRecorded();
 
   void Receive(NodeId from, BuildReport report);
+  // A message of Raft has arrived.
+  void OnContact(ReplicaId from);
   // Makes this replica's build the group's if it is time. The Shard calls it regularly.
   void RunRound(Fiber& fiber);
   // Does that now. Errors as Replica::Propose. REQUIRES: all members speak kGroupBuildVersion.
@@ -67,6 +79,8 @@ class BuildCheck final {
   // For a further group without a build: names that of the main group. Errors and REQUIRES as
   // above.
   absl::Status AdoptClusterBuild(Fiber& fiber, MonoTime deadline);
+  // Before a stop: if a majority runs another build, waits until that is the group's.
+  void AwaitSuccessor(Fiber& fiber, MonoTime deadline);
   // The journal may drop the outcomes up to this index.
   raft::Index UnneededUpTo() const;
 
@@ -81,6 +95,9 @@ class BuildCheck final {
     BuildReport last;  // without its outcomes
     MonoTime heard_at;
     GroupOutcomes outcomes;
+    bool has_reported = false;
+    bool differs = false;   // its present process has this build and computes other outcomes
+    MonoTime passed_until;  // until then, the probation does not wait for it
   };
   // A peer that is sent outcomes as soon as there are any.
   struct Subscriber final {
@@ -104,6 +121,9 @@ class BuildCheck final {
   std::optional<absl::Status> JudgeDifference(const HeldEntry& entry, MonoTime since) const;
   std::optional<absl::Status> JudgeUnreported(const HeldEntry& entry, MonoTime since);
   std::optional<absl::Status> JudgeWithoutLease(const HeldEntry& entry, MonoTime since);
+  std::optional<absl::Status> JudgeUnconfirmed(const HeldEntry& entry, MonoTime since);
+  absl::Status Refusal(const HeldEntry& entry) const;
+  static absl::Status Forgotten(const std::string& entry);
   // The leader's answer to the wait for a lease; null until it has come.
   const BuildReport* LeaderAnswer() const;
   bool LeaderHasOwnBuild() const;
@@ -127,7 +147,25 @@ class BuildCheck final {
   void Ask(raft::Index from);
   void SendOutcomes(NodeId to, Subscriber& subscriber);
   BuildReport MakeReport() const;
-  void Send(NodeId to, const BuildReport& report);
+  void Send(NodeId to, BuildReport report);
+
+  // build_check_absence.cc
+  void NoteAbsences();
+  bool MayHaveReceived(NodeId absent, raft::Index index) const;
+  bool MayHaveApplied(NodeId voter, const HeldEntry& entry, MonoTime since) const;
+  bool MustAwaitAbsentVoter(const HeldEntry& entry, MonoTime since);
+  void ReportAwaitedVoter(NodeId voter, const HeldEntry& entry, std::string_view other_way);
+
+  // build_check_probation.cc
+  bool IsOnProbation() const { return now() < probation_end_; }
+  void BeginProbation();
+  bool IsSenior(const Peer& peer) const;
+  std::optional<absl::Status> JudgeOnProbation(const HeldEntry& entry, MonoTime since);
+  bool MustAwaitOnProbation(NodeId voter, const HeldEntry& entry, MonoTime since);
+  void NoteDifferingPeers(const HeldEntry& entry);
+  void YieldSeniorityIfOutvoted();
+  // Nothing while an answer is missing.
+  std::optional<bool> DiffersFromAllSeniors(const HeldEntry& entry) const;
 
   const Parts parts_;
   uint64_t group_build_ = 0;  // after the last entry that was noted
@@ -149,6 +187,16 @@ class BuildCheck final {
   bool decides_batch_ = false;
   // The leader has said that the group has no build yet, so nobody checks.
   bool is_unnamed_ = false;
+
+  CutOffs cut_offs_;
+  uint16_t earlier_strangers_ = 0;  // until they are in `cut_offs_`
+  MonoTime next_awaited_report_;
+
+  MonoTime started_at_;
+  MonoTime probation_end_;
+  std::optional<raft::Index> own_from_;  // see BuildReport
+  bool had_log_ = false;
+  bool has_replaced_state_ = false;
 };
 
 }  // namespace lockstep::replica

@@ -1,27 +1,40 @@
-// BuildReport: what replicas tell each other while they run different builds (build_check.h).
+// BuildReport: what replicas tell each other while they may run different programs (build_check.h).
 #ifndef LOCKSTEP_FRAMEWORK_REPLICA_BUILD_REPORT_H_
 #define LOCKSTEP_FRAMEWORK_REPLICA_BUILD_REPORT_H_
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "framework/base/ids.h"
+#include "framework/base/time.h"
 #include "framework/raft/types.h"
 #include "framework/replica/outcome_records.h"
 
 namespace lockstep::replica {
 
+// For each voter that is out of contact, the last index of the log when the contact ended.
+using CutOffs = std::map<NodeId, raft::Index>;
+
 struct BuildReport final {
+  bool Keeps(raft::Index index) const { return kept_from <= index && index < kept_end; }
+  bool WillApplyWith(uint64_t wanted) const { return has_state && !is_held && build == wanted; }
+
   uint64_t build = 0;        // of the sender; 0: it takes no part in the check
   uint64_t group_build = 0;  // as the sender has applied it
   bool has_state = false;    // the sender's state is current and has not diverged
   bool is_held = false;      // it applies nothing for now (entry_hold.h)
+  bool differs = false;      // it has the receiver's build, and has computed another outcome
   raft::Index applied;
   // The sender has the outcomes of the entries in [kept_from, kept_end).
   raft::Index kept_from;
   raft::Index kept_end;
+  raft::Index own_from;  // its present process has computed those from this index on
+  Duration age{};        // of that process's replica
+  CutOffs cut_offs;
   raft::Index wanted_from;  // above 0, the sender asks for a report with outcomes from there on
   uint64_t request = 0;     // numbers that request
   uint64_t answered = 0;    // the receiver's latest request that the sender has seen

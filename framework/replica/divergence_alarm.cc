@@ -1,11 +1,13 @@
 #include "framework/replica/divergence_alarm.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "framework/machine/changing_program.h"
 #include "framework/raft/configuration.h"
 #include "framework/replica/dormancy.h"
+#include "framework/replica/group_build.h"
 #include "framework/replica/refusal_notice.h"
 #include "framework/replica/replay_check.h"
 #include "framework/replica/well_formed.h"
@@ -35,6 +37,10 @@ uint64_t CheckedBuild(const ReplicaOptions& options, const machine::StateMachine
   return has_outcomes && may_change ? options.replay.build : 0;
 }
 
+bool AcceptsOwnBuild(const ReplayOptions& options) {
+  return std::ranges::count(options.accepted, BuildToken(options.build)) > 0;
+}
+
 }  // namespace
 
 DivergenceAlarm::DivergenceAlarm(Replica& replica, ReplayCheck& replay, OutcomeJournal* journal)
@@ -43,7 +49,7 @@ DivergenceAlarm::DivergenceAlarm(Replica& replica, ReplayCheck& replay, OutcomeJ
       journal_(journal),
       builds_({replica, replica.peers_, replica.environment_,
                CheckedBuild(replica.options_, *replica.machine_, journal), replay.recorded(),
-               replica.options_.founding.get()}) {
+               replica.options_.founding.get(), AcceptsOwnBuild(replica.options_.replay)}) {
   if (builds_.is_on()) replay.set_builds(&builds_);
 }
 
@@ -64,6 +70,7 @@ void DivergenceAlarm::RecallConflicts() {
 }
 
 bool DivergenceAlarm::Admits(const raft::Message& message, std::span<const raft::EntryId> covered) {
+  builds_.OnContact(message.from);
   if (has_conflict()) return false;
   if (!IsWellFormed(message)) {
     ReportMalformed(message);

@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "absl/strings/str_cat.h"
 #include "framework/base/bytes.h"
 #include "framework/machine/ordered_store.h"
 
@@ -30,6 +31,11 @@ inline std::optional<uint64_t> BuildNamedBy(std::string_view command) {
 inline void ApplyGroupBuild(std::string_view command, machine::StoreTransaction& store) {
   if (const std::optional<uint64_t> build = BuildNamedBy(command))
     store.Put(machine::Column::kSystem, kGroupBuildKey, base::BigEndian64(*build));
+}
+
+// As the value of --accept-replay, it says that `build` applies all commands as the one before.
+inline std::string BuildToken(uint64_t build) {
+  return absl::StrCat("build:", absl::Hex(build, absl::kZeroPad16));
 }
 
 inline constexpr char kDiffersFromMembers[] =

@@ -40,8 +40,9 @@ struct LastRun final {
   uint64_t build = 0;            // ReplayOptions::build
   uint64_t confirmed = 0;        // DivergenceCheck::confirmed
   uint32_t machine_version = 0;  // the highest of its program; 0: no run is known
-  uint16_t has_stopped = 0;      // by itself, so it has recorded all that it applied
-  uint16_t upholds = 0;          // DivergenceCheck::Upholds
+  // Bit 0: by itself, so it has recorded all that it applied. Above it: BuildCheck::Strangers.
+  uint16_t has_stopped = 0;
+  uint16_t upholds = 0;  // DivergenceCheck::Upholds
   OutvotedState outvoted{};
 
   bool operator==(const LastRun&) const = default;

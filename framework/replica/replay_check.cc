@@ -9,6 +9,7 @@
 #include "framework/members/envelope.h"
 #include "framework/replica/apply_failure.h"
 #include "framework/replica/build_check.h"
+#include "framework/replica/group_build.h"
 #include "framework/replica/keyed_results.h"
 
 namespace lockstep::replica {
@@ -47,6 +48,12 @@ raft::Index ReplayCheck::Start(raft::Index applied, const std::vector<raft::Entr
     log_end_term_ = log.back().term;
   }
   unrecorded_from_ = std::max(known_->end(), applied + 1);
+  if (builds_ != nullptr) {
+    // The bits follow the configuration that was applied at the stop.
+    const bool was_flushed = applied + 1 >= known_->end();
+    builds_->Start(!log.empty() || applied > raft::Index(0),
+                   was_flushed ? static_cast<uint16_t>(known_->run.has_stopped >> 1) : 0);
+  }
   if (applied >= log_end_) BeginRun();
   const bool repeats_outcomes = known_->At(applied + 1) && parts_.options.accepted.empty();
   const raft::Index certain = repeats_outcomes ? known_->end() - 1 : applied;
@@ -126,7 +133,7 @@ absl::Status ReplayCheck::OnUnverified(const raft::Entry& entry, const LastRun& 
   const bool is_changed = run.build != build && run.build != 0 && build != 0;
   // Programs of different versions have declared how they differ.
   if (is_changed && run.machine_version == parts_.machine.HighestMachineVersion()) {
-    const std::string token = absl::StrCat("build:", absl::Hex(build, absl::kZeroPad16));
+    const std::string token = BuildToken(build);
     if (!Accepts(token)) {
       return Refuse(absl::StrCat(
           "the program has changed since an unclean stop, and ", Name(entry),
@@ -222,7 +229,7 @@ void ReplayCheck::SetVerdict(bool is_serving, raft::Index confirmed, bool uphold
 void ReplayCheck::Stop() {
   if (!has_begun_run_) return;
   LastRun run = known_->run;
-  run.has_stopped = 1;
+  run.has_stopped = static_cast<uint16_t>(1 | (builds_ != nullptr ? builds_->Strangers() << 1 : 0));
   parts_.journal->SetRun(parts_.group, run);
 }
 

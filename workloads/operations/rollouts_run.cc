@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
 #include "framework/node/node.h"
+#include "framework/replica/group_build.h"
 #include "lockstep/client.h"
 #include "lockstep/service.h"
 #include "sim/cluster/simulated_store.h"
@@ -33,7 +34,10 @@ constexpr Command<Saving, int64_t> kSave{"save", SaverOf};
 constexpr Query<std::string, int64_t> kSavings{"savings", WholeName};
 
 // All have version 1, so one with another bonus has forgotten to raise it.
+// The id stays if only a setting changes.
 struct SavingsBuild final {
+  bool operator==(const SavingsBuild&) const = default;
+
   uint64_t id = 1;
   int64_t bonus = 0;  // for a large amount
 };
@@ -64,6 +68,7 @@ class RolloutOperator final {
       members_.push_back({stage.AddHost({NodeId(pod + 1), PodName(pod)})});
       members_.back().host.trace().set_on_emit([this](const sim::TraceEvent& event) {
         if (event.name == "replica.diverged") stage_.Fail("a deploy made the members diverge");
+        is_member_awaited_ |= event.name == "replica.awaits_member";
       });
     }
   }
@@ -98,21 +103,89 @@ class RolloutOperator final {
     RETURN_IF_ERROR(AwaitServing(fiber, members_.front()));
     for (int rollout = 0; rollout < kRollouts; ++rollout) {
       Pause(fiber, Seconds(2));
-      newest_ = {newest_.id + 1, newest_.bonus + (Below(3) == 0 ? 0 : 1000)};
-      const uint64_t manner = last.has_data ? Below(4) : 0;
-      if (manner == 0) {
-        RETURN_IF_ERROR(DeployWithout(fiber, last));
-      } else if (manner == 1) {
-        RETURN_IF_ERROR(DeployAtOnce(fiber, nullptr));
-      } else {
-        RETURN_IF_ERROR(Roll(fiber));
-      }
+      RETURN_IF_ERROR(Deploy(fiber));
     }
     is_ending_ = true;
     while (ended_savers_ < kSavers.size() && !stage_.has_failed()) fiber.SleepFor(Seconds(1));
     for (Member& member : members_) RETURN_IF_ERROR(AwaitServing(fiber, member));
     // The alarm takes a few rounds.
     fiber.SleepFor(Seconds(2));
+    return absl::OkStatus();
+  }
+
+  absl::Status Deploy(Fiber& fiber) {
+    Member& last = members_.back();
+    const bool is_uniform = std::ranges::all_of(
+        members_, [this](const Member& one) { return one.has_data && one.build == newest_; });
+    if (is_uniform && Below(3) == 0) return RollSetting(fiber);
+    const bool is_harmless = Below(3) == 0;
+    newest_ = {newest_.id + 1, newest_.bonus + (is_harmless ? 0 : 1000)};
+    bonus_max_ = std::max(bonus_max_, newest_.bonus);
+    const uint64_t manner = last.has_data ? Below(5) : 0;
+    if (manner == 0) return DeployWithout(fiber, last);
+    if (manner == 1) return DeployAtOnce(fiber, nullptr);
+    if (manner == 2 && is_uniform) return RollPastCrash(fiber, is_harmless);
+    return Roll(fiber);
+  }
+
+  // Members with one build id tell their settings apart only by outcomes that they have exchanged.
+  // So no large amount is under way when a member stops.
+  absl::Status RollSetting(Fiber& fiber) {
+    const SavingsBuild before = newest_;
+    const uint64_t refusals = refusals_;
+    newest_.bonus += 1000;
+    bonus_max_ = std::max(bonus_max_, newest_.bonus);
+    const auto restart = [&](Member& member, SavingsBuild build) -> absl::Status {
+      large_one_in_ = 0;
+      fiber.SleepFor(Seconds(3));
+      Stop(fiber, member);
+      fiber.SleepFor(Seconds(1));
+      Start(member, build);
+      RETURN_IF_ERROR(AwaitServing(fiber, member));
+      large_one_in_ = Below(2) == 0 ? 3 : 200;
+      Pause(fiber, Seconds(4));
+      return AwaitServing(fiber, member);
+    };
+    for (Member& member : members_) {
+      if (refusals_ == refusals && member.build != newest_)
+        RETURN_IF_ERROR(restart(member, newest_));
+    }
+    // A refusal advises the setting of the others.
+    const bool is_taken = std::ranges::count(members_, newest_, &Member::build) > 1;
+    if (!is_taken) newest_ = before;
+    for (Member& member : members_) {
+      if (member.build != newest_) RETURN_IF_ERROR(restart(member, newest_));
+    }
+    large_one_in_ = 3;
+    stage_.Count({"rollouts.setting_changed"});
+    return absl::OkStatus();
+  }
+
+  // The last member with the old build crashes before the second one with the new build is up.
+  absl::Status RollPastCrash(Fiber& fiber, bool is_harmless) {
+    const size_t first = Below(members_.size());
+    Member& early = members_[first];
+    Member& second = members_[(first + 1) % members_.size()];
+    Member& last = members_[(first + 2) % members_.size()];
+    for (Member& member : members_) RETURN_IF_ERROR(AwaitServing(fiber, member));
+    Stop(fiber, second);
+    Stop(fiber, early);
+    Start(early, newest_);
+    fiber.SleepFor(Seconds(2));
+    Pause(fiber, Seconds(3));
+    last.host.Kill();
+    AwaitOff(fiber, last);
+    is_member_awaited_ = false;
+    Start(second, newest_);
+    fiber.SleepFor(Seconds(8));
+    if (is_member_awaited_ && is_harmless) {
+      for (Member* const member : {&early, &second}) Stop(fiber, *member);
+      for (Member* const member : {&early, &second}) Start(*member, newest_, /*accepts=*/true);
+      RETURN_IF_ERROR(AwaitServing(fiber, second));
+      stage_.Count({"rollouts.build_accepted"});
+    }
+    Start(last, last.build);
+    for (Member& member : members_) RETURN_IF_ERROR(AwaitServing(fiber, member));
     return absl::OkStatus();
   }
 
@@ -134,13 +207,12 @@ class RolloutOperator final {
     return absl::OkStatus();
   }
 
-  // Each member is back before the others give up waiting for what it has applied.
   absl::Status DeployAtOnce(Fiber& fiber, const Member* absent) {
     for (Member& member : members_) member.is_stopping = true;
     for (Member& member : members_) Stop(fiber, member);
     for (Member& member : members_) {
       if (&member != absent) Start(member, newest_);
-      Pause(fiber, Milliseconds(200));
+      Pause(fiber, Below(4) == 0 ? Seconds(8) : Milliseconds(200));
     }
     for (Member& member : members_) {
       if (&member != absent) RETURN_IF_ERROR(AwaitServing(fiber, member));
@@ -190,22 +262,24 @@ class RolloutOperator final {
     const SavingsBuild& next = members_[(pod + 1) % members_.size()].build;
     const SavingsBuild& other = members_[(pod + 2) % members_.size()].build;
     // One of them may have been restarted since it reported its build.
-    const SavingsBuild& majority = next.id == newest_.id ? other : next;
+    const SavingsBuild& majority = next == newest_ ? other : next;
     if (majority.bonus == own.bonus && other.bonus == own.bonus && next.bonus == own.bonus)
       stage_.Fail("a member refused a build that applies all commands as the others do");
     advised_[pod] = majority;
+    ++refusals_;
     stage_.Count({"rollouts.refused"});
   }
 
-  void Start(Member& member, SavingsBuild build) {
+  void Start(Member& member, SavingsBuild build, bool accepts = false) {
     const bool is_new = !std::exchange(member.has_data, true);
     member.build = build;
     member.is_stopping = member.has_refused = false;
-    stage_.Boot(member.host, [this, &member, build, is_new](Fiber& fiber,
-                                                            runtime::Environment& environment) {
+    stage_.Boot(member.host, [this, &member, build, is_new, accepts](
+                                 Fiber& fiber, runtime::Environment& environment) {
       replica::NodeOptions options = OptionsOf(member);
       options.is_new_cluster = is_new;
       options.replay.build = build.id;
+      if (accepts) options.replay.accepted = {replica::BuildToken(build.id)};
       const SavingsService service(build.bonus, slots_);
       service.Configure(options);
       replica::NodeShared shared(1);
@@ -265,7 +339,7 @@ class RolloutOperator final {
       ASSIGN_OR_RETURN(const int64_t balance,
                        client.Call(fiber, kSave({account, amount}), options));
       const int64_t bonus = balance - balances_[saver] - amount;
-      if (bonus < 0 || bonus % 1000 != 0 || bonus > (is_large ? newest_.bonus : 0))
+      if (bonus < 0 || bonus % 1000 != 0 || bonus > (is_large ? bonus_max_ : 0))
         return absl::DataLossError("a balance does not continue the one before");
       balances_[saver] = balance;
       is_saving_[saver] = false;
@@ -318,6 +392,9 @@ class RolloutOperator final {
   std::deque<Member> members_;
   std::array<SavingsBuild, 3> advised_{};
   SavingsBuild newest_;
+  int64_t bonus_max_ = 0;
+  uint64_t refusals_ = 0;
+  bool is_member_awaited_ = false;
   uint64_t large_one_in_ = 3;  // 0: never
   std::array<int64_t, kSavers.size()> balances_{};
   std::array<bool, kSavers.size()> is_saving_{};

@@ -1,0 +1,134 @@
+// An absent voter with the group's build may have applied an entry and answered a client. A leader
+// with another build must not decide that entry. But a voter that has been down for long must not
+// stop a deploy either.
+//
+// A voter applies an entry only if a leader has committed it. That leader is present and was in
+// contact with the voter, or it is absent and was in contact with a part of the present majority.
+// So the entry is safe if no present voter has had it while in contact with an absent one.
+#include <algorithm>
+#include <limits>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "framework/base/marks.h"
+#include "framework/replica/build_check.h"
+#include "framework/replica/group_build.h"
+
+namespace lockstep::replica {
+namespace {
+
+constexpr size_t kStrangerBits = std::numeric_limits<uint16_t>::digits - 1;
+constexpr Duration kAwaitedVoterReportPause = Seconds(10);
+constexpr Duration kSuccessorPollPause = Milliseconds(20);
+// A replica with another build than the group's reports once a second.
+constexpr Duration kSuccessorReportAge = Seconds(2);
+
+bool IsCutOffBefore(const CutOffs& cut_offs, NodeId voter, raft::Index index) {
+  const auto found = cut_offs.find(voter);
+  return found != cut_offs.end() && found->second < index;
+}
+
+}  // namespace
+
+void BuildCheck::OnContact(ReplicaId from) {
+  if (earlier_strangers_ != 0) NoteAbsences();
+  if (!cut_offs_.empty()) cut_offs_.erase(parts_.replica.ids().NodeOf(from));
+}
+
+void BuildCheck::NoteAbsences() {
+  if (!is_on()) return;
+  const Replica& replica = parts_.replica;
+  unsigned strangers = std::exchange(earlier_strangers_, 0);
+  for (const ReplicaId voter : replica.raft().configuration().voters) {
+    if ((strangers & 1U) != 0) cut_offs_[replica.ids().NodeOf(voter)] = raft::Index(0);
+    strangers >>= 1U;
+  }
+  CutOffs absent;
+  for (const NodeId voter : OtherVoters()) {
+    if (CanReach(voter)) continue;
+    const auto known = cut_offs_.find(voter);
+    absent[voter] = known != cut_offs_.end() ? known->second : replica.raft().last_index();
+  }
+  cut_offs_ = std::move(absent);
+}
+
+uint16_t BuildCheck::Strangers() const {
+  const raft::Raft& core = parts_.replica.raft();
+  uint16_t strangers = 0;
+  size_t bit = 0;
+  for (const ReplicaId voter : core.configuration().voters) {
+    if (bit < kStrangerBits &&
+        IsCutOffBefore(cut_offs_, parts_.replica.ids().NodeOf(voter), core.applied() + 1)) {
+      strangers |= static_cast<uint16_t>(1U << bit);
+    }
+    ++bit;
+  }
+  return strangers;
+}
+
+bool BuildCheck::MayHaveReceived(NodeId absent, raft::Index index) const {
+  if (!IsCutOffBefore(cut_offs_, absent, index)) return true;
+  return std::ranges::any_of(OtherVoters(), [&](NodeId voter) {
+    const auto peer = peers_.find(voter);
+    return CanReach(voter) && peer != peers_.end() && peer->second.has_reported &&
+           !IsCutOffBefore(peer->second.last.cut_offs, absent, index);
+  });
+}
+
+bool BuildCheck::MayHaveApplied(NodeId voter, const HeldEntry& entry, MonoTime since) const {
+  const auto found = peers_.find(voter);
+  const Peer* const peer = found != peers_.end() ? &found->second : nullptr;
+  // It hangs, and its connection has not timed out yet.
+  if (CanReach(voter))
+    return peer != nullptr && peer->heard_at < since && peer->last.WillApplyWith(entry.group_build);
+  // It would compute the same as this replica.
+  if (peer != nullptr && peer->last.build == parts_.build && peer->last.applied < entry.index)
+    return false;
+  return MayHaveReceived(voter, entry.index);
+}
+
+bool BuildCheck::MustAwaitAbsentVoter(const HeldEntry& entry, MonoTime since) {
+  if (entry.group_build == 0 || parts_.is_accepted) return false;
+  Replica& replica = parts_.replica;
+  // A program with a new version has declared how it differs.
+  if (replica.machine().HighestMachineVersion() > replica.status().machine_version) return false;
+  const std::vector<NodeId> voters = OtherVoters();
+  const auto awaited = std::ranges::find_if(
+      voters, [&](NodeId voter) { return MayHaveApplied(voter, entry, since); });
+  if (awaited == voters.end()) return false;
+  ReportAwaitedVoter(*awaited, entry,
+                     absl::StrCat("start the previous program here. If this program applies all "
+                                  "commands as that one did, restart it with --accept-replay ",
+                                  BuildToken(parts_.build)));
+  return true;
+}
+
+void BuildCheck::ReportAwaitedVoter(NodeId voter, const HeldEntry& entry,
+                                    std::string_view other_way) {
+  marks::Reach({"builds.absent_voter_awaited"});
+  if (now() < next_awaited_report_) return;
+  next_awaited_report_ = now() + kAwaitedVoterReportPause;
+  parts_.environment.trace.Emit(
+      runtime::TraceLevel::kError, "replica.awaits_member",
+      {{"group", parts_.replica.group().value()},
+       {"error", absl::StrCat("the group waits for member ", absl::Hex(voter.value()),
+                              ", which may have applied ", Name(entry), " with another program")},
+       {"advice", absl::StrCat("start that member, or ", std::string(other_way),
+                               " (docs/operations/replay.md)")}});
+}
+
+// Otherwise the others would wait for this member until it has started again.
+void BuildCheck::AwaitSuccessor(Fiber& fiber, MonoTime deadline) {
+  const auto has_successor = [this] {
+    return std::ranges::any_of(peers_, [this](const auto& one) {
+      const uint64_t build = one.second.last.build;
+      return build != 0 && build != parts_.build && HasMajority(build, now() - kSuccessorReportAge);
+    });
+  };
+  while (is_on() && group_build_ == parts_.build && !IsHeld() && now() < deadline &&
+         has_successor()) {
+    fiber.SleepFor(kSuccessorPollPause);
+  }
+}
+
+}  // namespace lockstep::replica

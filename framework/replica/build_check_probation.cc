@@ -1,0 +1,124 @@
+// A build id misses flags, variables, files and other libraries, and those change with a restart.
+// So for its first minutes, a replica with the group's build stores a batch only after a senior has
+// reported the same outcomes. A senior is a voter that has run for longer, so no two replicas wait
+// for each other. Most restarts change nothing, so a replica goes on if no senior answers.
+#include <algorithm>
+
+#include "framework/base/marks.h"
+#include "framework/raft/quorum.h"
+#include "framework/replica/build_check.h"
+
+namespace lockstep::replica {
+namespace {
+
+// Longer than a rolling restart usually takes.
+constexpr Duration kProbation = Seconds(300);
+// The founders of a group start within this time, and none of them is a senior.
+constexpr Duration kFoundingSpread = Seconds(2);
+constexpr Duration kSilentSeniorTimeout = Milliseconds(500);
+constexpr Duration kSlowSeniorTimeout = Seconds(2);
+constexpr Duration kPassedSeniorPause = Seconds(10);
+// With fewer, an exit would take the quorum.
+constexpr size_t kMembersForRefusalMin = 3;
+
+}  // namespace
+
+void BuildCheck::BeginProbation() { probation_end_ = now() + kProbation; }
+
+// The report's delay can only make the peer look younger.
+bool BuildCheck::IsSenior(const Peer& peer) const {
+  const Duration lead = had_log_ ? Duration(0) : kFoundingSpread;
+  return peer.has_reported && peer.last.age > peer.heard_at - started_at_ + lead;
+}
+
+std::optional<absl::Status> BuildCheck::JudgeOnProbation(const HeldEntry& entry, MonoTime since) {
+  bool must_wait = false;
+  bool is_forgotten = false;
+  bool may_end = true;
+  for (const NodeId voter : OtherVoters()) {
+    must_wait |= MustAwaitOnProbation(voter, entry, since);
+    const Peer& peer = peers_[voter];
+    is_forgotten |= CanReach(voter) && peer.last.has_state && peer.last.applied >= entry.index &&
+                    !peer.last.Keeps(entry.index);
+    may_end &= peer.has_reported && !IsSenior(peer) && peer.last.kept_end <= entry.index;
+  }
+  if (must_wait) return std::nullopt;
+  // A new replica needs the whole state in any case.
+  if (is_forgotten && !had_log_ && !has_replaced_state_) return Forgotten(Name(entry));
+  if (may_end) probation_end_ = {};
+  return absl::OkStatus();
+}
+
+bool BuildCheck::MustAwaitOnProbation(NodeId voter, const HeldEntry& entry, MonoTime since) {
+  Peer& peer = peers_[voter];
+  if (!CanReach(voter)) {
+    if (!peer.differs || !MayHaveReceived(voter, entry.index)) return false;
+    if (now() - since >= kSlowSeniorTimeout)
+      ReportAwaitedVoter(voter, entry, "restart this one with that member's settings");
+    return true;
+  }
+  const bool will_apply =
+      IsSenior(peer) && peer.last.WillApplyWith(parts_.build) && peer.last.applied < entry.index;
+  if (peer.has_reported && !peer.last.Keeps(entry.index) && !will_apply) return false;
+  if (peer.differs) return true;
+  if (now() < peer.passed_until) return false;
+  const bool has_answered = peer.has_reported && peer.heard_at >= since;
+  if (now() - since < (has_answered ? kSlowSeniorTimeout : kSilentSeniorTimeout)) return true;
+  marks::Reach({"builds.senior_passed_over"});
+  peer.passed_until = now() + kPassedSeniorPause;
+  return false;
+}
+
+void BuildCheck::NoteDifferingPeers(const HeldEntry& entry) {
+  if (entry.group_build != parts_.build) return;
+  BeginProbation();
+  for (auto& [node, peer] : peers_) {
+    peer.differs |= peer.outcomes.At(entry.index) && peer.last.build == parts_.build &&
+                    peer.last.own_from <= entry.index && IsSenior(peer);
+  }
+}
+
+// Otherwise the majority would fetch this replica's state after each differing command. The batch
+// has ended, so the next report shows all that this replica has applied as a senior.
+void BuildCheck::YieldSeniorityIfOutvoted() {
+  if (std::ranges::none_of(peers_, [](const auto& one) { return one.second.last.differs; })) return;
+  const auto differs = [this](ReplicaId voter) -> std::optional<bool> {
+    const auto peer = peers_.find(parts_.replica.ids().NodeOf(voter));
+    return peer != peers_.end() && peer->second.last.differs && CanReach(peer->first);
+  };
+  if (raft::Outcome(parts_.replica.raft().configuration(), differs) != raft::VoteOutcome::kWon)
+    return;
+  marks::Reach({"builds.seniority_yielded"});
+  for (auto& [node, peer] : peers_) peer.last.differs = false;
+  had_log_ = true;
+  started_at_ = now();
+  BeginProbation();
+}
+
+// Only the youngest member can find this, so no two exit at once.
+std::optional<bool> BuildCheck::DiffersFromAllSeniors(const HeldEntry& entry) const {
+  const std::vector<Member>& members = parts_.replica.members()->members;
+  if (entry.group_build != parts_.build || members.size() < kMembersForRefusalMin) return false;
+  bool is_complete = true;
+  for (const Member& member : members) {
+    if (member.id == parts_.environment.node) continue;
+    if (!CanReach(member.id) || !Votes(member.id)) return false;
+    const auto found = peers_.find(member.id);
+    if (found == peers_.end() || !found->second.has_reported) {
+      is_complete = false;
+      continue;
+    }
+    const Peer& peer = found->second;
+    if (!IsSenior(peer) || !peer.last.WillApplyWith(parts_.build) ||
+        peer.last.own_from > entry.index) {
+      return false;
+    }
+    const std::optional<EntryOutcome> outcome = peer.outcomes.At(entry.index);
+    // No setting would help a program that is not deterministic.
+    if (outcome && outcome != ReportedOutcome(entry.index)) return false;
+    is_complete &= outcome.has_value();
+  }
+  return is_complete ? std::optional(true) : std::nullopt;
+}
+
+}  // namespace lockstep::replica
