@@ -40,9 +40,8 @@ BuildCheck::BuildCheck(const Parts& parts) : parts_(parts) {
   if (is_on()) last_request_ = parts.environment.random.Draw("builds.request") >> 1;
 }
 
-void BuildCheck::Start(bool has_log, uint16_t strangers) {
-  had_log_ = has_log;
-  earlier_strangers_ = strangers;
+void BuildCheck::Start(const Past& past) {
+  past_ = past;
   started_at_ = now();
   BeginProbation();
 }
@@ -189,8 +188,9 @@ std::optional<absl::Status> BuildCheck::JudgeUnreported(const HeldEntry& entry, 
   }
   const Survey survey = SurveyOn(entry, since);
   const Duration waited = now() - since;
-  if ((!survey.is_complete || survey.is_promised) && waited < kSilentVoterTimeout)
-    return std::nullopt;
+  // A voter that has just returned needs its time to report too.
+  const bool is_patient = now() - std::max(since, awaited_at_) < kSilentVoterTimeout;
+  if ((!survey.is_complete || survey.is_promised) && is_patient) return std::nullopt;
   if (survey.is_forgotten) return Forgotten(Name(entry));
   if (parts_.replica.is_dormant() && waited >= kAbsentVoterTimeout) {
     return NeedsOtherStateError(absl::StrCat("another build has applied ", Name(entry),
@@ -399,6 +399,7 @@ void BuildCheck::Receive(NodeId from, BuildReport report) {
 
 void BuildCheck::OnRecorded() {
   YieldSeniorityIfOutvoted();
+  EndProbationAfterRollout();
   std::erase_if(subscribers_, [this](const auto& one) {
     return now() >= one.second.until || one.second.next >= one.second.end;
   });

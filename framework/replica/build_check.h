@@ -44,13 +44,20 @@ class BuildCheck final {
     bool is_accepted;  // the operator has said that this build applies all as the one before
   };
 
+  // What the previous process has left.
+  struct Past final {
+    bool has_log = false;
+    uint16_t strangers = 0;                 // what Strangers returned there
+    bool has_other_version = false;         // its program had another highest state machine version
+    std::optional<raft::Index> crashed_at;  // an entry that its program cannot get past
+  };
+
   explicit BuildCheck(const Parts& parts);
 
   bool is_on() const { return parts_.build != 0; }
 
   // The applier makes the next seven calls.
-  // `has_log`: an earlier process has left entries. `strangers`: what Strangers returned there.
-  void Start(bool has_log, uint16_t strangers);
+  void Start(const Past& past);
   // Has a bit, in the order of the configuration, for each voter that cannot have got an entry from
   // this replica, or given it one, that it has not applied. The top bit is 0.
   uint16_t Strangers() const;
@@ -96,7 +103,8 @@ class BuildCheck final {
     MonoTime heard_at;
     GroupOutcomes outcomes;
     bool has_reported = false;
-    bool differs = false;   // its present process has this build and computes other outcomes
+    bool differs = false;  // its present process has this build and computes other outcomes
+    int passes = 0;
     MonoTime passed_until;  // until then, the probation does not wait for it
   };
   // A peer that is sent outcomes as soon as there are any.
@@ -159,6 +167,7 @@ class BuildCheck final {
   // build_check_probation.cc
   bool IsOnProbation() const { return now() < probation_end_; }
   void BeginProbation();
+  void EndProbationAfterRollout();
   bool IsSenior(const Peer& peer) const;
   std::optional<absl::Status> JudgeOnProbation(const HeldEntry& entry, MonoTime since);
   bool MustAwaitOnProbation(NodeId voter, const HeldEntry& entry, MonoTime since);
@@ -188,14 +197,14 @@ class BuildCheck final {
   // The leader has said that the group has no build yet, so nobody checks.
   bool is_unnamed_ = false;
 
+  Past past_;
   CutOffs cut_offs_;
-  uint16_t earlier_strangers_ = 0;  // until they are in `cut_offs_`
+  MonoTime awaited_at_;  // the last moment of a wait for an absent voter
   MonoTime next_awaited_report_;
 
   MonoTime started_at_;
   MonoTime probation_end_;
   std::optional<raft::Index> own_from_;  // see BuildReport
-  bool had_log_ = false;
   bool has_replaced_state_ = false;
 };
 

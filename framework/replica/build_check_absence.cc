@@ -31,14 +31,14 @@ bool IsCutOffBefore(const CutOffs& cut_offs, NodeId voter, raft::Index index) {
 }  // namespace
 
 void BuildCheck::OnContact(ReplicaId from) {
-  if (earlier_strangers_ != 0) NoteAbsences();
+  if (past_.strangers != 0) NoteAbsences();
   if (!cut_offs_.empty()) cut_offs_.erase(parts_.replica.ids().NodeOf(from));
 }
 
 void BuildCheck::NoteAbsences() {
   if (!is_on()) return;
   const Replica& replica = parts_.replica;
-  unsigned strangers = std::exchange(earlier_strangers_, 0);
+  unsigned strangers = std::exchange(past_.strangers, 0);
   for (const ReplicaId voter : replica.raft().configuration().voters) {
     if ((strangers & 1U) != 0) cut_offs_[replica.ids().NodeOf(voter)] = raft::Index(0);
     strangers >>= 1U;
@@ -70,7 +70,7 @@ bool BuildCheck::MayHaveReceived(NodeId absent, raft::Index index) const {
   if (!IsCutOffBefore(cut_offs_, absent, index)) return true;
   return std::ranges::any_of(OtherVoters(), [&](NodeId voter) {
     const auto peer = peers_.find(voter);
-    return CanReach(voter) && peer != peers_.end() && peer->second.has_reported &&
+    return CanReach(voter) && peer != peers_.end() && peer->second.last.build != 0 &&
            !IsCutOffBefore(peer->second.last.cut_offs, absent, index);
   });
 }
@@ -88,10 +88,9 @@ bool BuildCheck::MayHaveApplied(NodeId voter, const HeldEntry& entry, MonoTime s
 }
 
 bool BuildCheck::MustAwaitAbsentVoter(const HeldEntry& entry, MonoTime since) {
-  if (entry.group_build == 0 || parts_.is_accepted) return false;
-  Replica& replica = parts_.replica;
   // A program with a new version has declared how it differs.
-  if (replica.machine().HighestMachineVersion() > replica.status().machine_version) return false;
+  if (entry.group_build == 0 || parts_.is_accepted || past_.has_other_version) return false;
+  if (past_.crashed_at && entry.index >= *past_.crashed_at) return false;
   const std::vector<NodeId> voters = OtherVoters();
   const auto awaited = std::ranges::find_if(
       voters, [&](NodeId voter) { return MayHaveApplied(voter, entry, since); });
@@ -106,6 +105,7 @@ bool BuildCheck::MustAwaitAbsentVoter(const HeldEntry& entry, MonoTime since) {
 void BuildCheck::ReportAwaitedVoter(NodeId voter, const HeldEntry& entry,
                                     std::string_view other_way) {
   marks::Reach({"builds.absent_voter_awaited"});
+  awaited_at_ = now();
   if (now() < next_awaited_report_) return;
   next_awaited_report_ = now() + kAwaitedVoterReportPause;
   parts_.environment.trace.Emit(

@@ -13,11 +13,14 @@ namespace {
 
 // Longer than a rolling restart usually takes.
 constexpr Duration kProbation = Seconds(300);
+// If no voter is much older, the rollout has reached all of them.
+constexpr Duration kShortProbation = Seconds(60);
 // The founders of a group start within this time, and none of them is a senior.
 constexpr Duration kFoundingSpread = Seconds(2);
 constexpr Duration kSilentSeniorTimeout = Milliseconds(500);
 constexpr Duration kSlowSeniorTimeout = Seconds(2);
 constexpr Duration kPassedSeniorPause = Seconds(10);
+constexpr int kPassDoublingsMax = 5;
 // With fewer, an exit would take the quorum.
 constexpr size_t kMembersForRefusalMin = 3;
 
@@ -25,27 +28,38 @@ constexpr size_t kMembersForRefusalMin = 3;
 
 void BuildCheck::BeginProbation() { probation_end_ = now() + kProbation; }
 
+void BuildCheck::EndProbationAfterRollout() {
+  if (!IsOnProbation() || probation_end_ - now() > kProbation - kShortProbation) return;
+  const bool has_old_senior = std::ranges::any_of(peers_, [this](const auto& one) {
+    const auto& [node, peer] = one;
+    const bool is_old =
+        !peer.has_reported || peer.last.age > peer.heard_at - started_at_ + kProbation;
+    return peer.differs || (CanReach(node) && is_old);
+  });
+  if (!has_old_senior) probation_end_ = {};
+}
+
 // The report's delay can only make the peer look younger.
 bool BuildCheck::IsSenior(const Peer& peer) const {
-  const Duration lead = had_log_ ? Duration(0) : kFoundingSpread;
+  const Duration lead = past_.has_log ? Duration(0) : kFoundingSpread;
   return peer.has_reported && peer.last.age > peer.heard_at - started_at_ + lead;
 }
 
 std::optional<absl::Status> BuildCheck::JudgeOnProbation(const HeldEntry& entry, MonoTime since) {
   bool must_wait = false;
   bool is_forgotten = false;
-  bool may_end = true;
+  bool has_no_senior = true;
   for (const NodeId voter : OtherVoters()) {
     must_wait |= MustAwaitOnProbation(voter, entry, since);
     const Peer& peer = peers_[voter];
     is_forgotten |= CanReach(voter) && peer.last.has_state && peer.last.applied >= entry.index &&
                     !peer.last.Keeps(entry.index);
-    may_end &= peer.has_reported && !IsSenior(peer) && peer.last.kept_end <= entry.index;
+    has_no_senior &= peer.has_reported && !IsSenior(peer) && peer.last.kept_end <= entry.index;
   }
   if (must_wait) return std::nullopt;
   // A new replica needs the whole state in any case.
-  if (is_forgotten && !had_log_ && !has_replaced_state_) return Forgotten(Name(entry));
-  if (may_end) probation_end_ = {};
+  if (is_forgotten && !past_.has_log && !has_replaced_state_) return Forgotten(Name(entry));
+  if (has_no_senior) probation_end_ = {};
   return absl::OkStatus();
 }
 
@@ -53,8 +67,7 @@ bool BuildCheck::MustAwaitOnProbation(NodeId voter, const HeldEntry& entry, Mono
   Peer& peer = peers_[voter];
   if (!CanReach(voter)) {
     if (!peer.differs || !MayHaveReceived(voter, entry.index)) return false;
-    if (now() - since >= kSlowSeniorTimeout)
-      ReportAwaitedVoter(voter, entry, "restart this one with that member's settings");
+    ReportAwaitedVoter(voter, entry, "restart this one with that member's settings");
     return true;
   }
   const bool will_apply =
@@ -63,9 +76,11 @@ bool BuildCheck::MustAwaitOnProbation(NodeId voter, const HeldEntry& entry, Mono
   if (peer.differs) return true;
   if (now() < peer.passed_until) return false;
   const bool has_answered = peer.has_reported && peer.heard_at >= since;
-  if (now() - since < (has_answered ? kSlowSeniorTimeout : kSilentSeniorTimeout)) return true;
+  const Duration waited = now() - std::max(since, awaited_at_);
+  if (waited < (has_answered ? kSlowSeniorTimeout : kSilentSeniorTimeout)) return true;
   marks::Reach({"builds.senior_passed_over"});
-  peer.passed_until = now() + kPassedSeniorPause;
+  peer.passed_until =
+      now() + kPassedSeniorPause * (1 << std::min(peer.passes++, kPassDoublingsMax));
   return false;
 }
 
@@ -90,7 +105,7 @@ void BuildCheck::YieldSeniorityIfOutvoted() {
     return;
   marks::Reach({"builds.seniority_yielded"});
   for (auto& [node, peer] : peers_) peer.last.differs = false;
-  had_log_ = true;
+  past_.has_log = true;
   started_at_ = now();
   BeginProbation();
 }

@@ -24,6 +24,21 @@ bool HasMachineCommand(const raft::Entry& entry) {
   return envelope && MachineCommand(envelope->kind, envelope->command);
 }
 
+BuildCheck::Past PastOf(const ReplayCheck::Parts& parts, raft::Index applied, bool has_entries) {
+  const GroupOutcomes& known = parts.journal->Of(parts.group);
+  BuildCheck::Past past;
+  past.has_log = has_entries || applied > raft::Index(0);
+  // The bits follow the configuration that was applied at the stop.
+  if (applied + 1 >= known.end()) past.strangers = known.run.has_stopped >> 1U;
+  past.has_other_version = known.run.machine_version != 0 &&
+                           known.run.machine_version != parts.machine.HighestMachineVersion();
+  for (const CrashRecord& crash : parts.journal->crashes().Of(parts.group)) {
+    if (crash.index > applied.value() && crash.cause != CrashCause::kOutOfMemory)
+      past.crashed_at = raft::Index(crash.index);
+  }
+  return past;
+}
+
 }  // namespace
 
 bool IsRefusedReplay(const absl::Status& status) {
@@ -48,12 +63,7 @@ raft::Index ReplayCheck::Start(raft::Index applied, const std::vector<raft::Entr
     log_end_term_ = log.back().term;
   }
   unrecorded_from_ = std::max(known_->end(), applied + 1);
-  if (builds_ != nullptr) {
-    // The bits follow the configuration that was applied at the stop.
-    const bool was_flushed = applied + 1 >= known_->end();
-    builds_->Start(!log.empty() || applied > raft::Index(0),
-                   was_flushed ? static_cast<uint16_t>(known_->run.has_stopped >> 1) : 0);
-  }
+  if (builds_ != nullptr) builds_->Start(PastOf(parts_, applied, !log.empty()));
   if (applied >= log_end_) BeginRun();
   const bool repeats_outcomes = known_->At(applied + 1) && parts_.options.accepted.empty();
   const raft::Index certain = repeats_outcomes ? known_->end() - 1 : applied;

@@ -2,7 +2,7 @@
 """Members that have replayed the log differently never displace those with the right state."""
 
 import ledger
-from redeploy import expect_transfers, has_diverged, outvote, transfer, wipe
+from redeploy import UNCOMPARED, expect_transfers, has_diverged, outvote, transfer, wipe
 from support import Node, check, free_ports, main, run, wait_until
 
 
@@ -34,7 +34,7 @@ def id_of(tools, cluster, node):
 
 
 def the_verdict_survives_restarts_without_the_right_member(tools, directory):
-    with ledger.cluster(tools, directory) as cluster:
+    with ledger.cluster(tools, directory, extra=UNCOMPARED) as cluster:
         right, *wrong = cluster.nodes
         outvote(cluster, wrong)
         expect_refused(member(tools, right, "check"), "n2 (diverged), n3 (diverged)")
@@ -53,7 +53,7 @@ def the_verdict_survives_restarts_without_the_right_member(tools, directory):
 
 
 def a_replacement_waits_for_the_repair(tools, directory):
-    with ledger.cluster(tools, directory) as cluster:
+    with ledger.cluster(tools, directory, extra=UNCOMPARED) as cluster:
         ledger.start(cluster.nodes)
         old = cluster.nodes[2]
         new = add_diverging(tools, directory, cluster, "--remove", id_of(tools, cluster, old))
@@ -66,7 +66,7 @@ def a_replacement_waits_for_the_repair(tools, directory):
 
 
 def a_diverged_learner_is_not_promoted(tools, directory):
-    with ledger.cluster(tools, directory, 1) as cluster:
+    with ledger.cluster(tools, directory, 1, UNCOMPARED) as cluster:
         ledger.start(cluster.nodes)
         new = add_diverging(tools, directory, cluster, "--learner")
         promote = (tools, cluster.nodes[0], "promote", id_of(tools, cluster, new))

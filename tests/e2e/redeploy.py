@@ -11,6 +11,8 @@ import ledger
 from support import check, main, run, wait_until
 
 DIFFERS = r"replay refused: the entry at index \d+ of group 1 \(command: 'ledger.Ledger/Transfer' of .*previous program"
+# From protocol 9 on, members compare their outcomes first, and do not diverge.
+UNCOMPARED = ["--max-protocol-version", "8"]
 
 
 def transfer(node, times):
@@ -68,7 +70,7 @@ def outvote(cluster, wrong):
 
 
 def a_diverged_member_is_copied_only_on_request(tools, directory):
-    with ledger.cluster(tools, directory) as cluster:
+    with ledger.cluster(tools, directory, extra=UNCOMPARED) as cluster:
         node, backup = cluster.nodes[2], os.path.join(directory, "backup")
         outvote(cluster, [node])
         for one in cluster.nodes:
@@ -96,7 +98,28 @@ def rolling_restarts_keep_the_history(tools, directory):
             check(node.terminate() == 0, "the stop failed")
             ledger.start([node], "limit")
         expect_transfers(cluster.nodes, 50)
+        # This member replays the whole log, which the others have applied with the earlier setting.
+        node = cluster.nodes[0]
+        wipe(node, "state", "outcomes")
+        ledger.start([node], "limit")
+        expect_transfers(cluster.nodes, 50)
+        check("replica.state_given_up" in node.log(), "the member did not fetch the state")
         check(not any("diverged" in node.log() for node in cluster.nodes), "a member has diverged")
+
+
+def a_changed_setting_is_refused_on_the_first_member(tools, directory):
+    with ledger.cluster(tools, directory) as cluster:
+        ledger.start(cluster.nodes)
+        first, _, node = cluster.nodes
+        transfer(first, 1)
+        check(node.terminate() == 0, "the stop failed")
+        ledger.start([node], "limit")
+        ledger.must(first, "Transfer", source=1, to=2, amount=100)
+        wait_until("the refusal", lambda: not node.alive(), 60)
+        check(node.kill() == 1 and "start it with their flags, environment and libraries" in node.log(), node.log()[-2000:])
+        ledger.start([node])
+        expect_transfers(cluster.nodes, 2)
+        check(not any("replica.diverged" in one.log() for one in cluster.nodes), "a member has diverged")
 
 
 def a_kill_right_after_the_answer_is_covered_in_backups_too(tools, directory):
@@ -161,4 +184,4 @@ def a_broken_journal_stops_nothing_and_is_reported(tools, directory):
 if __name__ == "__main__":
     main([rolling_restarts_keep_the_history, a_kill_right_after_the_answer_is_covered_in_backups_too,
           another_build_asks_before_it_replays_unrecorded_entries, a_broken_journal_stops_nothing_and_is_reported,
-          a_diverged_member_is_copied_only_on_request])
+          a_diverged_member_is_copied_only_on_request, a_changed_setting_is_refused_on_the_first_member])
