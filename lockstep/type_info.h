@@ -3,9 +3,12 @@
 #define LOCKSTEP_LOCKSTEP_TYPE_INFO_H_
 
 #include <array>
+#include <bit>
 #include <span>
 #include <string_view>
+#include <type_traits>
 #include <typeinfo>
+#include <utility>
 
 #include "lockstep/codec.h"
 
@@ -39,7 +42,8 @@ struct TypeInfo final {
   const std::type_info* custom = nullptr;
   std::string_view stored_name{};
   bool (*decodes)(std::string_view) = nullptr;  // null: not to be tried
-  // For each field of a struct, a text whose last identifier is the field's name.
+  // For each field of a struct, a text whose last identifier is the field's name. Likewise for an
+  // enum's values from 0 on, where a number stands for no name.
   std::span<const char* const> field_signatures{};
 };
 
@@ -87,6 +91,26 @@ struct FieldsOf<T, std::index_sequence<I...>> {
           &boost::pfr::get<I>(kUnconstructed<T>.value)}>()...};
 };
 
+// Values that are numbered implicitly, and so can shift, are small.
+inline constexpr size_t kNamedEnumValues = 64;
+
+template <typename T, size_t kValue>
+constexpr const char* SignatureOfValue() {
+  constexpr auto kNumber = static_cast<std::underlying_type_t<T>>(kValue);
+  // Without a fixed underlying type, a value beyond the enum's range may be no constant.
+  if constexpr (requires { typename std::integral_constant<T, std::bit_cast<T>(kNumber)>; }) {
+    return SignatureWith<std::bit_cast<T>(kNumber)>();
+  } else {
+    return "0";
+  }
+}
+template <typename T, typename = std::make_index_sequence<kNamedEnumValues>>
+struct ValuesOf;
+template <typename T, size_t... I>
+struct ValuesOf<T, std::index_sequence<I...>> {
+  static constexpr std::array<const char*, sizeof...(I)> kSignatures{SignatureOfValue<T, I>()...};
+};
+
 template <typename T>
 bool Decodes(std::string_view bytes) {
   return Codec<T>::Decode(bytes).has_value();
@@ -110,7 +134,7 @@ constexpr TypeInfo MakeTypeInfo() {
   } else if constexpr (std::integral<T>) {
     return {.kind = std::is_signed_v<T> ? Kind::kSigned : Kind::kUnsigned, .bits = 8 * sizeof(T)};
   } else if constexpr (std::is_enum_v<T>) {
-    return {.kind = Kind::kEnum};
+    return {.kind = Kind::kEnum, .field_signatures = ValuesOf<T>::kSignatures};
   } else if constexpr (std::same_as<T, std::string>) {
     return {.kind = Kind::kString};
   } else if constexpr (Protobuf<T>) {

@@ -69,7 +69,7 @@ bool IsRenumbered(const Field& field, const Node& old, const Node& now) {
     return false;
   const Field* const heir = FieldWith(now, &Field::number, field.number);
   if (heir == nullptr || Counterpart(*moved, old) != nullptr) return true;
-  if (old.kind == "enum" || old.kind == TypeGraph::kStructKind) return true;
+  if (old.kind.ends_with("enum") || old.kind == TypeGraph::kStructKind) return true;
   return heir->label != Label::kReserved && FieldWith(old, &Field::name, heir->name) != nullptr;
 }
 

@@ -4,9 +4,11 @@
 #include <google/protobuf/message.h>
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "framework/calls/type_name.h"
 
@@ -65,6 +67,36 @@ std::string LastIdentifier(std::string_view text) {
   return {std::find_if_not(last, text.rend(), is_part).base(), last.base()};
 }
 
+// Such a name is never stored, and moves with each new value: kCount, kNumStates, STATE_MAX.
+bool IsEndMarker(const std::string& name) {
+  std::string words = "_";
+  for (const char c : name) {
+    if (absl::ascii_isupper(c) && absl::ascii_islower(words.back())) words += '_';
+    words += c;
+  }
+  words = absl::AsciiStrToLower(words) + "_";
+  return std::ranges::any_of(
+      std::array{"_count_", "_num_", "_max_", "_last_", "_size_", "_end_", "_sentinel_"},
+      [&](const char* word) { return absl::StrContains(words, word); });
+}
+
+// For programs up to 0.5.0, it has no name, and its values have a type. They then take it for any
+// enum of theirs, and do not follow a value back to node 0.
+size_t AddCppEnum(TypeGraph& graph, const TypeInfo& type) {
+  TypeGraph::Node node{"C++ enum"};
+  for (size_t value = 0; value < type.field_signatures.size(); ++value) {
+    std::string name = LastIdentifier(type.field_signatures[value]);
+    // In an enum that is based on bool, the names repeat.
+    if (absl::ascii_isdigit(name.front()) ||
+        std::ranges::count(node.fields, name, &TypeGraph::Field::name) > 0)
+      continue;
+    node.fields.push_back(
+        {static_cast<int64_t>(value), std::move(name), graph.AddScalar("int64_t")});
+  }
+  if (!node.fields.empty() && IsEndMarker(node.fields.back().name)) node.fields.pop_back();
+  return graph.Add(std::move(node));
+}
+
 size_t AddType(TypeGraph& graph, const TypeInfo& type) {
   TypeGraph::Node composite{absl::StrCat(TypeGraph::kTupleKind, type.elements.size())};
   switch (type.kind) {
@@ -73,7 +105,7 @@ size_t AddType(TypeGraph& graph, const TypeInfo& type) {
     case TypeInfo::Kind::kUnsigned:
       return graph.AddScalar(absl::StrCat("uint", type.bits, "_t"));
     case TypeInfo::Kind::kEnum:
-      return graph.AddScalar("C++ enum");
+      return AddCppEnum(graph, type);
     case TypeInfo::Kind::kString:
       return graph.AddScalar("std::string");
     case TypeInfo::Kind::kCapnp:

@@ -82,6 +82,7 @@ std::optional<std::string> TakeElement(const TypeNode& parent, const TypeNode& e
 std::string NodeText(const TypeGraph& graph, size_t at) {
   const TypeNode& node = graph.nodes[at];
   if (!node.name.empty()) return node.name;
+  if (IsSignedNode(node)) return node.kind;
   std::vector<std::string> elements;
   elements.reserve(node.fields.size());
   for (const TypeGraph::Field& field : node.fields) elements.push_back(NodeText(graph, field.node));
@@ -137,7 +138,7 @@ std::optional<std::string> ValueJson::RenderNode(const TypeGraph& graph, size_t 
   const bool is_list = node.kind == TypeGraph::kVectorKind || node.kind == TypeGraph::kOptionalKind;
   if (is_list || IsTupleNode(node) || node.kind == TypeGraph::kStructKind)
     return RenderFields(graph, node, bytes);
-  return node.name.empty() && node.fields.empty() ? RenderScalar(node, bytes) : std::nullopt;
+  return node.name.empty() ? RenderScalar(node, bytes) : std::nullopt;
 }
 
 std::optional<std::string> ValueJson::RenderFields(const TypeGraph& graph, const TypeNode& node,
