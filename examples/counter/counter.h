@@ -11,6 +11,7 @@ constexpr lockstep::Table<std::string, Amount> kTotals{"totals"};
 
 struct CounterService : lockstep::Service {
   CounterService() : Service("counter") {
+    Declare(kTotals);
     Handle(kAdd, [](lockstep::Transaction& tx, Amount total) {
       if (auto old = kTotals.Get(tx, total.name())) total.set_value(old->value() + total.value());
       kTotals.Put(tx, total.name(), total);
