@@ -1,43 +1,47 @@
 #include "server/deploy_check.h"
 
 #include <algorithm>
-#include <cerrno>
-#include <cstdlib>
 #include <filesystem>
-#include <fstream>
 #include <memory>
 #include <optional>
-#include <sstream>
 #include <system_error>
 #include <utility>
 
-#include "absl/cleanup/cleanup.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "disk/text_file.h"
 #include "framework/base/status_macros.h"
-#include "framework/calls/slot_group.h"
 #include "framework/machine/changing_program.h"
 #include "framework/recovery/loaded_backup.h"
 #include "framework/recovery/rehearsal.h"
 #include "framework/recovery/restore.h"
 #include "framework/replica/replay_check.h"
 #include "server/backups/locations.h"
+#include "server/config/plain_text.h"
 #include "server/directory/restore_target.h"
+#include "server/directory/scratch_directory.h"
 #include "server/directory/service_restore.h"
 
 namespace lockstep::server {
 namespace {
 
-constexpr uintmax_t kManifestFileBytesMax = uintmax_t{64} << 20;
+constexpr size_t kManifestFileBytesMax = size_t{16} << 20;
 
-// Every backup has a zero among its first bytes.
-std::optional<std::string> ReadIfText(const std::string& path) {
+// Nothing if the source may be a backup. A pipe is read, because a backup must be a file.
+absl::StatusOr<std::optional<std::string>> ReadIfManifest(const std::string& path) {
   std::error_code error;
-  if (std::filesystem::file_size(path, error) > kManifestFileBytesMax || error) return std::nullopt;
-  std::ifstream file(path, std::ios::binary);
-  std::string text;
-  std::getline(file, text, '\0');
-  return file.is_open() && file.eof() ? std::optional(std::move(text)) : std::nullopt;
+  if (!std::filesystem::is_fifo(path, error) &&
+      (std::filesystem::file_size(path, error) > kManifestFileBytesMax || error))
+    return std::nullopt;
+  ASSIGN_OR_RETURN(const std::string bytes,
+                   disk::ReadTextFileBlocking(path, kManifestFileBytesMax));
+  absl::StatusOr<std::string> text = PlainText(bytes, path);
+  // Every backup has a zero among its first bytes, but so has UTF-16.
+  if (absl::StrContains(bytes, '\0') && !(text.ok() && text->starts_with("lockstep-manifest")))
+    return std::nullopt;
+  RETURN_IF_ERROR(text.status());
+  return std::optional(*std::move(text));
 }
 
 template <typename Use>
@@ -54,17 +58,12 @@ absl::StatusOr<DeployVerdict> CheckAgainstManifest(const std::string& manifest,
   return WithProgram(
       options, [&](const machine::ChangingProgram& program) -> absl::StatusOr<DeployVerdict> {
         ASSIGN_OR_RETURN(std::vector<std::string> problems, program.CheckManifest(manifest));
-        return DeployVerdict{
-            std::move(problems),
-            {"a manifest has no rows, so no migration was run; check a backup too"}};
+        DeployVerdict verdict{std::move(problems),
+                              program.DescribeBlindSpots(machine::kManifestVersion)};
+        verdict.notes.emplace_back(
+            "a manifest has no rows, so no migration was run; check a backup too");
+        return verdict;
       });
-}
-
-std::string NameOfGroup(GroupId id, const replica::NodeOptions& options) {
-  if (id == options.group) return "the main group";
-  const uint64_t first_slot = service::GroupOfSlot(1).value();
-  if (id.value() < first_slot) return absl::StrCat("group ", id.value());
-  return absl::StrCat("slot ", id.value() - first_slot + 1);
 }
 
 class BackupCheck final {
@@ -75,23 +74,24 @@ class BackupCheck final {
 
   absl::StatusOr<DeployVerdict> Run(const std::string& source, const backups::Key& key,
                                     const ServePlan& plan, const replica::RecoveryReport& report) {
-    std::error_code error;
-    std::string directory = std::filesystem::temp_directory_path(error) / "lockstep-check-XXXXXX";
-    if (error || mkdtemp(directory.data()) == nullptr) {
-      return absl::FailedPreconditionError(
-          absl::StrCat("cannot create a temporary directory: ",
-                       (error ? error : std::error_code(errno, std::generic_category())).message(),
-                       "; set TMPDIR to a directory with room for the data"));
-    }
-    const absl::Cleanup remove = [&] { std::filesystem::remove_all(directory, error); };
+    ASSIGN_OR_RETURN(const auto scratch, ScratchDirectory::CreateBlocking());
     const auto restore = [&](Fiber& fiber, runtime::Environment& environment) {
       return WithServiceBackup(fiber, environment, source, key, plan, report,
                                [&](replica::BackupReader& backup) {
                                  return RestoreAndRehearse(fiber, environment, backup, report);
                                });
     };
-    RETURN_IF_ERROR(RestoreIntoBlocking(
-        {.data_dir = directory, .wal_dir = "", .node = {}, .is_scratch = true}, config_, restore));
+    const absl::Status checked = RestoreIntoBlocking(
+        {.data_dir = scratch->path(), .wal_dir = "", .node = {}, .is_scratch = true}, config_,
+        restore);
+    // The advice of such an error is for a member's data directory.
+    if (absl::IsResourceExhausted(checked)) {
+      const std::string cause(checked.message());
+      return absl::ResourceExhaustedError(
+          absl::StrCat(cause.substr(0, cause.find(". ")),
+                       "; set TMPDIR to a directory with room for a copy of the data"));
+    }
+    RETURN_IF_ERROR(checked);
     return Conclude();
   }
 
@@ -129,32 +129,39 @@ class BackupCheck final {
                            replica::RestoredGroups& groups) {
     for (const replica::BackupGroup& group : groups.manifest().groups) {
       if (!groups.Has(group.id)) continue;
-      absl::Status status = Rehearse(fiber, environment, group, groups.Rows(group.id));
+      ASSIGN_OR_RETURN(const auto machine,
+                       replica::MakeMachineOf(environment, config_.node, group.id, group.hosted));
+      absl::Status status = Rehearse(fiber, group.id, groups.Rows(group.id), *machine);
       if (status.ok()) continue;
       // These come from the temporary directory's disk.
       if (absl::IsUnavailable(status) || absl::IsResourceExhausted(status)) return status;
       // A program that does not match the schema would be reported for each slot.
       if (std::ranges::count(causes_, status.message()) > 0) continue;
       causes_.emplace_back(status.message());
-      verdict_.problems.push_back(
-          absl::StrCat("in ", NameOfGroup(group.id, config_.node), ", ", status.message()));
+      const auto* const program = dynamic_cast<machine::ChangingProgram*>(machine.get());
+      const std::string name =
+          program != nullptr ? program->DescribeGroup() : absl::StrCat("group ", group.id.value());
+      verdict_.problems.push_back(absl::StrContains(status.message(), name)
+                                      ? std::string(status.message())
+                                      : absl::StrCat("in ", name, ", ", status.message()));
     }
     return absl::OkStatus();
   }
 
-  absl::Status Rehearse(Fiber& fiber, runtime::Environment& environment,
-                        const replica::BackupGroup& group, machine::GroupStore& rows) {
-    ASSIGN_OR_RETURN(const auto machine,
-                     replica::MakeMachineOf(environment, config_.node, group.id, group.hosted));
+  absl::Status Rehearse(Fiber& fiber, GroupId group, machine::GroupStore& rows,
+                        machine::StateMachine& machine) {
     ASSIGN_OR_RETURN(replica::Rehearsed rehearsed,
-                     replica::RehearseDeploy(fiber, group.id, rows, *machine));
+                     replica::RehearseDeploy(fiber, group, rows, machine));
     if (!common_) {
-      highest_version_ = machine->HighestMachineVersion();
+      highest_version_ = machine.HighestMachineVersion();
       common_ = std::move(rehearsed);
       return absl::OkStatus();
     }
     common_->first_version = std::min(common_->first_version, rehearsed.first_version);
-    common_->skips_invariants |= rehearsed.skips_invariants;
+    for (std::string& sentence : rehearsed.blind_spots) {
+      if (std::ranges::count(common_->blind_spots, sentence) == 0)
+        common_->blind_spots.push_back(std::move(sentence));
+    }
     std::erase_if(common_->unused_code, [&](const std::string& code) {
       return std::ranges::count(rehearsed.unused_code, code) == 0;
     });
@@ -168,8 +175,7 @@ class BackupCheck final {
                                  ? absl::StrCat("the upgrade from version ", first, " to ",
                                                 highest_version_, " ran to its end on the backup")
                                  : absl::StrCat("the backup has this program's version, ", first));
-    if (common_->skips_invariants)
-      verdict_.notes.emplace_back("CheckInvariants was skipped, because it needs too much memory");
+    for (const std::string& sentence : common_->blind_spots) verdict_.notes.push_back(sentence);
     if (first > machine::kFirstMachineVersion && !common_->unused_code.empty()) {
       verdict_.notes.push_back(absl::StrCat(
           "this cluster no longer needs ", absl::StrJoin(common_->unused_code, ", "),
@@ -181,7 +187,7 @@ class BackupCheck final {
   replica::NodeConfig config_;
   DeployVerdict verdict_;
   std::vector<std::string> causes_;
-  std::optional<replica::Rehearsed> common_;  // what holds for all groups
+  std::optional<replica::Rehearsed> common_;  // of all groups together
   uint32_t highest_version_ = 0;
 };
 
@@ -191,8 +197,8 @@ absl::StatusOr<DeployVerdict> CheckDeployBlocking(const std::string& source,
                                                   const std::string& backup_key_file,
                                                   const ServePlan& plan, const NodeService& service,
                                                   const replica::RecoveryReport& report) {
-  if (const std::optional<std::string> manifest = ReadIfText(source))
-    return CheckAgainstManifest(*manifest, NodeOptionsOf(plan, service));
+  ASSIGN_OR_RETURN(const std::optional<std::string> manifest, ReadIfManifest(source));
+  if (manifest) return CheckAgainstManifest(*manifest, NodeOptionsOf(plan, service));
   ASSIGN_OR_RETURN(const backups::Key key,
                    ReadBackupKeyBlocking("--encrypt-key-file", backup_key_file));
   return BackupCheck(plan, service).Run(source, key, plan, report);

@@ -2,6 +2,7 @@
 #ifndef LOCKSTEP_FRAMEWORK_MACHINE_CHANGING_PROGRAM_H_
 #define LOCKSTEP_FRAMEWORK_MACHINE_CHANGING_PROGRAM_H_
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -11,6 +12,9 @@
 #include "framework/machine/ordered_store.h"
 
 namespace lockstep::machine {
+
+// The agreed protocol version from which every member stores and checks the whole manifest.
+inline constexpr uint32_t kManifestVersion = 9;
 
 // A StateMachine derives from this too. Its replicas then compare the outcomes of different builds
 // (framework/replica/build_check.h), and the deploy check can use the methods below. Those with a
@@ -26,6 +30,13 @@ class ChangingProgram {
   virtual std::string WriteManifest() const = 0;
   virtual absl::StatusOr<std::vector<std::string>> CheckManifest(
       std::string_view earlier) const = 0;
+  // For a command that an earlier program has logged before kManifestVersion.
+  // FAILED_PRECONDITION: this program would have sent it to another group.
+  virtual absl::Status CheckLoggedCommand(std::string_view command) const = 0;
+  // Sentences about the changes that no check can see in a state of that protocol version.
+  virtual std::vector<std::string> DescribeBlindSpots(uint32_t protocol) const = 0;
+  // For messages: "slot 3".
+  virtual std::string DescribeGroup() const = 0;
 
   // Does what the leader would do in the background, until no migration of `rows` is running.
   // FAILED_PRECONDITION: one has stopped.

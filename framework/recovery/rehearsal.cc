@@ -30,9 +30,12 @@ class Rehearsal final {
     ASSIGN_OR_RETURN(version_, machine::ReadMachineVersion(fiber_, *rows_.Snapshot()));
     RETURN_IF_ERROR(CheckMachineSupports(machine_, group, version_));
     RETURN_IF_ERROR(machine_.Load(fiber_, *rows_.Snapshot()));
-    Rehearsed rehearsed{version_, {}};
+    Rehearsed rehearsed{version_, {}, {}};
     if (program_ != nullptr) {
       ASSIGN_OR_RETURN(rehearsed.unused_code, program_->FindUnusedCode(fiber_, *rows_.Snapshot()));
+      Agreement agreement;
+      RETURN_IF_ERROR(agreement.Load(fiber_, *rows_.Snapshot()));
+      rehearsed.blind_spots = program_->DescribeBlindSpots(agreement.version());
     }
     while (version_ < machine_.HighestMachineVersion()) {
       // The next version may correct a migration that has stopped.
@@ -46,9 +49,14 @@ class Rehearsal final {
     if (program_ != nullptr) RETURN_IF_ERROR(program_->CheckRows(fiber_, *rows_.Snapshot()));
     const absl::Status holds = machine_.CheckInvariants(fiber_, *rows_.Snapshot());
     // Invariants are written for simulations, and may scan more than fits into memory.
-    rehearsed.skips_invariants = absl::IsResourceExhausted(holds);
-    if (holds.ok() || rehearsed.skips_invariants) return rehearsed;
-    return absl::FailedPreconditionError(absl::StrCat("CheckInvariants fails: ", holds.message()));
+    if (absl::IsResourceExhausted(holds)) {
+      rehearsed.blind_spots.emplace_back(
+          "CheckInvariants was skipped, because it needs too much memory");
+    } else if (!holds.ok()) {
+      return absl::FailedPreconditionError(
+          absl::StrCat("CheckInvariants fails: ", holds.message()));
+    }
+    return rehearsed;
   }
 
  private:

@@ -16,7 +16,7 @@ struct Rehearsed final {
   uint32_t first_version = 0;  // of the state before the rehearsal
   // What the program no longer needs for that state; see ChangingProgram::FindUnusedCode.
   std::vector<std::string> unused_code;
-  bool skips_invariants = false;  // they scan more than fits into memory
+  std::vector<std::string> blind_spots;  // sentences about what could not be checked
 };
 
 // Starts the machine on the rows, upgrades them to its highest version, runs every migration to its

@@ -15,6 +15,7 @@
 #include "framework/recovery/log_tail.h"
 #include "framework/recovery/offline_context.h"
 #include "framework/replica/apply_failure.h"
+#include "framework/replica/logged_commands.h"
 #include "framework/replica/row_segments.h"
 #include "framework/wire/codec.h"
 #include "lockstep/module.h"
@@ -195,6 +196,7 @@ absl::Status RestoredGroups::ApplyTail(Fiber& fiber, Group& group) {
   ASSIGN_OR_RETURN(const uint32_t version,
                    machine::ReadMachineVersion(fiber, *group.rows->Snapshot()));
   RETURN_IF_ERROR(CheckMachineSupports(*group.machine, seed.group, version));
+  RETURN_IF_ERROR(CheckLoggedCommands(*group.machine, seed.agreed_version, seed.entries));
   RETURN_IF_ERROR(ApplyLogTail(fiber, parts_.environment, seed.group, *group.rows, *group.machine,
                                std::exchange(seed.entries, {}), parts_.options.skip_entries,
                                parts_.options.replay));

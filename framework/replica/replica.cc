@@ -22,6 +22,7 @@
 #include "framework/replica/entry_hold.h"
 #include "framework/replica/founding.h"
 #include "framework/replica/keyed_results.h"
+#include "framework/replica/logged_commands.h"
 #include "framework/replica/majority_clock.h"
 #include "framework/replica/marks.h"
 #include "framework/replica/mutants.h"
@@ -231,6 +232,7 @@ absl::Status Replica::Recover(Fiber& fiber, raft::InitialState& initial) {
   if (agreed_version() > options_.protocol_version_max) {
     return TooOldFor(agreed_version(), options_.protocol_version_max);
   }
+  RETURN_IF_ERROR(CheckLoggedCommands(*machine_, agreed_version(), initial.entries));
   RETURN_IF_ERROR(CheckState(initial));
   initial.applied = applier_->applied().index;
   initial.configuration = applier_->applied().configuration;

@@ -62,6 +62,7 @@ void CommandRunner::Report(const std::string& what, const machine::ApplyContext&
   last_failure_ = absl::StrCat(what, " failed at index ", entry.index(),
                                context_.slot > 0 ? " of " + GroupName(context_.slot) : "", ": ",
                                failure.ToString());
+  last_cause_ = absl::StrCat(what, " failed: ", failure.ToString());
   handler_failure_.Set(last_failure_);
 }
 

@@ -56,6 +56,8 @@ class CommandRunner final {
   void Forget();
 
   const std::string& last_failure() const { return last_failure_; }
+  // The same without the entry and the slot.
+  const std::string& last_cause() const { return last_cause_; }
   // Entries of this term are applied for the first time, so their handlers log and count. 0: none.
   void set_leading_term(uint64_t term) { leading_term_ = term; }
   Notice& backfills_due() { return backfills_due_; }
@@ -102,6 +104,7 @@ class CommandRunner final {
   Notice timer_failure_;
   absl::Status timer_status_;
   std::string last_failure_;
+  std::string last_cause_;
 };
 
 // The result as the log stores it.

@@ -25,14 +25,18 @@ bool DeleteIgnoredIn(Fiber& fiber, LocalGroup& group) {
 }  // namespace
 
 void DeleteIgnoredRecords(Fiber& fiber, ServiceGroups& groups) {
-  for (bool was_done = false;; fiber.SleepFor(kIgnoredLookPause)) {
-    bool is_done = groups.slots() == 0 || groups.map().version > 0;
+  for (;;) {
+    const uint64_t map_version = groups.map().version;
+    bool is_done = groups.slots() == 0 || map_version > 0;
     for (uint32_t slot = 0; slot <= groups.slots(); ++slot) {
       if (groups.IsHere(slot) && !DeleteIgnoredIn(fiber, groups.local(slot))) is_done = false;
     }
-    if (is_done && !was_done)
-      groups.environment().trace.Emit(runtime::TraceLevel::kInfo, "service.types_forgotten", {});
-    was_done = is_done;
+    if (!is_done) {
+      fiber.SleepFor(kIgnoredLookPause);
+      continue;
+    }
+    groups.environment().trace.Emit(runtime::TraceLevel::kInfo, "service.types_forgotten", {});
+    while (groups.map().version == map_version) groups.map_changed().Wait(fiber);
   }
 }
 

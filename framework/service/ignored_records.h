@@ -9,7 +9,8 @@
 
 namespace lockstep::service {
 
-// For a fiber of shard 0. It goes on, because a peer's snapshot can bring the records back.
+// For a fiber of shard 0. A peer's snapshot can bring the records back. That peer's own command
+// then deletes them here too, unless the slot has moved, so this looks again at each new map.
 [[noreturn]] void DeleteIgnoredRecords(Fiber& fiber, ServiceGroups& groups);
 
 }  // namespace lockstep::service

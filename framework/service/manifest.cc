@@ -215,21 +215,25 @@ std::optional<Incompatibility> CheckUndeclaredTable(Handlers handlers, const std
            way_out}};
 }
 
-// No migration converts letters, requests or cursors, so every later handler must read them.
-std::optional<Incompatibility> CheckLaterReaders(Handlers handlers, uint32_t version,
-                                                 const RecordName& record_name,
-                                                 std::string_view record) {
+// No migration converts these, so the handlers of all later versions must read them.
+constexpr Storage kOutlivingUpgrades[] = {Storage::kInbox, Storage::kCommand, Storage::kCursor};
+
+std::optional<Incompatibility> CheckHandlersAfter(Handlers handlers, uint32_t version,
+                                                  const RecordName& record_name,
+                                                  std::string_view record) {
   const auto& [storage, name] = record_name;
-  if (storage != Storage::kInbox && storage != Storage::kCommand && storage != Storage::kCursor)
-    return std::nullopt;
   const auto& by_name = handlers.all(Handlers::KindOf(storage));
   const auto versions = by_name.find(name);
-  if (versions == by_name.end()) return std::nullopt;
+  if (std::ranges::count(kOutlivingUpgrades, storage) == 0 || versions == by_name.end())
+    return std::nullopt;
   for (const auto& [since, handler] : versions->second) {
     const internal::RowType* const type = handlers.TypeOf(storage, name, since);
     if (since <= version || type == nullptr) continue;
-    if (const std::optional<std::string> change = ChangeFrom(storage, record, *type))
-      return {{OfAnotherType(storage, name, *change), std::string(RulesOf(storage).way_out)}};
+    if (const std::optional<std::string> change = ChangeFrom(storage, record, *type)) {
+      return {{absl::StrCat(Named(storage, name), " has another type in version ", since,
+                            " than before: its ", *change),
+               std::string(RulesOf(storage).way_out)}};
+    }
   }
   return std::nullopt;
 }
@@ -348,7 +352,7 @@ std::optional<Incompatibility> CheckRecord(Handlers handlers, uint32_t version,
              std::string(rules.way_out)}};
   }
   if (rules.is_function) return CheckFunction(handlers, version, record_name, record);
-  if (auto later = CheckLaterReaders(handlers, version, record_name, record)) return later;
+  if (auto later = CheckHandlersAfter(handlers, version, record_name, record)) return later;
   if (const internal::RowType* type = handlers.TypeOf(storage, name, version)) {
     const std::optional<std::string> change = ChangeFrom(storage, record, *type);
     if (!change) return std::nullopt;
@@ -360,6 +364,12 @@ std::optional<Incompatibility> CheckRecord(Handlers handlers, uint32_t version,
   return LacksHandler(storage, name);
 }
 
+absl::Status RefuseStart(const Incompatibility& found) {
+  return absl::FailedPreconditionError(
+      absl::StrCat("this program does not match the stored schema: ", found.problem,
+                   ". The data is unchanged: start the previous program. ", found.way_out));
+}
+
 Incompatibility LacksHandler(Storage storage, std::string_view name) {
   return {Named(storage, name) + " has pending work, but no handler",
           "Keep the handler until that work is done, dead letters included; to abandon it, call "
@@ -369,22 +379,19 @@ Incompatibility LacksHandler(Storage storage, std::string_view name) {
 
 std::vector<Incompatibility> CheckLaterHandlers(Handlers handlers, uint32_t version) {
   std::vector<Incompatibility> found;
-  for (const Storage storage : {Storage::kInbox, Storage::kCommand, Storage::kCursor}) {
+  for (const Storage storage : kOutlivingUpgrades) {
     for (const auto& [name, versions] : handlers.all(Handlers::KindOf(storage))) {
       if (handlers.IgnoresType(name)) continue;
-      std::string record;
       for (const auto& [since, handler] : versions) {
-        const internal::RowType* const type = handlers.TypeOf(storage, name, since);
-        if (type == nullptr) continue;
-        if (since <= version) record.clear();
-        if (const auto change =
-                record.empty() ? std::nullopt : ChangeFrom(storage, record, *type)) {
-          found.push_back({absl::StrCat(Named(storage, name), " has another type in version ",
-                                        since, " than before: its ", *change),
-                           std::string(RulesOf(storage).way_out)});
+        // A handler that is replaced at `version` writes no more.
+        const uint32_t from = std::max(since, version);
+        const internal::RowType* const type = handlers.TypeOf(storage, name, from);
+        if (type == nullptr || from >= versions.rbegin()->first) continue;
+        const std::string record = TypeEntry(TypeGraph::Of(*type), /*is_ahead=*/false);
+        if (auto one = CheckHandlersAfter(handlers, from, {storage, name}, record)) {
+          found.push_back(*std::move(one));
+          break;
         }
-        if (since != versions.rbegin()->first)
-          record += TypeEntry(TypeGraph::Of(*type), /*is_ahead=*/false);
       }
     }
   }

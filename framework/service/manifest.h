@@ -15,6 +15,7 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/status/status.h"
 #include "framework/calls/type_graph.h"
 #include "framework/service/handlers.h"
 
@@ -81,6 +82,8 @@ struct Incompatibility final {
   std::string way_out;  // sentences, without the last full stop
   bool is_removal = false;
 };
+// The error with which a member exits.
+absl::Status RefuseStart(const Incompatibility& found);
 // How the program would harm the record's data, if there is any. Throws StoreFailed.
 std::optional<Incompatibility> CheckRecord(Handlers handlers, uint32_t version,
                                            const RecordName& name, std::string_view record);

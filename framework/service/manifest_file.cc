@@ -1,5 +1,6 @@
 #include "framework/service/manifest_file.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <set>
@@ -11,6 +12,7 @@
 #include "framework/service/manifest.h"
 #include "framework/service/manifest_text.h"
 #include "framework/service/rows.h"
+#include "framework/service/undeclared_tables.h"
 
 namespace lockstep::service {
 namespace {
@@ -29,13 +31,33 @@ std::string RecordOfEntry(const ManifestText::Entry& entry, uint32_t version) {
   return Encoded(FunctionRecord{version, entry.type ? entry.type->Encode() : "", entry.results});
 }
 
-// Their names are unknown, and the order in which they were linked means nothing.
-void AddUndeclaredTables(ManifestText& manifest) {
-  std::set<std::string> types;
+// Of some, only the types are known. The order in which they were linked means nothing.
+void AddUndeclaredTables(Handlers handlers, ManifestText& manifest) {
+  std::set<std::string> nameless;
   for (const auto* table = internal::LinkedTable::first; table != nullptr; table = table->next)
-    types.insert(TypeGraph::Of(table->type).Encode());
-  for (const std::string& type : types)
+    nameless.insert(TypeGraph::Of(table->type).Encode());
+  for (const auto& [name, type] : FindUndeclaredTables(handlers, handlers.version())) {
+    if (handlers.IgnoresType(name)) continue;
+    manifest.entries.push_back({{internal::Storage::kTable, name}, TypeGraph::Of(type)});
+    nameless.erase(TypeGraph::Of(type).Encode());
+  }
+  for (const std::string& type : nameless)
     manifest.entries.push_back({{internal::Storage::kTable, ""}, TypeGraph::Decode(type)});
+}
+
+void CheckUndeclaredNames(Handlers handlers, const ManifestText& earlier,
+                          std::vector<Incompatibility>& problems) {
+  const TableTypes found = FindUndeclaredTables(handlers, earlier.version);
+  std::set<std::string> recorded;
+  for (const ManifestText::Entry& entry : earlier.entries) {
+    if (entry.name.storage == internal::Storage::kTable) recorded.insert(entry.name.name);
+  }
+  for (const ManifestText::Entry& entry : earlier.entries) {
+    if (entry.name.storage != internal::Storage::kTable || entry.name.name.empty()) continue;
+    if (auto one = CheckFoundTables(handlers, found, recorded, entry.name.name,
+                                    RecordOfEntry(entry, earlier.version)))
+      problems.push_back(*std::move(one));
+  }
 }
 
 // With any of these, the rest cannot be compared.
@@ -65,6 +87,7 @@ std::vector<Incompatibility> CheckEntries(Handlers handlers, const ManifestText&
                                RecordOfEntry(entry, earlier.version)))
       found.push_back(*std::move(one));
   }
+  CheckUndeclaredNames(handlers, earlier, found);
   // Nothing would begin such a backfill.
   for (const RecordName& name : DeclaredNames(handlers, earlier.version)) {
     if (Handlers::KindOf(name.storage) != Handlers::Kind::kIndex &&
@@ -83,8 +106,7 @@ std::vector<Incompatibility> CheckEntries(Handlers handlers, const ManifestText&
 std::string WriteManifest(const Service& service) {
   const Handlers handlers(service);
   ManifestText manifest{service.name(), handlers.version(), handlers.slots().count};
-  if (!handlers.is_plain() && handlers.all(Handlers::Kind::kTable).empty())
-    AddUndeclaredTables(manifest);
+  if (HasUndeclaredTables(handlers)) AddUndeclaredTables(handlers, manifest);
   for (const RecordName& name : DeclaredNames(handlers, handlers.version()))
     manifest.entries.push_back(EntryOfDeclared(handlers, name));
   return manifest.Write();
@@ -96,8 +118,10 @@ absl::StatusOr<std::vector<std::string>> CheckManifest(const Service& service,
   const Handlers handlers(service);
   if (auto other = CheckIdentity(handlers, manifest)) return std::vector{*std::move(other)};
   std::vector<std::string> sentences;
-  for (const Incompatibility& one : CheckEntries(handlers, manifest))
-    sentences.push_back(absl::StrCat(one.problem, ". ", one.way_out));
+  for (const Incompatibility& one : CheckEntries(handlers, manifest)) {
+    std::string sentence = absl::StrCat(one.problem, ". ", one.way_out);
+    if (std::ranges::count(sentences, sentence) == 0) sentences.push_back(std::move(sentence));
+  }
   return sentences;
 }
 

@@ -41,6 +41,7 @@ absl::Status RoutingGuard::Reconcile(Fiber& fiber) {
   if (!change_.empty()) RETURN_IF_ERROR(Read(fiber, /*is_linearizable=*/true));
   // A program that differs must not add to the records.
   while (!change_.empty() && refused_.empty()) {
+    RETURN_IF_ERROR(CheckSlotsAreOpen(fiber));
     const std::string proposed = change_;
     RETURN_IF_ERROR(
         groups_.main()
@@ -51,6 +52,17 @@ absl::Status RoutingGuard::Reconcile(Fiber& fiber) {
     if (change_ == proposed) return absl::AbortedError("another member has undone the change");
   }
   reconciled_version_ = read_version_;
+  return absl::OkStatus();
+}
+
+// A slot on another shard may yet refuse this program (routing_evidence.h). Its records would then
+// shut the corrected program out.
+absl::Status RoutingGuard::CheckSlotsAreOpen(Fiber& fiber) {
+  const MonoTime deadline = fiber.now() + kRoutingTimeout;
+  for (uint32_t slot = 1; slot <= groups_.slots(); ++slot) {
+    if (groups_.IsHere(slot))
+      RETURN_IF_ERROR(groups_.local(slot).client().Term(fiber, deadline).status());
+  }
   return absl::OkStatus();
 }
 

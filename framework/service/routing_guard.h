@@ -32,6 +32,7 @@ class RoutingGuard final {
   [[noreturn]] void Run(Fiber& fiber);
   // Compares the records with the program, and stores those that the cluster lacks.
   absl::Status Reconcile(Fiber& fiber);
+  absl::Status CheckSlotsAreOpen(Fiber& fiber);
   absl::Status Read(Fiber& fiber, bool is_linearizable);
 
   ServiceGroups& groups_;

@@ -54,6 +54,14 @@ std::optional<TypeGraph> StoredTypeOf(const Rows& system_rows, Storage storage,
   return TypeGraph::Decode(bytes);
 }
 
+std::set<std::string> RecordedTables(const Rows& system_rows) {
+  const std::string prefix = RecordKey(Storage::kTable, "");
+  std::set<std::string> tables;
+  for (auto cursor = system_rows.Walk({prefix}); const machine::Row* const row = cursor.Next();)
+    tables.insert(row->key.substr(prefix.size()));
+  return tables;
+}
+
 void SchemaCache::WriteAdopted(Fiber& fiber, machine::StoreTransaction& store, uint32_t version) {
   if (adopted.empty()) return;
   Rows records(fiber, store, machine::Column::kSystem);

@@ -54,6 +54,9 @@ struct SchemaCache final {
 std::optional<TypeGraph> StoredTypeOf(const Rows& system_rows, internal::Storage storage,
                                       std::string_view name);
 
+// The names of those that have a record.
+std::set<std::string> RecordedTables(const Rows& system_rows);
+
 enum class RunKind { kQuery, kCommand, kMigration };
 
 // The schema as one run sees it. The checks describe a mismatch. Functions throw StoreFailed.

@@ -20,8 +20,11 @@ using Phase = BackfillState::Phase;
 
 // Replicas must agree on these. A batch holds up the group's commands for some milliseconds.
 constexpr limits::Tunable<size_t> kBackfillRows{"service.backfill_rows", 1000, 1, 4};
-constexpr size_t kSampledRows = 16;
 constexpr limits::Tunable<size_t> kBackfillBytes{"service.backfill_bytes", size_t{1} << 20, 1, 40};
+
+// A start tries an index on so much at each end of its table, in all slots together.
+constexpr size_t kSampledRows = 4096;
+constexpr size_t kSampledBytes = size_t{16} << 20;
 
 }  // namespace
 
@@ -246,12 +249,18 @@ void Tables::DropUnusedIndexes() {
   }
 }
 
+bool Tables::HasEntry(const DeclaredBackfill& index, const machine::Row& row) const {
+  const auto entry = EntryOf(index.index, *index.handler, row.key, row.value);
+  return !entry || entries_.Get(*entry) == row.key;
+}
+
 bool Tables::FitsItsEntries(const DeclaredBackfill& index) const {
+  const size_t shares = std::max(parts_.handlers.slots().count, 1u);
   for (const bool reverse : {false, true}) {
-    for (const machine::Row& row :
-         ScanTable(rows_, index.table, {.limit = kSampledRows, .reverse = reverse})) {
-      const auto entry = EntryOf(index.index, *index.handler, row.key, row.value);
-      if (entry && entries_.Get(*entry) != row.key) return false;
+    const RowRange range{
+        .limit = kSampledRows / shares, .reverse = reverse, .bytes_max = kSampledBytes / shares};
+    for (const machine::Row& row : ScanTable(rows_, index.table, range)) {
+      if (!HasEntry(index, row)) return false;
     }
   }
   return true;

@@ -57,6 +57,8 @@ class Tables final {
   void BeginBackfills();
   // Says how the program's indexes and migrations differ from those that have made this state.
   std::optional<std::string> CheckProgram() const;
+  // Whether the index has the entry that its function gives the row.
+  bool HasEntry(const DeclaredBackfill& index, const machine::Row& row) const;
   // Runs one batch. `visit` gets each row of a migration. Returns whether the backfill has ended.
   bool RunBatch(const std::string& id, BackfillState state,
                 absl::FunctionRef<void(const Handlers::Handler&, const machine::Row&)> visit);

@@ -21,6 +21,7 @@
 #include "framework/service/leader_duties.h"
 #include "framework/service/outbox_history.h"
 #include "framework/service/own_requests.h"
+#include "framework/service/routing_evidence.h"
 #include "framework/service/routing_records.h"
 #include "framework/service/sample_crashes.h"
 #include "framework/service/service_format.h"
@@ -88,11 +89,9 @@ class TypedMachine final : public machine::StateMachine,
       RETURN_IF_ERROR(CheckSlotCount(run));
       RETURN_IF_ERROR(CheckDecidedVersion(run));
       SampleCrashReport crash_report(fiber, handlers_, context_.slot);
-      if (const auto mismatch = run.schema().CheckProgram()) {
-        return absl::FailedPreconditionError(absl::StrCat(
-            "this program does not match the stored schema: ", mismatch->problem,
-            ". The data is unchanged: start the previous program. ", mismatch->way_out));
-      }
+      std::optional<Incompatibility> mismatch = run.schema().CheckProgram();
+      if (!mismatch) mismatch = CheckRoutesOfRows(fiber, view, handlers_, context_.slot);
+      if (mismatch) return RefuseStart(*mismatch);
       RETURN_IF_ERROR(CheckBackfills(run));
       run.schema().AdoptDeclared();
       return absl::OkStatus();

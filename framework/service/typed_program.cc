@@ -10,8 +10,10 @@
 #include "framework/service/backfills.h"
 #include "framework/service/leader_duties.h"
 #include "framework/service/manifest_file.h"
+#include "framework/service/routing_evidence.h"
 #include "framework/service/service_format.h"
 #include "framework/service/tables.h"
+#include "framework/service/undeclared_tables.h"
 #include "framework/service/value_check.h"
 #include "framework/service/value_json.h"
 
@@ -30,6 +32,53 @@ absl::Status CheckRowsOfTable(Fiber& fiber, const Rows& rows, std::string_view t
         absl::StrCat("this program cannot read the row ",
                      ValueJson(fiber).Render(TypeGraph::Of(type), ValueJson::Part::kKey, row->key),
                      " of the table ", Quoted(table), ": a field ", flaw->reason));
+  }
+  return absl::OkStatus();
+}
+
+// A member tries only the rows at the ends of a table.
+absl::Status CheckEntriesOfAllRows(Fiber& fiber, const machine::StoreView& view, Handlers handlers,
+                                   uint32_t version) {
+  RunContext context{handlers};
+  HandlerRun run(fiber, view, context, RunKind::kQuery, {version});
+  for (const DeclaredBackfill& index : BackfillsAt(handlers, version)) {
+    if (index.index.empty()) continue;
+    internal::RowCursor cursor = WalkTable(run.tables().rows(), index.table, {});
+    while (const machine::Row* const row = cursor.Next()) {
+      bool has_entry = false;
+      const auto failure = run.Try([&] { has_entry = run.tables().HasEntry(index, *row); });
+      if (has_entry) continue;
+      return absl::FailedPreconditionError(
+          absl::StrCat("the function of ", DescribeBackfill(index.id),
+                       failure ? " fails" : " has changed", " for the row ",
+                       ValueJson(fiber).Render(TypeGraph::Of(index.handler->type),
+                                               ValueJson::Part::kKey, row->key),
+                       ". ", std::string(RulesOf(internal::Storage::kIndex).way_out)));
+    }
+  }
+  return absl::OkStatus();
+}
+
+// A member sees only whether any of the program's tables has the types of a record.
+absl::Status CheckRowsOfUndeclared(Fiber& fiber, const machine::StoreView& view,
+                                   Handlers handlers) {
+  constexpr internal::Storage kStorage = internal::Storage::kTable;
+  const Rows records(fiber, view, machine::Column::kSystem);
+  const Rows rows(fiber, view, machine::Column::kPrimary);
+  const TableTypes found = FindUndeclaredTables(handlers, handlers.version());
+  const std::set<std::string> recorded = RecordedTables(records);
+  for (const std::string& table : recorded) {
+    if (handlers.IgnoresType(table) || ScanTable(rows, table, {.limit = 1}).empty()) continue;
+    const std::string record = records.Get(RecordKey(kStorage, table)).value_or("");
+    if (const auto renamed = CheckFoundTables(handlers, found, recorded, table, record))
+      return absl::FailedPreconditionError(absl::StrCat(renamed->problem, ". ", renamed->way_out));
+    const auto type = found.find(table);
+    if (type == found.end()) continue;
+    if (const auto change = ChangeFrom(kStorage, record, type->second)) {
+      return absl::FailedPreconditionError(absl::StrCat(
+          OfAnotherType(kStorage, table, *change), ". ", std::string(RulesOf(kStorage).way_out)));
+    }
+    RETURN_IF_ERROR(CheckRowsOfTable(fiber, rows, table, type->second));
   }
   return absl::OkStatus();
 }
@@ -62,6 +111,26 @@ absl::StatusOr<std::vector<std::string>> TypedProgram::CheckManifest(
   return service::CheckManifest(context().handlers.service(), earlier);
 }
 
+absl::Status TypedProgram::CheckLoggedCommand(std::string_view command) const {
+  const auto found = CheckRouteOfLogged(context().handlers, context().slot, command);
+  return found ? RefuseStart(*found) : absl::OkStatus();
+}
+
+std::vector<std::string> TypedProgram::DescribeBlindSpots(uint32_t protocol) const {
+  std::vector<std::string> sentences;
+  if (HasUndeclaredTables(context().handlers)) {
+    sentences.emplace_back(
+        "the service declares no tables, so a renamed one can go unnoticed; pass each to "
+        "Service::Declare");
+  }
+  if (context().slot > 0 && protocol < machine::kManifestVersion) {
+    sentences.emplace_back(
+        "data from before Lockstep 0.6.0 has no samples of key functions, so a changed one can go "
+        "unnoticed; change none in this deploy");
+  }
+  return sentences;
+}
+
 absl::Status TypedProgram::FinishMigrations(Fiber& fiber, machine::GroupStore& rows,
                                             ApplyCommand apply) {
   // A backup may have caught the pause of an upgrade, and no coordinator will end it here.
@@ -81,7 +150,7 @@ absl::Status TypedProgram::FinishMigrations(Fiber& fiber, machine::GroupStore& r
     const Rows own(fiber, *view);
     if (UnfinishedBackfills(own).empty() && HasStarted(own, context(), version))
       return absl::OkStatus();
-    return absl::FailedPreconditionError(commands().last_failure());
+    return absl::FailedPreconditionError(commands().last_cause());
   });
 }
 
@@ -95,7 +164,9 @@ absl::Status TypedProgram::CheckRows(Fiber& fiber, const machine::StoreView& vie
       if (type != nullptr && !handlers.IgnoresType(table))
         RETURN_IF_ERROR(CheckRowsOfTable(fiber, rows, table, *type));
     }
-    return absl::OkStatus();
+    if (HasUndeclaredTables(handlers))
+      RETURN_IF_ERROR(CheckRowsOfUndeclared(fiber, view, handlers));
+    return CheckEntriesOfAllRows(fiber, view, handlers, version);
   });
 }
 

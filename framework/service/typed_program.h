@@ -2,6 +2,7 @@
 #ifndef LOCKSTEP_FRAMEWORK_SERVICE_TYPED_PROGRAM_H_
 #define LOCKSTEP_FRAMEWORK_SERVICE_TYPED_PROGRAM_H_
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -16,9 +17,12 @@ class TypedProgram : public machine::ChangingProgram {
  public:
   std::string WriteManifest() const override;
   absl::StatusOr<std::vector<std::string>> CheckManifest(std::string_view earlier) const override;
+  absl::Status CheckLoggedCommand(std::string_view command) const override;
+  std::vector<std::string> DescribeBlindSpots(uint32_t protocol) const override;
+  std::string DescribeGroup() const override { return GroupName(context().slot); }
   absl::Status FinishMigrations(Fiber& fiber, machine::GroupStore& rows,
                                 ApplyCommand apply) override;
-  std::string DescribeRefusedMigration() const override { return commands().last_failure(); }
+  std::string DescribeRefusedMigration() const override { return commands().last_cause(); }
   absl::Status CheckRows(Fiber& fiber, const machine::StoreView& view) override;
   absl::StatusOr<std::vector<std::string>> FindUnusedCode(Fiber& fiber,
                                                           const machine::StoreView& view) override;
