@@ -80,6 +80,7 @@ sim::RunOptions ServiceApiRun(uint64_t seed) {
   if (kind < 4)
     return sim::Directed("service model", profile, kind == 0 ? DirectPlainService : DirectDuties);
   if (kind < 7) return sim::Directed("service model", profile, DirectUpgrade);
+  if (kind == 12) return sim::Directed("service model", profile, DirectChangedRestarts);
   return sim::DirectedBy<ApiRun>("service model", profile);
 }
 

@@ -33,6 +33,9 @@ struct Place final {
   std::string name{};
   Cursor cursor{};
 };
+enum class Reply : uint8_t { kPaid, kDeclined, kCount };
+enum class LongerReply : uint8_t { kSettled, kDeclined, kHeld, kCount };
+enum ShiftedReply : bool { kDeclined, kPaid };
 enum class Tier : uint8_t { kLow, kHigh };
 struct Composite final {
   std::vector<std::tuple<int16_t, std::string>> parts{};
@@ -65,7 +68,7 @@ class Build final : public Service {
     HandleBooking();
     HandleQueries();
     HandleGifts();
-    Is(Change::kAnswer) ? HandlePayments<std::string>() : HandlePayments<int64_t>();
+    HandleAnswers();
     Is(Change::kCursor) ? HandleStream<std::string>() : HandleStream<uint64_t>();
     if (Is(Change::kLaterCursor)) HandleStream<std::string>(Since{2});
   }
@@ -135,6 +138,8 @@ class Build final : public Service {
       HandleBook<LongerSeat, uint64_t>(NameOf<LongerSeat>);
     } else if (Is(Change::kResponse)) {
       HandleBook<Seat, int64_t>(NameOf<Seat>);
+    } else if (Is(Change::kOnlyLaterResponse)) {
+      HandleBook<Seat, int64_t>(NameOf<Seat>, Since{2});
     } else {
       HandleBook<Seat, uint64_t>(KeyOfBooking());
     }
@@ -224,6 +229,12 @@ class Build final : public Service {
     Handle(
         kPayments, [](Delivery&, int64_t) { return absl::StatusOr<Answer>(); },
         [](Transaction&, int64_t, const absl::StatusOr<Answer>&) {});
+  }
+
+  void HandleAnswers() {
+    if (Is(Change::kAnswer)) return HandlePayments<std::string>();
+    if (Is(Change::kShiftedEnum)) return HandlePayments<ShiftedReply>();
+    Is(Change::kLongerEnum) ? HandlePayments<LongerReply>() : HandlePayments<Reply>();
   }
 
   template <typename Cursor>

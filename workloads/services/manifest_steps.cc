@@ -49,6 +49,7 @@ Verdict VerdictOn(Change change, const Past& past) {
     case Change::kNewMethod:
     case Change::kRemovedQuery:
     case Change::kStricterKey:
+    case Change::kLongerEnum:
     case Change::kKeyOfOpaqueRequest:  // only a slot key would find it
     case Change::kSlotKeyDropped:
       return {};
@@ -77,6 +78,7 @@ Verdict VerdictOn(Change change, const Past& past) {
     case Change::kInboxRemoved:
       return {"gift", false, past.has_letter, true, /*can_be_ignored=*/false};
     case Change::kResponse:
+    case Change::kOnlyLaterResponse:
       return {"book", false, past.has_booked, true};
     case Change::kLaterResponse:
       return {"book", true, true, true, /*can_be_ignored=*/false};
@@ -85,6 +87,7 @@ Verdict VerdictOn(Change change, const Past& past) {
     case Change::kCursor:
       return {"news", true, true, true};
     case Change::kAnswer:
+    case Change::kShiftedEnum:
       return {"payments", false, past.has_answer, true};
     case Change::kSlotKey:
       return {"seats", false, has_seat, true};

@@ -16,12 +16,15 @@ namespace lockstep::services {
 // Without a cluster. `draws` must be those of the thread's small limits.
 sim::RunResult RunServiceMachine(uint64_t seed, sim::Draws& draws);
 
-// Mostly an ApiCluster, and otherwise one of the next three.
+// Mostly an ApiCluster, and otherwise one of these.
 sim::RunOptions ServiceApiRun(uint64_t seed);
 // A leader's ticker, couriers and backfills over an hour, without Raft.
 void DirectDuties(sim::Stage& stage);
 // Authorization and quota of a service without handlers.
 void DirectPlainService(sim::Stage& stage);
+// One member gets a program with another key function or inbox, and the operator follows its
+// advice.
+void DirectChangedRestarts(sim::Stage& stage);
 // Three members whose handlers crash, and an operator who follows `doctor`.
 void DirectCrashes(sim::Stage& stage);
 // Upgrades under load that fail in one slot, lose a member or take two steps, and the way back.

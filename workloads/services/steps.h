@@ -106,6 +106,7 @@ class Steps : public Judge {
 std::unique_ptr<Steps> MakeMachineSteps(const Steps::Setup& setup);
 std::unique_ptr<Steps> MakeSchemaSteps(const Steps::Setup& setup);
 std::unique_ptr<Steps> MakeManifestSteps(const Steps::Setup& setup);
+std::unique_ptr<Steps> MakeDeploySteps(const Steps::Setup& setup);
 std::unique_ptr<Steps> MakeRestoreSteps(const Steps::Setup& setup);
 std::unique_ptr<Steps> MakeMistakeSteps(const Steps::Setup& setup);
 std::unique_ptr<Steps> MakeSlotSteps(const Steps::Setup& setup);
