@@ -537,6 +537,15 @@ def slots_keep_their_rows(tools, directory):
             check(balances == {"90"}, "the balances of %s are %s" % (name, balances))
 
 
+def the_log_of_old_slots_refuses_another_key_function(tools, directory):
+    unpack("32f8073c", directory)
+    with open_ledger(tools, directory, "ledger-killed") as cluster:
+        done = run(cluster.nodes[0].command, env={"BOOK_VERSION": "4", "BOOK_CHANGE": "key"})
+        check(done.returncode == 1 and "'ledger.Ledger/Transfer' has changed for a command in the log" in done.stderr, done.stderr)
+        cluster.start()
+        transfer_to_first_account(cluster.nodes[0], "second", 250)
+
+
 def a_hub_keeps_its_users_and_erasures(tools, directory):
     unpack("32f8073c", directory)
     with open_hub(tools, directory) as hub:
@@ -604,4 +613,5 @@ if __name__ == "__main__":
     else:
         main([nodes_open_their_data, an_encrypted_snapshot_is_restored, a_saved_vector_graph_is_loaded, stores_open_their_data,
               hub_and_store_sync_on, partitions_split_after_the_upgrade, backups_are_restored,
-              a_typed_service_keeps_its_rows_timers_and_messages, slots_keep_their_rows, a_hub_keeps_its_users_and_erasures])
+              a_typed_service_keeps_its_rows_timers_and_messages, slots_keep_their_rows,
+              the_log_of_old_slots_refuses_another_key_function, a_hub_keeps_its_users_and_erasures])

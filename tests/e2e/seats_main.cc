@@ -1,5 +1,10 @@
-// A box office with slots for manifest.py. The variable CHANGE selects what a later build changes.
+// A box office with slots for manifest.py and deploy_check.py. The variable CHANGE selects what a
+// later build changes.
+#include <unistd.h>
+
+#include <cstdio>
 #include <cstdlib>
+#include <stdexcept>
 #include <string>
 #include <tuple>
 #include <vector>
@@ -27,19 +32,21 @@ using lockstep::Transaction, lockstep::View;
 using Command = lockstep::Command<Seat, Seat>;
 using Query = lockstep::Query<Seat, Seat>;
 
-constexpr lockstep::Table<std::string, Seat> kSeats{"seats"};
-constexpr lockstep::Table<std::tuple<std::string, uint64_t>, Seat> kNews{"news"};
-
 bool Has(std::string_view change) {
   const char* const chosen = std::getenv("CHANGE");
   return chosen != nullptr && chosen == change;
 }
+
+const lockstep::Table<std::string, Seat> kSeats{Has("renamed") ? "chairs" : "seats"};
+constexpr lockstep::Table<std::tuple<std::string, uint64_t>, Seat> kNews{"news"};
 
 std::string KeyOf(const Seat& seat) {
   if (Has("fragile-key") && seat.name().empty()) std::abort();
   const bool moves = Has("key") || (Has("rare-key") && seat.name().starts_with("box"));
   return moves ? "eu/" + seat.name() : seat.name();
 }
+
+std::string KeyOfBooking(const Seat& seat) { return KeyOf(seat) + (Has("one-key") ? "/" : ""); }
 
 absl::StatusOr<Seat> Book(Transaction& tx, const Seat& seat) {
   if (kSeats.Get(tx, seat.name())) return absl::AlreadyExistsError("the seat is taken");
@@ -69,10 +76,10 @@ absl::StatusOr<Seat> Archive(View& view, const Seat& request) {
 
 class BoxOffice final : public lockstep::Service {
  public:
-  BoxOffice() : Service("seats") {
+  BoxOffice() : Service("seats", Has("failing-migration") || Has("endless-migration") ? 2 : 1) {
     Declare(lockstep::Slots{4});
     Declare(lockstep::SlotKey{kNews, [](const std::string& name) { return name; }});
-    Handle(Command{"seats.Seats/Book", KeyOf}, Book);
+    Handle(Command{"seats.Seats/Book", KeyOfBooking}, Book);
     Handle(Query{"seats.Seats/Get", KeyOf}, [](View& view, const Seat& seat) {
       return kSeats.Get(view, seat.name()).value_or(Seat());
     });
@@ -81,6 +88,17 @@ class BoxOffice final : public lockstep::Service {
     Handle(Query{"seats.Seats/Archive", KeyOf}, Archive);
     Has("gift") || Has("ignored-gift") ? HandleGifts<SwappedGift>() : HandleGifts<Gift>();
     if (Has("ignored-gift")) IgnoreStoredType("gift");
+    if (!Has("unsampled")) return;
+    for (const char* method : {"Book", "Get", "Give", "Announce", "News", "Archive"})
+      IgnoreStoredType(std::string("seats.Seats/") + method);
+  }
+
+  void Migrate(Transaction& tx, uint32_t /*version*/) const override {
+    if (!kSeats.Get(tx, "odd")) return;
+    if (Has("failing-migration")) throw std::runtime_error("an odd seat");
+    std::puts("migrating");
+    static_cast<void>(std::fflush(stdout));
+    for (;;) pause();
   }
 
  private:
