@@ -1,44 +1,87 @@
 #include "framework/service/call_keys.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
 #include "framework/base/checksum.h"
+#include "framework/base/status_macros.h"
+#include "framework/edge/group_protocol.h"
 
 namespace lockstep::service {
 namespace {
 
-// Without the host, which may change while a message waits.
-uint32_t RouteOfCall(std::string_view method, const edge::HttpUrl& url) {
-  const std::string route = std::string(method) + " " + url.target.substr(0, url.target.find('?'));
-  return static_cast<uint32_t>(base::Checksum64(route));
+using NamesInRequest = std::set<std::string_view>;
+
+constexpr char kJsonBlanks[] = " \t\r\n";
+
+// One with a digit may be an id or a time.
+void AddPlainName(std::string_view name, NamesInRequest& names) {
+  const auto is_plain = [](unsigned char one) {
+    return absl::ascii_isalpha(one) || one == '_' || one == '-' || one == '.';
+  };
+  if (!name.empty() && std::ranges::all_of(name, is_plain)) names.insert(name);
 }
 
-absl::Status AmbiguousCall(const char* why) {
-  return absl::FailedPreconditionError(absl::StrCat(
-      "the request was not sent, because ", why,
-      "; if this repeats, give each call to that path an Idempotency-Key in PostOptions::headers"));
+void AddNamesOfJson(std::string_view json, NamesInRequest& names) {
+  for (size_t quote = json.find('"'); quote != std::string_view::npos;) {
+    size_t end = quote + 1;
+    while (end < json.size() && json[end] != '"') end += json[end] == '\\' ? size_t{2} : size_t{1};
+    const size_t next = json.find_first_not_of(kJsonBlanks, end + 1);
+    if (next == std::string_view::npos) return;
+    if (json[next] == ':') AddPlainName(json.substr(quote + 1, end - quote - 1), names);
+    quote = json.find('"', next);
+  }
+}
+
+void AddNamesOfForm(std::string_view form, NamesInRequest& names) {
+  while (!form.empty()) {
+    const std::string_view field = form.substr(0, form.find('&'));
+    const size_t equals = field.find('=');
+    if (equals != std::string_view::npos) AddPlainName(field.substr(0, equals), names);
+    form.remove_prefix(std::min(form.size(), field.size() + 1));
+  }
+}
+
+// No value counts, because any may be a timestamp or a nonce.
+uint32_t ShapeOfCall(std::string_view query, std::string_view body) {
+  NamesInRequest names;
+  AddNamesOfForm(query, names);
+  const size_t first = body.find_first_not_of(kJsonBlanks);
+  if (first != std::string_view::npos && (body[first] == '{' || body[first] == '[')) {
+    AddNamesOfJson(body, names);
+  } else if (edge::IsPrintableAscii(body)) {
+    AddNamesOfForm(body, names);
+  }
+  uint64_t shape = 0;
+  for (const std::string_view name : names) shape = base::Checksum64(name, shape);
+  return static_cast<uint32_t>(shape);
+}
+
+CallRecord RecordOfCall(std::string_view method, const edge::HttpUrl& url, std::string_view body) {
+  const std::string path = url.target.substr(0, url.target.find('?'));
+  const std::string query = url.target.substr(std::min(url.target.size(), path.size() + 1));
+  const uint32_t shape = ShapeOfCall(query, body);
+  // The route is without the host, which may change while a message waits.
+  return {.route = static_cast<uint32_t>(base::Checksum64(std::string(method) + " " + path)),
+          .request = base::Checksum64(body, base::Checksum64(url.address() + url.target)),
+          .host = static_cast<uint32_t>(base::Checksum64(url.address())),
+          .shape = shape,
+          .later_shape = shape};
+}
+
+bool HasHadShape(const CallRecord& record, uint32_t shape) {
+  return record.shape == shape || record.later_shape == shape;
 }
 
 }  // namespace
 
 CallKeys::CallKeys(std::string message_key, const std::vector<CallRecord>& earlier)
     : message_key_(std::move(message_key)) {
-  for (const CallRecord& record : earlier) calls_.push_back({record});
-}
-
-size_t CallKeys::Find(const CallRecord& wanted) const {
-  // A changed request is the call that follows those which this attempt has made.
-  size_t next = calls_.size();
-  for (size_t i = 0; i < calls_.size(); ++i) {
-    const Call& call = calls_[i];
-    if (call.record.route != wanted.route) continue;
-    if (call.record.request == wanted.request && call.state != State::kMade) return i;
-    next = call.state == State::kOfEarlierAttempt ? std::min(next, i) : calls_.size();
-  }
-  return next;
+  for (const CallRecord& record : earlier) calls_.push_back({record, record});
 }
 
 std::optional<std::string> CallKeys::KeyOfLookup(std::string_view method, const edge::HttpUrl& url,
@@ -48,37 +91,136 @@ std::optional<std::string> CallKeys::KeyOfLookup(std::string_view method, const 
   return absl::StrCat(message_key_, "-", absl::Hex(request, absl::kZeroPad16));
 }
 
+std::optional<size_t> CallKeys::FindFirst(uint32_t route, Filter matches) const {
+  for (size_t i = 0; i < calls_.size(); ++i) {
+    if (calls_[i].record.route == route && matches(calls_[i])) return i;
+  }
+  return std::nullopt;
+}
+
+std::optional<size_t> CallKeys::FindNext(uint32_t route, Filter matches) const {
+  std::optional<size_t> next;
+  for (size_t i = calls_.size(); i-- > 0;) {
+    if (calls_[i].record.route != route || !matches(calls_[i])) continue;
+    if (calls_[i].state != State::kOfEarlierAttempt) break;
+    next = i;
+  }
+  return next;
+}
+
+std::optional<size_t> CallKeys::FindTaken(const CallRecord& wanted) const {
+  const auto had_these_bytes = [&](const Call& call) {
+    return call.record.request == wanted.request && call.current.request != wanted.request;
+  };
+  const auto had_this_shape = [&](const Call& call) {
+    return call.record.shape == wanted.shape && call.current.shape != wanted.shape;
+  };
+  const std::optional<size_t> place = FindFirst(wanted.route, had_these_bytes);
+  return place ? place : FindFirst(wanted.route, had_this_shape);
+}
+
 absl::StatusOr<size_t> CallKeys::Begin(std::string_view method, const edge::HttpUrl& url,
                                        std::string_view body) {
-  const CallRecord record{RouteOfCall(method, url),
-                          base::Checksum64(body, base::Checksum64(url.address() + url.target))};
-  const size_t call = Find(record);
-  const bool is_known = call < calls_.size() && calls_[call].record.request == record.request;
-  const auto has_lost_its_key = [&](const Call& other) {
-    return other.record.route == record.route && other.displaced == record.request;
+  const CallRecord wanted = RecordOfCall(method, url, body);
+  const auto is_unchanged = [&](const Call& call) {
+    return call.current.request == wanted.request && call.state != State::kMade;
   };
-  if (!is_known && std::ranges::any_of(calls_, has_lost_its_key))
-    return AmbiguousCall("an earlier attempt sent it with the key that another request has now");
-  const auto may_be_repeated = [&](const Call& other) {
-    return other.has_timed_out && other.record.route == record.route && other.host == url.address();
+  std::optional<size_t> place = FindFirst(wanted.route, is_unchanged);
+  const auto has_timed_out = [&](const Call& call) {
+    return call.has_timed_out && call.current.host == wanted.host;
   };
-  const bool is_ambiguous = !is_known && std::ranges::any_of(calls_, may_be_repeated);
-
-  std::optional<uint64_t> displaced;
-  if (call == calls_.size()) {
-    calls_.emplace_back();
-  } else {
-    displaced = is_known ? calls_[call].displaced : calls_[call].record.request;
+  const bool may_be_repeat = !place && FindFirst(wanted.route, has_timed_out);
+  if (!place) {
+    ASSIGN_OR_RETURN(place, PlaceChanged(wanted));
   }
-  CHECK(calls_[call].state != State::kMade) << "two calls would have one key";
-  calls_[call] = {record, is_ambiguous ? State::kFailed : State::kMade, displaced, url.address()};
-  if (!is_ambiguous) return call;
-  return AmbiguousCall("it may be a changed repeat of one that has timed out");
+  Call& call = calls_.at(place.value());
+  if (call.record.is_disputed) return DoubtDisputed(*place);
+  CHECK(call.state != State::kMade) << "two calls would have one key";
+  call.current = wanted;
+  call.state = may_be_repeat ? State::kFailed : State::kMade;
+  call.has_timed_out = false;
+  if (!may_be_repeat) return *place;
+  return absl::FailedPreconditionError(
+      "the request was not sent, because it may be a changed repeat of one that has timed out; if "
+      "this repeats, give each call to that path an Idempotency-Key in PostOptions::headers");
+}
+
+absl::StatusOr<size_t> CallKeys::PlaceChanged(const CallRecord& wanted) {
+  if (const auto taken = FindTaken(wanted)) return ResolveCollision(*taken, wanted);
+  const auto is_alike = [&](const Call& call) { return HasHadShape(call.record, wanted.shape); };
+  if (const auto alike = FindNext(wanted.route, is_alike)) return *alike;
+  const std::optional<size_t> next = FindNext(wanted.route, [](const Call&) { return true; });
+  if (!next) return Add(wanted);
+
+  // Where one path serves calls of several kinds, new fields may well mean a new call.
+  CallRecord& record = calls_[*next].record;
+  const auto is_of_other_kind = [&](const Call& call) {
+    return !HasHadShape(call.record, record.shape);
+  };
+  if (FindFirst(wanted.route, is_of_other_kind)) {
+    const absl::Status doubt = DoubtShape(*next);
+    // A request that the receiver drops does no harm, and the next one may show what it was.
+    if (!record.was_accepted || record.host != wanted.host) return doubt;
+    return *next;
+  }
+  record.later_shape = wanted.shape;
+  has_changed_ = true;
+  return *next;
+}
+
+absl::Status CallKeys::ResolveCollision(size_t place, const CallRecord& wanted) {
+  has_changed_ = true;
+  Call& call = calls_[place];
+  const CallRecord added = call.current;
+  const bool was_dropped = call.record.was_accepted && call.record.host == added.host;
+  if (!was_dropped || call.record.request != wanted.request) {
+    call.record.is_disputed = true;
+    return DoubtDisputed(place);
+  }
+  // Only once, because a call that changes in each attempt would take the place again and again.
+  call.record.was_accepted = false;
+  call.record.later_shape = call.record.shape;
+  call.current = call.record;
+  call.state = State::kFailed;
+  Add(added);
+  doubt_ = absl::FailedPreconditionError(
+      "the request was not sent, because a new call to its path came first and took its key; the "
+      "next attempt sends that call with a key of its own");
+  return doubt_;
+}
+
+size_t CallKeys::Add(const CallRecord& record) {
+  has_changed_ |= calls_.size() < kRecordsMax;
+  calls_.push_back({.record = record, .current = record, .is_first_use = true});
+  return calls_.size() - 1;
+}
+
+absl::Status CallKeys::DoubtShape(size_t place) {
+  doubt_ = absl::FailedPreconditionError(absl::StrCat(
+      "a request has other fields than the one that an earlier attempt sent to its path with the "
+      "key ",
+      KeyOf(place),
+      ". Give it an Idempotency-Key in PostOptions::headers: that key if it is the same call, or "
+      "else a new one"));
+  return doubt_;
+}
+
+absl::Status CallKeys::DoubtDisputed(size_t place) {
+  doubt_ = absl::FailedPreconditionError(absl::StrCat(
+      "the request was not sent, because two different calls to its path have had the key ",
+      KeyOf(place),
+      ". Ask the receiver which one it has carried out. Then give both an Idempotency-Key in "
+      "PostOptions::headers: this key to that call, and a new one to the other"));
+  return doubt_;
+}
+
+void CallKeys::NoteSuccess(size_t call) {
+  Call& made = calls_.at(call);
+  made.record.was_accepted |= made.is_first_use && made.current.request == made.record.request;
 }
 
 void CallKeys::NoteFailure(size_t call, bool has_timed_out) {
-  CHECK(calls_.at(call).state == State::kMade);
-  calls_[call].state = State::kFailed;
+  calls_.at(call).state = State::kFailed;
   calls_[call].has_timed_out = has_timed_out;
 }
 
@@ -91,10 +233,7 @@ std::string CallKeys::KeyOf(size_t call) const {
 
 std::vector<CallRecord> CallKeys::Records() const {
   std::vector<CallRecord> records(std::min(calls_.size(), kRecordsMax));
-  for (size_t i = 0; i < records.size(); ++i) {
-    const Call& call = calls_[i];
-    records[i] = {call.record.route, call.displaced.value_or(call.record.request)};
-  }
+  for (size_t i = 0; i < records.size(); ++i) records[i] = calls_[i].record;
   return records;
 }
 

@@ -3,8 +3,9 @@
 //
 // Counting the calls would not do, because a retry may skip one or take another branch. Nor would
 // hashing them, because a body or a signed query may differ between attempts. So a call is known by
-// its method and path, and by its place among the calls with those. The message remembers its
-// calls, and one that comes again unchanged finds its place in any order.
+// its method and path, and has a place among the calls with those. The message remembers each call
+// before it is sent. A later request finds its place by its bytes, else by the names of its fields,
+// else by its order.
 #ifndef LOCKSTEP_FRAMEWORK_SERVICE_CALL_KEYS_H_
 #define LOCKSTEP_FRAMEWORK_SERVICE_CALL_KEYS_H_
 
@@ -13,8 +14,10 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "framework/edge/http/http_url.h"
 
@@ -26,10 +29,18 @@ inline constexpr uint32_t kCallKeysVersion = 9;
 // Has the Delivery::key in each call for such a message.
 inline constexpr char kMessageKeyHeader[] = "Lockstep-Message";
 
-// Checksums, which are stored with the message (docs/formats.md).
+// Describes the first request that had a key. It is stored with the message (docs/formats.md), and
+// its numbers are checksums.
 struct CallRecord final {
   uint32_t route = 0;    // of the method and the path
   uint64_t request = 0;  // of the whole URL and the body
+  uint32_t host = 0;
+  uint32_t shape = 0;        // of the names in the query and in a JSON or form body
+  uint32_t later_shape = 0;  // of the last request with this key and another shape, or `shape`
+  // The key's first use got a 2xx status, so the receiver drops whatever else has that key.
+  bool was_accepted = false;
+  // Two different calls have had the key, and only the receiver knows which one took effect.
+  bool is_disputed = false;
 };
 
 // Lives for one attempt. Invariant: two calls of an attempt get one key only if the second repeats
@@ -39,7 +50,7 @@ class CallKeys final {
   // Later calls are known by their order alone.
   static constexpr size_t kRecordsMax = 64;
 
-  // `earlier` is what Records returned after the last attempt that was recorded.
+  // `earlier` is what Records returned when it was last stored.
   CallKeys(std::string message_key, const std::vector<CallRecord>& earlier);
 
   const std::string& message_key() const { return message_key_; }
@@ -47,32 +58,51 @@ class CallKeys final {
   // handler makes such a call often depends on a cache, so it must not move the keys of the others.
   std::optional<std::string> KeyOfLookup(std::string_view method, const edge::HttpUrl& url,
                                          std::string_view body) const;
-  // Returns the number of the call. FAILED_PRECONDITION: the request may repeat one that has
-  // another key, and must not be sent.
+  // Returns the number of the call. FAILED_PRECONDITION: the request's key is in doubt, and it must
+  // not be sent.
   absl::StatusOr<size_t> Begin(std::string_view method, const edge::HttpUrl& url,
                                std::string_view body);
+  // True once after Begin has changed the records, which must be stored before the handler goes on.
+  bool TakeChange() { return std::exchange(has_changed_, false); }
+  void NoteSuccess(size_t call);
   // The same request is from now on a repeat of this call.
   void NoteFailure(size_t call, bool has_timed_out = false);
-  // The first call has a suffix too, because a new leader may begin with another, such as a login.
+  // The first call has a suffix too, because a restore forgets which call came first.
   std::string KeyOf(size_t call) const;
   std::vector<CallRecord> Records() const;
+  // Not OK if a receiver may have dropped a call as the repeat of another. Then the attempt has
+  // failed, whatever its handler returns.
+  const absl::Status& doubt() const { return doubt_; }
 
  private:
   enum class State { kOfEarlierAttempt, kMade, kFailed };
   struct Call final {
     CallRecord record;
+    CallRecord current;  // the request that has the place in this attempt, or else `record`
     State state = State::kOfEarlierAttempt;
-    // Of an earlier attempt, if another request has taken its place in this one.
-    std::optional<uint64_t> displaced{};
-    std::string host{};
+    bool is_first_use = false;
     bool has_timed_out = false;
   };
+  using Filter = absl::FunctionRef<bool(const Call&)>;
 
-  // calls_.size() for a new call.
-  size_t Find(const CallRecord& wanted) const;
+  // These look at the calls to one route, and return nothing if there is no such call.
+  std::optional<size_t> FindFirst(uint32_t route, Filter matches) const;
+  // Among those that match, the one that follows all that this attempt has made.
+  std::optional<size_t> FindNext(uint32_t route, Filter matches) const;
+  // The place of `wanted` in an earlier attempt, which another request has taken in this one.
+  std::optional<size_t> FindTaken(const CallRecord& wanted) const;
+
+  absl::StatusOr<size_t> PlaceChanged(const CallRecord& wanted);
+  absl::Status ResolveCollision(size_t place, const CallRecord& wanted);
+  size_t Add(const CallRecord& record);
+  // These set `doubt_` and return it.
+  absl::Status DoubtShape(size_t place);
+  absl::Status DoubtDisputed(size_t place);
 
   const std::string message_key_;
   std::vector<Call> calls_;  // only grows, so each call keeps its key
+  bool has_changed_ = false;
+  absl::Status doubt_;
 };
 
 }  // namespace lockstep::service

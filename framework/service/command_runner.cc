@@ -23,10 +23,10 @@ std::string ResultOf(const HandlerRun& run, const absl::StatusOr<std::string>& r
 }
 
 bool CommandRunner::IsOwnCommand(std::string_view method) {
-  constexpr std::string_view kOwn[] = {kTickCommand,     kDeliveredCommand, kOutcomesCommand,
-                                       kResolveCommand,  kReceiveCommand,   kAcknowledgeCommand,
-                                       kBackfillCommand, kStartCommand,     kScanLimitCommand,
-                                       kSlotMapCommand,  kResumeCommand,    kUpgradeCommand};
+  constexpr std::string_view kOwn[] = {
+      kTickCommand,        kDeliveredCommand, kOutcomesCommand, kResolveCommand,   kReceiveCommand,
+      kAcknowledgeCommand, kBackfillCommand,  kStartCommand,    kScanLimitCommand, kSlotMapCommand,
+      kResumeCommand,      kUpgradeCommand,   kCallsCommand};
   return method.starts_with('\0') && std::ranges::count(kOwn, method) > 0;
 }
 
@@ -205,6 +205,8 @@ std::string CommandRunner::ApplyOwn(Fiber& fiber, const CallParts& call,
   };
   if (call.method == kOutcomesCommand)
     return WithDecoded<std::vector<Outcome>>(call.message, apply_outcomes);
+  if (call.method == kCallsCommand)
+    return WithDecoded<CallsList>(call.message, std::bind_front(ApplyCalls, std::ref(rows)));
   if (call.method == kDeliveredCommand) {
     const bool is_whole = call.message.size() % (2 * sizeof(uint64_t)) == 0;
     return is_whole ? apply_outcomes(DecodeDelivered(call.message)) : MalformedRequestResult();

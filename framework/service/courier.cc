@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
@@ -51,13 +52,61 @@ struct Report final {
   bool needs_new_format = false;
 };
 
+void ProposeReport(Fiber& fiber, machine::LeaderContext& leader, const std::string& command) {
+  while (!leader.Propose(fiber, command, fiber.now() + kReportTimeout).ok()) {
+    fiber.SleepFor(kReportPause);
+  }
+}
+
+// Stores the calls of running attempts, many with one entry. They do not share that of the
+// outcomes, which waits for as long as the handler of an answer does.
+class CallRecorder final {
+ public:
+  explicit CallRecorder(machine::LeaderContext& leader)
+      : leader_(leader), proposer_(leader.environment().scheduler) {
+    proposer_.Spawn("outbox.calls", [this](Fiber& fiber) { Run(fiber); });
+  }
+
+  // Suspends until they are applied.
+  void Store(Fiber& fiber, AttemptCalls calls) {
+    waiting_.Push(fiber, std::move(calls));
+    const uint64_t own = ++pushed_;
+    while (stored_ < own) progress_.Wait(fiber);
+  }
+
+ private:
+  void Run(Fiber& fiber) {
+    for (;;) {
+      CallsList list;
+      for (auto next = waiting_.Pop(fiber); next; next = waiting_.TryPop())
+        list.push_back(*std::move(next));
+      ProposeReport(fiber, leader_, internal::EncodeRequest(kCallsCommand, Encoded(list)));
+      stored_ += list.size();
+      CHECK_LE(stored_, pushed_);
+      progress_.WakeAll();
+    }
+  }
+
+  machine::LeaderContext& leader_;
+  // Its capacity bounds the size of an entry.
+  fiber::Queue<AttemptCalls> waiting_{kUnreportedMax()};
+  uint64_t pushed_ = 0;
+  uint64_t stored_ = 0;
+  fiber::WaitQueue progress_;
+  fiber::Scope proposer_;
+};
+
 // One call of a handler, and the places that it holds at receivers.
 class DeliveryAttempt final : public PostGate {
  public:
   // `place` is that which Receivers::Resume has acquired.
-  DeliveryAttempt(Receivers& receivers, uint64_t id, std::optional<Receivers::Key> place,
-                  Terms terms)
-      : receivers_(receivers), own_key_{id, SIZE_MAX}, terms_(std::move(terms)) {
+  DeliveryAttempt(Receivers& receivers, CallRecorder& recorder, uint64_t id, uint64_t position,
+                  std::optional<Receivers::Key> place, Terms terms)
+      : receivers_(receivers),
+        recorder_(recorder),
+        position_(position),
+        own_key_{id, SIZE_MAX},
+        terms_(std::move(terms)) {
     if (place) places_.push_back(*place);
   }
 
@@ -87,6 +136,20 @@ class DeliveryAttempt final : public PostGate {
 
   Terms terms() override { return terms_; }
 
+  void StoreCalls(Fiber& fiber) override {
+    const MonoTime begun = fiber.now();
+    ++storing_;
+    const absl::Cleanup end = [this] { --storing_; };
+    recorder_.Store(fiber, {position_, terms_.keys->Records()});
+    time_storing_ += fiber.now() - begun;
+  }
+
+  // A wait for the log, as in the pause of an upgrade, is not the handler's fault. So it does not
+  // count, and makes no dead letter.
+  MonoTime Deadline(MonoTime begun, MonoTime now) const {
+    return storing_ > 0 ? now + kSlowPost : begun + kDeliveryTimeout + time_storing_;
+  }
+
   // Only for a failed attempt: a handler that falls back on another receiver must go on running.
   void PauseAsAsked(MonoTime now) {
     if (pause_ == Duration(0)) return;
@@ -109,6 +172,8 @@ class DeliveryAttempt final : public PostGate {
   }
 
   Receivers& receivers_;
+  CallRecorder& recorder_;
+  const uint64_t position_;
   // Pauses the message itself, because a signed URL differs from one attempt to the next.
   const Receivers::Key own_key_;
   const Terms terms_;
@@ -117,6 +182,8 @@ class DeliveryAttempt final : public PostGate {
   std::optional<Receivers::Key> waits_for_;
   Duration pause_{0};
   Receivers::Key paused_url_;
+  size_t storing_ = 0;  // fibers in StoreCalls
+  Duration time_storing_{0};
   fiber::Event ended_;
 };
 
@@ -124,12 +191,14 @@ class DeliveryAttempt final : public PostGate {
 class Courier final {
  public:
   Courier(machine::LeaderContext& leader, Handlers handlers, std::string outbox, uint32_t slot,
-          std::shared_ptr<edge::OutsidePool> pool, fiber::Queue<Report>& outcomes)
+          std::shared_ptr<edge::OutsidePool> pool, CallRecorder& recorder,
+          fiber::Queue<Report>& outcomes)
       : leader_(leader),
         handlers_(handlers),
         outbox_(std::move(outbox)),
         slot_(slot),
         pool_(std::move(pool)),
+        recorder_(recorder),
         outcomes_(outcomes),
         fibers_(leader.environment().scheduler) {
     fibers_.Spawn("outbox.read", [this](Fiber& fiber) { ReadQueue(fiber); });
@@ -234,20 +303,21 @@ class Courier final {
                std::optional<Receivers::Key> place) {
     CallKeys keys(history_.KeyOf(message.id), message.notes.calls);
     DeliveryAttempt attempt(
-        receivers_, message.id, place,
+        receivers_, recorder_, message.id, position, place,
         {pool_, message.notes.has_call_keys ? &keys : nullptr, MayRepeat(message)});
     absl::StatusOr<std::string> answer =
         absl::DeadlineExceededError("the handler did not return in time");
     fiber::Scope handler(fiber.scheduler());
     handler.Spawn("outbox.handler", [&](Fiber& own) {
       answer = CallHandler(own, message, attempt);
+      if (!keys.doubt().ok()) answer = keys.doubt();
       if (!answer.ok()) attempt.PauseAsAsked(own.now());
       attempt.ended().Set();
     });
     bool has_slot = !place;
-    const MonoTime deadline = fiber.now() + kDeliveryTimeout;
-    while (fiber.now() < deadline &&
-           !attempt.ended().Wait(fiber, has_slot ? fiber.now() + kSlowPost : deadline)) {
+    const auto deadline = [&, begun = fiber.now()] { return attempt.Deadline(begun, fiber.now()); };
+    while (fiber.now() < deadline() &&
+           !attempt.ended().Wait(fiber, has_slot ? fiber.now() + kSlowPost : deadline())) {
       if (attempt.has_posted() && std::exchange(has_slot, false)) FreeSlot();
     }
     handler.Cancel();
@@ -335,6 +405,7 @@ class Courier final {
   const std::string outbox_;
   const uint32_t slot_;
   const std::shared_ptr<edge::OutsidePool> pool_;
+  CallRecorder& recorder_;
   fiber::Queue<Report>& outcomes_;
   Receivers receivers_;
   OutboxHistory history_;   // of all messages read so far
@@ -358,9 +429,10 @@ void RunCourier(Fiber& fiber, machine::LeaderContext& leader, Handlers handlers,
   runtime::Environment& environment = leader.environment();
   const auto pool = pools != nullptr ? pools->Of(environment)
                                      : std::make_shared<edge::OutsidePool>(environment.scheduler);
+  CallRecorder recorder(leader);
   std::list<Courier> couriers;
   for (const auto& [outbox, versions] : handlers.all(Handlers::Kind::kOutbox)) {
-    couriers.emplace_back(leader, handlers, outbox, slot, pool, reports);
+    couriers.emplace_back(leader, handlers, outbox, slot, pool, recorder, reports);
   }
   for (;;) {
     std::vector<Outcome> outcomes;
@@ -375,9 +447,7 @@ void RunCourier(Fiber& fiber, machine::LeaderContext& leader, Handlers handlers,
     const std::string command =
         is_new ? internal::EncodeRequest(kOutcomesCommand, Encoded(outcomes))
                : internal::EncodeRequest(kDeliveredCommand, EncodeDelivered(outcomes));
-    while (!leader.Propose(fiber, command, fiber.now() + kReportTimeout).ok()) {
-      fiber.SleepFor(kReportPause);
-    }
+    ProposeReport(fiber, leader, command);
   }
 }
 

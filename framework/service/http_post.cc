@@ -31,14 +31,17 @@ bool IsCallKeyHeader(const std::string& name) {
 }
 bool IsBlankHeader(const std::string& value) { return absl::StripAsciiWhitespace(value).empty(); }
 
-absl::Status CheckPostHeaders(const edge::HttpHeaders& headers) {
-  for (const auto& [name, value] : headers.all()) {
-    if (name.empty() || name.find_first_of(": ") != name.npos ||
-        !edge::IsPrintableAscii(name + value)) {
-      return absl::InvalidArgumentError("a header has a bad name or is not printable ASCII");
-    }
-  }
-  return absl::OkStatus();
+// All that a handler can put into a header.
+absl::Status CheckPostHeaders(const Delivery& delivery, const Delivery::PostOptions& options) {
+  const auto is_valid = [](const std::pair<std::string, std::string>& header) {
+    const auto& [name, value] = header;
+    return !name.empty() && name.find_first_of(": ") == std::string::npos &&
+           edge::IsPrintableAscii(name) && edge::IsPrintableAscii(value);
+  };
+  if (std::ranges::all_of(options.headers, is_valid) &&
+      edge::IsPrintableAscii(options.content_type) && edge::IsPrintableAscii(delivery.key))
+    return absl::OkStatus();
+  return absl::InvalidArgumentError("a header has a bad name or is not printable ASCII");
 }
 
 absl::StatusOr<edge::HttpUrl> CheckPostTarget(std::string_view method, std::string_view url) {
@@ -112,8 +115,7 @@ absl::StatusOr<edge::HttpResponse> Exchange(const Delivery& delivery, std::strin
                                             std::string_view url, std::string body,
                                             const Delivery::PostOptions& options, bool reads_body) {
   ASSIGN_OR_RETURN(const edge::HttpUrl target, CheckPostTarget(method, url));
-  RETURN_IF_ERROR(
-      CheckPostHeaders(PostHeaders(delivery, options, delivery.key, /*shares_key=*/true)));
+  RETURN_IF_ERROR(CheckPostHeaders(delivery, options));
   if (target.is_https && options.trusted_pem.empty())
     return absl::InvalidArgumentError("an https:// URL needs PostOptions::trusted_pem");
   // A Delivery that a test has made has no gate.
@@ -127,7 +129,10 @@ absl::StatusOr<edge::HttpResponse> Exchange(const Delivery& delivery, std::strin
   if (keys != nullptr && !HasOwnKey(delivery, options, *keys)) {
     key = keys->KeyOfLookup(method, target, body);
     if (!key) {
-      ASSIGN_OR_RETURN(call, keys->Begin(method, target, body));
+      const absl::StatusOr<size_t> begun = keys->Begin(method, target, body);
+      // Otherwise the next leader could give this key to another call.
+      if (keys->TakeChange()) gate->StoreCalls(delivery.fiber);
+      ASSIGN_OR_RETURN(call, begun);
       key = keys->KeyOf(*call);
     }
   }
@@ -138,8 +143,11 @@ absl::StatusOr<edge::HttpResponse> Exchange(const Delivery& delivery, std::strin
   if (keys != nullptr) request.headers.Add(service::kMessageKeyHeader, keys->message_key());
 
   auto response = SendToReceiver(delivery, target, request, options, reads_body, terms);
-  if (call && (!response.ok() || response->status / 100 != 2))
+  if (call && response.ok() && response->status / 100 == 2) {
+    keys->NoteSuccess(*call);
+  } else if (call) {
     keys->NoteFailure(*call, absl::IsDeadlineExceeded(response.status()));
+  }
   if (response.ok()) return response;
   if (gate != nullptr) gate->NoteRetryAfter(url, edge::RetryAfter(response.status()));
   // Without the payload, which a handler's log would show.

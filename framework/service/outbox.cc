@@ -39,6 +39,11 @@ void ReleaseSuccessor(Rows& rows, const StoredMessage& ended) {
   Enqueue(rows, std::move(next.front().value));
 }
 
+// A shorter list is from an earlier proposal, which has arrived late.
+void RememberCalls(StoredMessage::Notes& notes, const std::vector<CallRecord>& calls) {
+  if (notes.has_call_keys && calls.size() >= notes.calls.size()) notes.calls = calls;
+}
+
 }  // namespace
 
 StoredMessage StoredMessage::Decode(std::string_view row) {
@@ -122,13 +127,25 @@ void ApplyOutcome(Rows& rows, const Outcome& outcome, uint64_t index, Settle set
 
   const Duration backoff = kFirstBackoff * (1 << std::min<uint64_t>(message.failures++, 16));
   message.notes.error = *std::move(error);
-  if (message.notes.has_call_keys && !outcome.calls.empty()) message.notes.calls = outcome.calls;
+  RememberCalls(message.notes, outcome.calls);
   marks::Sometimes(outcome.verdict != Outcome::Verdict::kFailed, {"outbox.dead_letter"});
   if (outcome.verdict != Outcome::Verdict::kFailed)
     return rows.Set(kDeadLetters + Pack(message.id), message.Encode());
   rows.Set(kPausedMessages + Pack(message.id), message.Encode());
   StoreTimer(rows, {kRedeliveryTimer, Pack(message.id)},
              std::max(std::min(backoff, kLongestBackoff), Duration(outcome.pause_ns)), index);
+}
+
+std::string ApplyCalls(Rows& rows, const CallsList& attempts) {
+  for (const AttemptCalls& attempt : attempts) {
+    const std::string key = kQueuedMessages + Pack(attempt.position);
+    const std::optional<std::string> row = rows.Get(key);
+    if (!row) continue;
+    StoredMessage message = StoredMessage::Decode(*row);
+    RememberCalls(message.notes, attempt.calls);
+    rows.Set(key, message.Encode());
+  }
+  return {};
 }
 
 absl::Status ResolveMessage(Rows& rows, uint64_t id, bool drops, Settle settle) {

@@ -58,6 +58,14 @@ struct Outcome final {
   std::vector<CallRecord> calls{};  // only for a message with call keys
 };
 
+// The calls that a running attempt has made or is about to make.
+struct AttemptCalls final {
+  uint64_t position = 0;
+  std::vector<CallRecord> calls{};
+};
+// Of a kCallsCommand.
+using CallsList = std::vector<AttemptCalls>;
+
 inline Outcome::Verdict VerdictOfFailure(const StoredMessage& message, uint64_t attempts_max) {
   const bool gives_up = attempts_max > 0 && message.failures + 1 >= attempts_max;
   return gives_up ? Outcome::Verdict::kGivenUp : Outcome::Verdict::kFailed;
@@ -80,6 +88,8 @@ using Settle = absl::FunctionRef<std::optional<std::string>(const StoredMessage&
                                                             const absl::StatusOr<std::string>&)>;
 // A repeat changes nothing.
 void ApplyOutcome(Rows& rows, const Outcome& outcome, uint64_t index, Settle settle);
+// Returns the result of the kCallsCommand, which is empty.
+std::string ApplyCalls(Rows& rows, const CallsList& attempts);
 // For an operator: retries or drops a dead letter, or a message that pauses after a failure.
 absl::Status ResolveMessage(Rows& rows, uint64_t id, bool drops, Settle settle);
 

@@ -31,6 +31,8 @@ class PostGate {
   virtual void Enter(Fiber& fiber, std::string_view host, std::string_view url) = 0;
   virtual void NoteRetryAfter(std::string_view url, Duration pause) = 0;
   virtual Terms terms() = 0;
+  // Suspends until the message remembers the calls in `Terms::keys`, also under a later leader.
+  virtual void StoreCalls(Fiber& fiber) = 0;
 };
 
 }  // namespace lockstep::service

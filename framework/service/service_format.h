@@ -50,6 +50,7 @@ inline constexpr uint32_t kUpgradePauseVersion = 9;
 inline constexpr std::string_view kTickCommand{"\0tick", 5};
 inline constexpr std::string_view kDeliveredCommand{"\0delivered", 10};
 inline constexpr std::string_view kOutcomesCommand{"\0outcomes", 9};
+inline constexpr std::string_view kCallsCommand{"\0calls", 6};
 inline constexpr std::string_view kResolveCommand{"\0resolve", 8};
 inline constexpr std::string_view kReceiveCommand{"\0receive", 8};
 inline constexpr std::string_view kAcknowledgeCommand{"\0acknowledge", 12};

@@ -21,7 +21,7 @@ constexpr StepKind kStepKinds[] = {
     {"codecs", MakeCodecSteps, 60},     {"JSON", MakeJsonSteps, 30},
     {"gateway", MakeGatewaySteps, 30},  {"waits", MakeWaitSteps, 60},
     {"test kit", MakeTestKitSteps, 2},  {"manifest", MakeManifestSteps, 3},
-    {"restores", MakeRestoreSteps, 40}};
+    {"restores", MakeRestoreSteps, 40}, {"call keys", MakeCallKeySteps, 40}};
 
 void RunSteps(Fiber& fiber, const StepKind& kind, sim::Draws& draws, sim::RunResult& result) {
   Dice dice(base::KeyedDraw(result.seed, kind.name, 0, 0));

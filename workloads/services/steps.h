@@ -107,6 +107,7 @@ std::unique_ptr<Steps> MakeMachineSteps(const Steps::Setup& setup);
 std::unique_ptr<Steps> MakeSchemaSteps(const Steps::Setup& setup);
 std::unique_ptr<Steps> MakeManifestSteps(const Steps::Setup& setup);
 std::unique_ptr<Steps> MakeRestoreSteps(const Steps::Setup& setup);
+std::unique_ptr<Steps> MakeCallKeySteps(const Steps::Setup& setup);
 std::unique_ptr<Steps> MakeMistakeSteps(const Steps::Setup& setup);
 std::unique_ptr<Steps> MakeSlotSteps(const Steps::Setup& setup);
 std::unique_ptr<Steps> MakeCodecSteps(const Steps::Setup& setup);

@@ -30,12 +30,17 @@ absl::Status SendPayment(Delivery& delivery, uint64_t payment) {
     const absl::Status status = delivery.Post(url, body, options);
     return !status.ok() && habit == kRepeatsAtOnce ? delivery.Post(url, body, options) : status;
   };
-  // Only the first attempt asks for a quote. The others go on whatever became of it.
+  // Only the first attempt asks for a quote.
   absl::Status status = delivery.failures == 0 ? post("quote", "quote", {}) : absl::OkStatus();
-  const bool swaps = habit == kSwapsCaptures && delivery.failures % 2 == 1;
+  bool swaps = false;
+  if (habit == kSwapsCaptures) {
+    // The message remembers each call that the provider has seen, even if its leader was lost.
+    ASSIGN_OR_RETURN(const auto tip,
+                     delivery.Fetch("GET", absl::StrCat("http://provider/", payment, ".tip"), ""));
+    swaps = tip.status == 200;
+  }
   for (const char* step : {swaps ? "tip" : "goods", swaps ? "goods" : "tip"}) {
-    // The order may change only once the message remembers both calls.
-    if (status.ok() || habit == kSwapsCaptures) status.Update(post("capture", step, {}));
+    if (status.ok()) status = post("capture", step, {});
   }
   RETURN_IF_ERROR(status);
   return post("receipt", "receipt",
@@ -67,6 +72,7 @@ void SplitPayments::Pay(Turn& turn) {
 }
 
 int SplitPayments::Answer(const edge::HttpRequest& request) {
+  if (request.method == "GET") return keys_.contains(request.target.substr(1)) ? 200 : 404;
   const std::string step = request.body.substr(0, request.body.find(' '));
   const std::string key(request.headers.Find("Idempotency-Key").value_or(""));
   const auto is_key = [](const auto& one) {

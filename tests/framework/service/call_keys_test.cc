@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_join.h"
 #include "framework/base/status_macros.h"
+#include "framework/service/post_gate.h"
 #include "lockstep/effects.h"
 #include "sim/scenario/http_mock.h"
 #include "tests/framework/service/test_cluster.h"
@@ -19,7 +20,8 @@ class KeysOfAttempts : public testing::Test {
   std::string Post(const std::string& url, const std::string& body, bool fails = false) {
     const auto call = keys_->Begin("POST", edge::ParseHttpUrl("http://" + url).value(), body);
     if (!call.ok()) return "refused";
-    if (fails) keys_->NoteFailure(*call, /*has_timed_out=*/body.starts_with("slow"));
+    fails ? keys_->NoteFailure(*call, /*has_timed_out=*/body.starts_with("slow"))
+          : keys_->NoteSuccess(*call);
     return keys_->KeyOf(*call);
   }
   void Retry() { keys_ = std::make_unique<CallKeys>("k", keys_->Records()); }
@@ -68,13 +70,61 @@ TEST_F(KeysOfAttempts, OnlyTheSameRequestRepeatsAFailedCall) {
   EXPECT_FALSE(others.contains(Post("a/x", "1")));
 }
 
-TEST_F(KeysOfAttempts, ARequestThatHasLostItsKeyIsNotSentWithAnother) {
-  Post("a/api", "charge");
-  for (int attempt = 0; attempt < 2; ++attempt) {
-    Retry();
-    Post("a/api", "look up");
-    EXPECT_EQ(Post("a/api", "charge"), "refused");
-  }
+TEST_F(KeysOfAttempts, ACallInFrontOfAnAcceptedOneGetsItsOwnKeyInTheNextAttempt) {
+  const std::string charge = Post("a/api", "charge");
+  Retry();
+  Post("a/api", "fee");
+  EXPECT_EQ(Post("a/api", "charge"), "refused");
+  EXPECT_FALSE(keys_->doubt().ok());
+  Retry();
+  EXPECT_EQ(Post("a/api", "fee"), charge.substr(0, charge.size() - 1) + "2");
+  EXPECT_EQ(Post("a/api", "charge"), charge);
+  EXPECT_TRUE(keys_->doubt().ok());
+}
+
+TEST_F(KeysOfAttempts, AKeyThatEitherOfTwoCallsMayHaveUsedIsNeverSentAgain) {
+  const std::string charge = Post("a/api", "charge", /*fails=*/true);
+  Retry();
+  Post("a/api", "log in");
+  EXPECT_EQ(Post("a/api", "charge"), "refused");
+  Retry();
+  EXPECT_EQ(Post("a/api", "charge"), "refused");
+  EXPECT_TRUE(absl::StrContains(keys_->doubt().message(), charge));
+}
+
+TEST_F(KeysOfAttempts, AnotherHostDoesNotDropACall) {
+  Post("a/hook", "news");
+  Retry();
+  Post("b/hook", "news");
+  Post("a/hook", "news");
+  Retry();
+  EXPECT_EQ(Post("b/hook", "news"), "refused");
+}
+
+TEST_F(KeysOfAttempts, FieldsTellChangedRequestsApart) {
+  Post("a/api", R"({"user": "ann", "at": 1})");
+  const std::string charge = Post("a/api", R"({"amount": 5, "at": 1})");
+  Retry();
+  EXPECT_EQ(Post("a/api", R"({"at": 2, "amount": 5})"), charge);
+  Retry();
+  Post("a/api", R"({"refund": 5, "at": 3})");
+  EXPECT_FALSE(keys_->doubt().ok());
+}
+
+TEST_F(KeysOfAttempts, ACallInFrontOfAChangedOneIsNoticedByItsFields) {
+  Post("a/api?amount=5&at=1", "");
+  Retry();
+  Post("a/api?fee=1&at=2", "");
+  EXPECT_EQ(Post("a/api?amount=5&at=2", ""), "refused");
+}
+
+TEST_F(KeysOfAttempts, SurviveADeployThatAddsAField) {
+  const std::string first = Post("a/x", "to=ann", /*fails=*/true);
+  Retry();
+  const std::vector both{Post("a/x", "to=ann&note=1"), Post("a/x", "to=bob&note=1")};
+  EXPECT_EQ(both[0], first);
+  Retry();
+  EXPECT_EQ((std::vector{Post("a/x", "to=ann&note=2"), Post("a/x", "to=bob&note=2")}), both);
 }
 
 TEST_F(KeysOfAttempts, AChangedRepeatAfterATimeoutWaitsForTheNextAttempt) {
@@ -114,8 +164,16 @@ absl::Status ReserveAndCapture(Delivery& delivery, const std::string& habit) {
   Delivery::PostOptions options;
   if (habit == "own") options.headers = {{"IDEMPOTENCY-key", "mine"}, {"user-agent", "shop"}};
   if (habit == "blank") options.headers = {{"Idempotency-Key", " "}};
+  if (habit == "bad") options.content_type = "a\r\nb: c";
   if (habit == "assigns") delivery.key = "assigned";
   return delivery.Fetch("POST", "http://n3/capture", habit, options).status();
+}
+
+// As a program that is deployed in place of one that only captures. It ignores all errors.
+absl::Status CaptureFeeFirst(Delivery& delivery, const std::string& habit) {
+  delivery.Post("http://n3/capture", "fee").IgnoreError();
+  delivery.Post("http://n3/capture", habit).IgnoreError();
+  return absl::OkStatus();
 }
 
 class CheckOuts : public TestCluster {
@@ -125,8 +183,12 @@ class CheckOuts : public TestCluster {
       (habit == "once" ? kSingleShots : kCheckOuts).Send(tx, habit);
       return Empty();
     });
-    shop_.Handle(kCheckOuts, ReserveAndCapture);
-    shop_.Handle(kSingleShots, ReserveAndCapture);
+    for (const auto& outbox : {kCheckOuts, kSingleShots}) {
+      shop_.Handle(outbox, [this](Delivery& delivery, const std::string& habit) {
+        failures = delivery.failures;
+        return deliver(delivery, habit);
+      });
+    }
     served = &shop_;
   }
 
@@ -154,6 +216,8 @@ class CheckOuts : public TestCluster {
     return absl::StrJoin(keys[call], " or ");
   }
 
+  std::function<absl::Status(Delivery&, const std::string&)> deliver = ReserveAndCapture;
+  uint64_t failures = 0;  // before the last attempt
   bool refuses_captures = false;
   std::map<std::string, std::set<std::string>> keys;  // by body and path
   std::set<std::string> captured;
@@ -194,6 +258,47 @@ TEST_F(CheckOuts, EachCallKeepsItsOwnKeyUnderANewLeader) {
     EXPECT_EQ(KeyOf("own/capture"), "mine");
     EXPECT_EQ(KeyOf("assigns/capture"), "assigned");
     EXPECT_TRUE(agents.contains("own shop") && agents.contains("plain lockstep"));
+  });
+}
+
+TEST_F(CheckOuts, ANewLeaderKnowsTheCallsOfAnAttemptThatNeverEnded) {
+  PlayAt("9", [&] {
+    deliver = [](Delivery& delivery, const std::string& habit) {
+      RETURN_IF_ERROR(delivery.Post("http://n3/capture", habit));
+      delivery.fiber.SleepFor(Seconds(50));
+      return absl::OkStatus();
+    };
+    CheckOut("goods");
+    const size_t leader = Leader();
+    deliver = CaptureFeeFirst;
+    hosts[leader].PowerLoss();
+    self->SleepFor(Seconds(20));
+    EXPECT_EQ(KeyOf("goods/capture"), KeyOf("fee/capture"));
+    EXPECT_GT(failures, 1u) << "the fee was dropped, and the message counts as delivered";
+  });
+}
+
+// The handler has 10 microseconds left when it begins to wait.
+TEST_F(CheckOuts, AWaitForTheLogDoesNotCountTowardsTheTimeout) {
+  PlayAt("9", [&] {
+    bool has_waited = false;
+    deliver = [&](Delivery& delivery, const std::string&) {
+      delivery.fiber.SleepFor(Seconds(60) - Microseconds(10));
+      delivery.gate->StoreCalls(delivery.fiber);
+      has_waited = true;
+      return absl::OkStatus();
+    };
+    CheckOut("once");
+    self->SleepFor(Seconds(70));
+    EXPECT_TRUE(has_waited);
+  });
+}
+
+TEST_F(CheckOuts, ABadHeaderIsNotSent) {
+  PlayAt("9", [&] {
+    CheckOut("bad");
+    EXPECT_GT(failures, 0u);
+    EXPECT_TRUE(captured.empty());
   });
 }
 

@@ -106,7 +106,7 @@ TEST_F(Deploys, AMalformedRequestOfTheFrameworkIsRefused) {
   WithMoney([&] {
     for (const std::string_view method :
          {kTickCommand, kResolveCommand, kReceiveCommand, kSlotMapCommand, kOutcomesCommand,
-          kDeliveredCommand, kAcknowledgeCommand, kScanLimitCommand}) {
+          kDeliveredCommand, kAcknowledgeCommand, kScanLimitCommand, kCallsCommand}) {
       EXPECT_TRUE(Fails(Apply(nullptr, Command<std::string, Empty>{method}("\xff").bytes),
                         "a malformed request"));
     }

@@ -1,0 +1,116 @@
+// MakeCallKeySteps of steps.h: a handler makes several calls to one path, and a receiver drops the
+// keys that it has seen. Requests, answers and leaders are lost, and a deploy changes the handler.
+// An attempt may succeed only if each call has taken effect exactly once.
+#include <map>
+#include <set>
+#include <vector>
+
+#include "framework/base/marks.h"
+#include "framework/service/call_keys.h"
+#include "workloads/services/steps.h"
+
+namespace lockstep::services {
+namespace {
+
+class CallKeySteps final : public Steps {
+ public:
+  using Steps::Steps;
+
+  absl::Status Step() override {
+    message_ = {.is_json = dice_.OneIn(2), .signs = dice_.OneIn(2)};
+    const bool has_one_kind = dice_.OneIn(2);
+    for (int left = dice_.Between(1, 3); left > 0; --left)
+      message_.calls.push_back({left, has_one_kind ? "a" : std::string(1, "abcd"[left])});
+    const int deploy = dice_.Between(1, 2 * kFaultyAttempts);
+    bool may_be_refused = false;
+    absl::Status status;
+    for (int attempt = 0; attempt < kFaultyAttempts + 2; ++attempt) {
+      if (attempt == deploy && attempt <= kFaultyAttempts) may_be_refused = Deploy(has_one_kind);
+      status = Attempt(attempt);
+      if (status.ok()) return CheckEffects();
+    }
+    marks::Reach({"outbox.ambiguous_call_refused"});
+    return Require(may_be_refused && absl::IsFailedPrecondition(status),
+                   "a message whose calls are all known is refused: " + status.ToString());
+  }
+
+ private:
+  static constexpr int kFaultyAttempts = 4;
+
+  struct Call final {
+    int id = 0;
+    std::string field{};
+  };
+  struct Message final {
+    bool is_json = false;
+    bool signs = false;  // its bodies differ in each attempt
+    std::vector<Call> calls{};
+    std::vector<service::CallRecord> stored{};
+    std::set<std::string> seen_keys{};  // by the receiver
+    std::map<int, int> effects{};       // by call
+  };
+
+  // Returns whether the change can leave a key in doubt.
+  bool Deploy(bool has_one_kind) {
+    std::vector<Call>& calls = message_.calls;
+    if (dice_.OneIn(3)) {
+      for (Call& call : calls) call.field += "_new";
+      return !has_one_kind;
+    }
+    // With changing bodies, only its fields tell a new call from the one that it pushes back.
+    const Call added{0, message_.signs || dice_.OneIn(2) ? "added" : calls[0].field};
+    const size_t place = dice_.Below(calls.size() + 1);
+    calls.insert(calls.begin() + static_cast<ptrdiff_t>(place), added);
+    return place + 1 < calls.size();
+  }
+
+  std::string BodyOf(const Call& call, int attempt) const {
+    const int time = message_.signs ? attempt : 0;
+    return message_.is_json ? absl::StrCat(R"({"at" : "\")", time, R"(:", ")", call.field, R"(": )",
+                                           call.id, "}")
+                            : absl::StrCat("at=", time, "&x", time, "=&", call.field, "=", call.id);
+  }
+
+  absl::Status Attempt(int attempt) {
+    const bool has_faults = attempt < kFaultyAttempts;
+    service::CallKeys keys("key", message_.stored);
+    absl::Status status;
+    for (const Call& call : message_.calls) {
+      if (status.ok()) status = Make(keys, call, BodyOf(call, attempt), has_faults);
+    }
+    // The handler fails later on, or its leader is lost before it can report anything.
+    if (has_faults && dice_.OneIn(3)) return absl::UnavailableError("the leader is lost");
+    message_.stored = keys.Records();
+    if (!keys.doubt().ok()) return keys.doubt();
+    return has_faults && dice_.OneIn(2) ? absl::UnavailableError("a later step fails") : status;
+  }
+
+  absl::Status Make(service::CallKeys& keys, const Call& call, const std::string& body,
+                    bool has_faults) {
+    const auto number = keys.Begin("POST", {false, "provider", "80", "/api"}, body);
+    if (keys.TakeChange()) message_.stored = keys.Records();
+    RETURN_IF_ERROR(number.status());
+    const bool fails = has_faults && dice_.OneIn(4);
+    const bool arrives = !fails || dice_.OneIn(2);
+    if (arrives && message_.seen_keys.insert(keys.KeyOf(*number)).second)
+      ++message_.effects[call.id];
+    fails ? keys.NoteFailure(*number) : keys.NoteSuccess(*number);
+    return fails ? absl::UnavailableError("no answer") : absl::OkStatus();
+  }
+
+  absl::Status CheckEffects() {
+    for (const Call& call : message_.calls)
+      RETURN_IF_ERROR(Same("number of a call's effects", message_.effects[call.id], 1));
+    return absl::OkStatus();
+  }
+
+  Message message_;
+};
+
+}  // namespace
+
+std::unique_ptr<Steps> MakeCallKeySteps(const Steps::Setup& setup) {
+  return std::make_unique<CallKeySteps>(setup);
+}
+
+}  // namespace lockstep::services
