@@ -29,6 +29,7 @@ using NamedLine = JournalLine<std::string>;
 
 constexpr Table<uint64_t, uint64_t> kJournal{"journal"};  // from a number to an id
 constexpr Command<Empty, uint64_t> kAddLine{"add"};
+constexpr Command<Empty, uint64_t> kReadIndex{"index"};
 constexpr Command<uint64_t, Empty> kKeepLines{"keep"};
 constexpr ServerStream<NumberedLine, NumberedLine> kByNumber{"by-number"};
 constexpr ServerStream<NamedLine, NamedLine> kByName{"by-name"};
@@ -43,6 +44,7 @@ std::shared_ptr<Service> MakeJournal() {
     kJournal.Put(tx, kJournal.Scan(tx).size() + 1, tx.index());
     return tx.index();
   });
+  journal->Handle(kReadIndex, [](Transaction& tx, Empty) { return tx.index(); });
   journal->Handle(kKeepLines, [](Transaction& tx, uint64_t count) {
     for (const auto& row : kJournal.Scan(tx, {.from = count + 1})) kJournal.Delete(tx, row.key);
     return Empty();
@@ -136,7 +138,11 @@ class RestoreSteps final : public Steps {
     });
     ++history_;
     has_begun_ = false;
-    return lone_.Start(journal_);
+    RETURN_IF_ERROR(lone_.Start(journal_));
+    if (dice_.OneIn(2)) return absl::OkStatus();
+    // An offline backup's last entry is applied again. Its marks must not stay for later entries.
+    --lone_.position().index;
+    return Call(kReadIndex()).status();
   }
 
   absl::Status Resume() {
