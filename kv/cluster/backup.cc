@@ -13,6 +13,7 @@
 #include "kv/cluster/named_holds.h"
 #include "kv/cluster/partition_restore.h"
 #include "kv/partitions/coverage.h"
+#include "kv/state/auth/auth_rows.h"
 #include "kv/state/kv_machine.h"
 
 namespace lockstep::system {
@@ -24,6 +25,10 @@ absl::Status BumpKeyspace(Fiber& fiber, machine::GroupStore& rows, const Restore
   auto transaction = rows.Begin();
   RETURN_IF_ERROR(kv::BumpRevision(fiber, *transaction, restore.revision_bump));
   if (restore.skips_to_clock) RETURN_IF_ERROR(kv::OpenRevisionGap(fiber, *transaction));
+  // A token names the revision of users and roles, which the restore has set back. One from a
+  // discarded revision would outlast the next changes of its password. The first login draws a key.
+  ASSIGN_OR_RETURN(const std::string token_key, kv::ReadTokenKey(fiber, *transaction));
+  if (!token_key.empty()) kv::WriteTokenKey("", *transaction);
   return replica::CommitWaiting(fiber, rows, std::move(transaction));
 }
 

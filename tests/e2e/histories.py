@@ -2,6 +2,8 @@
 """A restore starts a new history: feeds, watches, outboxes and hub tokens notice. Chains of incremental backups last."""
 
 import contextlib
+import copy
+import http.client
 import http.server
 import json
 import pathlib
@@ -265,6 +267,41 @@ def a_revoked_hub_token_stays_out(tools, directory):
         check(len(epochs) == 2, "two restores have one epoch")
 
 
+def a_keyspaces_token_ends_with_its_history(tools, directory):
+    with serving(tools, Cluster(tools.serve, 1, directory, extra=["--bcrypt-cost", "4"])) as site:
+        def post(path, body, token=""):
+            with contextlib.closing(http.client.HTTPConnection(site.node.client, timeout=60)) as connection:
+                connection.request("POST", "/v3/" + path, json.dumps(body), {"Authorization": token})
+                return json.load(connection.getresponse())
+
+        def log_in():
+            # The revision of users and roles moves beyond that of any backup.
+            for verb in "add", "delete":
+                site.ok("role", verb, "passing", "--user", "root:pw")
+            return post("auth/authenticate", {"name": "root", "password": "pw"})["token"]
+
+        def check_restart(old):
+            check("invalid auth token" in str(post("kv/range", {"key": "aw=="}, old)), "a token of a lost history works")
+            new = log_in()
+            check("header" in post("kv/range", {"key": "aw=="}, new), "a new token is refused")
+            return new
+        for line in "user add root:pw", "user grant-role root root", "auth enable":
+            site.ok(*line.split())
+        site.tools = copy.copy(tools)
+        site.tools.client_flags = ["--user", "root:pw"]
+        site.ok("backup", "create", directory + "/online", "--user", "root:pw")
+        token = log_in()
+        site.node.kill()
+        check(run([tools.lockstep, "backup", "create", directory + "/offline", "--data-dir", site.node.data_dir]).returncode == 0, "backup")
+        for file in "offline", "online", "online":
+            site.restore("backup", directory + "/" + file)
+            token = check_restart(token)
+        site.node.kill()
+        site.node.command.append("--force-new-cluster")
+        site.start()
+        check_restart(token)
+
+
 def a_reader_changes_only_its_own_holds(tools, directory):
     with serving(tools, Cluster(tools.serve, 1, directory, extra=["--bcrypt-cost", "4"])) as site:
         for line in ("user add root:pw", "user grant-role root root", "role add r", "user add ann:pw", "user grant-role ann r",
@@ -283,5 +320,5 @@ def a_reader_changes_only_its_own_holds(tools, directory):
 if __name__ == "__main__":
     main([a_feed_refuses_what_a_restore_has_lost, a_follower_notices_a_forced_cluster, a_lone_members_copy_is_forced_once,
           watches_and_revisions_after_a_snapshot, outbox_keys_are_unique_and_a_copy_can_be_held,
-          a_revoked_hub_token_stays_out, a_reader_changes_only_its_own_holds,
+          a_revoked_hub_token_stays_out, a_keyspaces_token_ends_with_its_history, a_reader_changes_only_its_own_holds,
           a_write_drops_a_timestamp_that_the_cluster_does_not_know])
