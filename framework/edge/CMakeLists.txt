@@ -16,7 +16,7 @@ lockstep_library(edge
     http/http_url.cc http/outside_pool.cc http/outside_route.cc http/proxy.cc http/response_reading.cc
   HEADERS
     accept_loop.h connection_limit.h host_names.h group_protocol.h hex_digit.h memory_budget.h mutants.h shared_count.h shared_port.h
-    memory_lease.h
+    memory_lease.h user_agent.h
     grpc/budgeted_room.h grpc/grpc_budget.h grpc/grpc_client.h grpc/grpc_client_session.h grpc/grpc_connection.h grpc/grpc_counts.h grpc/grpc_health.h
     grpc/grpc_health_probe.h grpc/read_throttle.h grpc/response_lanes.h grpc/result_forecast.h grpc/slow_start.h
     grpc/grpc_message.h grpc/grpc_method.h grpc/grpc_metrics.h grpc/grpc_server.h grpc/grpc_server_session.h grpc/grpc_service.h

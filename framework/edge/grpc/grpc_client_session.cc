@@ -7,6 +7,7 @@
 #include "framework/base/check.h"
 #include "framework/base/tunable.h"
 #include "framework/edge/grpc/http2_session.h"
+#include "framework/edge/user_agent.h"
 
 namespace lockstep::edge {
 namespace {
@@ -188,7 +189,7 @@ void GrpcClientSession::Submit(ClientCall& call, const Request& request) {
   headers.push_back(Http2Header(":authority", authority_));
   headers.push_back(Http2Header("te", "trailers"));
   headers.push_back(Http2Header("content-type", "application/grpc"));
-  headers.push_back(Http2Header("user-agent", "lockstep"));
+  headers.push_back(Http2Header("user-agent", kUserAgent));
   if (!timeout.empty()) {
     // Never twice the same: not worth a place in the compressor's table.
     headers.push_back(

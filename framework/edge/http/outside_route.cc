@@ -11,14 +11,13 @@
 #include "framework/edge/http/response_reading.h"
 #include "framework/edge/http/retry_policy.h"
 #include "framework/edge/tls/tls_stream.h"
+#include "framework/edge/user_agent.h"
 
 namespace lockstep::edge {
 namespace {
 
 constexpr int kProxyLoginRequired = 407;
 constexpr int kRequestTimedOut = 408;
-// As our gRPC client, which exports the traces.
-constexpr char kOutsideUserAgent[] = "lockstep";
 
 absl::Status ProxyRefusal(const Proxy& proxy, int status) {
   const std::string text = absl::StrCat("the proxy ", proxy.address, " answered HTTP ", status);
@@ -32,7 +31,7 @@ absl::Status ProxyRefusal(const Proxy& proxy, int status) {
 absl::Status OpenTunnel(Fiber& fiber, runtime::Stream& stream, const Proxy& proxy,
                         const runtime::Address& server) {
   std::string request = absl::StrCat("CONNECT ", server, " HTTP/1.1\r\nHost: ", server,
-                                     "\r\nUser-Agent: ", kOutsideUserAgent, "\r\n");
+                                     "\r\nUser-Agent: ", kUserAgent, "\r\n");
   if (!proxy.authorization.empty())
     absl::StrAppend(&request, "Proxy-Authorization: ", proxy.authorization, "\r\n");
   RETURN_IF_ERROR(stream.Write(fiber, request + "\r\n"));
@@ -146,7 +145,7 @@ absl::StatusOr<std::unique_ptr<runtime::Stream>> OutsideRoute::Dial(Fiber& fiber
 
 void OutsideRoute::AddOwnHeaders(HttpRequest& request, const OutsideOptions& options) const {
   HttpHeaders& headers = request.headers;
-  if (!headers.Find("User-Agent")) headers.Add("User-Agent", kOutsideUserAgent);
+  if (!headers.Find("User-Agent")) headers.Add("User-Agent", kUserAgent);
   if (!options.may_repeat && !headers.Find("Connection")) headers.Add("Connection", "close");
   if (!key_.proxy || url_.is_https) return;
   request.target.insert(0, "http://" + url_.authority());
