@@ -124,8 +124,8 @@ struct Delivery final {
   // requests in flight, its host 64, or a Retry-After has not elapsed, the handler is unwound in
   // its first Post and called again later. That does not count as a failure.
   //
-  // Each call has its own idempotency key: `key` with a suffix. A later attempt sends the same
-  // keys, and knows a call by its method, its path and its place among the calls with those
+  // Each call has its own idempotency key: `key` with a suffix, the same in later attempts. A new
+  // call first waits for a commit. FAILED_PRECONDITION: its key is in doubt, and it was not sent
   // (docs/service-outbox.md). The receiver may also get a request twice within one attempt, if it
   // closes a kept connection, unless the outbox's attempts_max is 1.
   absl::Status Post(std::string_view url, std::string body, const PostOptions& options) const;
