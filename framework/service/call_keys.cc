@@ -129,17 +129,31 @@ absl::StatusOr<size_t> CallKeys::Begin(std::string_view method, const edge::Http
   const auto has_timed_out = [&](const Call& call) {
     return call.has_timed_out && call.current.host == wanted.host;
   };
-  const bool may_be_repeat = !place && FindFirst(wanted.route, has_timed_out);
   if (!place) {
+    if (FindFirst(wanted.route, has_timed_out)) return RefusePossibleRepeat(wanted);
     ASSIGN_OR_RETURN(place, PlaceChanged(wanted));
   }
   Call& call = calls_.at(place.value());
   if (call.record.is_disputed) return DoubtDisputed(*place);
   CHECK(call.state != State::kMade) << "two calls would have one key";
+  if (call.record.is_unsent) {
+    call.record = wanted;
+    call.is_first_use = true;
+    has_changed_ = true;
+  }
   call.current = wanted;
-  call.state = may_be_repeat ? State::kFailed : State::kMade;
+  call.state = State::kMade;
   call.has_timed_out = false;
-  if (!may_be_repeat) return *place;
+  return *place;
+}
+
+absl::Status CallKeys::RefusePossibleRepeat(const CallRecord& wanted) {
+  // If it comes again unchanged, it is a call of its own.
+  if (!FindNext(wanted.route, [](const Call&) { return true; })) {
+    Call& call = calls_[Add(wanted)];
+    call.record.is_unsent = true;
+    call.state = State::kFailed;
+  }
   return absl::FailedPreconditionError(
       "the request was not sent, because it may be a changed repeat of one that has timed out; if "
       "this repeats, give each call to that path an Idempotency-Key in PostOptions::headers");
@@ -151,11 +165,12 @@ absl::StatusOr<size_t> CallKeys::PlaceChanged(const CallRecord& wanted) {
   if (const auto alike = FindNext(wanted.route, is_alike)) return *alike;
   const std::optional<size_t> next = FindNext(wanted.route, [](const Call&) { return true; });
   if (!next) return Add(wanted);
+  if (calls_[*next].record.is_unsent) return *next;
 
   // Where one path serves calls of several kinds, new fields may well mean a new call.
   CallRecord& record = calls_[*next].record;
   const auto is_of_other_kind = [&](const Call& call) {
-    return !HasHadShape(call.record, record.shape);
+    return !call.record.is_unsent && !HasHadShape(call.record, record.shape);
   };
   if (FindFirst(wanted.route, is_of_other_kind)) {
     const absl::Status doubt = DoubtShape(*next);

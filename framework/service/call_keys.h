@@ -41,6 +41,8 @@ struct CallRecord final {
   bool was_accepted = false;
   // Two different calls have had the key, and only the receiver knows which one took effect.
   bool is_disputed = false;
+  // The request was refused, so its key is still free.
+  bool is_unsent = false;
 };
 
 // Lives for one attempt. Invariant: two calls of an attempt get one key only if the second repeats
@@ -93,6 +95,7 @@ class CallKeys final {
   std::optional<size_t> FindTaken(const CallRecord& wanted) const;
 
   absl::StatusOr<size_t> PlaceChanged(const CallRecord& wanted);
+  absl::Status RefusePossibleRepeat(const CallRecord& wanted);
   absl::Status ResolveCollision(size_t place, const CallRecord& wanted);
   size_t Add(const CallRecord& record);
   // These set `doubt_` and return it.

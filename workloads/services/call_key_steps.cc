@@ -64,8 +64,8 @@ class CallKeySteps final : public Steps {
     return place + 1 < calls.size();
   }
 
-  std::string BodyOf(const Call& call, int attempt) const {
-    const int time = message_.signs ? attempt : 0;
+  std::string BodyOf(const Call& call, int now) const {
+    const int time = message_.signs ? now : 0;
     return message_.is_json ? absl::StrCat(R"({"at" : "\")", time, R"(:", ")", call.field, R"(": )",
                                            call.id, "}")
                             : absl::StrCat("at=", time, "&x", time, "=&", call.field, "=", call.id);
@@ -76,7 +76,11 @@ class CallKeySteps final : public Steps {
     service::CallKeys keys("key", message_.stored);
     absl::Status status;
     for (const Call& call : message_.calls) {
-      if (status.ok()) status = Make(keys, call, BodyOf(call, attempt), has_faults);
+      status = Make(keys, call, BodyOf(call, 2 * attempt), has_faults);
+      // Some handlers repeat a request at once.
+      if (absl::IsDeadlineExceeded(status) && dice_.OneIn(2))
+        status = Make(keys, call, BodyOf(call, 2 * attempt + 1), has_faults);
+      if (!status.ok()) break;
     }
     // The handler fails later on, or its leader is lost before it can report anything.
     if (has_faults && dice_.OneIn(3)) return absl::UnavailableError("the leader is lost");
@@ -94,8 +98,8 @@ class CallKeySteps final : public Steps {
     const bool arrives = !fails || dice_.OneIn(2);
     if (arrives && message_.seen_keys.insert(keys.KeyOf(*number)).second)
       ++message_.effects[call.id];
-    fails ? keys.NoteFailure(*number) : keys.NoteSuccess(*number);
-    return fails ? absl::UnavailableError("no answer") : absl::OkStatus();
+    fails ? keys.NoteFailure(*number, /*has_timed_out=*/true) : keys.NoteSuccess(*number);
+    return fails ? absl::DeadlineExceededError("no answer") : absl::OkStatus();
   }
 
   absl::Status CheckEffects() {

@@ -134,6 +134,22 @@ TEST_F(KeysOfAttempts, AChangedRepeatAfterATimeoutWaitsForTheNextAttempt) {
   EXPECT_EQ(Post("a/x", "slow at 3"), first);
 }
 
+TEST_F(KeysOfAttempts, ARepeatThatWasNotSentPutsNoKeyInDoubt) {
+  Post("a/x", "user=ann");
+  Post("a/x", "slow=1", /*fails=*/true);
+  EXPECT_EQ(Post("a/x", "slow=2"), "refused");
+  Retry();
+  Post("a/x", "user=ann");
+  Post("a/x", "slow=3");
+  const std::string receipt = Post("a/x", "receipt=1");
+  EXPECT_TRUE(receipt.ends_with("-3"));
+  Retry();
+  Post("a/x", "slow=4", /*fails=*/true);
+  EXPECT_EQ(Post("a/x", "slow=5"), "refused");
+  EXPECT_EQ(Post("a/x", "receipt=1"), receipt);
+  EXPECT_TRUE(keys_->doubt().ok());
+}
+
 TEST_F(KeysOfAttempts, LookupsTakeNoPlace) {
   const edge::HttpUrl url = edge::ParseHttpUrl("http://a/x").value();
   EXPECT_NE(keys_->KeyOfLookup("GET", url, "").value_or("k"), "k");
