@@ -107,13 +107,28 @@ bool AreBeyondChance(size_t keys, uint32_t slots) {
   return odds >= kEvidenceOdds;
 }
 
-// For a request that has the text in every field. Empty if the function rejects it.
-std::string KeyForText(const Handlers::Handler& method, const TypeGraph& request,
-                       const std::string& text) {
+// Nothing if the function rejects the request.
+std::optional<std::string> KeyForSample(const Handlers::Handler& method, const Sample& request) {
   const RunningSample running(method);
   std::optional<std::string> key;
-  replica::ExceptionOf([&] { key = method.key_of(SampleWith(request, text).key); });
-  return key.value_or("");
+  replica::ExceptionOf([&] { key = method.key_of(request.key); });
+  return key;
+}
+
+// For a request that has the text in every field.
+std::string KeyForText(const Handlers::Handler& method, const TypeGraph& request,
+                       const std::string& text) {
+  return KeyForSample(method, SampleWith(request, text)).value_or("");
+}
+
+// What looks fixed in one request may come from an enum, a bool or a number.
+bool AreFixedTexts(const Handlers::Handler& method, const TypeGraph& request,
+                   const std::string& prefix, const std::string& suffix) {
+  for (size_t number = 0; number < kSampleCount; ++number) {
+    const std::optional<std::string> key = KeyForSample(method, SampleOf(request, number));
+    if (key && !(key->starts_with(prefix) && key->ends_with(suffix))) return false;
+  }
+  return true;
 }
 
 // Empty unless the function puts the same texts around each key, whose case it may change.
@@ -128,6 +143,7 @@ SlotKeys KeysOutOfReach(const Handlers::Handler& method, const SlotKeys& keys, u
   if (at == std::string::npos) return {};
   const std::string prefix = example.substr(0, at);
   const std::string suffix = example.substr(at + longest.size());
+  if (!AreFixedTexts(method, request, prefix, suffix)) return {};
   SlotKeys missed;
   for (const std::string& key : keys) {
     const std::string result = KeyForText(method, request, key);
@@ -145,13 +161,16 @@ SlotKeys KeysOutOfReach(const Handlers::Handler& method, const SlotKeys& keys, u
 std::optional<Incompatibility> CheckRouteOfLogged(Handlers handlers, uint32_t slot,
                                                   std::string_view command) {
   const CallParts call = SplitRequest(command);
-  if (handlers.Find(Handlers::Kind::kMethod, call.method) == nullptr ||
-      handlers.IgnoresType(call.method) ||
+  const Handlers::Handler* const method = handlers.Find(Handlers::Kind::kMethod, call.method);
+  // Node and Group can put any command into the main log, and one without a key into a slot's.
+  if (slot == 0 || method == nullptr || !method->key_of || handlers.IgnoresType(call.method) ||
       handlers.SlotOfCall(call.method, call.message).value_or(slot) == slot)
     return std::nullopt;
   return {{absl::StrCat(Named(internal::Storage::kRoute, call.method),
                         " has changed for a command in the log of ", GroupName(slot)),
-           std::string(RulesOf(internal::Storage::kRoute).way_out)}};
+           absl::StrCat(std::string(RulesOf(internal::Storage::kRoute).way_out),
+                        ". If the program itself proposed the command to that slot, call "
+                        "IgnoreStoredType for the method until the upgrade has finished")}};
 }
 
 std::optional<Incompatibility> CheckRoutesOfRows(Fiber& fiber, const machine::StoreView& view,

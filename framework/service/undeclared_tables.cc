@@ -45,6 +45,14 @@ class TableProbe final : public Transaction {
   TableTypes& found_;
 };
 
+TableTypes ProbeMethod(Handlers handlers, const Handlers::Handler& method, std::string_view text) {
+  TableTypes found;
+  const Sample request = SampleWith(ArgumentOf(method), text);
+  TableProbe probe(handlers.version(), found);
+  replica::ExceptionOf([&] { method.run(handlers.service(), probe, request.key).IgnoreError(); });
+  return found;
+}
+
 }  // namespace
 
 bool HasUndeclaredTables(Handlers handlers) {
@@ -58,9 +66,11 @@ TableTypes FindUndeclaredTables(Handlers handlers, uint32_t version) {
   for (const auto& [name, versions] : handlers.all(Handlers::Kind::kMethod)) {
     const Handlers::Handler& method = versions.rbegin()->second;
     // A handler may loop over a number, or divide by it.
-    const Sample request = SampleWith(ArgumentOf(method), "1");
-    TableProbe probe(handlers.version(), found);
-    replica::ExceptionOf([&] { method.run(handlers.service(), probe, request.key).IgnoreError(); });
+    const TableTypes first = ProbeMethod(handlers, method, "1");
+    // A name that depends on the request says nothing of the stored tables.
+    for (const auto& table : ProbeMethod(handlers, method, "2")) {
+      if (first.contains(table.first)) found.insert(table);
+    }
   }
   while (version++ < handlers.version()) {
     TableProbe probe(version, found);

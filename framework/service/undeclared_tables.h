@@ -1,8 +1,8 @@
 // The names of the tables of a service that declares none.
 //
-// A constexpr Table runs no code, so only a handler can reveal its name. Each method runs on one
-// synthetic request, up to its first use of a table. Only the deploy check and the manifest file do
-// this; a member never does.
+// A constexpr Table runs no code, so only a handler can reveal its name. Each method runs on two
+// synthetic requests, up to its first use of a table. Only the deploy check and the manifest file
+// do this; a member never does.
 #ifndef LOCKSTEP_FRAMEWORK_SERVICE_UNDECLARED_TABLES_H_
 #define LOCKSTEP_FRAMEWORK_SERVICE_UNDECLARED_TABLES_H_
 

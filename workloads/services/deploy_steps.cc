@@ -21,6 +21,31 @@ namespace {
 
 using machine::Column;
 
+struct StoreOrder final {
+  std::string store{};
+  uint64_t number = 0;
+};
+std::string KeyOfOrder(const StoreOrder& order) {
+  return absl::StrCat(order.store, "/", order.number);
+}
+constexpr Command<StoreOrder, Empty> kPlaceOrder{"place", KeyOfOrder};
+constexpr Command<Empty, Empty> kKeyless{"keyless"};
+
+// Its key looks as if it had a fixed suffix, if one tries only one number.
+class OrderBook final : public Service {
+ public:
+  explicit OrderBook(uint32_t slots) : Service("orders") {
+    const Table<std::string, uint64_t> orders{"orders"};
+    Declare(Slots{slots});
+    Declare(orders);
+    Handle(kPlaceOrder, [=](Transaction& tx, const StoreOrder& order) {
+      orders.Put(tx, KeyOfOrder(order), order.number);
+      return Empty{};
+    });
+    Handle(kKeyless, [](Transaction&, const Empty&) { return Empty{}; });
+  }
+};
+
 class DeploySteps final : public Steps {
  public:
   using Steps::Steps;
@@ -32,7 +57,8 @@ class DeploySteps final : public Steps {
     is_paused_ = false;
     group_.emplace(fiber_, dice_, slot_);
     return (this->*dice_.Pick({&DeploySteps::Upgrade, &DeploySteps::Upgrade, &DeploySteps::Upgrade,
-                               &DeploySteps::ChangeUndeclared, &DeploySteps::ChangeRouting}))();
+                               &DeploySteps::ChangeUndeclared, &DeploySteps::ChangeRouting,
+                               &DeploySteps::KeepCompositeKey}))();
   }
 
  private:
@@ -189,7 +215,35 @@ class DeploySteps final : public Steps {
     return Same("verdict of the file on undeclared tables", problems.empty(), rehearsed.ok());
   }
 
-  // As release 0.5.0 leaves a slot, without remembered keys.
+  // As release 0.5.0 leaves a slot.
+  void ForgetKeys(uint32_t protocol) {
+    group_->Edit([&](machine::StoreTransaction& rows) {
+      rows.DeleteRange(Column::kSystem, "~e", "~f");
+      rows.Put(Column::kSystem, replica::kAgreedKey, replica::EncodeVersion(protocol));
+    });
+  }
+
+  absl::Status KeepCompositeKey() {
+    const auto program = std::make_shared<OrderBook>(first_.slots);
+    RETURN_IF_ERROR(group_->Start(program));
+    StoreOrder order{"eu-1", dice_.Below(1000)};
+    for (int left = 12; left > 0; --left) {
+      do {
+        ++order.number;
+      } while (service::SlotOf(KeyOfOrder(order), first_.slots) != slot_);
+      RETURN_IF_ERROR(group_->Apply(kPlaceOrder(order).bytes).status());
+    }
+    ForgetKeys(machine::kManifestVersion - 1);
+    RETURN_IF_ERROR(group_->Start(program));
+    // Node and Group propose without the key function.
+    const auto check_logged = [&](uint32_t slot, const std::string& command) {
+      const auto machine = service::MakeTypedMachine(service::Handlers(*program), slot);
+      return dynamic_cast<machine::ChangingProgram&>(*machine).CheckLoggedCommand(command);
+    };
+    RETURN_IF_ERROR(check_logged(0, kPlaceOrder(order).bytes));
+    return check_logged(slot_, kKeyless({}).bytes);
+  }
+
   absl::Status ChangeRouting() {
     RETURN_IF_ERROR(group_->Start(MakeArchive(first_)));
     Edition next = first_;
@@ -211,11 +265,7 @@ class DeploySteps final : public Steps {
     while (service::SlotOf(stray, first_.slots) == slot_) stray += 'y';
     if (has_stray) RETURN_IF_ERROR(File({stray, 1}));
     const bool has_manifest = dice_.OneIn(6);
-    group_->Edit([&](machine::StoreTransaction& rows) {
-      rows.DeleteRange(Column::kSystem, "~e", "~f");
-      rows.Put(Column::kSystem, replica::kAgreedKey,
-               replica::EncodeVersion(machine::kManifestVersion - (has_manifest ? 0 : 1)));
-    });
+    ForgetKeys(machine::kManifestVersion - (has_manifest ? 0 : 1));
     const std::shared_ptr<Service> program = MakeArchive(next);
     const bool ignores = dice_.OneIn(6);
     if (ignores) program->IgnoreStoredType(std::string(kFile.name));
