@@ -94,8 +94,9 @@ class CopyCount final {
                                                 : absl::StrCat("; repair the diverged state of ",
                                                                absl::StrJoin(diverged, ", "),
                                                                " first (see lockstep doctor)");
-    return absl::StrCat(group_.plan.name, " ", HasQuorum() ? risk : "has no quorum",
-                        ": its voters are ",
+    const char* const outage =
+        group_.held.empty() ? "has no quorum" : "is held at an entry (see lockstep doctor)";
+    return absl::StrCat(group_.plan.name, " ", HasQuorum() ? risk : outage, ": its voters are ",
                         voters.empty() ? "unknown" : absl::StrJoin(voters, ", "), advice);
   }
 
@@ -152,6 +153,7 @@ class CopyCount final {
     const std::string name = NameOf(id);
     if (group_.diverged.contains(id)) return name + " (diverged)";
     if (list_.FindRemoved(id) != nullptr) return name + " (removed)";
+    if (group_.held.contains(id)) return name + " (held)";
     return name + (IsCurrent(id) || !HasQuorum() ? "" : " (down or behind)");
   }
 
@@ -159,12 +161,18 @@ class CopyCount final {
   const GroupCopies& group_;
 };
 
+GroupCopies WithoutHeldCopies(GroupCopies group) {
+  for (const NodeId node : group.held) group.current.erase(node);
+  return group;
+}
+
 }  // namespace
 
 Risks RisksOfStopping(const Census& census, NodeId node) {
   Risks risks;
   for (const GroupCopies& group : census.groups) {
-    const CopyCount count(census.list, group);
+    const GroupCopies counted = group.held == group.current ? group : WithoutHeldCopies(group);
+    const CopyCount count(census.list, counted);
     if (count.ReliesOn(node) && !count.SurvivesStop(node))
       risks.push_back(count.Describe("would lose its quorum"));
   }
@@ -174,7 +182,8 @@ Risks RisksOfStopping(const Census& census, NodeId node) {
 Risks RisksOfRemoving(const Census& census, const std::set<NodeId>& nodes, bool hands_over) {
   Risks risks;
   for (const GroupCopies& group : census.groups) {
-    const CopyCount count(census.list, group);
+    const GroupCopies counted = WithoutHeldCopies(group);
+    const CopyCount count(census.list, counted);
     const bool is_affected =
         std::ranges::any_of(nodes, [&](NodeId id) { return count.ReliesOn(id); });
     if (is_affected && !count.SurvivesRemoval(nodes, hands_over))
@@ -192,7 +201,8 @@ std::string DescribeMissingCopies(const MemberList& list, const GroupCopies& gro
 Risks MissingCopies(const Census& census) {
   Risks risks;
   for (const GroupCopies& group : census.groups) {
-    if (std::string risk = DescribeMissingCopies(census.list, group); !risk.empty())
+    if (std::string risk = DescribeMissingCopies(census.list, WithoutHeldCopies(group));
+        !risk.empty())
       risks.push_back(std::move(risk));
   }
   return risks;

@@ -32,6 +32,8 @@ struct GroupCopies final {
   std::set<NodeId> current{};
   std::set<NodeId> diverged{};  // voters or learners; they are not current
   bool has_committed = false;   // only if the census has tried it
+  // Those of `current` that have the log, but have stopped at an entry that crashed them.
+  std::set<NodeId> held{};
 };
 
 struct Census final {
@@ -43,7 +45,7 @@ struct Census final {
 using Risks = std::vector<std::string>;
 
 // Whether each group of `node` keeps a quorum of current copies if the node stops or loses its
-// disk.
+// disk. Held copies count only if no other is current, so that a corrected program can roll out.
 Risks RisksOfStopping(const Census& census, NodeId node);
 
 // Whether each group of `nodes` can drop them, and then has a quorum of current copies.
@@ -51,10 +53,10 @@ Risks RisksOfStopping(const Census& census, NodeId node);
 // them.
 Risks RisksOfRemoving(const Census& census, const std::set<NodeId>& nodes, bool hands_over);
 
-// The groups that have fewer current voters than they should.
+// The groups that have fewer current voters than they should. Held copies do not count.
 Risks MissingCopies(const Census& census);
 
-// The same sentence as in MissingCopies, or nothing.
+// The sentence of MissingCopies, or nothing. Held copies count, because `doctor` reports holds.
 std::string DescribeMissingCopies(const MemberList& list, const GroupCopies& group);
 
 // The groups that `self`, a voter of the first group, has to wait for before it is ready.

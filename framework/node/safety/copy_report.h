@@ -20,6 +20,7 @@ struct CopyReport final {
   raft::Configuration configuration{};  // without learners
   bool has_diverged = false;
   bool has_committed = false;  // an empty entry, since the request
+  bool is_held = false;        // at an entry that has crashed it; only with `is_current`
 };
 
 std::string EncodeCopyReports(const std::vector<CopyReport>& reports);

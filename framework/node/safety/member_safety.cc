@@ -43,16 +43,21 @@ absl::StatusOr<CopyReport> ExamineCopy(Fiber& fiber, Replica& replica, bool trie
   if (replica.is_dormant()) return absl::NotFoundError("the group has moved");
   absl::Status read = replica.CheckReadable();
   if (read.ok()) read = replica.CatchUp(fiber, deadline);
-  // A held replica still counts for the quorum, or no corrected program could be rolled out.
+  // A held replica still votes and stores the log.
   const bool has_caught_up = read.ok() || (IsHeldError(read) && replica.leader() != NodeId(0));
   const bool has_committed =
       tries_commit && has_caught_up && CommitsAsLeader(fiber, replica, deadline);
   const ReplicaStatus status = replica.status();
   const bool has_diverged = status.divergence && !status.divergence->is_in_majority;
   const bool is_sound = replica.CheckReadable().ok() && !status.abstains && !has_diverged;
-  return CopyReport{replica.group(), has_caught_up && is_sound,
-                    status.applied,  status.configuration,
-                    has_diverged,    has_committed};
+  const bool is_current = has_caught_up && is_sound;
+  return CopyReport{replica.group(),
+                    is_current,
+                    status.applied,
+                    status.configuration,
+                    has_diverged,
+                    has_committed,
+                    /*is_held=*/is_current && !read.ok()};
 }
 
 // `older`: connected members whose release cannot report. They count wherever they vote.
@@ -63,6 +68,7 @@ GroupCopies TallyCopies(const GroupPlan& plan, const ReportsByNode& reports,
   raft::Index newest;
   for (const auto& [node, report] : reports) {
     if (report.is_current) copies.current.insert(node);
+    if (report.is_held) copies.held.insert(node);
     if (report.has_diverged) copies.diverged.insert(node);
     copies.has_committed |= report.has_committed;
     if (report.applied <= newest) continue;

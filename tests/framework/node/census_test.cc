@@ -62,6 +62,19 @@ TEST_F(CensusTest, WithADeadVoterOnlyThatOneMayGo) {
   EXPECT_FALSE(MayStop(2) || MayRemove(2, true));
 }
 
+TEST_F(CensusTest, HeldCopiesCountOnlyToRollOutACorrectedProgram) {
+  Place({1, 2, 3}, {1, 2, 3});
+  group().held = group().current;
+  EXPECT_TRUE(MayStop(1) && IsReady(1, false));
+  EXPECT_FALSE(MayRemove(1));
+  EXPECT_EQ(Summarize(MissingCopies(census_)),
+            "partition 7 is held at an entry (see lockstep doctor): its voters are n1 (held), n2 "
+            "(held), n3 (held)");
+  group().held = {NodeId(3)};
+  EXPECT_TRUE(MayStop(3) && IsReady(3, false));
+  EXPECT_FALSE(MayStop(1) || MissingCopies(census_).empty());
+}
+
 TEST_F(CensusTest, TheLastCopyGoesOnlyByAHandOver) {
   Place({1}, {1});
   EXPECT_FALSE(MayStop(1) || MayRemove(1));
