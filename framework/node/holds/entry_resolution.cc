@@ -135,7 +135,7 @@ class EntryResolution final {
     if (crashed == nullptr) return NotHeld();
     std::set<std::string> absent;
     for (const auto& [node, view] : views) {
-      if (view.has_begun && !view.has_applied && !view.is_serving) {
+      if (view.has_begun && !view.is_serving) {
         return absl::FailedPreconditionError(absl::StrCat(
             calls_.NameOf(node),
             " has begun the entry, but the held members cannot copy its state. Start its program "
@@ -158,8 +158,9 @@ class EntryResolution final {
     if (FindView(views, has_version) == nullptr) {
       return absl::FailedPreconditionError(absl::StrCat(
           "the group has not agreed on protocol version ", kEntryDecisionVersion,
-          ", so an older program would ignore the decision. If no member has applied the entry, "
-          "restart all with --skip-entry ",
+          ", so an older program would ignore the decision. Restart the members with a corrected "
+          "program. If the entry is a client's command that no member has applied, you can "
+          "instead restart all with --skip-entry ",
           token_));
     }
     if (request_.refuses_all && crashed->handler == 0) {
