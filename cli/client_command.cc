@@ -100,9 +100,10 @@ int CallOrReport(Fiber& fiber, Client& client, const std::string& what, std::str
 }
 
 Client::Answer AskLeader(Fiber& fiber, Client& client, std::string_view method,
-                         const std::string& request) {
+                         const std::string& request, const edge::Metadata& metadata) {
   const auto ask = [&](Fiber& own, size_t at) {
-    edge::GrpcResult result = client.AskOne(own, at, method, request);
+    edge::GrpcResult result =
+        client.endpoint(at).Call(own, method, request, client.deadline(), metadata);
     if (result.message == "etcdserver: not leader" || result.message == "this node does not lead")
       result.code = edge::GrpcCode::kUnavailable;
     return result;

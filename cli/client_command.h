@@ -36,7 +36,7 @@ int CallOrReport(Fiber& fiber, Client& client, const std::string& what, std::str
 
 // For a request that only the leader accepts, and that does no harm if it is repeated. Suspends.
 Client::Answer AskLeader(Fiber& fiber, Client& client, std::string_view method,
-                         const std::string& request);
+                         const std::string& request, const edge::Metadata& metadata = {});
 
 // Asks for the password of options.user, if that needs one. FAILED_PRECONDITION: there is nobody to
 // ask. Blocks.

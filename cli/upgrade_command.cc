@@ -28,6 +28,7 @@ also beyond --command-timeout. If you interrupt it, the upgrade goes on.)";
 struct UpgradeOptions final {
   ClientOptions client;
   uint32_t version = wire::kProtocolVersion;
+  bool allows_steps = false;
 };
 
 // etcd's API does not report one.
@@ -86,12 +87,14 @@ class UpgradeWait final {
 };
 
 // Only the leader knows what the others speak.
-int Finish(Fiber& fiber, Client& client, uint32_t version, UpgradeWait& wait) {
+int Finish(Fiber& fiber, Client& client, const UpgradeOptions& options, UpgradeWait& wait) {
   wait.Begin(fiber, client);
-  Client::Answer answer =
-      AskLeader(fiber, client, "/lockstep.Group/Agree", replica::EncodeVersion(version));
+  edge::Metadata metadata;
+  if (options.allows_steps) metadata.Add(service::kUpgradeInStepsHeader, "1");
+  Client::Answer answer = AskLeader(fiber, client, "/lockstep.Group/Agree",
+                                    replica::EncodeVersion(options.version), metadata);
   if (answer.ok()) {
-    std::printf("the members have agreed on protocol version %u\n", version);
+    std::printf("the members have agreed on protocol version %u\n", options.version);
     PrintMachineVersion(fiber, client, answer.endpoint);
     return kExitOk;
   }
@@ -110,7 +113,7 @@ int Finish(Fiber& fiber, Client& client, uint32_t version, UpgradeWait& wait) {
 int FinishAndWait(const UpgradeOptions& options) {
   for (UpgradeWait wait;;) {
     const int code = RunClient("upgrade finish", options.client, [&](Fiber& fiber, Client& client) {
-      return Finish(fiber, client, options.version, wait);
+      return Finish(fiber, client, options, wait);
     });
     if (!wait.goes_on()) return code;
   }
@@ -127,6 +130,8 @@ Command AddUpgrade(CLI::App& root) {
   AddClientFlags(*app, options->client);
   app->add_option("--protocol-version", options->version, "Protocol version to adopt")
       ->capture_default_str();
+  app->add_flag("--in-steps", options->allows_steps,
+                "Let a jump over several versions stop in between for a long migration");
   app->footer(kUpgradeFooter);
   return {app, [options] { return FinishAndWait(*options); }};
 }

@@ -37,6 +37,7 @@
 #include "server/memory/node_memory.h"
 #include "server/process/build_id.h"
 #include "server/process/long_turns.h"
+#include "server/process/loop_watch.h"
 #include "server/process/process_figures.h"
 #include "server/serve_force.h"
 #include "server/serve_identity.h"
@@ -61,6 +62,7 @@ class NodeRun final {
   absl::Status Run(NodeOwner& owner, LongTurns& long_turns) {
     owner.Attach(runtime_.shard(ShardId(0)).loop(), [this] { OnStop(); });
     runtime_.Run([this, &long_turns](net::ShardRuntime& shard) {
+      const LoopWatch watch;
       net::TurnMeter meter(shard.loop(), shard.environment().trace, [&] { long_turns.Note(); });
       if (shard.environment().shard.value() < runtime_.shard_count()) return RunShard(shard);
       RunClientThread(shard);

@@ -1,4 +1,4 @@
-// How a typed service tells `lockstep upgrade finish` to ask again.
+// What a typed service and `lockstep upgrade finish` tell each other.
 #ifndef LOCKSTEP_FRAMEWORK_CALLS_UPGRADE_PROGRESS_H_
 #define LOCKSTEP_FRAMEWORK_CALLS_UPGRADE_PROGRESS_H_
 
@@ -6,6 +6,8 @@ namespace lockstep::service {
 
 // Begins the message of UNAVAILABLE. What the upgrade is doing follows.
 inline constexpr char kUpgradeIsRunning[] = "the upgrade is still running: ";
+// Metadata of the request. With any value, the upgrade may stop at versions in between.
+inline constexpr char kUpgradeInStepsHeader[] = "upgrade-in-steps";
 
 }  // namespace lockstep::service
 

@@ -542,6 +542,8 @@ absl::Status Applier::Guarded(const raft::Entry& entry, const Code& code) {
   const absl::Cleanup unguard = [this] { guarded_ = nullptr; };
   absl::Status status;
   const std::optional<std::string> thrown = ExceptionOf([&] { status = code(); });
+  guarded_ = nullptr;
+  if (hold_ != nullptr) hold_->OnReturned(entry);
   if (IsMalformedState(status, parts_)) return MalformedRowError(parts_.group, entry, status);
   if (!thrown) return status;
   // Going on is not safe: the machine's caches may be half updated, and other replicas may not

@@ -126,9 +126,14 @@ std::string_view CrashNoteIn(std::string_view result) {
   return result.substr(0, result.find('\n') + 1);
 }
 
+constexpr char kCrashRefusalStart[] =
+    "it was not run, because it crashed the service at the entry ";
+
+bool IsCrashRefusal(std::string_view message) { return message.starts_with(kCrashRefusalStart); }
+
 std::string CrashRefusal(std::string_view skipped_entry) {
   const std::string entry(skipped_entry);
-  return absl::StrCat("it was not run, because it crashed the service at the entry ", entry,
+  return absl::StrCat(kCrashRefusalStart, entry,
                       "; once the program is corrected, `lockstep entry retry ", entry,
                       "` lets it run again");
 }

@@ -61,6 +61,7 @@ std::string CrashNote(const EntryToken& skipped);
 std::string_view CrashNoteIn(std::string_view result);
 // Why a command or a step is refused. Replicas store it, so it must stay the same.
 std::string CrashRefusal(std::string_view skipped_entry);
+bool IsCrashRefusal(std::string_view message);
 // FAILED_PRECONDITION if `result` is one of those; INTERNAL for NotApplied::kCrashed.
 absl::Status CheckWasApplied(std::string_view result, SessionId session);
 

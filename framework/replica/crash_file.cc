@@ -47,6 +47,8 @@ const char* NameOfCause(CrashCause cause) {
       return "an exception";
     case CrashCause::kOutOfMemory:
       return "a lack of memory";
+    case CrashCause::kEndlessLoop:
+      return "an endless loop (it was killed after seconds of CPU time)";
     case CrashCause::kNone:
       break;
   }
@@ -98,6 +100,12 @@ std::vector<CrashRecord> CrashFile::Of(GroupId group) const {
     if (!IsFreeSlot(record) && record.group == group.value()) records.push_back(record);
   }
   return records;
+}
+
+size_t CrashFile::CountCallsOf(uint64_t program, uint64_t handler) const {
+  return static_cast<size_t>(std::ranges::count_if(slots_, [&](const CrashRecord& record) {
+    return record.index == 0 && record.program == program && record.culprit.handler == handler;
+  }));
 }
 
 void CrashFile::Add(CrashRecord record) {

@@ -30,6 +30,7 @@ enum class CrashCause : uint8_t {
   kStackOverflow = 6,
   kException = 7,
   kOutOfMemory = 8,
+  kEndlessLoop = 9,  // recorded while the call runs, and erased if it returns
 };
 
 // As messages name it: "SIGFPE".
@@ -47,7 +48,7 @@ struct Culprit final {
 struct CrashRecord final {
   uint64_t program = 0;  // differs where another run might not crash
   uint64_t group = 0;
-  uint64_t index = 0;     // of the entry; 0: a query crashed
+  uint64_t index = 0;     // of the entry; 0: it was not in Apply
   uint32_t checksum = 0;  // as in EntryToken
   CrashCause cause = CrashCause::kNone;
   uint8_t count = 0;         // of the crashes in this call
@@ -70,6 +71,8 @@ class CrashFile final {
   void Maintain(Fiber& fiber);
 
   std::vector<CrashRecord> Of(GroupId group) const;
+  // In how many calls outside Apply that handler has crashed, in all groups of the shard.
+  size_t CountCallsOf(uint64_t program, uint64_t handler) const;
   // Replaces the record of the same entry, or of the same query. Sets the count. Unless the write
   // fails, it allocates no memory and takes no lock.
   void Add(CrashRecord record);

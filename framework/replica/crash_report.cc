@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <array>
+#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <mutex>
@@ -39,6 +40,16 @@ std::array<FatalSignal, 5> fatal_signals = {{{SIGSEGV, CrashCause::kSegmentation
 int reporting_threads = 0;
 // A plain pointer, because a signal handler must not run a constructor.
 thread_local ReportingThread* reporting_thread = nullptr;
+// NoteBusySecond can interrupt any instruction, and must not walk a list that is half changed.
+thread_local volatile bool are_reports_changing = false;
+
+constexpr int kEndlessLoopSeconds = 5;
+
+void SetReportsChanging(bool are_changing) {
+  std::atomic_signal_fence(std::memory_order_seq_cst);
+  are_reports_changing = are_changing;
+  std::atomic_signal_fence(std::memory_order_seq_cst);
+}
 
 // The memory between the stack pointer and an outer frame is mapped unless the stack has run out.
 bool IsStackOverflow(const siginfo_t& info, [[maybe_unused]] const ucontext_t& context,
@@ -58,7 +69,7 @@ bool IsStackOverflow(const siginfo_t& info, [[maybe_unused]] const ucontext_t& c
 }
 
 const CrashReport* RunningReport() {
-  if (reporting_thread == nullptr) return nullptr;
+  if (are_reports_changing || reporting_thread == nullptr) return nullptr;
   const fiber::ListLink& reports = reporting_thread->reports;
   for (const fiber::ListLink* link = reports.next; link != &reports; link = link->next) {
     const auto* const report = static_cast<const CrashReport*>(link);
@@ -147,6 +158,11 @@ void ReportRunningEntry(const char* cause) {
   if (const CrashReport* const report = RunningReport()) report->Print(cause, std::nullopt);
 }
 
+std::optional<CrashLine> NoteBusySecond() {
+  const CrashReport* const report = RunningReport();
+  return report != nullptr ? report->NoteBusySecond() : std::nullopt;
+}
+
 void RecordCrashOfRunningCall(CrashCause cause) {
   if (const CrashReport* const report = RunningReport()) report->RecordSilently(cause);
 }
@@ -154,31 +170,38 @@ void RecordCrashOfRunningCall(CrashCause cause) {
 CrashReport::CrashReport(Fiber& fiber, GroupId group, const machine::StateMachine& machine,
                          const raft::Entry* const& entry, CrashWitness* witness)
     : fiber_(fiber), group_(group), witness_(witness), machine_(&machine), entry_(&entry) {
-  if (reporting_thread == nullptr) StartReportingOnThisThread();
-  InsertBefore(reporting_thread->reports);
+  Link();
 }
 
 CrashReport::CrashReport(Fiber& fiber, GroupId group, CrashWitness& witness)
     : fiber_(fiber), group_(group), witness_(&witness) {
+  Link();
+}
+
+void CrashReport::Link() {
+  SetReportsChanging(true);
   if (reporting_thread == nullptr) StartReportingOnThisThread();
   InsertBefore(reporting_thread->reports);
+  SetReportsChanging(false);
 }
 
 CrashReport::~CrashReport() {
+  SetReportsChanging(true);
   Unlink();
   if (!reporting_thread->reports.linked()) StopReportingOnThisThread();
+  SetReportsChanging(false);
 }
 
 void CrashReport::Print(const char* cause, std::optional<CrashCause> recorded) const {
   const raft::Entry* const entry = entry_ != nullptr ? *entry_ : nullptr;
-  std::array<char, 512> line{};
+  CrashLine line{};
   if (entry != nullptr) {
     absl::SNPrintF(line.data(), line.size(), "Apply crashed at index %d of group %d: %s; %s%s ",
                    entry->index.value(), group_.value(), cause, kSkipAdvice,
                    SkipToken(group_, *entry).data());
   } else {
-    absl::SNPrintF(line.data(), line.size(), "Query crashed in group %d: %s\n", group_.value(),
-                   cause);
+    absl::SNPrintF(line.data(), line.size(), "%s crashed in group %d: %s\n", witness_->subject(),
+                   group_.value(), cause);
   }
   WriteToStderr(line.data());
   // Describing the command allocates memory, and so does a write that fails. That deadlocks if the
@@ -192,6 +215,22 @@ void CrashReport::Print(const char* cause, std::optional<CrashCause> recorded) c
     if (records) witness_->OnDescribed();
   }
   alarm(earlier_alarm);
+}
+
+std::optional<CrashLine> CrashReport::NoteBusySecond() const {
+  const raft::Entry* const entry = entry_ != nullptr ? *entry_ : nullptr;
+  if (entry != nullptr && std::exchange(busy_at_, entry->index) != entry->index) busy_seconds_ = 0;
+  if (++busy_seconds_ != kEndlessLoopSeconds || witness_ == nullptr) return std::nullopt;
+  witness_->OnCrash(entry, CrashCause::kEndlessLoop);
+  CrashLine line{};
+  absl::SNPrintF(line.data(), line.size(),
+                 "%s has computed for %d s in group %d. If it does not end, kill this member and "
+                 "restart it: it then %s\n",
+                 entry != nullptr ? "Apply" : witness_->subject(), kEndlessLoopSeconds,
+                 group_.value(),
+                 entry != nullptr ? "holds the group at this entry, which `lockstep doctor` names"
+                                  : "refuses this call");
+  return line;
 }
 
 void CrashReport::RecordSilently(CrashCause cause) const {

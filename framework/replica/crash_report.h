@@ -6,6 +6,7 @@
 #ifndef LOCKSTEP_FRAMEWORK_REPLICA_CRASH_REPORT_H_
 #define LOCKSTEP_FRAMEWORK_REPLICA_CRASH_REPORT_H_
 
+#include <array>
 #include <optional>
 
 #include "framework/base/ids.h"
@@ -24,7 +25,12 @@ class CrashWitness {
   virtual void OnCrash(const raft::Entry* entry, CrashCause cause) = 0;
   // DescribeEntry has returned for that entry.
   virtual void OnDescribed() {}
+  // What runs if there is no entry, as messages name it.
+  virtual const char* subject() const { return "Query"; }
 };
+
+// Ends with a zero.
+using CrashLine = std::array<char, 512>;
 
 // REQUIRES: it is a local variable of the fiber that applies entries, or that runs the query.
 class CrashReport final : public fiber::ListLink {
@@ -44,18 +50,27 @@ class CrashReport final : public fiber::ListLink {
   // Records the crash too, if `recorded` is set.
   void Print(const char* cause, std::optional<CrashCause> recorded) const;
   void RecordSilently(CrashCause cause) const;
+  std::optional<CrashLine> NoteBusySecond() const;
 
  private:
+  void Link();
+
   Fiber& fiber_;
   const GroupId group_;
   CrashWitness* const witness_;
   // Both are null for a query.
   const machine::StateMachine* const machine_ = nullptr;
   const raft::Entry* const* const entry_ = nullptr;
+  mutable raft::Index busy_at_;
+  mutable int busy_seconds_ = 0;  // in that entry, or in the query
 };
 
 // For other signal handlers: prints the report of the entry that this thread is applying, if any.
 void ReportRunningEntry(const char* cause);
+// For a signal handler that interrupts this thread after each second of its CPU time. Once it has
+// met the same entry or query five times, it records kEndlessLoop, so that a kill counts as a crash
+// of that call. It then returns a line for stderr.
+std::optional<CrashLine> NoteBusySecond();
 // For a simulated crash: leaves the record that a signal at this point would leave.
 void RecordCrashOfRunningCall(CrashCause cause);
 

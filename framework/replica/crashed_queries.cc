@@ -1,32 +1,66 @@
 #include "framework/replica/crashed_queries.h"
 
+#include "absl/strings/escaping.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/checksum.h"
 #include "framework/replica/crash_report.h"
+#include "framework/replica/skipped_entries.h"
 
 namespace lockstep::replica {
 namespace {
 
 constexpr Duration kFirstQueryRefusal = Seconds(60);
+constexpr char kCrashedQueryError[] =
+    "the query was not run, because the same request has crashed this member in group ";
+
+absl::Status CrashedStepError(const machine::Step& step, const char* inputs) {
+  return absl::InternalError(absl::StrCat(std::string(step.kind), " '", std::string(step.name),
+                                          "' was not run, because it has crashed this member with ",
+                                          inputs, "; correct the program"));
+}
 
 }  // namespace
 
+bool IsCrashedQuery(const absl::Status& status) {
+  return absl::IsInternal(status) && absl::StrContains(status.message(), kCrashedQueryError);
+}
+
 class CrashedQueries::Witness final : public CrashWitness {
  public:
-  Witness(const CrashedQueries& queries, std::string_view request)
-      : queries_(queries), request_(request) {}
+  // For a query, `step` is null.
+  Witness(const CrashedQueries& queries, std::string_view request, const machine::Step* step)
+      : queries_(queries), request_(request), step_(step) {}
+  Witness(const Witness&) = delete;
+  Witness& operator=(const Witness&) = delete;
+
+  ~Witness() override {
+    if (!suspects_loop_) return;
+    queries_.file_->Erase(queries_.group_, [call = Running().call](const CrashRecord& record) {
+      return record.index == 0 && record.culprit.call == call;
+    });
+  }
 
   void OnCrash(const raft::Entry* /*entry*/, CrashCause cause) override {
     if (queries_.file_ == nullptr) return;
+    suspects_loop_ = cause == CrashCause::kEndlessLoop;
     queries_.file_->Add({.program = queries_.program_,
                          .group = queries_.group_.value(),
                          .cause = cause,
-                         .culprit = {queries_.CallOf(request_)}});
+                         .culprit = Running()});
   }
 
+  const char* subject() const override { return step_ != nullptr ? "A handler" : "Query"; }
+
  private:
+  Culprit Running() const {
+    return step_ != nullptr ? CulpritOfStep(*step_) : Culprit{queries_.CallOf(request_)};
+  }
+
   const CrashedQueries& queries_;
   const std::string_view request_;
+  const machine::Step* const step_;
+  volatile bool suspects_loop_ = false;  // a signal handler sets it
 };
 
 uint64_t CrashedQueries::CallOf(std::string_view request) const {
@@ -37,6 +71,18 @@ void CrashedQueries::Load(MonoTime now, runtime::Trace& trace) {
   if (file_ == nullptr) return;
   for (const CrashRecord& record : file_->Of(group_)) {
     if (record.index > 0) continue;
+    if (record.culprit.handler != 0) {
+      refused_steps_.insert(record.culprit.call);
+      const std::string handler = absl::CHexEscape(std::string(record.culprit.NameText()));
+      trace.Emit(runtime::TraceLevel::kError, "replica.handler_refused",
+                 {{"group", group_.value()},
+                  {"handler", handler},
+                  {"cause", NameOfCause(record.cause)},
+                  {"advice",
+                   "it has crashed this member, which refuses the same input until its "
+                   "program changes; correct the program"}});
+      continue;
+    }
     const bool has_repeated = record.count > 1;
     refused_until_[record.culprit.call] = has_repeated ? kNoDeadline : now + kFirstQueryRefusal;
     trace.Emit(runtime::TraceLevel::kError, "replica.query_refused",
@@ -55,11 +101,10 @@ absl::StatusOr<std::string> CrashedQueries::Run(Fiber& fiber, std::string_view r
   const auto refused = refused_until_.find(call);
   const bool has_crashed = refused != refused_until_.end();
   if (has_crashed && fiber.now() < refused->second) {
-    return absl::InternalError(absl::StrCat(
-        "the query was not run, because the same request has crashed this member in group ",
-        group_.value(), "; correct the program"));
+    return absl::InternalError(
+        absl::StrCat(kCrashedQueryError, group_.value(), "; correct the program"));
   }
-  Witness witness(*this, request);
+  Witness witness(*this, request, nullptr);
   const CrashReport report(fiber, group_, witness);
   absl::StatusOr<std::string> answer = machine_.Query(fiber, request, view);
   if (has_crashed && refused_until_.erase(call) > 0) {
@@ -68,6 +113,24 @@ absl::StatusOr<std::string> CrashedQueries::Run(Fiber& fiber, std::string_view r
     });
   }
   return answer;
+}
+
+absl::Status CrashedQueries::RunStep(Fiber& fiber, const machine::Step& step,
+                                     absl::FunctionRef<void()> handler) {
+  if (!refused_steps_.empty() && refused_steps_.contains(CulpritOfStep(step).call))
+    return CrashedStepError(step, "the same input");
+  Witness witness(*this, "", &step);
+  const CrashReport report(fiber, group_, witness);
+  handler();
+  return absl::OkStatus();
+}
+
+absl::Status CrashedQueries::RunDutyStep(Fiber& fiber, const machine::Step& step,
+                                         absl::FunctionRef<void()> handler) {
+  const uint64_t name = CulpritOfStep({step.kind, step.name}).handler;
+  if (file_ != nullptr && file_->CountCallsOf(program_, name) > 1)
+    return CrashedStepError(step, "several inputs");
+  return RunStep(fiber, step, handler);
 }
 
 }  // namespace lockstep::replica

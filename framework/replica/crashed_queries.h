@@ -2,22 +2,28 @@
 //
 // A query changes nothing, so each replica decides alone. The first crash may have had another
 // cause, and refuses the same request for a minute. The second refuses it until the program
-// changes.
+// changes. Handlers that run outside both Query and Apply are refused in a similar way.
 #ifndef LOCKSTEP_FRAMEWORK_REPLICA_CRASHED_QUERIES_H_
 #define LOCKSTEP_FRAMEWORK_REPLICA_CRASHED_QUERIES_H_
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
+#include "framework/machine/apply_step.h"
 #include "framework/machine/query_identity.h"
 #include "framework/machine/state_machine.h"
 #include "framework/replica/crash_file.h"
 #include "framework/runtime/trace.h"
 
 namespace lockstep::replica {
+
+// Whether this is the refusal of a query. Also if it has passed through another node.
+bool IsCrashedQuery(const absl::Status& status);
 
 // Borrows the machine and the file, which may be null.
 class CrashedQueries final {
@@ -30,6 +36,12 @@ class CrashedQueries final {
   // StateMachine::Query. INTERNAL: the request is refused.
   absl::StatusOr<std::string> Run(Fiber& fiber, std::string_view request,
                                   const machine::StoreView& view);
+  // Runs a handler. INTERNAL: this step has crashed the program, even if only once.
+  absl::Status RunStep(Fiber& fiber, const machine::Step& step, absl::FunctionRef<void()> handler);
+  // The same, but after crashes in two of its steps the handler is refused for all. The leader
+  // works through a queue by itself, and each message in it would cost another crash.
+  absl::Status RunDutyStep(Fiber& fiber, const machine::Step& step,
+                           absl::FunctionRef<void()> handler);
 
  private:
   class Witness;
@@ -42,6 +54,7 @@ class CrashedQueries final {
   CrashFile* const file_;
   const uint64_t program_;
   std::map<uint64_t, MonoTime> refused_until_;  // by Culprit::call
+  std::set<uint64_t> refused_steps_;            // likewise
 };
 
 }  // namespace lockstep::replica

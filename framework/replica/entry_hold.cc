@@ -259,6 +259,7 @@ absl::Status EntryHold::OnEntry(const raft::Entry& entry, bool is_skipped) {
 
 void EntryHold::OnCrash(const raft::Entry* entry, CrashCause cause) {
   if (journal_ == nullptr) return;
+  suspects_loop_ = cause == CrashCause::kEndlessLoop;
   journal_->crashes().Add({.program = program_,
                            .group = replica_.group().value(),
                            .index = entry->index.value(),
@@ -269,6 +270,14 @@ void EntryHold::OnCrash(const raft::Entry* entry, CrashCause cause) {
 
 void EntryHold::OnDescribed() {
   if (journal_ != nullptr) journal_->crashes().NoteDescribed();
+}
+
+void EntryHold::OnReturned(const raft::Entry& entry) {
+  if (!suspects_loop_) return;
+  suspects_loop_ = false;
+  journal_->crashes().Erase(replica_.group(), [&](const CrashRecord& record) {
+    return record.index == entry.index.value();
+  });
 }
 
 EntryView EntryHold::ViewOf(const EntryToken& entry) {

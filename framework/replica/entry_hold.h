@@ -52,6 +52,8 @@ class EntryHold final : public CrashWitness, public MessageSink {
   absl::Status OnEntry(const raft::Entry& entry, bool is_skipped);
   void OnCrash(const raft::Entry* entry, CrashCause cause) override;
   void OnDescribed() override;
+  // The state machine has returned from the entry.
+  void OnReturned(const raft::Entry& entry);
 
   // For the node, which compares the members' views (framework/node/holds).
   EntryView ViewOf(const EntryToken& entry);
@@ -100,6 +102,7 @@ class EntryHold final : public CrashWitness, public MessageSink {
   std::vector<Unconfirmed> unconfirmed_;
   std::optional<HeldEntry> held_;
   std::optional<NodeId> fetches_from_;
+  volatile bool suspects_loop_ = false;            // a signal handler has recorded kEndlessLoop
   std::map<RequestNumber, raft::Index> deciding_;  // calls of Decide; 0 until committed
 };
 

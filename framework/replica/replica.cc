@@ -11,6 +11,7 @@
 #include "framework/base/random.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
+#include "framework/machine/crash_guard.h"
 #include "framework/members/agreement.h"
 #include "framework/members/envelope.h"
 #include "framework/members/keys.h"
@@ -85,7 +86,7 @@ runtime::Environment WithNetwork(const runtime::Environment& given, runtime::Net
 
 }  // namespace
 
-class Replica::DutyContext final : public machine::LeaderContext {
+class Replica::DutyContext final : public machine::LeaderContext, public machine::CrashGuard {
  public:
   DutyContext(Replica& replica, raft::Term term) : replica_(replica), term_(term) {}
   absl::StatusOr<std::string> Propose(Fiber& fiber, std::string command,
@@ -121,6 +122,10 @@ class Replica::DutyContext final : public machine::LeaderContext {
   uint64_t applied_index() const override { return replica_.applier_->applied().index.value(); }
   bool AwaitApplied(Fiber& fiber, uint64_t index, MonoTime deadline) override {
     return replica_.AwaitApplied(fiber, raft::Index(index), deadline);
+  }
+  absl::Status Guard(Fiber& fiber, const machine::Step& step,
+                     absl::FunctionRef<void()> handler) override {
+    return replica_.hold_->queries().RunDutyStep(fiber, step, handler);
   }
 
  private:

@@ -17,6 +17,12 @@ constexpr std::string_view kEntrySkipsKey = "entry-skips";
 // Skips that refuse nothing any more are kept for followers that lag. Replicas must agree on this.
 constexpr size_t kEntrySkipsKept = 64;
 
+bool HasSkipDecidedAt(const std::vector<EntrySkip>& skips, raft::Index index) {
+  return std::ranges::count(skips, index, &EntrySkip::decided_at) > 0;
+}
+
+}  // namespace
+
 Culprit CulpritOfStep(const machine::Step& step) {
   Culprit culprit;
   culprit.handler = base::Checksum64(step.name, base::Checksum64(step.kind));
@@ -28,12 +34,6 @@ Culprit CulpritOfStep(const machine::Step& step) {
   }
   return culprit;
 }
-
-bool HasSkipDecidedAt(const std::vector<EntrySkip>& skips, raft::Index index) {
-  return std::ranges::count(skips, index, &EntrySkip::decided_at) > 0;
-}
-
-}  // namespace
 
 std::string EncodeEntrySkips(const std::vector<EntrySkip>& skips) {
   MemberWriter out;

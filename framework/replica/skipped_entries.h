@@ -32,6 +32,9 @@ struct EntrySkip final {
 };
 
 // The row "entry-skips" of Column::kSystem.
+// Allocates no memory.
+Culprit CulpritOfStep(const machine::Step& step);
+
 std::string EncodeEntrySkips(const std::vector<EntrySkip>& skips);
 std::optional<std::vector<EntrySkip>> DecodeEntrySkips(std::string_view bytes);
 

@@ -10,7 +10,7 @@ lockstep_library(service
     service_groups.cc service_monitor.cc typed_port.cc
     slots/slot_backup.cc slots/slot_set.cc slots/slot_manager.cc slots/slot_map.cc
     index_cache.cc unindexed_rows.cc upgrade/migration_trial.cc upgrade/patient_leader.cc upgrade/upgrade_attempt.cc
-    upgrade/upgrade_coordinator.cc upgrade/upgrade_members.cc upgrade/upgrade_pause.cc upgrade/upgrade_recovery.cc
+    upgrade/upgrade_coordinator.cc upgrade/upgrade_members.cc upgrade/upgrade_pause.cc upgrade/upgrade_recovery.cc upgrade/scratch_store.cc
   HEADERS
     backfills.h backlog.h channels.h command_runner.h duty_failure.h handler_failure.h handler_output.h handler_run.h handler_step.h handlers.h inspector.h leader_duties.h outbox.h own_requests.h
     outbox_history.h post_gate.h receivers.h row_cache.h rows.h service_format.h stored_schema.h tables.h timers.h typed_machine.h value_check.h
@@ -22,7 +22,7 @@ lockstep_library(service
     service_groups.h service_monitor.h typed_port.h
     slots/slot_backup.h slots/slot_set.h slots/slot_manager.h slots/slot_map.h
     index_cache.h upgrade/migration_trial.h upgrade/patient_leader.h upgrade/upgrade_attempt.h
-    upgrade/upgrade_coordinator.h upgrade/upgrade_members.h upgrade/upgrade_pause.h upgrade/upgrade_recovery.h
+    upgrade/upgrade_coordinator.h upgrade/upgrade_members.h upgrade/upgrade_pause.h upgrade/upgrade_recovery.h upgrade/scratch_store.h
   DEPS lockstep_access lockstep_base lockstep_fiber lockstep_machine lockstep_members lockstep_runtime lockstep_edge lockstep_calls lockstep_gateway
     lockstep_placement lockstep_raft lockstep_recovery lockstep_replica lockstep_node lockstep_telemetry lockstep_wire
   LIBS absl::cleanup absl::status absl::statusor absl::str_format absl::strings absl::time protobuf::libprotobuf)

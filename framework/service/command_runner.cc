@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
+#include "framework/machine/forwarding.h"
 #include "framework/service/channels.h"
 #include "framework/service/handler_step.h"
 #include "framework/service/own_requests.h"
@@ -16,6 +17,23 @@
 #include "framework/service/upgrade/patient_leader.h"
 
 namespace lockstep::service {
+namespace {
+
+// Replicas must agree on it. A trial holds all that these batches write in memory.
+constexpr int kPausedBatchesMax = 32;
+
+// The entry of a migration, as the batches of the step before see it.
+class EntryBeforeStep final : public machine::ForwardingContext {
+ public:
+  EntryBeforeStep(machine::ApplyContext& entry, uint32_t step)
+      : ForwardingContext(entry), version_(step - 1) {}
+  uint32_t machine_version() const override { return version_; }
+
+ private:
+  const uint32_t version_;
+};
+
+}  // namespace
 
 std::string ResultOf(const HandlerRun& run, const absl::StatusOr<std::string>& response) {
   const bool waits = run.wait() && run.wait()->timeout > Duration(0);
@@ -62,6 +80,7 @@ void CommandRunner::Report(const std::string& what, const machine::ApplyContext&
   last_failure_ = absl::StrCat(what, " failed at index ", entry.index(),
                                context_.slot > 0 ? " of " + GroupName(context_.slot) : "", ": ",
                                failure.ToString());
+  last_cause_ = failure.ToString();
   handler_failure_.Set(last_failure_);
 }
 
@@ -310,8 +329,21 @@ std::string CommandRunner::ApplyBackfills(Fiber& fiber, machine::ApplyContext& e
   return HasRunningBackfill(rows) ? kBackfillsGoOn : kBackfillsDone;
 }
 
+// So a jump over several versions is one entry, and no command sees a version in between.
+void CommandRunner::FinishShortBackfills(Fiber& fiber, uint32_t version,
+                                         machine::ApplyContext& entry) {
+  EntryBeforeStep before(entry, version);
+  for (int left = kPausedBatchesMax; left > 0; --left) {
+    Rows rows(fiber, entry.store());
+    if (!MigrationBefore(rows, handlers_, version)) return;
+    ApplyBackfills(fiber, before, rows);
+    rows.WriteTo(entry.store());
+  }
+}
+
 bool CommandRunner::Migrate(Fiber& fiber, uint32_t version, machine::ApplyContext& entry) {
   context_.types.WriteAdopted(fiber, entry.store(), version - 1);
+  if (IsPaused(fiber, entry)) FinishShortBackfills(fiber, version, entry);
   if (MigrationBefore(Rows(fiber, entry.store()), handlers_, version)) return false;
   {
     HandlerRun run = RunAt(fiber, entry, RunKind::kMigration);

@@ -50,12 +50,15 @@ class CommandRunner final {
                                          std::optional<HandlerFailure>& failure) const;
 
   std::string Apply(Fiber& fiber, const CallParts& call, machine::ApplyContext& entry);
-  // Returns false, and writes nothing, if the migration fails or has to wait for a backfill.
+  // Returns false, and writes nothing of that step, if it fails or has to wait for a backfill. In a
+  // pause, it first runs a short backfill of the step before to its end.
   bool Migrate(Fiber& fiber, uint32_t version, machine::ApplyContext& entry);
   // The state was replaced.
   void Forget();
 
   const std::string& last_failure() const { return last_failure_; }
+  // That failure without its handler and entry.
+  const std::string& last_cause() const { return last_cause_; }
   // Entries of this term are applied for the first time, so their handlers log and count. 0: none.
   void set_leading_term(uint64_t term) { leading_term_ = term; }
   Notice& backfills_due() { return backfills_due_; }
@@ -89,6 +92,7 @@ class CommandRunner final {
   std::string ApplyOutcomes(Fiber& fiber, machine::ApplyContext& entry, Rows& rows,
                             const std::vector<Outcome>& outcomes);
   std::string ApplyBackfills(Fiber& fiber, machine::ApplyContext& entry, Rows& rows);
+  void FinishShortBackfills(Fiber& fiber, uint32_t version, machine::ApplyContext& entry);
 
   RunContext& context_;
   const Handlers handlers_ = context_.handlers;
@@ -102,6 +106,7 @@ class CommandRunner final {
   Notice timer_failure_;
   absl::Status timer_status_;
   std::string last_failure_;
+  std::string last_cause_;
 };
 
 // The result as the log stores it.

@@ -12,6 +12,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 #include "framework/fiber/sync.h"
+#include "framework/machine/crash_guard.h"
 #include "framework/replica/apply_failure.h"
 #include "framework/service/duty_failure.h"
 #include "framework/service/outbox.h"
@@ -301,8 +302,12 @@ class Courier final {
     delivery.gate = &gate;
     delivery.slot = slot_;
     absl::StatusOr<std::string> answer;
-    const auto thrown = replica::ExceptionOf(
-        [&] { answer = handler->deliver(handlers_.service(), delivery, message.bytes); });
+    const auto thrown = replica::ExceptionOf([&] {
+      const absl::Status ran = machine::RunGuarded(
+          fiber, leader_, {"the outbox", message.outbox, message.bytes},
+          [&] { answer = handler->deliver(handlers_.service(), delivery, message.bytes); });
+      if (!ran.ok()) answer = ran;
+    });
     if (thrown) {
       // For simulations, in which an exception is a bug also if the next attempt succeeds.
       leader_.environment().trace.Emit(

@@ -1,5 +1,6 @@
 #include "framework/service/service_groups.h"
 
+#include <algorithm>
 #include <optional>
 #include <string_view>
 #include <utility>
@@ -9,6 +10,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/node/peers/node_methods.h"
 #include "framework/node/safety/giving_way.h"
+#include "framework/replica/entry_hold.h"
 #include "framework/replica/held_entry.h"
 #include "framework/replica/refusals.h"
 #include "framework/service/service_format.h"
@@ -102,6 +104,23 @@ bool ServiceGroups::IsHere(uint32_t slot) const {
   if (slot == 0) return true;
   if (map_.version == 0) return false;
   return places_.placements.at(GroupOfSlot(slot)).Names(environment_.node);
+}
+
+// A crash is recorded for a group of the shard on which it happens. Any will do, and with several
+// shards the main group is on another one.
+absl::StatusOr<uint32_t> ServiceGroups::SlotOfCall(Fiber& fiber, const CallParts& call) {
+  if (slots() == 0) return 0;
+  replica::Shard& shard = *main().client().local().shard;
+  if (shard.group(crash_keeper_) == nullptr) {
+    const std::vector<GroupId> groups = shard.group_ids();
+    if (groups.empty()) return handlers_.SlotOfCall(call.method, call.message);
+    crash_keeper_ = std::ranges::min(groups);
+  }
+  absl::StatusOr<uint32_t> slot;
+  replica::CrashedQueries& crashes = replica::EntryHold::Of(*shard.group(crash_keeper_)).queries();
+  RETURN_IF_ERROR(crashes.RunStep(fiber, {"the key function of", call.method, call.message},
+                                  [&] { slot = handlers_.SlotOfCall(call.method, call.message); }));
+  return slot;
 }
 
 absl::Status ServiceGroups::ReadMap(Fiber& fiber, bool is_linearizable, MonoTime deadline) {

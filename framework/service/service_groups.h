@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "framework/calls/call_format.h"
 #include "framework/placement/router.h"
 #include "framework/service/local_group.h"
 #include "framework/service/slots/slot_map.h"
@@ -39,6 +40,10 @@ class ServiceGroups final : private placement::Router {
   LocalGroup& main() { return locals_.front(); }
   // Whether this node is meant to have a replica, by map().
   bool IsHere(uint32_t slot) const;
+
+  // As Handlers::SlotOfCall. INTERNAL: the key function has crashed this member for that request.
+  // Does not suspend.
+  absl::StatusOr<uint32_t> SlotOfCall(Fiber& fiber, const CallParts& call);
 
   // The newest that was read. It may be replaced while a fiber is suspended.
   const SlotMap& map() const { return map_; }
@@ -69,6 +74,7 @@ class ServiceGroups final : private placement::Router {
   std::deque<LocalGroup> locals_;
   std::vector<std::unique_ptr<RoutedSlot>> routed_;
   std::set<uint32_t> opened_;  // a replica stays open, also when it is dormant
+  GroupId crash_keeper_;       // see SlotOfCall
   SlotMap map_;
   std::string map_bytes_;
   placement::Map places_;

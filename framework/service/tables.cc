@@ -169,7 +169,15 @@ void Tables::UpdateIndexes(std::string_view table, std::string_view key,
   for (const auto& [name, versions] : parts_.handlers.all(Handlers::Kind::kIndex)) {
     const auto& index = versions.begin()->second;
     if (index.table != table || IndexAt(parts_.handlers, name, parts_.version) == nullptr) continue;
-    const auto before = EntryOf(name, index, key, rows_.Get(TableKey(table, key)));
+    std::optional<std::string> before;
+    try {
+      before = EntryOf(name, index, key, rows_.Get(TableKey(table, key)));
+    } catch (...) {  // lint: allow(catch_all) CurrentFailure rethrows a cancellation
+      CurrentFailure();
+      // A row at which the build stops has no entry, and replacing it is the repair.
+      if (!parts_.unbuilt.are_usable || IsDone(IndexBackfillId(name)))
+        throw;  // lint: allow(throw) it fails the handler
+    }
     const auto after = EntryOf(name, index, key, value);
     if (before == after) continue;
     // Until a unique index is built, the entry may be that of a duplicate.

@@ -151,6 +151,13 @@ class TypedMachine final : public machine::StateMachine,
 
   absl::Status TryMigration(Fiber& fiber, const machine::StoreView& view, WallTime now,
                             MonoTime deadline) override {
+    // The caller raises this group alone, and the slots would follow one by one.
+    if (context_.slot == 0 && handlers_.slots().count > 0) {
+      return absl::FailedPreconditionError(absl::StrCat(
+          "a service with slots gets its new version in all of them at once, which needs `lockstep "
+          "upgrade finish` with protocol version ",
+          kUpgradePauseVersion, " or higher"));
+    }
     // A handler that does not suspend can use up the caller's time. The next attempt goes ahead.
     if (std::exchange(is_trial_slow_, true)) return absl::OkStatus();
     absl::Status outcome;
@@ -229,7 +236,8 @@ class TypedMachine final : public machine::StateMachine,
 
   // A coordinator repeats the same request if it has lost the answer.
   std::string AnswerTrial(Fiber& fiber, const machine::StoreView& view, std::string_view request) {
-    if (!request.empty() && request == last_trial_.first) return last_trial_.second;
+    if (request.empty()) return "";
+    if (request == last_trial_.first) return last_trial_.second;
     std::string answer = WithDecoded<MigrationTrial>(request, [&](const MigrationTrial& trial) {
       const absl::StatusOr<uint32_t> reached = Try(fiber, view, trial);
       return reached.ok() ? EncodeResult(Encoded(*reached)) : EncodeResult(reached.status());

@@ -202,7 +202,7 @@ class TypedPort final {
                      authenticator_.Identify(fiber, gate_.CallerOf(request, parts.method, is_query),
                                              is_as_stale ? call.staleness_ns : 0, deadline));
     RETURN_IF_ERROR(routing_.Check(fiber, parts.method, deadline));
-    ASSIGN_OR_RETURN(const uint32_t slot, handlers_.SlotOfCall(parts.method, parts.message));
+    ASSIGN_OR_RETURN(const uint32_t slot, groups_.SlotOfCall(fiber, parts));
     if (slot == 0 && who.has_caught_up) call.staleness_ns.reset();
     if (who.principal) {
       runtime::NoteUser(fiber, *who.principal);

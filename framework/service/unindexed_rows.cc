@@ -9,6 +9,7 @@
 #include "framework/base/marks.h"
 #include "framework/base/tunable.h"
 #include "framework/members/keys.h"
+#include "framework/replica/apply_failure.h"
 #include "framework/service/handler_failure.h"
 #include "framework/service/tables.h"
 #include "framework/wire/codec.h"
@@ -98,6 +99,13 @@ IndexChunk Tables::ReadChunk(const Rows& rows, std::string_view name,
 void Tables::WalkUnindexed(std::string_view name, const Handlers::Handler& index,
                            const std::string& from, std::optional<std::string_view> entry,
                            absl::FunctionRef<void(const IndexChunk&)> visit) const {
+  const std::optional<Source> source = SourceOf(index.table);
+  // Each read would meet the row at which a batch has crashed.
+  const auto has_crashed = [&](const std::string& id) {
+    return replica::IsCrashRefusal(parts_.own.GetAs<BackfillState>(id).error);
+  };
+  if (has_crashed(IndexBackfillId(name)) || (source && has_crashed(source->id)))
+    AwaitIndexRepair(name, "its function or its table's conversion has crashed");
   const UnbuiltIndexes& unbuilt = parts_.unbuilt;
   std::optional<uint64_t> position = unbuilt.command_index;
   if (unbuilt.cache != nullptr && !position)
@@ -109,7 +117,6 @@ void Tables::WalkUnindexed(std::string_view name, const Handlers::Handler& index
   const auto read = [&](const std::string& first, const std::optional<std::string>& to) {
     return ReadChunk(is_shared ? stored : rows_, name, index, {.from = first, .to = to});
   };
-  const std::optional<Source> source = SourceOf(index.table);
   const IndexCache::Reader reader{Pack(std::string(name), parts_.version, source ? source->id : ""),
                                   position.value_or(0), kIndexCacheCap(unbuilt.cache_bytes_max),
                                   /*is_command=*/unbuilt.command_index.has_value(), entry};

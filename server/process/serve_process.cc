@@ -9,6 +9,7 @@
 #include "net/connection_capacity.h"
 #include "net/signals.h"
 #include "server/config/serve_plan.h"
+#include "server/process/loop_watch.h"
 #include "server/process/service_manager.h"
 
 namespace lockstep::server {
@@ -50,6 +51,7 @@ int ServeProcess(absl::StatusOr<ServePlan> plan, const NodeService& service,
     return 0;
   }
   SettleConnectionLimit(*plan);
+  LoopWatch::TakeSignal();
   ProcessOwner owner;
   const absl::Status served = RunMember(*std::move(plan), service, owner);
   if (served.ok()) return 0;

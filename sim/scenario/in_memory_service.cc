@@ -20,6 +20,7 @@
 #include "framework/service/command_runner.h"
 #include "framework/service/service_format.h"
 #include "framework/service/typed_machine.h"
+#include "framework/service/upgrade/migration_trial.h"
 #include "sim/scenario/replayed_machine.h"
 
 namespace lockstep {
@@ -202,6 +203,7 @@ class InMemoryService::Groups final {
 
   absl::Status Start() {
     while (entry_.version < handlers().version()) {
+      if (started_once_) RETURN_IF_ERROR(TryUpgrade());
       ++entry_.version;
       ++entry_.last_index;
       for (uint32_t slot = 0; slot <= slots(); ++slot) {
@@ -209,12 +211,36 @@ class InMemoryService::Groups final {
         if (!migrated.ok() && slot == 0) --entry_.version;
         RETURN_IF_ERROR(TakeFailure(slot));
         RETURN_IF_ERROR(migrated);
-        if (started_once_) RETURN_IF_ERROR(RunBackfills(slot));
       }
+      if (started_once_) RETURN_IF_ERROR(RunAllBackfills());
     }
     started_once_ = true;
-    for (uint32_t slot = 0; slot <= slots(); ++slot) RETURN_IF_ERROR(RunBackfills(slot));
+    RETURN_IF_ERROR(RunAllBackfills());
     return Settle();
+  }
+
+  // As in a cluster, no group migrates unless all can.
+  absl::Status TryUpgrade() {
+    const std::string trial =
+        service::Encoded(service::MigrationTrial{.version = handlers().version(),
+                                                 .time_ns = entry_.now.ns,
+                                                 .assumes_pause = true,
+                                                 .protocol = entry_.protocol_version()});
+    for (uint32_t slot = 0; slot <= slots(); ++slot) {
+      ASSIGN_OR_RETURN(const std::string result, Query(slot, service::kTrialQuery, trial));
+      const absl::StatusOr<uint32_t> reached = Request<uint32_t>::Decode(result);
+      if (!reached.ok()) return absl::InternalError(reached.status().message());
+      if (*reached == entry_.version)
+        return absl::FailedPreconditionError("an earlier migration has stopped; correct it first");
+    }
+    return absl::OkStatus();
+  }
+
+  // One that stops does not hold up those of other groups.
+  absl::Status RunAllBackfills() {
+    absl::Status first_failure;
+    for (uint32_t slot = 0; slot <= slots(); ++slot) first_failure.Update(RunBackfills(slot));
+    return first_failure;
   }
 
   absl::Status RunBackfills(uint32_t slot) {

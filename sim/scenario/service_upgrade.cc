@@ -2,6 +2,7 @@
 
 #include <vector>
 
+#include "framework/calls/upgrade_progress.h"
 #include "framework/edge/grpc/grpc_client.h"
 #include "framework/members/agreement.h"
 
@@ -37,6 +38,9 @@ void ServiceUpgrade::Replace(size_t target) {
 }
 
 void ServiceUpgrade::Finish(Fiber& fiber, runtime::Environment& environment) {
+  // With a simulation's small batches, any migration may be a long one.
+  edge::Metadata metadata;
+  metadata.Add(service::kUpgradeInStepsHeader, "1");
   // The final checks need a cluster that nobody changes.
   for (size_t attempt = 0; !cluster_.clients_done(); ++attempt) {
     const NodeId node = cluster_.nodes()[attempt % cluster_.nodes().size()]->id();
@@ -44,7 +48,7 @@ void ServiceUpgrade::Finish(Fiber& fiber, runtime::Environment& environment) {
                               cluster_.for_upgrade().ClientAddressOf(node));
     const edge::GrpcResult result =
         channel.Call(fiber, "/lockstep.Group/Agree", replica::EncodeVersion(wire::kProtocolVersion),
-                     {fiber.now() + Seconds(1)});
+                     {fiber.now() + Seconds(1), &metadata});
     if (result.ok()) return marks::Reach(kMarkUpgradeFinished);
     fiber.SleepFor(Milliseconds(50));
   }

@@ -71,7 +71,7 @@ class Bank:
                 node.start()
 
     def crashes(self):
-        return [len(re.findall("(Apply|Query) crashed", node.log())) for node in self.nodes]
+        return [len(re.findall("(Apply|Query|A handler) crashed", node.log())) for node in self.nodes]
 
     def await_hold(self, words):
         """Restarts the members that die. Returns the entry that doctor advises to skip."""
@@ -186,6 +186,8 @@ def a_corrected_program_applies_the_entry(tools, directory):
         fatal = {"to": 1, "amount": 1000, "memo": "check"}
         threading.Thread(target=call, args=(bank.nodes[0], "Transfer", "once"), kwargs=fatal, daemon=True).start()
         entry = bank.await_hold("by SIGABRT")
+        code, text = bank.admin("member", "check")
+        check(code == 1 and "is held at an entry" in text, text)
         code, text = bank.admin("entry", "retry", entry)
         check(code == 1 and sum(bank.crashes()) == 4, text)
         bank.await_hold("by SIGABRT")
@@ -258,7 +260,60 @@ def a_crashing_query_is_refused_after_the_restart(tools, directory):
         check(max(bank.crashes()) == 1, "crashes: %s" % bank.crashes())
 
 
+def a_crashing_outbox_ends_each_member_at_most_twice(tools, directory):
+    bank = Bank(tools, directory)
+    with bank.cluster:
+        bank.open()
+
+        def has_happened(event):
+            bank.revive()
+            return event()
+        for amount in range(1, 6):
+            mail = {"to": 1, "amount": amount, "memo": "divide"}
+            wait_until("a message", lambda: has_happened(lambda: "to" in call(bank.nodes[0], "Schedule", "m%d" % amount, **mail)), 90)
+        wait_until("doctor names the outbox", lambda: has_happened(lambda: "5 messages of the outbox" in bank.admin("doctor")[1]), 120)
+        bank.deposit(1)
+        check(max(bank.crashes()) <= 2, "crashes: %s" % bank.crashes())
+        bank.program[1:3] = "TEST_VARIANT=corrected", another_build(bank.program[2], directory)
+        for node in bank.nodes:
+            bank.must("member", "check", node.name, "--wait")
+            node.terminate()
+            node.command[1:3] = bank.program[1:3]
+            node.start()
+            bank.must("member", "check", "--wait")
+        bank.balances[1] += 15
+        bank.check_balances()
+
+
+def a_crashing_key_function_is_refused_after_the_restart(tools, directory):
+    bank = Bank(tools, directory, count=1)
+    bank.cluster.set_shards(2)
+    with bank.cluster:
+        bank.open()
+
+        def is_refused():
+            bank.revive()
+            return "key function" in call(bank.nodes[0], "Transfer", to=1, memo="divide the key").get("message", "")
+        wait_until("the refusal", is_refused, 90)
+        bank.check_balances()
+        check(bank.crashes() == [1], "crashes: %s" % bank.crashes())
+
+
+def an_endless_loop_is_held_after_a_kill(tools, directory):
+    bank = Bank(tools, directory, count=1)
+    with bank.cluster:
+        bank.open()
+        node, = bank.nodes
+        threading.Thread(target=call, args=(node, "Transfer"), kwargs={"to": 1, "amount": 1000, "memo": "loop"}, daemon=True).start()
+        wait_until("the warning", lambda: "Apply has computed for" in node.log(), 180)
+        node.kill()
+        bank.skip(bank.await_hold("in the command ledger.Ledger/Transfer by an endless loop"))
+        bank.deposit(1)
+        bank.check_balances()
+
+
 if __name__ == "__main__":
     main([a_crashing_command_is_skipped_online, the_main_group_and_a_timer_crash_in_an_encrypted_directory,
           a_corrected_program_applies_the_entry, a_restore_replays_the_skip, a_held_slot_pins_no_log,
-          a_crashing_query_is_refused_after_the_restart])
+          a_crashing_query_is_refused_after_the_restart, a_crashing_outbox_ends_each_member_at_most_twice,
+          a_crashing_key_function_is_refused_after_the_restart, an_endless_loop_is_held_after_a_kill])

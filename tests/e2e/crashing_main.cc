@@ -16,6 +16,7 @@ using lockstep::Command, lockstep::Query, lockstep::Transaction, lockstep::View;
 
 constexpr lockstep::Table<uint64_t, int64_t> kAccounts{"accounts"};
 constexpr lockstep::Timer<Move> kLater{"later"};
+constexpr lockstep::Outbox<Move> kMail{"mail"};
 
 [[gnu::noinline]] int Descend(uint64_t depth) {
   std::array<volatile char, 1024> frame{};
@@ -30,6 +31,8 @@ void CrashAsTold(const std::string& memo) {
   // On some processors a division by zero does not trap.
   if (memo == "divide") std::raise(SIGFPE);
   if (memo == "recurse") CHECK_GT(Descend(uint64_t{1} << 40), 0);
+  for (volatile bool loops = memo == "loop"; loops;) {
+  }
   CHECK(memo != "check");
 }
 
@@ -41,7 +44,10 @@ Account Deposit(Transaction& tx, const Move& move) {
   return account;
 }
 
-std::string KeyOfMove(const Move& move) { return std::to_string(move.to()); }
+std::string KeyOfMove(const Move& move) {
+  if (move.memo() == "divide the key") CrashAsTold("divide");
+  return std::to_string(move.to());
+}
 
 class CrashingLedger final : public lockstep::Service {
  public:
@@ -50,9 +56,22 @@ class CrashingLedger final : public lockstep::Service {
     Handle(Command<Move, Account>{"ledger.Ledger/Transfer", KeyOfMove}, Deposit);
     Handle(Command<Move, Move>{"ledger.Ledger/Schedule", KeyOfMove},
            [](Transaction& tx, const Move& move) {
-             kLater.Set(tx, move, lockstep::Milliseconds(move.delay_ms()));
+             if (move.delay_ms() == 0) {
+               kMail.Send(tx, move);
+             } else {
+               kLater.Set(tx, move, lockstep::Milliseconds(move.delay_ms()));
+             }
              return move;
            });
+    Handle(
+        kMail,
+        [](lockstep::Delivery&, const Move& move) -> absl::StatusOr<Move> {
+          CrashAsTold(move.memo());
+          return move;
+        },
+        [](Transaction& tx, const Move& move, const absl::StatusOr<Move>& sent) {
+          if (sent.ok()) Deposit(tx, move);
+        });
     Handle(kLater, [](Transaction& tx, const Move& move) { Deposit(tx, move); });
     Handle(Query<Move, Move>{"ledger.Ledger/Last", KeyOfMove}, [](View& view, Move move) {
       CrashAsTold(move.memo());

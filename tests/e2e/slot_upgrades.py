@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
 """An upgrade happens in all slots or in none, and indexes answer while their table is converted."""
 
+import concurrent.futures
 import http.client
 import json
 import os
+import resource
 import uuid
 
 from support import FIXED_MEMORY, Cluster, check, main, run, wait_until
@@ -85,6 +87,42 @@ def a_slow_migration_gets_its_time(tools, directory):
         check(versions(cluster.nodes[0]) == {3}, "a slot was left behind")
 
 
+def a_crashing_migration_ends_one_member(tools, directory):
+    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+    with office(tools, directory, 4) as cluster:
+        deploy(cluster.nodes, 1)
+        must(cluster.nodes[0], "Set", show="0", code="fatal")
+        deploy(cluster.nodes, 2)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            refusal = pool.submit(wait_until, "the refusal", lambda: "has crashed" in admin(tools, cluster, "upgrade", "finish")[1], 120)
+
+            def supervise():
+                for node in cluster.nodes:
+                    if not node.alive():
+                        node.kill()
+                        node.start()
+                return refusal.done()
+            wait_until("the command ends", supervise, 400)
+            refusal.result()
+        crashes = [node.log().count("Query crashed") for node in cluster.nodes]
+        check(sum(crashes) == 1, f"crashes: {crashes}")
+        wait_until("commands go on", lambda: "message" not in call(cluster.nodes[0], "Set", show="0", code="fine"), 60)
+        check(versions(cluster.nodes[0]) == {1}, "a slot was raised")
+
+
+def a_jump_over_a_long_conversion_needs_consent(tools, directory):
+    with office(tools, directory, 1) as cluster:
+        node, = cluster.nodes
+        deploy([node], 1)
+        for first in range(0, 35000, 5000):
+            must(node, "Print", show="0", first=first, count=5000)
+        deploy([node], 3)
+        code, text = admin(tools, cluster, "upgrade", "finish")
+        check(code == 1 and "--in-steps" in text and versions(node) == {1}, text)
+        code, text = admin(tools, cluster, "upgrade", "finish", "--in-steps")
+        check(code == 0 and versions(node) == {3}, text)
+
+
 def an_index_answers_during_a_conversion(tools, directory):
     with office(tools, directory, 1) as cluster:
         node, = cluster.nodes
@@ -105,4 +143,5 @@ def an_index_answers_during_a_conversion(tools, directory):
 
 
 if __name__ == "__main__":
-    main([a_failure_in_one_slot_leaves_all_at_the_old_version, a_slow_migration_gets_its_time, an_index_answers_during_a_conversion])
+    main([a_failure_in_one_slot_leaves_all_at_the_old_version, a_slow_migration_gets_its_time, a_crashing_migration_ends_one_member,
+          a_jump_over_a_long_conversion_needs_consent, an_index_answers_during_a_conversion])

@@ -1,5 +1,6 @@
 // A service with slots for slot_upgrades.py. TEST_VERSION selects the build. Version 2 converts the
-// tickets, and its Migrate fails if a slot begins with the code "odd", or takes 6 s for "slow".
+// tickets, and its Migrate fails if a slot begins with the code "odd", crashes for "fatal",
+// and takes 6 s for "slow".
 #include <chrono>
 #include <cstdlib>
 #include <stdexcept>
@@ -95,6 +96,7 @@ class Office final : public lockstep::Service {
     // The new table shows the old rows already.
     for (const auto& [seat, ticket] : kTickets.Walk(tx, {.limit = 1})) {
       if (ticket.code() == "odd") throw std::runtime_error("an odd code");
+      CHECK(ticket.code() != "fatal");
       // lint: allow(sleep) as a migration that computes for long
       if (ticket.code() == "slow") std::this_thread::sleep_for(std::chrono::seconds(6));
     }

@@ -24,7 +24,8 @@ class UpgradeRun final {
  public:
   explicit UpgradeRun(sim::Stage& stage) : stage_(stage) {
     stage.world().draws().FixLimit("idempotency.bytes", 1 << 20);
-    stage.world().draws().FixLimit("service.backfill_rows", dice_.Pick({1u, 2u, 1000u}));
+    stage.world().draws().FixLimit("service.backfill_rows",
+                                   has_long_conversion_ ? 1u : dice_.Pick({1u, 2u, 1000u}));
     for (uint64_t id = 1; id <= size_; ++id) members_.emplace_back(stage, id, previous_);
     for (ApiCluster::Member& member : members_) {
       for (const ApiCluster::Member& peer : members_)
@@ -70,7 +71,10 @@ class UpgradeRun final {
     Client client(environment, options);
     client_ = &client;
     for (Show& show : shows_) {
-      for (uint64_t left = dice_.Below(8); left > 0; --left) RETURN_IF_ERROR(SellOne(fiber, show));
+      // With batches of one row, that is too many to convert within a pause.
+      const uint64_t count = has_long_conversion_ && &show == &shows_.back() ? 33 : 0;
+      for (uint64_t left = count + dice_.Below(8); left > 0; --left)
+        RETURN_IF_ERROR(SellOne(fiber, show));
     }
     for (int round = 0; round < 4 && version_ == 1; ++round) {
       if (!stage_.TakesTurn(0)) continue;
@@ -83,6 +87,7 @@ class UpgradeRun final {
     }
     for (const Show& show : shows_) RETURN_IF_ERROR(SetOdd(fiber, show, false));
     RETURN_IF_ERROR(Deploy(fiber));
+    allows_steps_ = true;
     // The first answer may be that of an attempt which nobody waited for.
     RETURN_IF_ERROR(ApiCluster::Await(fiber, [&] { return Finish(fiber); }));
     ASSIGN_OR_RETURN(version_, ReadVersion(fiber));
@@ -144,6 +149,8 @@ class UpgradeRun final {
     ASSIGN_OR_RETURN(version_, ReadVersion(fiber));
     const auto says = [&](const char* text) { return absl::StrContains(finished.message(), text); };
     if (finished.ok()) RETURN_IF_ERROR(judge_.Same("version after an upgrade", version_, target_));
+    if (!allows_steps_ && version_ > 1)
+      RETURN_IF_ERROR(judge_.Same("version after a jump", version_, target_));
     if (odd_rows == 1)
       RETURN_IF_ERROR(Require(version_ < fussy_version_, "a failed migration has taken effect"));
     if (had_fault) {
@@ -153,6 +160,11 @@ class UpgradeRun final {
     }
     if (finished.ok()) return absl::OkStatus();
     const std::string refusal = ": " + finished.ToString();
+    if (says("--in-steps")) {
+      const auto is_long = [](const Show& show) { return show.sold > 8; };
+      return Require(!allows_steps_ && target_ > 2 && std::ranges::any_of(shows_, is_long),
+                     "a short jump is refused" + refusal);
+    }
     RETURN_IF_ERROR(Require(odd_rows > 0, "an upgrade is refused without a cause" + refusal));
     RETURN_IF_ERROR(Require(says("an odd row") && (slots_.count == 0 || says("in slot ")),
                             "a refusal does not name the slot and the cause" + refusal));
@@ -178,13 +190,15 @@ class UpgradeRun final {
 
   // As `lockstep upgrade finish`.
   absl::Status Finish(Fiber& fiber) {
+    edge::Metadata metadata;
+    if (allows_steps_) metadata.Add(service::kUpgradeInStepsHeader, "1");
     absl::Status answer;
     for (size_t at = 0, refused = 0; refused < 40 * size_; ++at) {
       edge::GrpcChannel channel(fiber.scheduler(), desk_.environment(ShardId(0)).network,
                                 members_[at % size_].address());
-      answer = ResponseOf(channel.Call(fiber, "/lockstep.Group/Agree",
-                                       absl::StrCat(wire::kProtocolVersion),
-                                       {fiber.now() + Milliseconds(dice_.Pick({400, 5000}))}))
+      answer = ResponseOf(channel.Call(
+                              fiber, "/lockstep.Group/Agree", absl::StrCat(wire::kProtocolVersion),
+                              {fiber.now() + Milliseconds(dice_.Pick({400, 5000})), &metadata}))
                    .status();
       if (absl::StartsWith(answer.message(), service::kUpgradeIsRunning)) continue;
       // The members may still be connecting.
@@ -239,6 +253,8 @@ class UpgradeRun final {
   const TicketOffice previous_{1, slots_, fussy_version_};
   const TicketOffice next_{target_, slots_, fussy_version_};
   bool is_of_old_release_ = dice_.OneIn(3);  // the previous program
+  const bool has_long_conversion_ = target_ > 2 && dice_.OneIn(2);
+  bool allows_steps_ = dice_.OneIn(2);
   sim::SimNode& desk_ = stage_.AddHost({NodeId(101), "desk"});
   std::deque<ApiCluster::Member> members_;
   std::vector<Show> shows_;

@@ -6,109 +6,114 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
+#include "framework/service/command_runner.h"
 #include "framework/service/service_format.h"
+#include "framework/service/upgrade/scratch_store.h"
 
 namespace lockstep::service {
 namespace {
 
 // Higher than that of any command, so a key made of it is unused.
 constexpr uint64_t kTrialIndex = uint64_t{1} << 62;
-// A trial holds all that its batches write in memory.
-constexpr int kLookAheadBatches = 32;
 
-bool ChangesStoredType(Handlers handlers, uint32_t version) {
-  for (const internal::Storage storage : {internal::Storage::kTable, internal::Storage::kTimer}) {
-    for (const auto& [name, versions] : handlers.all(Handlers::KindOf(storage))) {
-      const internal::RowType* const before = handlers.TypeOf(storage, name, version - 1);
-      const internal::RowType* const after = handlers.TypeOf(storage, name, version);
-      if (before != nullptr && after != nullptr && *before != *after) return true;
-    }
-  }
-  return false;
-}
-
-// All steps of a trial share one run, where a row that an earlier step wrote counts as converted.
-// So a step that changes a type must be the first of its trial.
-uint32_t LastExactStep(Handlers handlers, uint32_t from) {
-  uint32_t last = from + 1;
-  while (last < handlers.version() && !ChangesStoredType(handlers, last + 1)) ++last;
-  return last;
-}
-
-// Call its methods within HandlerRun::Try.
-class TrialSteps final {
+// The entry that raises the version, applied by the replica's own code to a scratch copy.
+class TrialEntry final : private machine::ApplyContext {
  public:
-  TrialSteps(HandlerRun& run, Handlers handlers, uint32_t version)
-      : run_(run),
-        handlers_(handlers),
-        version_(std::min(version, handlers.version())),
-        has_started_(run.own_rows().Get(kStartedKey).has_value()) {
-    // An index that has stopped must not keep out the version that drops or repairs it.
-    for (const auto& [id, state] : UnfinishedBackfills(run.own_rows())) {
-      if (IndexOfBackfill(id) && !state.error.empty()) stopped_.insert(id);
-    }
+  TrialEntry(const machine::StoreView& view, const RunContext& context, const MigrationTrial& trial,
+             uint32_t version)
+      : store_(view),
+        context_{context.handlers, context.slot, context.scan_bytes_max},
+        protocol_(trial.protocol),
+        version_(version),
+        time_{trial.time_ns} {}
+
+  uint32_t machine_version() const override { return version_; }
+
+  void Pause(const UpgradePause& pause) {
+    store_.Put(machine::Column::kIndex, kUpgradePauseKey, Encoded(pause));
+    index_ = pause.index;
+    time_ = WallTime{pause.time_ns};
   }
 
-  bool has_arrived() const { return run_.version() >= version_; }
-
-  // As CommandRunner::Migrate does for each step of one entry.
-  void Migrate() {
-    while (!has_arrived() && !MigrationBefore(run_.own_rows(), handlers_, run_.version() + 1)) {
-      run_.MigrateTo(run_.version() + 1);
-      const Handlers::Handler* const hook = handlers_.FirstStart(run_.version());
-      if (has_started_ || hook == handlers_.FirstStart(run_.version() - 1)) continue;
-      run_.RunProcedure(hook, "");
-      has_started_ = true;
+  // As Applier::RaiseMachineVersion. It stops without an error before a step that has to wait.
+  absl::Status RaiseTo(Fiber& fiber, uint32_t target) {
+    const Handlers handlers = context_.handlers;
+    const Rows own(fiber, store_);
+    while (version_ < target) {
+      if (!commands_.Migrate(fiber, ++version_, *this)) {
+        if (!MigrationBefore(own, handlers, version_)) return Failure(commands_.last_cause());
+        --version_;
+        break;
+      }
+      const bool has_new_hook = handlers.FirstStart(version_) != handlers.FirstStart(version_ - 1);
+      if (has_new_hook && !own.Get(kStartedKey)) return Failure(commands_.last_cause());
     }
+    return absl::OkStatus();
   }
 
-  void RunBatches() {
-    for (const auto& [id, state] : UnfinishedBackfills(run_.own_rows())) {
-      if (!stopped_.contains(id)) run_.RunBackfillBatch(id, state);
-    }
+  // Also repeats the batch at which a migration has stopped during RaiseTo.
+  absl::Status TryNextBatches(Fiber& fiber, const std::set<std::string>& left_out) {
+    HandlerRun::Position position{version_, index_, time_};
+    position.UseProtocol(protocol_);
+    HandlerRun run(fiber, store_, context_, RunKind::kMigration, position);
+    const auto failure = run.Try([&] {
+      for (const auto& [id, state] : UnfinishedBackfills(run.own_rows())) {
+        if (!left_out.contains(id)) run.RunBackfillBatch(id, state);
+      }
+    });
+    return failure ? Failure(failure->ToString()) : absl::OkStatus();
   }
 
  private:
-  HandlerRun& run_;
-  const Handlers handlers_;
-  const uint32_t version_;
-  bool has_started_;
-  std::set<std::string> stopped_;
+  machine::StoreTransaction& store() override { return store_; }
+  uint64_t index() const override { return index_; }
+  uint64_t term() const override { return 1; }
+  WallTime time() const override { return time_; }
+  void Publish(std::string /*event*/) override {}
+  uint32_t protocol_version() const override { return protocol_; }
+
+  absl::Status Failure(const std::string& cause) const {
+    return absl::FailedPreconditionError(
+        absl::StrCat("the migration to version ", version_, " failed: ", cause));
+  }
+
+  ScratchStore store_;
+  RunContext context_;
+  HandlerOutput output_;
+  CommandRunner commands_{context_, output_};
+  const uint32_t protocol_;
+  uint32_t version_;
+  uint64_t index_ = kTrialIndex;
+  WallTime time_;
 };
+
+// An index that has stopped must not keep out the version that drops or repairs it.
+std::set<std::string> StoppedIndexes(const Rows& own) {
+  std::set<std::string> stopped;
+  for (const auto& [id, state] : UnfinishedBackfills(own)) {
+    if (IndexOfBackfill(id) && !state.error.empty()) stopped.insert(id);
+  }
+  return stopped;
+}
 
 }  // namespace
 
 absl::StatusOr<uint32_t> TryMigrations(Fiber& fiber, const machine::StoreView& view,
                                        const RunContext& context, const MigrationTrial& trial) {
-  ASSIGN_OR_RETURN(uint32_t reached, machine::ReadMachineVersion(fiber, view));
-  HandlerRun::Position position{reached, kTrialIndex, WallTime{trial.time_ns}};
-  position.UseProtocol(trial.protocol);
+  ASSIGN_OR_RETURN(const uint32_t from, machine::ReadMachineVersion(fiber, view));
+  const Rows own(fiber, view);
+  TrialEntry entry(view, context, trial, from);
   if (trial.attempt != 0) {
-    const UpgradePause pause = UpgradePause::Read(Rows(fiber, view));
+    const UpgradePause pause = UpgradePause::Read(own);
     if (pause.attempt != trial.attempt) return absl::AbortedError("the pause ran out of time");
-    position.index = pause.index;
-    position.time = WallTime{pause.time_ns};
+    entry.Pause(pause);
+  } else if (trial.assumes_pause) {
+    entry.Pause({.attempt = 1, .index = kTrialIndex, .time_ns = trial.time_ns});
   }
-  RunContext apart{context.handlers, context.slot, context.scan_bytes_max};
-  HandlerRun run(fiber, view, apart, RunKind::kMigration, position);
-  TrialSteps steps(run, context.handlers, trial.version);
-  const auto failure = run.Try([&] {
-    const uint32_t from = reached;
-    steps.Migrate();
-    reached = run.version();
-    if (reached == from) return;
-    // The rehearsal chooses the version of the pause.
-    if (trial.looks_ahead) reached = std::min(reached, LastExactStep(context.handlers, from));
-    steps.RunBatches();
-    for (int left = kLookAheadBatches; trial.looks_ahead && !steps.has_arrived() && left > 0;
-         --left) {
-      steps.Migrate();
-      steps.RunBatches();
-    }
-  });
-  if (!failure) return reached;
-  return absl::FailedPreconditionError(
-      absl::StrCat("the migration to version ", run.version(), " failed: ", failure->ToString()));
+  RETURN_IF_ERROR(entry.RaiseTo(fiber, std::min(trial.version, context.handlers.version())));
+  if (entry.machine_version() > from)
+    RETURN_IF_ERROR(entry.TryNextBatches(fiber, StoppedIndexes(own)));
+  return entry.machine_version();
 }
 
 UpgradeState ReadUpgradeState(const Rows& own, Handlers handlers, uint32_t version) {

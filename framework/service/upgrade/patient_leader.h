@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 
+#include "framework/machine/crash_guard.h"
 #include "framework/machine/state_machine.h"
 
 namespace lockstep::service {
@@ -15,7 +16,7 @@ namespace lockstep::service {
 inline constexpr char kAnswerMustWait[] = "wait";
 
 // Borrows the leader.
-class PatientLeader final : public machine::LeaderContext {
+class PatientLeader final : public machine::LeaderContext, public machine::CrashGuard {
  public:
   explicit PatientLeader(machine::LeaderContext& leader) : leader_(leader) {}
 
@@ -33,6 +34,10 @@ class PatientLeader final : public machine::LeaderContext {
   uint64_t applied_index() const override { return leader_.applied_index(); }
   bool AwaitApplied(Fiber& fiber, uint64_t index, MonoTime deadline) override {
     return leader_.AwaitApplied(fiber, index, deadline);
+  }
+  absl::Status Guard(Fiber& fiber, const machine::Step& step,
+                     absl::FunctionRef<void()> handler) override {
+    return machine::RunGuarded(fiber, leader_, step, handler);
   }
 
  private:

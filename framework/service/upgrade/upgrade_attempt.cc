@@ -19,6 +19,8 @@ constexpr int kRehearsalsPerTimeout = 3;
 constexpr Duration kUpgradeRetryPause = Milliseconds(50);
 constexpr Duration kMigrationLookPause = Milliseconds(500);
 constexpr int kSettlingTries = 3;
+// For a member that has stopped answering during a trial.
+constexpr Duration kTrialReturnTimeout = Seconds(60);
 
 }  // namespace
 
@@ -48,7 +50,7 @@ absl::Status UpgradeAttempt::RaiseInSteps(Fiber& fiber) {
     if (version_ >= target_) return absl::OkStatus();
     ASSIGN_OR_RETURN(const replica::ReplicaStatus main,
                      groups_.main().client().Status(fiber, fiber.now() + timeout_));
-    const uint32_t protocol = std::max(protocol_, main.agreed_version);
+    const uint32_t protocol = std::max(terms_.protocol, main.agreed_version);
     const bool may_pause = protocol >= kUpgradePauseVersion;
     const MonoTime patient_until =
         fiber.now() + (version_ > first_version_ ? timeout_ : Duration());
@@ -69,6 +71,7 @@ absl::Status UpgradeAttempt::RaiseInSteps(Fiber& fiber) {
     timeout_ = kShortestTimeout + (fiber.now() - begun) * kRehearsalsPerTimeout;
     // Otherwise another coordinator has been faster, and its migrations are running.
     if (next <= version_) continue;
+    RETURN_IF_ERROR(CheckReaches(next));
     RETURN_IF_ERROR(AwaitMembers(fiber, fiber.now() + timeout_));
     progress_ = absl::StrCat("commands pause for the migration to version ", next);
     RETURN_IF_ERROR(main.agreed_version < kUpgradePauseVersion ? RaiseProtocolAndCommit(fiber, next)
@@ -114,10 +117,10 @@ absl::StatusOr<UpgradeAttempt::States> UpgradeAttempt::Settle(Fiber& fiber) {
 absl::Status UpgradeAttempt::RaiseProtocolForLaggards(Fiber& fiber) {
   replica::GroupClient& main = groups_.main().client();
   ASSIGN_OR_RETURN(const replica::ReplicaStatus status, main.Status(fiber, fiber.now() + timeout_));
-  if (protocol_ < kUpgradePauseVersion || status.agreed_version >= protocol_)
+  if (terms_.protocol < kUpgradePauseVersion || status.agreed_version >= terms_.protocol)
     return absl::OkStatus();
   RETURN_IF_ERROR(members_.Check(fiber));
-  return main.EnsureAgreed(fiber, protocol_, fiber.now() + timeout_);
+  return main.EnsureAgreed(fiber, terms_.protocol, fiber.now() + timeout_);
 }
 
 // A slot lags if an earlier release has upgraded the cluster, or after some restores.
@@ -149,14 +152,24 @@ absl::StatusOr<bool> UpgradeAttempt::AreMigrationsOver(const States& states) {
   return are_over;
 }
 
-// One group at a time, because a trial that looks ahead holds many batches in memory. A migration
-// that crashes then also ends a member only once: its group refuses the next trial, and no later
-// group is tried.
+absl::Status UpgradeAttempt::CheckReaches(uint32_t version) const {
+  if (version >= target_ || terms_.allows_steps) return absl::OkStatus();
+  marks::Reach({"service.long_jump_refused"});
+  return absl::FailedPreconditionError(absl::StrCat(
+      "version ", version + 1, " has to wait for a long migration to version ", version,
+      ", so the upgrade to version ", target_,
+      " cannot be all or nothing. Deploy the program of version ", version,
+      " first. Or add --in-steps: if a later step then fails, the previous program cannot start"));
+}
+
+// One group at a time, because a trial may hold many batches in memory. A migration that crashes
+// then also ends only one member.
 absl::StatusOr<uint32_t> UpgradeAttempt::Rehearse(Fiber& fiber, uint32_t protocol) {
   const MigrationTrial trial{.version = target_,
                              .time_ns = groups_.environment().clock.Wall().ns,
-                             .looks_ahead = true,
-                             .protocol = protocol};
+                             .assumes_pause = protocol >= kUpgradePauseVersion,
+                             .protocol = protocol,
+                             .is_rehearsal = true};
   uint32_t common = target_;
   for (uint32_t slot = 0; slot <= groups_.slots(); ++slot) {
     const absl::StatusOr<uint32_t> reached =
@@ -172,6 +185,7 @@ absl::StatusOr<uint32_t> UpgradeAttempt::Rehearse(Fiber& fiber, uint32_t protoco
 absl::StatusOr<uint32_t> UpgradeAttempt::TryAll(Fiber& fiber, MigrationTrial trial,
                                                 MonoTime deadline) {
   trial.time_ns = groups_.environment().clock.Wall().ns;
+  trial.assumes_pause = true;
   trial.protocol = kUpgradePauseVersion;
   uint32_t common = trial.version;
   RETURN_IF_ERROR(InGroups(fiber, 0, [&](Fiber& own, uint32_t slot) {
@@ -179,23 +193,27 @@ absl::StatusOr<uint32_t> UpgradeAttempt::TryAll(Fiber& fiber, MigrationTrial tri
     common = std::min(common, reached.value_or(common));
     return reached.status();
   }));
+  if (common > version_) RETURN_IF_ERROR(CheckReaches(common));
   return common;
 }
 
 // A migration that does not suspend can cost its member the connection, and so the answer. The
-// member remembers it for the next try.
+// member remembers it for the next try. A crash looks the same, and the next try would end the next
+// replica. So that waits for the member, which then tells.
 absl::StatusOr<uint32_t> UpgradeAttempt::TryGroup(Fiber& fiber, uint32_t slot,
                                                   const MigrationTrial& trial, MonoTime deadline) {
   // A rehearsal's long deadline is no time to wait for a quorum.
   const GroupCall call{
       .bytes = internal::EncodeRequest(kTrialQuery, Encoded(trial)),
-      .staleness_ns = trial.looks_ahead ? std::nullopt : std::optional<int64_t>(0)};
+      .staleness_ns = trial.is_rehearsal ? std::nullopt : std::optional<int64_t>(0)};
   for (uint32_t tries = 1;; ++tries, fiber.SleepFor(kUpgradeRetryPause)) {
     const absl::StatusOr<std::string> result = groups_.link(slot).Run(fiber, call, deadline);
     if (result.ok()) return Request<uint32_t>::Decode(*result);
     if (!absl::IsDeadlineExceeded(result.status()) || fiber.now() >= deadline ||
         tries > groups_.handlers().slots().replicas)
       return result.status();
+    if (trial.protocol >= kUpgradePauseVersion)
+      RETURN_IF_ERROR(AwaitMembers(fiber, std::min(deadline, fiber.now() + kTrialReturnTimeout)));
   }
 }
 
@@ -281,7 +299,7 @@ absl::Status UpgradeAttempt::PauseAndDecide(Fiber& fiber, uint64_t attempt, uint
 absl::Status UpgradeAttempt::AwaitMembers(Fiber& fiber, MonoTime deadline) {
   for (;; fiber.SleepFor(kUpgradeRetryPause)) {
     absl::Status checked = members_.Check(fiber);
-    if (checked.ok() || fiber.now() >= deadline) return checked;
+    if (checked.ok() || IsCrashedTrial(checked) || fiber.now() >= deadline) return checked;
   }
 }
 

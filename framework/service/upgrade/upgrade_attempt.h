@@ -17,14 +17,21 @@ namespace lockstep::service {
 // Borrows the groups and the members.
 class UpgradeAttempt final {
  public:
-  // `protocol` is the version that the operator allows.
-  UpgradeAttempt(ServiceGroups& groups, UpgradeMembers& members, uint32_t protocol)
-      : groups_(groups), members_(members), protocol_(protocol) {}
+  // What the operator allows.
+  struct Terms final {
+    uint32_t protocol = 0;
+    bool allows_steps = false;  // the cluster may stay at a version in between
+
+    bool operator==(const Terms&) const = default;
+  };
+
+  UpgradeAttempt(ServiceGroups& groups, UpgradeMembers& members, Terms terms)
+      : groups_(groups), members_(members), terms_(terms) {}
 
   // An error names the group, the cause and the version at which the cluster is. Below
   // kUpgradePauseVersion it only tries the migrations, and leaves the rest to the caller. Suspends.
   absl::Status Run(Fiber& fiber);
-  uint32_t protocol() const { return protocol_; }
+  const Terms& terms() const { return terms_; }
   // Of the main group, as Run has last seen it.
   uint32_t version() const { return version_; }
   // For the operator: what Run is doing.
@@ -46,6 +53,8 @@ class UpgradeAttempt final {
   absl::StatusOr<uint32_t> TryAll(Fiber& fiber, MigrationTrial trial, MonoTime deadline);
   absl::StatusOr<uint32_t> TryGroup(Fiber& fiber, uint32_t slot, const MigrationTrial& trial,
                                     MonoTime deadline);
+  // Refuses a trial that has stopped short of the target, unless the operator allows that.
+  absl::Status CheckReaches(uint32_t version) const;
   // Returns the time up to which all members hold their writes.
   absl::StatusOr<MonoTime> HoldWrites(Fiber& fiber);
   absl::Status RaiseProtocolAndCommit(Fiber& fiber, uint32_t version);
@@ -61,7 +70,7 @@ class UpgradeAttempt final {
 
   ServiceGroups& groups_;
   UpgradeMembers& members_;
-  const uint32_t protocol_;
+  const Terms terms_;
   const uint32_t target_ = groups_.handlers().version();
   std::string progress_;
   // Of a step, and of a pause until its decision. It grows by what the rehearsal took.

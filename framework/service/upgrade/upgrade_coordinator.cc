@@ -25,8 +25,10 @@ void UpgradeCoordinator::AddMethods(edge::GrpcRegistry& registry) {
     const uint32_t protocol =
         replica::DecodeVersion({request.message.data(), request.message.size()}).value_or(0);
     if (protocol >= wire::kStateReportsVersion && protocol <= wire::kProtocolVersion) {
+      const bool allows_steps = request.metadata.Find(kUpgradeInStepsHeader).has_value();
       const absl::Status finished =
-          Finish(fiber, protocol, edge::AnswerDeadline(fiber.now(), request, kUpgradeCallTimeout));
+          Finish(fiber, {protocol, allows_steps},
+                 edge::AnswerDeadline(fiber.now(), request, kUpgradeCallTimeout));
       if (!finished.ok()) return edge::GrpcStatus::Of(finished);
     }
     return next(fiber, request, response);
@@ -41,7 +43,8 @@ void UpgradeCoordinator::Spawn(fiber::Scope& work) {
   work.Spawn("service.upgrade", [this](Fiber& fiber) { RunJobs(fiber); });
 }
 
-absl::Status UpgradeCoordinator::Finish(Fiber& fiber, uint32_t protocol, MonoTime deadline) {
+absl::Status UpgradeCoordinator::Finish(Fiber& fiber, UpgradeAttempt::Terms terms,
+                                        MonoTime deadline) {
   const bool leads = groups_.main().LeaderStatus(fiber).has_value();
   const uint32_t version = groups_.main().StaleUpgradeState(fiber).value_or(UpgradeState()).version;
   // Only a refusal is worth keeping: a new attempt confirms a success. It is outdated once another
@@ -52,15 +55,15 @@ absl::Status UpgradeCoordinator::Finish(Fiber& fiber, uint32_t protocol, MonoTim
     job_ = nullptr;
   if (job_ == nullptr) {
     if (!leads) return absl::FailedPreconditionError("this node does not lead");
-    job_ = std::make_shared<Job>(groups_, members_, protocol);
+    job_ = std::make_shared<Job>(groups_, members_, terms);
     job_wanted_.WakeAll();
   }
   const std::shared_ptr<Job> job = job_;
   if (!job->done.Wait(fiber, deadline))
     return absl::UnavailableError(absl::StrCat(kUpgradeIsRunning, job->attempt.progress()));
   if (job_ == job) job_ = nullptr;
-  // An attempt for an older protocol may have raised nothing.
-  return job->attempt.protocol() == protocol ? job->outcome : Finish(fiber, protocol, deadline);
+  // An attempt on other terms may have raised nothing.
+  return job->attempt.terms() == terms ? job->outcome : Finish(fiber, terms, deadline);
 }
 
 void UpgradeCoordinator::RunJobs(Fiber& fiber) {

@@ -25,8 +25,8 @@ class UpgradeCoordinator final {
 
  private:
   struct Job final {
-    Job(ServiceGroups& groups, UpgradeMembers& members, uint32_t protocol)
-        : attempt(groups, members, protocol) {}
+    Job(ServiceGroups& groups, UpgradeMembers& members, UpgradeAttempt::Terms terms)
+        : attempt(groups, members, terms) {}
 
     UpgradeAttempt attempt;
     absl::Status outcome;
@@ -34,7 +34,7 @@ class UpgradeCoordinator final {
     MonoTime ended;
   };
 
-  absl::Status Finish(Fiber& fiber, uint32_t protocol, MonoTime deadline);
+  absl::Status Finish(Fiber& fiber, UpgradeAttempt::Terms terms, MonoTime deadline);
   [[noreturn]] void RunJobs(Fiber& fiber);
 
   ServiceGroups& groups_;

@@ -5,11 +5,13 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
 #include "framework/fiber/parallel.h"
 #include "framework/node/peers/node_methods.h"
 #include "framework/raft/configuration.h"
+#include "framework/replica/crashed_queries.h"
 #include "framework/service/service_format.h"
 
 namespace lockstep::service {
@@ -17,6 +19,8 @@ namespace {
 
 constexpr Duration kUpgradePollTimeout = Seconds(2);
 constexpr Duration kLongestWriteHold = Seconds(3600);
+constexpr Duration kOpeningLookPause = Milliseconds(50);
+constexpr char kCrashedTrialError[] = "has crashed in a trial of the migration of ";
 
 // The answer is the version of the member's program.
 struct UpgradePoll final {
@@ -24,6 +28,27 @@ struct UpgradePoll final {
 };
 
 }  // namespace
+
+bool IsCrashedTrial(const absl::Status& status) {
+  return absl::StrContains(status.message(), kCrashedTrialError);
+}
+
+// Without this, the operator's command would go on to each new leader, and crash that too.
+absl::Status UpgradeMembers::CheckOwnTrials(Fiber& fiber, MonoTime deadline) {
+  // A member that has just started does not know its slots yet, nor has it opened them.
+  if (groups_.slots() > 0) groups_.ReadMap(fiber, /*is_linearizable=*/true, deadline).IgnoreError();
+  for (uint32_t slot = 0; slot <= groups_.slots(); ++slot) {
+    for (; groups_.IsHere(slot) && fiber.now() < deadline; fiber.SleepFor(kOpeningLookPause)) {
+      const auto answer = groups_.local(slot).QueryStale(fiber, kTrialQuery, "", deadline);
+      if (answer.ok()) break;
+      if (!replica::IsCrashedQuery(answer.status())) continue;
+      return absl::AbortedError(absl::StrCat(
+          kCrashedTrialError, GroupName(slot),
+          ". Deploy a corrected program, or correct the rows and try again in a minute"));
+    }
+  }
+  return absl::OkStatus();
+}
 
 void UpgradeMembers::Serve(Fiber& fiber) {
   const auto serve = [this](Fiber& own, const std::string& request,
@@ -37,6 +62,8 @@ void UpgradeMembers::Serve(Fiber& fiber) {
         return absl::AbortedError("has commands for " + GroupName(slot) +
                                   " that do not end; see `lockstep doctor`, and try again");
       }
+    } else {
+      RETURN_IF_ERROR(CheckOwnTrials(own, deadline - kUpgradePollTimeout / 2));
     }
     return Encoded(groups_.handlers().version());
   };

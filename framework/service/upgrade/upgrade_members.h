@@ -10,6 +10,9 @@
 
 namespace lockstep::service {
 
+// Whether a member has refused because a trial has just crashed it.
+bool IsCrashedTrial(const absl::Status& status);
+
 // For the fibers of shard 0. Borrows the groups. All methods suspend.
 class UpgradeMembers final {
  public:
@@ -17,8 +20,8 @@ class UpgradeMembers final {
 
   // Answers the other members until it is unwound.
   void Serve(Fiber& fiber);
-  // FAILED_PRECONDITION: a member is down, lacks the protocol, or has another version than this
-  // program.
+  // FAILED_PRECONDITION: a member is down, lacks the protocol, has another version than this
+  // program, or has just been crashed by a trial.
   absl::Status Check(Fiber& fiber) { return AskAll(fiber, std::nullopt); }
   // The same, and each member then proposes no command of a client or an inbox for that long. It
   // leaves no trace in the log, and a member that restarts forgets it. Zero ends it.
@@ -26,6 +29,7 @@ class UpgradeMembers final {
   absl::Status HoldWrites(Fiber& fiber, Duration time) { return AskAll(fiber, time); }
 
  private:
+  absl::Status CheckOwnTrials(Fiber& fiber, MonoTime deadline);
   absl::Status AskAll(Fiber& fiber, std::optional<Duration> hold);
   absl::Status Ask(Fiber& fiber, NodeId node, std::optional<Duration> hold, MonoTime deadline);
 

@@ -210,6 +210,47 @@ TEST_F(InMemory, AUniqueIndexOverDuplicatesNamesTheRow) {
               HasSubstr("has the same key in this unique index"));
 }
 
+TEST_F(InMemory, AFailureInOneSlotUpgradesNone) {
+  const auto program = [&](uint32_t version) {
+    Service service = Shop(version);
+    service.Declare(Slots{4});
+    const auto check = [](Transaction&, uint64_t, const string& line) {
+      if (line == "odd") throw std::runtime_error("an odd line");
+    };
+    if (version > 1) service.Handle(Backfill{kJournal}, check, Service::Since{2});
+    return service;
+  };
+  Start(program(1));
+  ASSERT_SUCCEEDS(Do([](Transaction& tx) { Note(tx, "odd"); }, "ann"));
+  EXPECT_THAT(running().UpgradeTo(program(2)).ToString(), HasSubstr("an odd line"));
+  ASSERT_SUCCEEDS(running().UpgradeTo(program(1)));
+  ASSERT_SUCCEEDS(Do([](Transaction& tx) { kJournal.Delete(tx, 0); }, "ann"));
+  ASSERT_SUCCEEDS(running().UpgradeTo(program(2)));
+}
+
+// Its Migrate converts the table to text for version 3, but leaves the row that version 2 adds.
+class ForgetfulJump final : public Service {
+ public:
+  static constexpr Table<uint64_t, uint64_t> kNumbers{"rows"};
+  static constexpr Table<uint64_t, string> kTexts{"rows"};
+
+  explicit ForgetfulJump(uint32_t version) : Service("jump", version) {
+    Handle(kDo, [](Transaction&, const string&) { return Empty(); });
+    Declare(kNumbers);
+    if (version > 2) Declare(kTexts, Since{3});
+  }
+  void Migrate(Transaction& tx, uint32_t version) const override {
+    if (version == 2) kNumbers.Put(tx, 1, 1);
+    if (version == 3) kTexts.Put(tx, 2, "two");
+  }
+};
+
+TEST(InMemoryJump, ARowOfAnEarlierStepDoesNotCountAsConverted) {
+  InMemoryService service{ForgetfulJump(1)};
+  EXPECT_THAT(service.UpgradeTo(ForgetfulJump(3)).ToString(), HasSubstr("rows of its old type"));
+  ASSERT_SUCCEEDS(service.UpgradeTo(ForgetfulJump(1)));
+}
+
 TEST_F(InMemory, IndexesChangeOnlyWithTheVersion) {
   const auto with = [&](uint32_t version, auto... indexes) {
     Service service = Shop(version);
