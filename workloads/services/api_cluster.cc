@@ -3,6 +3,7 @@
 #include "absl/strings/match.h"
 #include "framework/diagnostics/health_module.h"
 #include "framework/edge/http/http_client.h"
+#include "framework/members/member_change.h"
 #include "framework/node/admin_service.h"
 #include "lockstep/module.h"
 #include "sim/cluster/simulated_store.h"
@@ -62,7 +63,9 @@ ApiCluster::Member::Member(sim::Stage& stage, uint64_t id, const Service& servic
 void ApiCluster::Member::Deploy(const Service& service) {
   options.members = std::exchange(options, {}).members;
   options.cluster = ClusterId(1);
-  options.may_be_new_cluster = options.is_new_cluster = true;
+  options.may_be_new_cluster = options.is_new_cluster = options.members.contains(host.id());
+  if (!options.is_new_cluster)
+    options.peer_listen = options.peer_advertise = {host.name() + ":2380"};
   options.name = host.name();
   options.client_listen = {address()};
   options.client_urls = {"http://" + address()};
@@ -77,6 +80,23 @@ void ApiCluster::Member::Deploy(const Service& service) {
   options.store_name = "db";
   service.Configure(options);
   diagnostics::AddHealthModel(options, {});
+}
+
+absl::Status ApiCluster::Member::Join(Fiber& fiber, runtime::Network& network,
+                                      const Member& founder, bool is_learner) {
+  options.members = founder.options.members;
+  const replica::Member added{host.id(), "", {host.name() + ":2380"}, {}, is_learner, {}};
+  const std::string request =
+      replica::EncodeMemberChange({{{replica::MemberStep::Kind::kAdd, added}}});
+  edge::GrpcChannel channel(fiber.scheduler(), network, founder.address());
+  ASSIGN_OR_RETURN(const std::string answer,
+                   ResponseOf(channel.Call(fiber, "/lockstep.Group/ChangeMembers", request,
+                                           {fiber.now() + kApiTimeout})));
+  const auto is = [&](replica::MemberRefusal refusal) {
+    return answer.starts_with(replica::EncodeRefusal(refusal));
+  };
+  return Require(is(replica::MemberRefusal::kNone) || is(replica::MemberRefusal::kIdExists),
+                 "a new member is refused");
 }
 
 void ApiCluster::Member::Start(sim::Stage& stage) {

@@ -25,6 +25,9 @@ struct ApiCluster final : Judge {
 
     // Makes the options anew for the next start, with the same peers. Borrows the service.
     void Deploy(const Service& service);
+    // Has the founder's cluster add this member, which can then start. May be repeated.
+    absl::Status Join(Fiber& fiber, runtime::Network& network, const Member& founder,
+                      bool is_learner);
     void Start(sim::Stage& stage);
     std::string address() const { return host.name() + ":2379"; }
 

@@ -75,6 +75,8 @@ sim::RunOptions ServiceApiRun(uint64_t seed) {
   for (const char* name : {"partial_write_ppm", "partial_read_ppm", "fiber_shuffle", "tie_shuffle"})
     *sim::KnobNamed(profile, name) = *sim::KnobNamed(all, name);
   profile.link_delay_ns = {.on_ppm = sim::kMillion, .low = 50'000, .high = 3'000'000};
+  if (base::KeyedDraw(seed, "service_api.repairs", 0, 0) % 6 == 0)
+    return sim::Directed("repair model", profile, DirectRepairs);
   const uint64_t kind = base::KeyedDraw(seed, "service_api.kind", 0, 0) % 16;
   if (kind >= 13) return sim::Directed("crash model", profile, DirectCrashes);
   if (kind < 4)

@@ -87,6 +87,11 @@ class CrashRun final : Judge {
     }
     if (slots_ == 0 && stage_.TakesTurn(0)) RETURN_IF_ERROR(CrashInUpgrade(fiber));
     for (BankMember& member : members_) member.node.host.Kill();
+    RETURN_IF_ERROR(CheckAll(fiber));
+    if (!stage_.TakesTurn(0)) return absl::OkStatus();
+    const bool is_learner = dice_.OneIn(3);
+    RETURN_IF_ERROR(AddMember(fiber, is_learner));
+    if (is_learner) RETURN_IF_ERROR(CrashBesideLearner(fiber));
     return CheckAll(fiber);
   }
 
@@ -106,6 +111,20 @@ class CrashRun final : Judge {
                  [this, &node, program] { stage_.Boot(node.host, program); });
   }
 
+  // It has the faulty program, so it must skip what the others have skipped.
+  absl::Status AddMember(Fiber& fiber, bool is_learner) {
+    const BankMember& founder = members_.front();
+    BankMember& added =
+        members_.emplace_back(stage_, 4, slots_, std::bind_front(&CrashRun::Fuse, this));
+    added.stays_down = true;
+    added.is_faulty = std::ranges::count(members_, true, &BankMember::is_faulty) == 3;
+    RETURN_IF_ERROR(
+        Await(fiber, [&] { return added.node.Join(fiber, network(), founder.node, is_learner); }));
+    added.node.Deploy(added.bank);
+    added.node.options.replay = founder.node.options.replay;
+    return CheckAll(fiber);
+  }
+
   void Fuse(BankMember& member, uint64_t amount) {
     if (amount != fatal_ || !member.node.host.running()) return;
     // The trial in a pause has the same index as the migration, but is a query.
@@ -113,6 +132,9 @@ class CrashRun final : Judge {
     const bool is_of_upgrade = amount == kMigrateAmount || amount == kBackfillAmount;
     if (is_of_upgrade && caller->name() != "replica.apply") return;
     member.has_run_it = true;
+    // A sound member computes as long, and then returns.
+    for (int left = 9; left > 0 && cause_ == CrashCause::kEndlessLoop; --left)
+      replica::NoteBusySecond();
     if (!member.is_faulty) return;
     if (member.crashes_left-- == 0) stage_.Fail(member.node.host.name() + " crashes too often");
     // A handler's exceptions with a local cause stop the member.
@@ -120,7 +142,7 @@ class CrashRun final : Judge {
     if (cause_ == CrashCause::kOutOfMemory) throw std::bad_alloc();  // lint: allow(throw) as above
     if (cause_ == CrashCause::kException)
       throw std::system_error(io_error);  // lint: allow(throw) as above
-    replica::RecordCrashOfRunningCall(cause_);
+    if (cause_ != CrashCause::kEndlessLoop) replica::RecordCrashOfRunningCall(cause_);
     member.node.host.Kill();
   }
 
@@ -243,6 +265,8 @@ class CrashRun final : Judge {
     RETURN_IF_ERROR(Await(fiber, [&] { return Page(fiber, AnyUp(), "/readyz").status(); }));
     ASSIGN_OR_RETURN(const std::string metrics, Page(fiber, AnyUp(), "/metrics"));
     RETURN_IF_ERROR(Require(absl::StrContains(metrics, entry), "the metrics lack the entry"));
+    const auto risks = Send(fiber, AnyUp(), replica::kCheckMemberMethod, "");
+    RETURN_IF_ERROR(Require(!risks.ok() || !risks->empty(), "member check counts a held copy"));
     for (const char* other : kBankAccounts) {
       if (GroupOf(other) != GroupOf(account)) RETURN_IF_ERROR(Settle(fiber, NewCall(other)));
     }
@@ -285,7 +309,8 @@ class CrashRun final : Judge {
     Arm(fatal.payment.amount,
         dice_.Pick({CrashCause::kArithmeticError, CrashCause::kSegmentationFault,
                     CrashCause::kBusError, CrashCause::kIllegalInstruction, CrashCause::kAbort,
-                    CrashCause::kStackOverflow, CrashCause::kException, CrashCause::kOutOfMemory}));
+                    CrashCause::kStackOverflow, CrashCause::kException, CrashCause::kOutOfMemory,
+                    CrashCause::kEndlessLoop}));
     const auto round = dice_.Pick({&CrashRun::CrashAndSkip, &CrashRun::CrashAndSkip,
                                    &CrashRun::CrashAndSkip, &CrashRun::CrashAndRepair,
                                    &CrashRun::CrashSome, &CrashRun::CrashBehindAbsentMember});
@@ -453,9 +478,30 @@ class CrashRun final : Judge {
     return CheckSkipped(fiber, fatal, entry, /*must_lift=*/false);
   }
 
+  // Only the learner applies the entry, and the operator does what the refusal of the skip says.
+  absl::Status CrashBesideLearner(Fiber& fiber) {
+    const Call fatal = NewCall(kMainAccount);
+    Arm(fatal.payment.amount, CrashCause::kAbort);
+    BankMember& learner = members_.back();
+    learner.is_faulty = false;
+    RETURN_IF_ERROR(SendTogether(fiber, fatal, {}));
+    RETURN_IF_ERROR(Await(fiber, [&] { return Require(learner.has_run_it, "a learner lags"); }));
+    // The learner runs on, but is not asked.
+    learner.stays_down = true;
+    ASSIGN_OR_RETURN(const std::string entry, AwaitHold(fiber, HandlerOf(fatal.payment)));
+    RETURN_IF_ERROR(Await(fiber, [&] {
+      const absl::Status skipped = Resolve(fiber, "skip " + entry);
+      return Require(absl::StrContains(skipped.message(), "or stop it and add --force"),
+                     "wrong answer to a skip beside a learner: " + skipped.ToString());
+    }));
+    learner.node.host.Kill();
+    RETURN_IF_ERROR(Await(fiber, [&] { return Resolve(fiber, "skip " + entry + " force"); }));
+    return CheckSkipped(fiber, fatal, entry, /*must_lift=*/false);
+  }
+
   absl::Status CrashInQuery(Fiber& fiber) {
     const BankPayment fatal = NewCall(dice_.From(kBankAccounts)).payment;
-    Arm(fatal.amount, CrashCause::kSegmentationFault);
+    Arm(fatal.amount, dice_.Pick({CrashCause::kSegmentationFault, CrashCause::kEndlessLoop}));
     const auto await_refusal = [&](const BankMember& member) {
       return Await(fiber, [&] {
         return HasCode("crashing query", Balance(fiber, member, fatal).status(),

@@ -16,7 +16,7 @@ namespace lockstep::services {
 // Without a cluster. `draws` must be those of the thread's small limits.
 sim::RunResult RunServiceMachine(uint64_t seed, sim::Draws& draws);
 
-// Mostly an ApiCluster, and otherwise one of the next three.
+// Mostly an ApiCluster, and otherwise one of the next ones.
 sim::RunOptions ServiceApiRun(uint64_t seed);
 // A leader's ticker, couriers and backfills over an hour, without Raft.
 void DirectDuties(sim::Stage& stage);
@@ -26,6 +26,8 @@ void DirectPlainService(sim::Stage& stage);
 void DirectCrashes(sim::Stage& stage);
 // Upgrades under load that fail in one slot, lose a member or take two steps, and the way back.
 void DirectUpgrade(sim::Stage& stage);
+// Each repair that `doctor` or the manual advises for a service, then a restart and a new member.
+void DirectRepairs(sim::Stage& stage);
 
 }  // namespace lockstep::services
 

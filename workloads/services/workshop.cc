@@ -1,0 +1,135 @@
+#include "workloads/services/workshop.h"
+
+#include <tuple>
+#include <utility>
+
+namespace lockstep::services {
+namespace {
+
+using PartKey = std::tuple<std::string, uint64_t>;
+
+constexpr Table<std::string, uint64_t> kBooked{"booked"};
+constexpr Table<std::string, std::string> kBookedAsText{"booked"};
+constexpr Table<std::string, uint64_t> kAudited{"audited"};
+constexpr Table<PartKey, uint64_t> kOldParts{"old-parts"};
+constexpr Table<PartKey, uint64_t> kNewParts{"parts"};
+constexpr Timer<WorkshopJob> kOrderTimer{"order-timer"};
+constexpr Inbox<WorkshopJob> kOrderInbox{"order-inbox"};
+constexpr Outbox<WorkshopJob> kOrderOutbox{"order-outbox"};
+
+void Increase(Transaction& tx, Table<std::string, uint64_t> sums, const std::string& bench,
+              uint64_t amount) {
+  sums.Put(tx, bench, sums.Get(tx, bench).value_or(0) + amount);
+}
+
+template <typename Source>
+uint64_t SumOfParts(View& view, const Source& source, const std::string& bench) {
+  uint64_t sum = 0;
+  for (const auto& row : source.Walk(view, source.Prefix(bench))) sum += row.value;
+  return sum;
+}
+
+}  // namespace
+
+Workshop::Workshop(const WorkshopBuild& build, Slots slots, WorkshopSite site,
+                   std::function<void()> fail, const uint64_t& skew)
+    : Service("workshop", build.version),
+      build_(build),
+      site_(site),
+      fail_(std::move(fail)),
+      skew_(skew) {
+  if (slots.count > 0) Declare(slots);
+  build.has_other_type ? Declare(kBookedAsText) : Declare(kBooked);
+  Declare(kAudited);
+  Declare(kOldParts);
+  Declare(kNewParts);
+  HandleOrders();
+  HandleParts();
+}
+
+void Workshop::Trip(WorkshopSite site, uint32_t version, uint64_t amount) const {
+  if (site == site_ && amount == kOddAmount && version < build_.corrected_since) fail_();
+}
+
+void Workshop::Book(WorkshopSite site, Transaction& tx, const WorkshopJob& order) const {
+  Increase(tx, kBooked, order.bench, order.amount + skew_);
+  if (site != site_) return;
+  Trip(site, tx.version(), kOldParts.Get(tx, {order.bench, kOddPartNumber}).value_or(0));
+}
+
+void Workshop::HandleOrders() {
+  using enum WorkshopSite;
+  Handle(kPlaceOrder, [this](Transaction& tx, const WorkshopJob& order) {
+    const auto way = static_cast<WorkshopSite>(order.number);
+    if (way == kCommand) Book(kCommand, tx, order);
+    if (way == kTimer) kOrderTimer.Set(tx, order, Milliseconds(100));
+    if (way == kInbox) kOrderInbox.Send(tx, order.bench, order);
+    if (way == kAnswer || way == kSending) kOrderOutbox.Send(tx, order);
+    return Empty();
+  });
+  Handle(kOrderTimer,
+         [this](Transaction& tx, const WorkshopJob& order) { Book(kTimer, tx, order); });
+  Handle(kOrderInbox,
+         [this](Transaction& tx, const WorkshopJob& order) { Book(kInbox, tx, order); });
+  Handle(
+      kOrderOutbox,
+      [this](Delivery&, const WorkshopJob& order) -> absl::StatusOr<uint64_t> {
+        Trip(kSending, build_.version, order.amount);
+        return order.amount;
+      },
+      [this](Transaction& tx, const WorkshopJob& order, const absl::StatusOr<uint64_t>& sent) {
+        if (sent.ok()) Book(kAnswer, tx, order);
+      });
+}
+
+void Workshop::HandleParts() {
+  using enum WorkshopSite;
+  const auto parts = [this](View& view) {
+    return site_ == kConversion && view.version() > 1 ? kNewParts : kOldParts;
+  };
+  const SecondaryIndex by_amount(
+      kOldParts, "by-amount",
+      [this](const PartKey& key, const uint64_t& amount) {
+        Trip(kIndexFunction, 2, amount);
+        return std::tuple(std::get<0>(key), amount);
+      },
+      Uniqueness::kUnique);
+  const bool has_index = site_ == kIndexFunction || site_ == kUniqueIndex;
+  Handle(kPutPart, [parts](Transaction& tx, const WorkshopJob& part) {
+    const PartKey key(part.bench, part.number);
+    part.amount == 0 ? parts(tx).Delete(tx, key) : parts(tx).Put(tx, key, part.amount);
+    return Empty();
+  });
+  Handle(kReadBench, [=, this](View& view, const WorkshopJob& of) {
+    WorkshopBench bench{view.version(), kBooked.Get(view, of.bench).value_or(0)};
+    if (site_ == kBackfill && view.version() > 1) {
+      bench.parts = kAudited.Get(view, of.bench).value_or(0);
+    } else if (has_index && view.version() > 1) {
+      bench.parts = SumOfParts(view, by_amount, of.bench);
+    } else {
+      bench.parts = SumOfParts(view, parts(view), of.bench);
+    }
+    return bench;
+  });
+  if (build_.version < 2) return;
+  if (has_index) Declare(by_amount, Since{2});
+  const auto audit = [this](Transaction& tx, const PartKey& key, const uint64_t& amount) {
+    Trip(kBackfill, 2, amount);
+    Increase(tx, kAudited, std::get<0>(key), amount);
+  };
+  if (site_ == kBackfill) Handle(Backfill{kOldParts}, audit, Since{2});
+  for (uint32_t since = 2; site_ == kConversion && since <= build_.version; ++since) {
+    const auto convert = [this, since](uint64_t amount) {
+      Trip(kConversion, since, amount);
+      return amount;
+    };
+    Handle(Conversion{kOldParts, kNewParts}, convert, Since{since});
+  }
+}
+
+void Workshop::Migrate(Transaction& tx, uint32_t version) const {
+  if (site_ != WorkshopSite::kMigrate) return;
+  for (const auto& part : kOldParts.Walk(tx, {})) Trip(site_, version, part.value);
+}
+
+}  // namespace lockstep::services
