@@ -439,8 +439,10 @@ void BuildCheck::RunRound(Fiber& fiber) {
 void BuildCheck::YieldToOtherBuild(Fiber& fiber) {
   const auto heir = std::ranges::find_if(peers_, [this](const auto& one) {
     const auto& [node, peer] = one;
-    return peer.last.has_state && !peer.last.is_held && peer.last.build != parts_.build &&
-           Votes(node) && now() < peer.heard_at + kBuildLease;
+    // One with this build may have a larger stack, and waits too unless that is the group's build.
+    const bool waits = peer.last.build != parts_.build || peer.last.build != group_build_;
+    return peer.last.has_state && !peer.last.is_held && waits && Votes(node) &&
+           now() < peer.heard_at + kBuildLease;
   });
   if (heir == peers_.end()) return;
   // After a failure, the next round tries again.
