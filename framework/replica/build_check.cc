@@ -149,7 +149,11 @@ std::optional<absl::Status> BuildCheck::JudgeDifference(const HeldEntry& entry,
                                                         MonoTime since) const {
   const bool is_other = entry.group_build != 0 && entry.group_build != parts_.build;
   const bool is_outvoted = is_other && HasMajority(entry.group_build, since);
-  if (is_outvoted && IsAlone()) {
+  // This member may have applied an entry that the others then skipped by force.
+  const bool precedes_skip =
+      EntryHold::Of(parts_.replica).ViewOf({parts_.replica.group(), entry.index}).last_skip >
+      entry.index;
+  if (is_outvoted && !precedes_skip && IsAlone()) {
     marks::Reach({"builds.difference_refused"});
     return absl::AbortedError(absl::StrCat(
         "this program applies ", Name(entry), kDiffersFromMembers,
