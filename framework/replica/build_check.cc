@@ -159,7 +159,11 @@ std::optional<absl::Status> BuildCheck::JudgeDifference(const HeldEntry& entry,
   const bool is_other = entry.group_build != 0 && entry.group_build != parts_.build;
   const bool is_outvoted = is_other && HasMajority(entry.group_build, since);
   const std::optional<bool> is_misconfigured = DiffersFromAllSeniors(entry);
-  if ((is_outvoted && IsAlone()) || is_misconfigured.value_or(false)) {
+  // This member may have applied an entry that the others then skipped by force.
+  const bool precedes_skip =
+      EntryHold::Of(parts_.replica).ViewOf({parts_.replica.group(), entry.index}).last_skip >
+      entry.index;
+  if (!precedes_skip && ((is_outvoted && IsAlone()) || is_misconfigured.value_or(false))) {
     marks::Reach({"builds.difference_refused"});
     return Refusal(entry);
   }
@@ -468,8 +472,10 @@ void BuildCheck::RunRound(Fiber& fiber) {
 void BuildCheck::YieldToOtherBuild(Fiber& fiber) {
   const auto heir = std::ranges::find_if(peers_, [this](const auto& one) {
     const auto& [node, peer] = one;
-    return peer.last.has_state && !peer.last.is_held && peer.last.build != parts_.build &&
-           Votes(node) && now() < peer.heard_at + kBuildLease;
+    // One with this build may have a larger stack, and waits too unless that is the group's build.
+    const bool waits = peer.last.build != parts_.build || peer.last.build != group_build_;
+    return peer.last.has_state && !peer.last.is_held && waits && Votes(node) &&
+           now() < peer.heard_at + kBuildLease;
   });
   if (heir == peers_.end()) return;
   // After a failure, the next round tries again.

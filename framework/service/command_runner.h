@@ -50,7 +50,8 @@ class CommandRunner final {
                                          std::optional<HandlerFailure>& failure) const;
 
   std::string Apply(Fiber& fiber, const CallParts& call, machine::ApplyContext& entry);
-  // Returns false, and writes nothing, if the migration fails or has to wait for a backfill.
+  // Returns false, and writes nothing of that step, if it fails or has to wait for a backfill. In a
+  // pause, it first runs a short backfill of the step before to its end.
   bool Migrate(Fiber& fiber, uint32_t version, machine::ApplyContext& entry);
   // The state was replaced.
   void Forget();
@@ -58,6 +59,8 @@ class CommandRunner final {
   const std::string& last_failure() const { return last_failure_; }
   // The same without the entry and the slot.
   const std::string& last_cause() const { return last_cause_; }
+  // The same without the handler too.
+  const std::string& last_error() const { return last_error_; }
   // Entries of this term are applied for the first time, so their handlers log and count. 0: none.
   void set_leading_term(uint64_t term) { leading_term_ = term; }
   Notice& backfills_due() { return backfills_due_; }
@@ -91,6 +94,7 @@ class CommandRunner final {
   std::string ApplyOutcomes(Fiber& fiber, machine::ApplyContext& entry, Rows& rows,
                             const std::vector<Outcome>& outcomes);
   std::string ApplyBackfills(Fiber& fiber, machine::ApplyContext& entry, Rows& rows);
+  void FinishShortBackfills(Fiber& fiber, uint32_t version, machine::ApplyContext& entry);
 
   RunContext& context_;
   const Handlers handlers_ = context_.handlers;
@@ -105,6 +109,7 @@ class CommandRunner final {
   absl::Status timer_status_;
   std::string last_failure_;
   std::string last_cause_;
+  std::string last_error_;
 };
 
 // The result as the log stores it.

@@ -29,6 +29,8 @@ void DirectChangedRestarts(sim::Stage& stage);
 void DirectCrashes(sim::Stage& stage);
 // Upgrades under load that fail in one slot, lose a member or take two steps, and the way back.
 void DirectUpgrade(sim::Stage& stage);
+// Each repair that `doctor` or the manual advises for a service, then a restart and a new member.
+void DirectRepairs(sim::Stage& stage);
 
 }  // namespace lockstep::services
 
