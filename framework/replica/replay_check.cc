@@ -33,8 +33,9 @@ BuildCheck::Past PastOf(const ReplayCheck::Parts& parts, raft::Index applied, bo
   past.has_other_version = known.run.machine_version != 0 &&
                            known.run.machine_version != parts.machine.HighestMachineVersion();
   for (const CrashRecord& crash : parts.journal->crashes().Of(parts.group)) {
-    if (crash.index > applied.value() && crash.cause != CrashCause::kOutOfMemory)
-      past.crashed_at = raft::Index(crash.index);
+    const bool is_certain =
+        crash.cause != CrashCause::kOutOfMemory && crash.cause != CrashCause::kEndlessLoop;
+    if (crash.index > applied.value() && is_certain) past.crashed_at = raft::Index(crash.index);
   }
   return past;
 }
