@@ -539,11 +539,13 @@ absl::StatusOr<AppliedRequest> Applier::ApplyCommand(Fiber& fiber, const raft::E
 template <typename Code>
 absl::Status Applier::Guarded(const raft::Entry& entry, const Code& code) {
   guarded_ = &entry;
-  const absl::Cleanup unguard = [this] { guarded_ = nullptr; };
+  // Also if a graceful stop unwinds a slow entry.
+  const absl::Cleanup unguard = [this, &entry] {
+    guarded_ = nullptr;
+    if (hold_ != nullptr) hold_->OnReturned(entry);
+  };
   absl::Status status;
   const std::optional<std::string> thrown = ExceptionOf([&] { status = code(); });
-  guarded_ = nullptr;
-  if (hold_ != nullptr) hold_->OnReturned(entry);
   if (IsMalformedState(status, parts_)) return MalformedRowError(parts_.group, entry, status);
   if (!thrown) return status;
   // Going on is not safe: the machine's caches may be half updated, and other replicas may not

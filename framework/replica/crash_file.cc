@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <iterator>
 #include <type_traits>
 #include <utility>
 
@@ -78,6 +79,7 @@ void CrashFile::Load(Fiber& fiber) {
   std::string bytes(std::min((*file)->Size(fiber).value_or(0), kCrashFileBytesMax), '\0');
   bytes.resize((*file)->Read(fiber, 0, absl::MakeSpan(bytes)).value_or(0));
   slots_ = ReadCrashRecords(bytes);
+  std::ranges::remove_copy_if(slots_, std::back_inserter(loaded_), IsFreeSlot);
 }
 
 void CrashFile::Maintain(Fiber& fiber) {
@@ -88,6 +90,8 @@ void CrashFile::Maintain(Fiber& fiber) {
     if (!file.ok()) return;
     file_ = *std::move(file);
   }
+  // After a power loss, the record would hold an entry that was only slow.
+  if (std::exchange(has_erased_loop_, false)) Sync(fiber);
   if (std::ranges::any_of(slots_, IsFreeSlot)) return;
   const std::string zeros(kCrashSlotsAdded * sizeof(CrashSlot), '\0');
   if (file_->WriteToCache(slots_.size() * sizeof(CrashSlot), zeros).ok())
@@ -103,7 +107,7 @@ std::vector<CrashRecord> CrashFile::Of(GroupId group) const {
 }
 
 size_t CrashFile::CountCallsOf(uint64_t program, uint64_t handler) const {
-  return static_cast<size_t>(std::ranges::count_if(slots_, [&](const CrashRecord& record) {
+  return static_cast<size_t>(std::ranges::count_if(loaded_, [&](const CrashRecord& record) {
     return record.index == 0 && record.program == program && record.culprit.handler == handler;
   }));
 }
@@ -113,7 +117,11 @@ void CrashFile::Add(CrashRecord record) {
     return !IsFreeSlot(known) && known.group == record.group && known.index == record.index &&
            (record.index > 0 || known.culprit.call == record.culprit.call);
   });
-  record.count = slot == slots_.end() ? 1 : std::max(slot->count, uint8_t(slot->count + 1));
+  // A slow call that then crashes has crashed once.
+  const bool is_loop = record.cause == CrashCause::kEndlessLoop;
+  const bool repeats = slot != slots_.end() && (slot->cause == CrashCause::kEndlessLoop) == is_loop;
+  if (is_loop && slot != slots_.end() && !repeats) return;
+  record.count = repeats ? std::max(slot->count, uint8_t(slot->count + 1)) : 1;
   if (slot == slots_.end()) slot = std::ranges::find_if(slots_, IsFreeSlot);
   if (slot == slots_.end()) return;
   *slot = record;
@@ -132,6 +140,7 @@ bool CrashFile::Erase(GroupId group, absl::FunctionRef<bool(const CrashRecord&)>
   for (size_t slot = 0; slot < slots_.size(); ++slot) {
     CrashRecord& record = slots_[slot];
     if (IsFreeSlot(record) || record.group != group.value() || !is_obsolete(record)) continue;
+    has_erased_loop_ |= record.cause == CrashCause::kEndlessLoop;
     record = CrashRecord();
     WriteSlot(slot);
     has_erased = true;

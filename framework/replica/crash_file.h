@@ -71,10 +71,11 @@ class CrashFile final {
   void Maintain(Fiber& fiber);
 
   std::vector<CrashRecord> Of(GroupId group) const;
-  // In how many calls outside Apply that handler has crashed, in all groups of the shard.
+  // In how many calls outside Apply that handler has crashed earlier processes, in all groups of
+  // the shard.
   size_t CountCallsOf(uint64_t program, uint64_t handler) const;
-  // Replaces the record of the same entry, or of the same query. Sets the count. Unless the write
-  // fails, it allocates no memory and takes no lock.
+  // Replaces the record of the same entry, or of the same query. Sets the count. A suspected loop
+  // replaces no crash. Unless the write fails, it allocates no memory and takes no lock.
   void Add(CrashRecord record);
   // Sets CrashRecord::is_described of the record that was added last.
   void NoteDescribed();
@@ -89,7 +90,9 @@ class CrashFile final {
   const std::string path_;
   std::unique_ptr<runtime::File> file_;
   std::vector<CrashRecord> slots_;
+  std::vector<CrashRecord> loaded_;  // without the suspected loops of this process
   size_t last_added_ = SIZE_MAX;
+  bool has_erased_loop_ = false;
 };
 
 }  // namespace lockstep::replica

@@ -14,6 +14,7 @@
 
 #include "absl/strings/str_format.h"
 #include "framework/base/check.h"
+#include "framework/machine/changing_program.h"
 #include "framework/replica/apply_failure.h"
 
 namespace lockstep::replica {
@@ -219,6 +220,9 @@ void CrashReport::Print(const char* cause, std::optional<CrashCause> recorded) c
 
 std::optional<CrashLine> CrashReport::NoteBusySecond() const {
   const raft::Entry* const entry = entry_ != nullptr ? *entry_ : nullptr;
+  // The key-value store and the hub have slow entries, and must replay those by themselves.
+  if (entry != nullptr && dynamic_cast<const machine::ChangingProgram*>(machine_) == nullptr)
+    return std::nullopt;
   if (entry != nullptr && std::exchange(busy_at_, entry->index) != entry->index) busy_seconds_ = 0;
   if (++busy_seconds_ != kEndlessLoopSeconds || witness_ == nullptr) return std::nullopt;
   witness_->OnCrash(entry, CrashCause::kEndlessLoop);

@@ -37,7 +37,8 @@ class CrashedQueries::Witness final : public CrashWitness {
   ~Witness() override {
     if (!suspects_loop_) return;
     queries_.file_->Erase(queries_.group_, [call = Running().call](const CrashRecord& record) {
-      return record.index == 0 && record.culprit.call == call;
+      return record.index == 0 && record.culprit.call == call &&
+             record.cause == CrashCause::kEndlessLoop;
     });
   }
 

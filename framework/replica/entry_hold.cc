@@ -276,7 +276,7 @@ void EntryHold::OnReturned(const raft::Entry& entry) {
   if (!suspects_loop_) return;
   suspects_loop_ = false;
   journal_->crashes().Erase(replica_.group(), [&](const CrashRecord& record) {
-    return record.index == entry.index.value();
+    return record.index == entry.index.value() && record.cause == CrashCause::kEndlessLoop;
   });
 }
 

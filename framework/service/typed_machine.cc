@@ -142,6 +142,7 @@ class TypedMachine final : public machine::StateMachine,
 
   absl::Status MigrateToMachineVersion(Fiber& fiber, uint32_t version,
                                        machine::ApplyContext& entry) override {
+    last_trial_ = {};
     return CatchStoreFailure([&] {
       return commands_.Migrate(fiber, version, entry) ? absl::OkStatus()
                                                       : machine::RefuseMigration();
@@ -150,13 +151,6 @@ class TypedMachine final : public machine::StateMachine,
 
   absl::Status TryMigration(Fiber& fiber, const machine::StoreView& view, WallTime now,
                             MonoTime deadline) override {
-    // The caller raises this group alone, and the slots would follow one by one.
-    if (context_.slot == 0 && handlers_.slots().count > 0) {
-      return absl::FailedPreconditionError(absl::StrCat(
-          "a service with slots gets its new version in all of them at once, which needs `lockstep "
-          "upgrade finish` with protocol version ",
-          kUpgradePauseVersion, " or higher"));
-    }
     // A handler that does not suspend can use up the caller's time. The next attempt goes ahead.
     if (std::exchange(is_trial_slow_, true)) return absl::OkStatus();
     absl::Status outcome;

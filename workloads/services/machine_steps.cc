@@ -386,10 +386,8 @@ class MachineSteps final : public Steps {
       return Write(group);
     if (group.program == group.version()) RETURN_IF_ERROR(Deploy(group, group.version() + 1));
     const LoneMachine::Position& position = group.lone.position();
-    // Only an UpgradeAttempt may raise a main group that has slots.
-    const bool may_go_alone = group.slot > 0 || plan_.slots == 0;
     RETURN_IF_ERROR(HasCode("trial of an upgrade", group.lone.TryMigration(),
-                            may_go_alone && group.model.TryUpgrade(group.program, position.time)
+                            group.model.TryUpgrade(group.program, position.time)
                                 ? absl::StatusCode::kOk
                                 : absl::StatusCode::kFailedPrecondition));
     // Also after a failed trial, because the rows may change between the two.

@@ -228,6 +228,18 @@ TEST_F(InMemory, AFailureInOneSlotUpgradesNone) {
   ASSERT_SUCCEEDS(running().UpgradeTo(program(2)));
 }
 
+TEST_F(InMemory, AJumpWaitsForALongBackfill) {
+  Start(Shop(1));
+  // More batches than a trial runs.
+  ASSERT_SUCCEEDS(Do([](Transaction& tx) {
+    for (uint64_t line = 0; line < 34'000; ++line) kJournal.Put(tx, line, "line");
+  }));
+  Service last = Shop(3);
+  last.Handle(
+      Backfill{kJournal}, [](Transaction&, uint64_t, const string&) {}, Service::Since{2});
+  ASSERT_SUCCEEDS(running().UpgradeTo(last));
+}
+
 // Its Migrate converts the table to text for version 3, but leaves the row that version 2 adds.
 class ForgetfulJump final : public Service {
  public:
