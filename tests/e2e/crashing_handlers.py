@@ -162,6 +162,9 @@ def the_main_group_and_a_timer_crash_in_an_encrypted_directory(tools, directory)
         check(anonymous.returncode != 0 and "token" in anonymous.stderr, anonymous.stderr)
         bank.skip(entry)
         check(call(bank.nodes[1], "Announce", body="fine") == {"body": "fine"}, "the main group does not serve")
+        # The metric lags a little, and await_hold would take it for the next hold.
+        wait_until("the end of the hold", lambda: not any("\nlockstep_held_groups 1\n" in request(node, "GET", "/metrics")[1]
+                                                          for node in bank.nodes), 60)
 
         for amount in (100, 200):
             check("code" not in call(bank.nodes[0], "Schedule", to=3, amount=amount, memo="recurse", delay_ms=2000), "no timer is set")
