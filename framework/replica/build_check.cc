@@ -159,17 +159,21 @@ std::optional<absl::Status> BuildCheck::JudgeDifference(const HeldEntry& entry,
   const bool is_other = entry.group_build != 0 && entry.group_build != parts_.build;
   const bool is_outvoted = is_other && HasMajority(entry.group_build, since);
   const std::optional<bool> is_misconfigured = DiffersFromAllSeniors(entry);
-  // This member may have applied an entry that the others then skipped by force.
-  const bool precedes_skip =
+  // This member may have applied an entry that the others then skipped by force. It sees that only
+  // once it has as much of the log as they have applied.
+  const raft::Index commit = parts_.replica.raft().commit();
+  const bool may_precede_skip =
       EntryHold::Of(parts_.replica).ViewOf({parts_.replica.group(), entry.index}).last_skip >
-      entry.index;
-  if (!precedes_skip && ((is_outvoted && IsAlone()) || is_misconfigured.value_or(false))) {
+          entry.index ||
+      std::ranges::any_of(peers_,
+                          [&](const auto& one) { return one.second.last.applied > commit; });
+  if (!may_precede_skip && ((is_outvoted && IsAlone()) || is_misconfigured.value_or(false))) {
     marks::Reach({"builds.difference_refused"});
     return Refusal(entry);
   }
   const Survey survey = SurveyOn(entry, since);
   const bool may_learn_more =
-      is_outvoted || !is_misconfigured || !survey.is_complete || survey.lacks_voter;
+      is_outvoted || is_misconfigured.value_or(true) || !survey.is_complete || survey.lacks_voter;
   if (may_learn_more && now() < since + kAbsentVoterTimeout) return std::nullopt;
   marks::Reach({"builds.difference_takes_snapshot"});
   return NeedsOtherStateError(

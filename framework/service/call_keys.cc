@@ -173,7 +173,7 @@ absl::StatusOr<size_t> CallKeys::PlaceChanged(const CallRecord& wanted) {
     return !call.record.is_unsent && !HasHadShape(call.record, record.shape);
   };
   if (FindFirst(wanted.route, is_of_other_kind)) {
-    const absl::Status doubt = DoubtShape(*next);
+    absl::Status doubt = DoubtShape(*next);
     // A request that the receiver drops does no harm, and the next one may show what it was.
     if (!record.was_accepted || record.host != wanted.host) return doubt;
     return *next;
