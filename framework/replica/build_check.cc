@@ -112,6 +112,7 @@ absl::Status BuildCheck::AwaitOutcomes(Fiber& fiber) {
     } else {
       NoteDifferingPeers(entry);
       verdict = JudgeDifference(entry, since);
+      if (verdict && entry.group_build == parts_.build) ++own_differences_;
     }
     if (verdict) {
       RETURN_IF_ERROR(*verdict);

@@ -206,6 +206,7 @@ class BuildCheck final {
   MonoTime probation_end_;
   std::optional<raft::Index> own_from_;  // see BuildReport
   bool has_replaced_state_ = false;
+  int own_differences_ = 0;  // entries of its own build for which this process has taken a snapshot
 };
 
 }  // namespace lockstep::replica

@@ -21,6 +21,8 @@ constexpr Duration kSilentSeniorTimeout = Milliseconds(500);
 constexpr Duration kSlowSeniorTimeout = Seconds(2);
 constexpr Duration kPassedSeniorPause = Seconds(10);
 constexpr int kPassDoublingsMax = 5;
+// A replica that differs more often would fetch snapshots forever, and look healthy in between.
+constexpr int kOwnDifferencesMax = 3;
 // With fewer, an exit would take the quorum.
 constexpr size_t kMembersForRefusalMin = 3;
 
@@ -110,7 +112,7 @@ void BuildCheck::YieldSeniorityIfOutvoted() {
   BeginProbation();
 }
 
-// Only the youngest member can find this, so no two exit at once.
+// At first only the youngest member can find this, so no two exit at once.
 std::optional<bool> BuildCheck::DiffersFromAllSeniors(const HeldEntry& entry) const {
   const std::vector<Member>& members = parts_.replica.members()->members;
   if (entry.group_build != parts_.build || members.size() < kMembersForRefusalMin) return false;
@@ -124,8 +126,8 @@ std::optional<bool> BuildCheck::DiffersFromAllSeniors(const HeldEntry& entry) co
       continue;
     }
     const Peer& peer = found->second;
-    if (!IsSenior(peer) || !peer.last.WillApplyWith(parts_.build) ||
-        peer.last.own_from > entry.index) {
+    const bool counts = IsSenior(peer) || own_differences_ >= kOwnDifferencesMax;
+    if (!counts || !peer.last.WillApplyWith(parts_.build) || peer.last.own_from > entry.index) {
       return false;
     }
     const std::optional<EntryOutcome> outcome = peer.outcomes.At(entry.index);

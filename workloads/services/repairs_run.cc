@@ -410,18 +410,21 @@ class RepairRun final : Judge {
   }
 
   absl::Status RepairDivergence(Fiber& fiber) {
-    Member& odd = dice_.From(members_);
+    Member& odd = *(may_refuse_ = &dice_.From(members_));
     RETURN_IF_ERROR(AwaitHealth(fiber));
     // A follower compares its first batch after a start, and would take a snapshot instead.
     RETURN_IF_ERROR(Book(fiber, kBusyBench, Site::kCommand, 1));
     RETURN_IF_ERROR(AwaitHealth(fiber));
     odd.skew = 1;
     RETURN_IF_ERROR(Await(fiber, [&]() -> absl::Status {
+      // On probation, it exits before it diverges.
+      if (absl::StrContains(odd.refusal, "replay refused")) return absl::OkStatus();
       ASSIGN_OR_RETURN(const std::string risks, AskAny(fiber, replica::kCheckMemberMethod, ""));
       return Require(absl::StrContains(risks, odd.node.host.name() + " (diverged)"),
                      "member check names no diverged member: " + risks);
     }));
     Stop(fiber, odd);
+    may_refuse_ = nullptr;
     odd.skew = 0;
     odd.loses_state = true;
     Restart(fiber, odd, build_);
