@@ -16,7 +16,7 @@ def groups_in_help(command):
     for heading, lines in re.findall(r"^(.+):\n((?:  .*\n)+)", run(command + ["--help"]).stdout, re.M):
         if heading in ("Options", "Examples", "Service"):
             continue
-        rows = re.findall(r"^  (--[\w-]+)(?: (TEXT \.\.\.|TEXT|NUMBER|TIME))?\s+(.+?)(?: \(default: (.*)\))?$", lines, re.M)
+        rows = re.findall(r"^  (--[\w-]+)(?: (TEXT \.\.\.|TEXT|NUMBER|TIME|FILE))?\s+(.+?)(?: \(default: (.*)\))?$", lines, re.M)
         groups[heading] = [(flag, kind, default, text) for flag, kind, text, default in rows]
     return groups
 
