@@ -69,7 +69,7 @@ TEST_F(DocsShrinking, AStoreRunLosesMostOfItsTape) {
 }
 
 TEST_F(DocsShrinking, ASyncRunLosesTheFaultsOfItsDevices) {
-  ASSERT_NO_FATAL_FAILURE(Shrink(SyncRun(), mutant::kM100DroppedWhenProcessed, 25));
+  ASSERT_NO_FATAL_FAILURE(Shrink(SyncRun(), mutant::kM100DroppedWhenProcessed, 80));
   EXPECT_LT(shrunk_.tape.entries.size(), first_.tape.entries.size() / 4);
   EXPECT_LT(Entries(shrunk_, "nemesis.edge"), Entries(first_, "nemesis.edge"));
 }

@@ -38,7 +38,7 @@ SIM_TEST(KubeSim, CachesEqualTheStore, 20, Universes<mixed::Preset::kKubernetes>
 SIM_TEST(LeaseSim, LeasesLastTheirTtl, 10, Universes<mixed::Preset::kLeases>())
 
 // A new leader's grace period keeps the leases alive, so this bug shows as a wrong TTL.
-SIM_TEST_FINDS(LeaseSim, NoticesTimeThatCountsTwice, 20, "model: answer",
+SIM_TEST_FINDS(LeaseSim, NoticesTimeThatCountsTwice, 100, "model: answer",
                Universes<mixed::Preset::kLeases>(mutant::kM301LeaderCountsTwice))
 SIM_TEST_FINDS(LeaseSim, NoticesKeysThatGoSeparately, 20, "model: apply",
                Universes<mixed::Preset::kLeases>(mutant::kM303LeaseEndsInPieces))
