@@ -1,5 +1,6 @@
 #include "server/process/loop_watch.h"
 
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -47,7 +48,8 @@ LoopWatch::LoopWatch() {
   sigevent event{};
   event.sigev_notify = SIGEV_THREAD_ID;
   event.sigev_signo = SIGVTALRM;
-  event.sigev_notify_thread_id = gettid();
+  // glibc has gettid only from 2.30 on.
+  event.sigev_notify_thread_id = static_cast<pid_t>(syscall(SYS_gettid));
   timer_t timer{};
   if (timer_create(CLOCK_THREAD_CPUTIME_ID, &event, &timer) != 0) return;
   timer_ = timer;
