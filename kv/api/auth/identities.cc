@@ -60,9 +60,7 @@ GrpcStatus Identities::Recognize(Fiber& fiber, const Credentials& credentials, M
     if (!facts_.is_on) return {};
     if (token.empty()) return ToGrpcStatus(kUserEmpty);
     found = ReadToken(token);
-    // Users count, and this member has yet to hear what the first token is signed with.
-    const bool needs_key = json_tokens_ == nullptr || !keyspace_.empty();
-    if (!found && needs_key && facts_.token_key.empty()) {
+    if (!found && MayLackKeyOf({token.data(), token.size()})) {
       const absl::Status caught_up = group_.CatchUp(fiber, deadline);
       if (!caught_up.ok()) return ToGrpcStatus(caught_up);
       Refresh(fiber);
@@ -86,9 +84,14 @@ GrpcStatus Identities::Recognize(Fiber& fiber, const Credentials& credentials, M
   return {};
 }
 
-// Each keyspace draws its own key for simple tokens, whichever kind it issues.
+// Another member may have drawn the key for this very token.
+bool Identities::MayLackKeyOf(std::string_view token) const {
+  return json_tokens_ != nullptr ? json_tokens_->IsOfOtherInstance(token, Scope())
+                                 : facts_.token_key.empty();
+}
+
+// Each keyspace draws its own key for simple tokens, whichever kind it issues. A restore drops it.
 TokenScope Identities::Scope() const {
-  if (keyspace_.empty()) return {};
   const std::string digest = edge::HmacSha256(facts_.token_key, "instance");
   return {keyspace_, absl::BytesToHexString(digest.substr(0, kInstanceBytes))};
 }

@@ -11,6 +11,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "absl/strings/string_view.h"
 #include "framework/access/credentials.h"
@@ -78,6 +79,7 @@ class Identities final {
  private:
   // Nothing: the token is not good, as far as this node knows.
   std::optional<Identity> ReadToken(absl::string_view token);
+  bool MayLackKeyOf(std::string_view token) const;
   TokenScope Scope() const;
 
   replica::GroupClient& group_;

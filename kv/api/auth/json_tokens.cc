@@ -8,10 +8,19 @@
 namespace lockstep::kv {
 namespace {
 
+// External issuers are free to use "instance" in a token for the main keyspace.
+const char* InstanceClaimOf(const TokenScope& scope) {
+  return scope.keyspace.empty() ? "lockstep_instance" : "instance";
+}
+
+bool NamesOtherInstance(const access::Jwt& jwt, const TokenScope& scope) {
+  return jwt.Has(InstanceClaimOf(scope)) && jwt.String(InstanceClaimOf(scope)) != scope.instance;
+}
+
 bool HasScope(const access::Jwt& jwt, const TokenScope& scope) {
+  if (NamesOtherInstance(jwt, scope)) return false;
   if (scope.keyspace.empty()) return !jwt.Has("keyspace") || jwt.String("keyspace") == "main";
-  return jwt.String("keyspace") == scope.keyspace &&
-         (!jwt.Has("instance") || jwt.String("instance") == scope.instance);
+  return jwt.String("keyspace") == scope.keyspace;
 }
 
 }  // namespace
@@ -20,10 +29,8 @@ std::string JsonTokens::Make(const std::string& user, uint64_t revision, WallTim
                              const TokenScope& scope) const {
   boost::json::object claims = {
       {"exp", (now + ttl_).ns / 1'000'000'000}, {"revision", revision}, {"username", user}};
-  if (!scope.keyspace.empty()) {
-    claims["keyspace"] = scope.keyspace;
-    claims["instance"] = scope.instance;
-  }
+  if (!scope.keyspace.empty()) claims["keyspace"] = scope.keyspace;
+  claims[InstanceClaimOf(scope)] = scope.instance;
   return access::SignJwt(*key_, boost::json::serialize(claims));
 }
 
@@ -40,6 +47,11 @@ std::optional<TokenClaims> JsonTokens::Read(std::string_view token, WallTime now
   // Zero would mean that it never expires.
   if (const auto expiry = jwt->Date("exp")) claims.until = std::max(*expiry, WallTime{1});
   return claims;
+}
+
+bool JsonTokens::IsOfOtherInstance(std::string_view token, const TokenScope& scope) const {
+  const std::optional<access::Jwt> jwt = access::Jwt::Parse(token);
+  return jwt && NamesOtherInstance(*jwt, scope) && jwt->IsSignedBy(*key_);
 }
 
 }  // namespace lockstep::kv

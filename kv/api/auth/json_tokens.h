@@ -2,8 +2,8 @@
 //
 //   {"exp": seconds since 1970, "revision": of users and roles, "username": ...}
 //
-// All keyspaces of a node share the signing key, so a token of a further keyspace also has the
-// claims "keyspace" and "instance".
+// All keyspaces of a node share the signing key, and it outlasts a restore. So a token also has the
+// claim "lockstep_instance", or in a further keyspace "keyspace" and "instance".
 #ifndef LOCKSTEP_KV_API_AUTH_JSON_TOKENS_H_
 #define LOCKSTEP_KV_API_AUTH_JSON_TOKENS_H_
 
@@ -23,7 +23,8 @@ namespace lockstep::kv {
 // Where a token is valid.
 struct TokenScope final {
   std::string keyspace;  // "": the main one
-  // Tells apart keyspaces that have had the same name. An external issuer may omit this claim.
+  // Tells apart keyspaces that have had the same name, and a restored one from its original. An
+  // external issuer may omit this claim.
   std::string instance;
 };
 
@@ -42,6 +43,8 @@ class JsonTokens final {
   // whose it is. The caller looks whether it is good still.
   std::optional<TokenClaims> Read(std::string_view token, WallTime now,
                                   const TokenScope& scope = {}) const;
+  // Whether it was signed with the key, and names an instance that is not that of `scope`.
+  bool IsOfOtherInstance(std::string_view token, const TokenScope& scope) const;
 
  private:
   std::unique_ptr<const edge::SignatureKey> key_;

@@ -49,8 +49,7 @@ class TokenEpisode final {
     const std::string token = tokens_->Make("u", 7, now, scope);
     const auto read = tokens_->Read(token, now, asked);
     script_.Expect(read.has_value(),
-                   scope.keyspace == asked.keyspace &&
-                       (scope.keyspace.empty() || scope.instance == asked.instance));
+                   scope.keyspace == asked.keyspace && scope.instance == asked.instance);
     script_.Require(
         !read || (read->user == "u" && read->revision == 7 && read->until == now + Seconds(90)),
         "the token's claims");
