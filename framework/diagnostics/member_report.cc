@@ -83,6 +83,13 @@ Condition DescribeFlapping(const replica::ShardCounts& counts,
           /*is_of_cluster=*/true};
 }
 
+Condition DescribeAwaited(const replica::ShardCounts& counts) {
+  Condition first = counts.awaited.begin()->second;
+  if (const size_t others = counts.awaited.size() - 1; others > 0)
+    absl::StrAppend(&first.problem, "; so do ", others, " more groups");
+  return first;
+}
+
 }  // namespace
 
 const char* Release() { return LOCKSTEP_VERSION; }
@@ -142,6 +149,7 @@ absl::StatusOr<boost::json::object> ReportMember(Fiber& fiber, replica::GroupCli
   for (const replica::HeldEntry& held : replica::HeldEntriesOf(group))
     health::AddCondition(replica::DescribeHold(held), report);
   for (const Condition& one : malformed) health::AddCondition(one, report);
+  if (!counts.awaited.empty()) health::AddCondition(DescribeAwaited(counts), report);
   if (!counts.flapping.empty()) health::AddCondition(DescribeFlapping(counts, options), report);
   if (counts.lacks_vote) {
     health::AddCondition(

@@ -44,7 +44,7 @@ absl::Status HostedGroups::OpenOne(Fiber& fiber, const HostedGroup& group) {
   replica.is_hosted = true;
   if (service.initial_machine_version > 0)
     replica.initial_machine_version = service.initial_machine_version;
-  replica.founding = FurtherGroupFounding(directory_, environment.shard, service.has_main_machine);
+  replica.founding = FurtherGroupFounding(environment, directory_, service.has_main_machine);
   FollowRivalWatch(directory_.public_id(), replica);
   replica.keeps_removed = service.keeps_removed;
   replica.newest_members =

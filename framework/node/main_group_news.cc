@@ -26,12 +26,29 @@ void Announce(runtime::Environment& environment, ShardDirectory& directory, Chan
   }
 }
 
+std::shared_ptr<FoundingOptions> CommonFounding(runtime::Environment& environment,
+                                                ShardDirectory& directory) {
+  auto founding = std::make_shared<FoundingOptions>();
+  founding->on_need = [&environment, &directory](GroupId group, ProgramNeed need) {
+    Announce(environment, directory, [=](MainGroupNews& news) { news.needs[group] = need; });
+  };
+  founding->node_need = [&slot = directory.slot(environment.shard)] {
+    ProgramNeed all;
+    for (const auto& [group, need] : slot.news->needs) {
+      all.must_replay |= need.must_replay;
+      all.is_group_build |= need.is_group_build;
+    }
+    return all;
+  };
+  return founding;
+}
+
 }  // namespace
 
 std::shared_ptr<const FoundingOptions> MainGroupFounding(runtime::Environment& environment,
                                                          ShardDirectory& directory,
                                                          const NodeOptions& options) {
-  auto founding = std::make_shared<FoundingOptions>();
+  auto founding = CommonFounding(environment, directory);
   founding->founds = MayFound(options);
   founding->raises_machine = std::ranges::any_of(options.modules, &ModuleSpec::predates_versions);
   if (founding->founds || options.describe_hosted || !options.groups.empty() ||
@@ -50,9 +67,11 @@ std::shared_ptr<const FoundingOptions> MainGroupFounding(runtime::Environment& e
   return founding;
 }
 
-std::shared_ptr<const FoundingOptions> FurtherGroupFounding(ShardDirectory& directory,
-                                                            ShardId shard, bool has_main_machine) {
-  auto founding = std::make_shared<FoundingOptions>();
+std::shared_ptr<const FoundingOptions> FurtherGroupFounding(runtime::Environment& environment,
+                                                            ShardDirectory& directory,
+                                                            bool has_main_machine) {
+  auto founding = CommonFounding(environment, directory);
+  const ShardId shard = environment.shard;
   founding->raises_machine = has_main_machine;
   founding->cluster_versions = [&slot = directory.slot(shard)] {
     return ClusterVersions{slot.news->protocol_version, slot.news->machine_version};

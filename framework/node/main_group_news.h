@@ -26,7 +26,8 @@ struct MainGroupNews final {
   // Removed members that it still keeps. Only on its shard and on shard 0.
   std::set<NodeId> departing;
   ClusterBuild build;
-  uint64_t history = 0;  // its HistoryTag
+  std::map<GroupId, ProgramNeed> needs;  // of all groups
+  uint64_t history = 0;                  // its HistoryTag
   // Only on shard 0: where each shard's replicas are held (holds/held_groups.h).
   std::map<ShardId, std::vector<HeldEntry>> held;
 };
@@ -34,8 +35,9 @@ struct MainGroupNews final {
 std::shared_ptr<const FoundingOptions> MainGroupFounding(runtime::Environment& environment,
                                                          ShardDirectory& directory,
                                                          const NodeOptions& options);
-std::shared_ptr<const FoundingOptions> FurtherGroupFounding(ShardDirectory& directory,
-                                                            ShardId shard, bool has_main_machine);
+std::shared_ptr<const FoundingOptions> FurtherGroupFounding(runtime::Environment& environment,
+                                                            ShardDirectory& directory,
+                                                            bool has_main_machine);
 // Makes the leader's duty depend on what RivalWatch publishes in `id`.
 void FollowRivalWatch(const PublicId& id, ReplicaOptions& replica);
 

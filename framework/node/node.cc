@@ -385,9 +385,8 @@ class NodeShard final {
       replica.initial_machine_version = pinned;
     const bool follows_main = std::ranges::count(options_.more_groups, group.group) > 0 &&
                               std::ranges::any_of(options_.modules, &ModuleSpec::predates_versions);
-    replica.founding = is_first
-                           ? MainGroupFounding(environment_, directory_, options_)
-                           : FurtherGroupFounding(directory_, environment_.shard, follows_main);
+    replica.founding = is_first ? MainGroupFounding(environment_, directory_, options_)
+                                : FurtherGroupFounding(environment_, directory_, follows_main);
     FollowRivalWatch(directory_.public_id(), replica);
     replica.keeps_removed = ManagesGroups(options_);
     for (const Member& member : identity_.initial) replica.bootstrap.voters.push_back(member.id);

@@ -416,6 +416,8 @@ std::optional<std::string> Applier::Predict(
     absl::FunctionRef<const raft::Entry&(raft::Index)> entry_at) {
   if (!unfinished_ || install_ || StoreLacksSpace()) return std::nullopt;
   if (hold_ != nullptr && hold_->held()) return std::nullopt;
+  const BuildCheck* const builds = BuildCheckOf(parts_);
+  if (builds != nullptr && !builds->IsTrusted()) return std::nullopt;
   machine::Backlog backlog;
   if (const std::string* const result = sessions_.Find(request.session, request.number)) {
     if (WhyNotApplied(*result, request.session)) return std::nullopt;

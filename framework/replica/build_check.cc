@@ -44,6 +44,7 @@ void BuildCheck::Start(const Past& past) {
   past_ = past;
   started_at_ = now();
   BeginProbation();
+  Announce({past.replays_to.has_value(), group_build_ == parts_.build});
 }
 
 absl::Status BuildCheck::Load(Fiber& fiber, const machine::StoreView& view) {
@@ -63,9 +64,7 @@ void BuildCheck::Note(const raft::Entry& entry, EntryOutcome outcome, bool needs
                       std::string_view agreed) {
   if (!is_on()) return;
   if (!own_from_) own_from_ = entry.index;
-  const bool is_free = group_build_ == parts_.build ? HasLease() && !IsOnProbation()
-                                                    : group_build_ == 0 && is_unnamed_;
-  if (needs_peer && !is_free) {
+  if (needs_peer && !NeedsNoPeer()) {
     CHECK(held_.empty() || held_.back().index < entry.index);
     held_.push_back({entry.index, entry.term, outcome, group_build_});
   }
@@ -74,6 +73,11 @@ void BuildCheck::Note(const raft::Entry& entry, EntryOutcome outcome, bool needs
   group_build_ = *named;
   decides_in_.reset();
   AnnounceClusterBuild();
+}
+
+bool BuildCheck::NeedsNoPeer() const {
+  return group_build_ == parts_.build ? HasLease() && !IsOnProbation()
+                                      : group_build_ == 0 && is_unnamed_;
 }
 
 bool BuildCheck::HasLease() const { return Leads() || now() < lease_end_; }
@@ -154,7 +158,7 @@ absl::Status BuildCheck::Forgotten(const std::string& entry) {
 }
 
 // A refusal ends the process with all its groups. So the others must all go on without this member,
-// and a majority must still run the program to go back to.
+// a majority must still run the program to go back to, and no group here may need this one.
 std::optional<absl::Status> BuildCheck::JudgeDifference(const HeldEntry& entry,
                                                         MonoTime since) const {
   const bool is_other = entry.group_build != 0 && entry.group_build != parts_.build;
@@ -168,7 +172,10 @@ std::optional<absl::Status> BuildCheck::JudgeDifference(const HeldEntry& entry,
           entry.index ||
       std::ranges::any_of(peers_,
                           [&](const auto& one) { return one.second.last.applied > commit; });
-  if (!may_precede_skip && ((is_outvoted && IsAlone()) || is_misconfigured.value_or(false))) {
+  const bool has_node = parts_.founding != nullptr && parts_.founding->node_need;
+  const ProgramNeed need = has_node ? parts_.founding->node_need() : ProgramNeed();
+  const bool is_spare = is_outvoted && IsAlone() && !need.is_group_build;
+  if (!may_precede_skip && !need.must_replay && (is_spare || is_misconfigured.value_or(false))) {
     marks::Reach({"builds.difference_refused"});
     return Refusal(entry);
   }
@@ -319,6 +326,19 @@ void BuildCheck::AnnounceClusterBuild() {
   if (parts_.founding == nullptr || !parts_.founding->on_build) return;
   const ClusterBuild news{group_build_, group_build_ != parts_.build && IsAlone()};
   if (std::exchange(announced_, news) != news) parts_.founding->on_build(news);
+}
+
+void BuildCheck::AnnounceNeed() {
+  if (!is_on()) return;
+  const Replica& replica = parts_.replica;
+  if (replica.is_dormant()) return Announce({});
+  Announce({past_.replays_to > replica.raft().applied(), group_build_ == parts_.build});
+}
+
+void BuildCheck::Announce(ProgramNeed need) {
+  if (parts_.founding == nullptr || !parts_.founding->on_need) return;
+  if (std::exchange(announced_need_, need) != need)
+    parts_.founding->on_need(parts_.replica.group(), need);
 }
 
 // A new member's configuration may be old and lack the leader.

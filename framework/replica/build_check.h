@@ -28,6 +28,7 @@
 #include "framework/replica/founding.h"
 #include "framework/replica/hash_history.h"
 #include "framework/replica/replica.h"
+#include "lockstep/health.h"
 
 namespace lockstep::replica {
 
@@ -49,12 +50,15 @@ class BuildCheck final {
     bool has_log = false;
     uint16_t strangers = 0;                 // what Strangers returned there
     bool has_other_version = false;         // its program had another highest state machine version
+    std::optional<raft::Index> replays_to;  // the last recorded entry, if the store lacks it
     std::optional<raft::Index> crashed_at;  // an entry that its program cannot get past
   };
 
   explicit BuildCheck(const Parts& parts);
 
   bool is_on() const { return parts_.build != 0; }
+  // Whether what this replica computes now is final, without a peer's word.
+  bool IsTrusted() const { return held_.empty() && NeedsNoPeer(); }
 
   // The applier makes the next seven calls.
   void Start(const Past& past);
@@ -79,6 +83,8 @@ class BuildCheck final {
   void Receive(NodeId from, BuildReport report);
   // A message of Raft has arrived.
   void OnContact(ReplicaId from);
+  // Tells the node's other groups whether they may end the process. Call it regularly.
+  void AnnounceNeed();
   // Makes this replica's build the group's if it is time. The Shard calls it regularly.
   void RunRound(Fiber& fiber);
   // Does that now. Errors as Replica::Propose. REQUIRES: all members speak kGroupBuildVersion.
@@ -90,6 +96,8 @@ class BuildCheck final {
   void AwaitSuccessor(Fiber& fiber, MonoTime deadline);
   // The journal may drop the outcomes up to this index.
   raft::Index UnneededUpTo() const;
+  // Nothing unless this replica waits for an absent voter now.
+  std::optional<Condition> FindAwaitedMember() const;
 
  private:
   struct HeldEntry final {
@@ -122,6 +130,7 @@ class BuildCheck final {
     bool is_forgotten = false;  // one has applied the entry, and has no outcome of it
   };
 
+  bool NeedsNoPeer() const;
   bool HasLease() const;
   absl::Status AwaitOutcomes(Fiber& fiber);
   std::optional<EntryOutcome> ReportedOutcome(raft::Index index) const;
@@ -143,6 +152,7 @@ class BuildCheck final {
   bool HasMajority(std::optional<uint64_t> build, MonoTime since) const;
   bool IsAlone() const;
   void AnnounceClusterBuild();
+  void Announce(ProgramNeed need);
   bool is_main() const { return parts_.founding == nullptr || !parts_.founding->cluster_build; }
   std::vector<NodeId> OtherVoters() const;
   bool Votes(NodeId node) const;
@@ -190,6 +200,7 @@ class BuildCheck final {
   std::optional<MonoTime> asked_at_;
   raft::Index asked_from_;
   ClusterBuild announced_;
+  std::optional<ProgramNeed> announced_need_;
   // In this term, this replica leads and has found no voter with the group's build and a state.
   std::optional<raft::Term> decides_in_;
   // It has decided an entry of this batch. It must not wait again before the journal has that.
@@ -199,7 +210,8 @@ class BuildCheck final {
 
   Past past_;
   CutOffs cut_offs_;
-  MonoTime awaited_at_;  // the last moment of a wait for an absent voter
+  std::optional<Condition> awaited_;
+  MonoTime awaited_at_;  // the last moment of that wait
   MonoTime next_awaited_report_;
 
   MonoTime started_at_;

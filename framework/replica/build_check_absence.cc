@@ -19,6 +19,8 @@ namespace {
 
 constexpr size_t kStrangerBits = std::numeric_limits<uint16_t>::digits - 1;
 constexpr Duration kAwaitedVoterReportPause = Seconds(10);
+// A waiting replica looks again ten times in this time.
+constexpr Duration kAwaitedVoterShownFor = Seconds(1);
 constexpr Duration kSuccessorPollPause = Milliseconds(20);
 // A replica with another build than the group's reports once a second.
 constexpr Duration kSuccessorReportAge = Seconds(2);
@@ -97,7 +99,8 @@ bool BuildCheck::MustAwaitAbsentVoter(const HeldEntry& entry, MonoTime since) {
   if (awaited == voters.end()) return false;
   ReportAwaitedVoter(*awaited, entry,
                      absl::StrCat("start the previous program here. If this program applies all "
-                                  "commands as that one did, restart it with --accept-replay ",
+                                  "commands as that one did, restart each member that runs it with "
+                                  "--accept-replay ",
                                   BuildToken(parts_.build)));
   return true;
 }
@@ -105,16 +108,25 @@ bool BuildCheck::MustAwaitAbsentVoter(const HeldEntry& entry, MonoTime since) {
 void BuildCheck::ReportAwaitedVoter(NodeId voter, const HeldEntry& entry,
                                     std::string_view other_way) {
   marks::Reach({"builds.absent_voter_awaited"});
+  const std::string problem =
+      absl::StrCat("the group waits for member ", absl::Hex(voter.value()),
+                   ", which may have applied ", Name(entry), " with another program");
+  const std::string way_out = std::string(other_way) + " (docs/operations/replay.md)";
+  awaited_ = {Condition::Severity::kCritical,
+              "member_awaited",
+              problem,
+              {{"Start that member, with either program."}, {"If it is lost, " + way_out + "."}}};
   awaited_at_ = now();
   if (now() < next_awaited_report_) return;
   next_awaited_report_ = now() + kAwaitedVoterReportPause;
-  parts_.environment.trace.Emit(
-      runtime::TraceLevel::kError, "replica.awaits_member",
-      {{"group", parts_.replica.group().value()},
-       {"error", absl::StrCat("the group waits for member ", absl::Hex(voter.value()),
-                              ", which may have applied ", Name(entry), " with another program")},
-       {"advice", absl::StrCat("start that member, or ", std::string(other_way),
-                               " (docs/operations/replay.md)")}});
+  parts_.environment.trace.Emit(runtime::TraceLevel::kError, "replica.awaits_member",
+                                {{"group", parts_.replica.group().value()},
+                                 {"error", problem},
+                                 {"advice", "start that member, or " + way_out}});
+}
+
+std::optional<Condition> BuildCheck::FindAwaitedMember() const {
+  return !held_.empty() && now() < awaited_at_ + kAwaitedVoterShownFor ? awaited_ : std::nullopt;
 }
 
 // Otherwise the others would wait for this member until it has started again.

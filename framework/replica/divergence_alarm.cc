@@ -33,7 +33,9 @@ uint64_t CheckedBuild(const ReplicaOptions& options, const machine::StateMachine
                       const OutcomeJournal* journal) {
   const bool has_outcomes =
       options.replay.is_guarded && journal != nullptr && journal->records_outcomes();
-  const bool may_change = dynamic_cast<const machine::ChangingProgram*>(&machine) != nullptr;
+  const bool is_main = options.founding == nullptr || !options.founding->cluster_build;
+  const bool may_change = (is_main && options.replay.compares_builds) ||
+                          dynamic_cast<const machine::ChangingProgram*>(&machine) != nullptr;
   return has_outcomes && may_change ? options.replay.build : 0;
 }
 
@@ -162,6 +164,7 @@ void DivergenceAlarm::CompareStates(Fiber& fiber) {
     check_->Forget();
     UpdateDivergence();
   }
+  builds_.AnnounceNeed();
   if (replica_.is_dormant()) return;
   builds_.RunRound(fiber);
   check_->RunRound();

@@ -30,6 +30,14 @@ struct ClusterBuild final {
   bool operator==(const ClusterBuild&) const = default;
 };
 
+// Why a replica needs this member to go on with its present program.
+struct ProgramNeed final {
+  bool must_replay = false;     // it has recorded outcomes that its store lacks
+  bool is_group_build = false;  // the others may need its outcomes, or its state
+
+  bool operator==(const ProgramNeed&) const = default;
+};
+
 struct FoundingOptions final {
   // For the main group. Without it, a new group begins at the oldest protocol version.
   bool founds = false;
@@ -43,6 +51,9 @@ struct FoundingOptions final {
   // The same two for the build.
   std::function<void(ClusterBuild)> on_build{};
   std::function<ClusterBuild()> cluster_build{};
+  // Each group has both, or neither. The second returns the needs of all replicas of the node.
+  std::function<void(GroupId, ProgramNeed)> on_need{};
+  std::function<ProgramNeed()> node_need{};
 };
 
 // The main group is new until its member list first changes, which every node causes by registering

@@ -30,6 +30,7 @@ BuildCheck::Past PastOf(const ReplayCheck::Parts& parts, raft::Index applied, bo
   past.has_log = has_entries || applied > raft::Index(0);
   // The bits follow the configuration that was applied at the stop.
   if (applied + 1 >= known.end()) past.strangers = known.run.has_stopped >> 1U;
+  if (!known.outcomes.empty() && known.end() > applied + 1) past.replays_to = known.end() - 1;
   past.has_other_version = known.run.machine_version != 0 &&
                            known.run.machine_version != parts.machine.HighestMachineVersion();
   for (const CrashRecord& crash : parts.journal->crashes().Of(parts.group)) {

@@ -83,6 +83,9 @@ struct ReplayOptions final {
   uint64_t build = 0;
   // Tokens from the messages of refused replays. Each lets that replay go ahead.
   std::vector<std::string> accepted{};
+  // The main group compares outcomes between builds even if it is no typed service. Service sets
+  // it.
+  bool compares_builds = false;
 };
 
 // How much the logs of all groups of a shard together may hold in memory, unless a node says more.

@@ -226,6 +226,7 @@ void Service::Configure(replica::NodeOptions& options) const {
   options.add_services = [](auto&...) {};
   const service::Handlers handlers(*this);
   if (make_machine_) {
+    options.replay.compares_builds = true;
     const auto start = [=](const ModuleHost& host) { host.Start<service::ServiceGate>(handlers); };
     return AddModule(options, {start, make_machine_});
   }

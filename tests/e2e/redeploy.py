@@ -6,6 +6,8 @@ import os
 import pathlib
 import re
 import shutil
+import signal
+import threading
 
 import ledger
 from support import check, main, run, wait_until
@@ -112,12 +114,47 @@ def a_changed_setting_is_refused_on_the_first_member(tools, directory):
         ledger.start(cluster.nodes)
         first, _, node = cluster.nodes
         transfer(first, 1)
+        # Otherwise the member may meet that transfer only after its restart.
+        expect_transfers(cluster.nodes, 1)
         check(node.terminate() == 0, "the stop failed")
         ledger.start([node], "limit")
         ledger.must(first, "Transfer", source=1, to=2, amount=100)
         wait_until("the refusal", lambda: not node.alive(), 60)
         check(node.kill() == 1 and "start it with their flags, environment and libraries" in node.log(), node.log()[-2000:])
         ledger.start([node])
+        expect_transfers(cluster.nodes, 2)
+        check(not any("replica.diverged" in one.log() for one in cluster.nodes), "a member has diverged")
+
+
+def doctor_names_an_awaited_member_and_the_way_out(tools, directory):
+    with ledger.cluster(tools, directory) as cluster:
+        ledger.start(cluster.nodes)
+        leader = wait_until("a leader", lambda: tools.leader(cluster.nodes))
+        transfer(leader, 1)
+        expect_transfers(cluster.nodes, 1)
+        stopped, lost = (node for node in cluster.nodes if node is not leader)
+        check(stopped.terminate() == 0, "the stop failed")
+        # The leader cannot know whether the frozen member gets this transfer.
+        lost.process.send_signal(signal.SIGSTOP)
+        threading.Thread(target=ledger.call, args=(leader, "Transfer"), kwargs={"source": 1, "to": 2, "amount": 100}, daemon=True).start()
+        wait_until("the leader steps down", lambda: "raft.role" in leader.log().rpartition('"role_name":"leader"')[2], 60)
+        lost.kill()
+        leader.terminate()
+        present = [leader, stopped]
+        program = another_build(leader.command[2], directory)
+        for node in present:
+            node.command[2] = program
+        ledger.start(present, wait=False)
+
+        def find_advice():
+            text = run([tools.lockstep, "doctor", "--endpoints", cluster.endpoints()]).stdout
+            return "the group waits for member" in text and re.search(r"--accept-replay\s+(build:\w+)", text)
+        accept = ["--accept-replay", wait_until("doctor's finding", find_advice, 90).group(1)]
+        for node in present:
+            node.terminate()
+            node.command += accept
+        ledger.start(present)
+        ledger.start([lost])
         expect_transfers(cluster.nodes, 2)
         check(not any("replica.diverged" in one.log() for one in cluster.nodes), "a member has diverged")
 
@@ -184,4 +221,5 @@ def a_broken_journal_stops_nothing_and_is_reported(tools, directory):
 if __name__ == "__main__":
     main([rolling_restarts_keep_the_history, a_kill_right_after_the_answer_is_covered_in_backups_too,
           another_build_asks_before_it_replays_unrecorded_entries, a_broken_journal_stops_nothing_and_is_reported,
-          a_diverged_member_is_copied_only_on_request, a_changed_setting_is_refused_on_the_first_member])
+          a_diverged_member_is_copied_only_on_request, a_changed_setting_is_refused_on_the_first_member,
+          doctor_names_an_awaited_member_and_the_way_out])

@@ -10,8 +10,10 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
+#include "framework/calls/call_format.h"
 #include "framework/node/node.h"
 #include "framework/replica/group_build.h"
+#include "framework/service/rows.h"
 #include "lockstep/client.h"
 #include "lockstep/service.h"
 #include "sim/cluster/simulated_store.h"
@@ -42,6 +44,11 @@ struct SavingsBuild final {
   int64_t bonus = 0;  // for a large amount
 };
 
+int64_t AfterSaving(int64_t balance, const Saving& saving, int64_t bonus) {
+  const int64_t amount = std::get<1>(saving);
+  return balance + amount + (amount > kPlainSavingMax ? bonus : 0);
+}
+
 class SavingsService final : public Service {
  public:
   SavingsService(int64_t bonus, uint32_t slots) : Service("savings") {
@@ -49,9 +56,8 @@ class SavingsService final : public Service {
     if (slots > 0) Declare(Slots{slots});
     Declare(balances);
     Handle(kSave, [=](Transaction& tx, const Saving& saving) {
-      const auto& [account, amount] = saving;
-      const int64_t balance =
-          balances.Get(tx, account).value_or(0) + amount + (amount > kPlainSavingMax ? bonus : 0);
+      const std::string account = SaverOf(saving);
+      const int64_t balance = AfterSaving(balances.Get(tx, account).value_or(0), saving, bonus);
       balances.Put(tx, account, balance);
       return balance;
     });
@@ -59,6 +65,39 @@ class SavingsService final : public Service {
       return balances.Get(view, account).value_or(0);
     });
   }
+};
+
+// The same as a plain state machine, for the same client.
+class SavingsMachine final : public machine::StateMachine {
+ public:
+  explicit SavingsMachine(int64_t bonus) : bonus_(bonus) {}
+
+  absl::StatusOr<std::string> Apply(Fiber& fiber, std::string_view command,
+                                    machine::ApplyContext& entry) override {
+    const auto saving = service::Decoded<Saving>(service::SplitRequest(command).message);
+    ASSIGN_OR_RETURN(const int64_t before, BalanceOf(fiber, entry.store(), SaverOf(saving)));
+    const std::string after = service::Encoded(AfterSaving(before, saving, bonus_));
+    entry.store().Put(machine::Column::kPrimary, SaverOf(saving), after);
+    return service::EncodeResult(after);
+  }
+  absl::StatusOr<std::string> Query(Fiber& fiber, std::string_view request,
+                                    const machine::StoreView& view) override {
+    const auto account = service::Decoded<std::string>(service::SplitRequest(request).message);
+    ASSIGN_OR_RETURN(const int64_t balance, BalanceOf(fiber, view, account));
+    return service::EncodeResult(service::Encoded(balance));
+  }
+  absl::Status Load(Fiber& /*fiber*/, const machine::StoreView& /*view*/) override {
+    return absl::OkStatus();
+  }
+
+ private:
+  static absl::StatusOr<int64_t> BalanceOf(Fiber& fiber, const machine::StoreView& view,
+                                           const std::string& account) {
+    ASSIGN_OR_RETURN(const auto row, view.Get(fiber, machine::Column::kPrimary, account));
+    return row ? service::Decoded<int64_t>(*row) : 0;
+  }
+
+  const int64_t bonus_;
 };
 
 class RolloutOperator final {
@@ -280,8 +319,9 @@ class RolloutOperator final {
       options.is_new_cluster = is_new;
       options.replay.build = build.id;
       if (accepts) options.replay.accepted = {replica::BuildToken(build.id)};
-      const SavingsService service(build.bonus, slots_);
-      service.Configure(options);
+      const SavingsService typed(build.bonus, slots_);
+      const Service plain("savings", [=] { return std::make_unique<SavingsMachine>(build.bonus); });
+      (is_plain_ ? plain : typed).Configure(options);
       replica::NodeShared shared(1);
       fiber::Event stop;
       fiber::Scope signals(environment.scheduler);
@@ -389,6 +429,7 @@ class RolloutOperator final {
   const uint32_t slots_ = Below(3) == 0 ? 2 : 0;
   // With a short log, the members forget outcomes.
   const uint64_t retained_bytes_ = Below(3) == 0 ? 4096 : 0;
+  const bool is_plain_ = slots_ == 0 && base::SequentialRandom(stage_.seed() + 2).Below(3) == 0;
   std::deque<Member> members_;
   std::array<SavingsBuild, 3> advised_{};
   SavingsBuild newest_;

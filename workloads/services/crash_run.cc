@@ -13,6 +13,7 @@
 #include "framework/edge/http/http_client.h"
 #include "framework/node/admin_service.h"
 #include "framework/replica/crash_report.h"
+#include "framework/replica/group_build.h"
 #include "framework/replica/held_entry.h"
 #include "workloads/services/api_cluster.h"
 #include "workloads/services/crashing_bank.h"
@@ -423,8 +424,7 @@ class CrashRun final : Judge {
       // The others follow the first member with a corrected program.
       ApiCluster::Member& node = dice_.From(members_).node;
       ++node.options.replay.build;
-      node.options.replay.accepted = {
-          absl::StrCat("build:", absl::Hex(node.options.replay.build, absl::kZeroPad16))};
+      node.options.replay.accepted = {replica::BuildToken(node.options.replay.build)};
       node.host.Kill();
     }
     return Settle(fiber, fatal);

@@ -12,6 +12,7 @@
 #include "framework/base/time.h"
 #include "framework/node/peers/peer_counts.h"
 #include "framework/replica/replica.h"
+#include "lockstep/health.h"
 
 namespace lockstep::replica {
 
@@ -27,9 +28,10 @@ struct ShardCounts final {
   // clocks.
   Duration time_lead{0};
   Duration stamp_lead{0};
-  bool lacks_outcomes = false;   // the outcome journal cannot be written now
-  std::set<GroupId> flapping{};  // Replica::IsFlapping
-  bool lacks_vote = false;       // in a group without a leader, after a repair of the log
+  bool lacks_outcomes = false;             // the outcome journal cannot be written now
+  std::set<GroupId> flapping{};            // Replica::IsFlapping
+  bool lacks_vote = false;                 // in a group without a leader, after a repair of the log
+  std::map<GroupId, Condition> awaited{};  // the groups that wait for an absent voter
 
   // What another shard of the node has counted, besides.
   void Add(const ShardCounts& other) {
@@ -42,6 +44,7 @@ struct ShardCounts final {
     lacks_outcomes |= other.lacks_outcomes;
     lacks_vote |= other.lacks_vote;
     flapping.insert(other.flapping.begin(), other.flapping.end());
+    awaited.insert(other.awaited.begin(), other.awaited.end());
     diverged.insert(other.diverged.begin(), other.diverged.end());
     for (const auto& [id, counts] : other.peers) {
       const auto [known, is_new] = peers.try_emplace(id, counts);
