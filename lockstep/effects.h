@@ -137,8 +137,8 @@ struct Delivery final {
   absl::StatusOr<Response> Fetch(std::string_view method, std::string_view url,
                                  std::string body) const;
 
-  // The same in all attempts, and higher for later messages. Other clusters use the same ids, and
-  // so does this one after a restore.
+  // The same in all attempts, and higher for later messages. Other clusters use the same ids. After
+  // a restore, new ids jump as Transaction::index does.
   uint64_t id;
   // Higher for each new leader, also after a restore. A receiver that rejects lower tokens shuts
   // out a deposed leader.

@@ -43,6 +43,8 @@ class ChangingProgram {
   virtual absl::Status FinishMigrations(Fiber& fiber, GroupStore& rows, ApplyCommand apply) = 0;
   // Why MigrateToMachineVersion has just refused.
   virtual std::string DescribeRefusedMigration() const = 0;
+  // For a crash: the migration and the row that it is at. Empty outside a batch.
+  virtual std::string DescribeRunningRow() const = 0;
   // Reads all rows as this program would. REQUIRES: no migration is running.
   virtual absl::Status CheckRows(Fiber& fiber, const StoreView& view) = 0;
   // Names the parts of the program that will never run on this state again.

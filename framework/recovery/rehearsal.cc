@@ -13,22 +13,39 @@
 #include "framework/recovery/log_tail.h"
 #include "framework/recovery/offline_context.h"
 #include "framework/replica/apply_failure.h"
+#include "framework/replica/crash_report.h"
 
 namespace lockstep::replica {
 namespace {
 
+// The crash ends the check, so there is nothing to record.
+class RehearsalWitness final : public CrashWitness {
+ public:
+  explicit RehearsalWitness(const machine::ChangingProgram* program) : program_(program) {}
+
+  void OnCrash(const raft::Entry* /*entry*/, CrashCause /*cause*/) override {}
+  const char* subject() const override { return "Not safe to deploy: the migration"; }
+  std::string Describe() const override {
+    return program_ != nullptr ? program_->DescribeRunningRow() : "";
+  }
+
+ private:
+  const machine::ChangingProgram* const program_;
+};
+
 class Rehearsal final {
  public:
-  Rehearsal(Fiber& fiber, machine::GroupStore& rows, machine::StateMachine& machine)
+  Rehearsal(Fiber& fiber, GroupId group, machine::GroupStore& rows, machine::StateMachine& machine)
       : fiber_(fiber),
+        group_(group),
         rows_(rows),
         machine_(machine),
         program_(dynamic_cast<machine::ChangingProgram*>(&machine)) {}
 
-  absl::StatusOr<Rehearsed> Run(GroupId group) {
+  absl::StatusOr<Rehearsed> Run() {
     ASSIGN_OR_RETURN(entry_, ReadApplied(fiber_, rows_));
     ASSIGN_OR_RETURN(version_, machine::ReadMachineVersion(fiber_, *rows_.Snapshot()));
-    RETURN_IF_ERROR(CheckMachineSupports(machine_, group, version_));
+    RETURN_IF_ERROR(CheckMachineSupports(machine_, group_, version_));
     RETURN_IF_ERROR(machine_.Load(fiber_, *rows_.Snapshot()));
     Rehearsed rehearsed{version_, {}, {}};
     if (program_ != nullptr) {
@@ -69,6 +86,7 @@ class Rehearsal final {
     ++entry_.index;
     auto transaction = rows_.Begin();
     OfflineContext context(*transaction, entry_, version_);
+    const CrashReport report(fiber_, group_, witness_);
     ASSIGN_OR_RETURN(std::string result, machine_.Apply(fiber_, command, context));
     RETURN_IF_ERROR(CommitWaiting(fiber_, rows_, std::move(transaction)));
     return result;
@@ -81,6 +99,7 @@ class Rehearsal final {
     transaction->Put(machine::Column::kSystem, machine::kMachineVersionKey,
                      EncodeVersion(version_));
     OfflineContext context(*transaction, entry_, version_);
+    const CrashReport report(fiber_, group_, witness_);
     const absl::Status migrated = machine_.MigrateToMachineVersion(fiber_, version_, context);
     if (migrated.ok()) return CommitWaiting(fiber_, rows_, std::move(transaction));
     if (program_ != nullptr && machine::IsRefusedMigration(migrated))
@@ -90,9 +109,11 @@ class Rehearsal final {
   }
 
   Fiber& fiber_;
+  const GroupId group_;
   machine::GroupStore& rows_;
   machine::StateMachine& machine_;
   machine::ChangingProgram* const program_;  // null: a plain state machine
+  RehearsalWitness witness_{program_};
   raft::SnapshotMeta entry_;
   uint32_t version_ = 0;
 };
@@ -102,7 +123,8 @@ class Rehearsal final {
 absl::StatusOr<Rehearsed> RehearseDeploy(Fiber& fiber, GroupId group, machine::GroupStore& rows,
                                          machine::StateMachine& machine) {
   absl::StatusOr<Rehearsed> rehearsed;
-  const auto thrown = ExceptionOf([&] { rehearsed = Rehearsal(fiber, rows, machine).Run(group); });
+  const auto thrown =
+      ExceptionOf([&] { rehearsed = Rehearsal(fiber, group, rows, machine).Run(); });
   return thrown ? absl::InternalError("the program threw " + *thrown) : rehearsed;
 }
 

@@ -214,6 +214,8 @@ void CrashReport::Print(const char* cause, std::optional<CrashCause> recorded) c
   if (entry != nullptr) {
     WriteToStderr("(" + DescribeEntry(*machine_, *entry) + ")\n");
     if (records) witness_->OnDescribed();
+  } else if (const std::string more = witness_->Describe(); !more.empty()) {
+    WriteToStderr("(" + more + ")\n");
   }
   alarm(earlier_alarm);
 }

@@ -8,6 +8,7 @@
 
 #include <array>
 #include <optional>
+#include <string>
 
 #include "framework/base/ids.h"
 #include "framework/fiber/scheduler.h"
@@ -27,6 +28,8 @@ class CrashWitness {
   virtual void OnDescribed() {}
   // What runs if there is no entry, as messages name it.
   virtual const char* subject() const { return "Query"; }
+  // Says more about it, or nothing. It alone may allocate memory, as DescribeEntry does.
+  virtual std::string Describe() const { return ""; }
 };
 
 // Ends with a zero.

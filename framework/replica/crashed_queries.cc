@@ -72,20 +72,19 @@ void CrashedQueries::Load(MonoTime now, runtime::Trace& trace) {
   if (file_ == nullptr) return;
   for (const CrashRecord& record : file_->Of(group_)) {
     if (record.index > 0) continue;
-    if (record.culprit.handler != 0) {
-      refused_steps_.insert(record.culprit.call);
-      const std::string handler = absl::CHexEscape(std::string(record.culprit.NameText()));
-      trace.Emit(runtime::TraceLevel::kError, "replica.handler_refused",
-                 {{"group", group_.value()},
-                  {"handler", handler},
-                  {"cause", NameOfCause(record.cause)},
-                  {"advice",
-                   "it has crashed this member, which refuses the same input until its "
-                   "program changes; correct the program"}});
-      continue;
-    }
     const bool has_repeated = record.count > 1;
     refused_until_[record.culprit.call] = has_repeated ? kNoDeadline : now + kFirstQueryRefusal;
+    if (record.culprit.handler != 0) {
+      const std::string handler = absl::CHexEscape(std::string(record.culprit.NameText()));
+      trace.Emit(
+          runtime::TraceLevel::kError, "replica.handler_refused",
+          {{"group", group_.value()},
+           {"handler", handler},
+           {"cause", NameOfCause(record.cause)},
+           {"advice",
+            "it has crashed this member, which now refuses the same input; correct the program"}});
+      continue;
+    }
     trace.Emit(runtime::TraceLevel::kError, "replica.query_refused",
                {{"group", group_.value()},
                 {"cause", NameOfCause(record.cause)},
@@ -99,30 +98,44 @@ void CrashedQueries::Load(MonoTime now, runtime::Trace& trace) {
 absl::StatusOr<std::string> CrashedQueries::Run(Fiber& fiber, std::string_view request,
                                                 const machine::StoreView& view) {
   const uint64_t call = refused_until_.empty() ? 0 : CallOf(request);
-  const auto refused = refused_until_.find(call);
-  const bool has_crashed = refused != refused_until_.end();
-  if (has_crashed && fiber.now() < refused->second) {
+  if (IsRefused(call, fiber.now())) {
     return absl::InternalError(
         absl::StrCat(kCrashedQueryError, group_.value(), "; correct the program"));
   }
   Witness witness(*this, request, nullptr);
   const CrashReport report(fiber, group_, witness);
   absl::StatusOr<std::string> answer = machine_.Query(fiber, request, view);
-  if (has_crashed && refused_until_.erase(call) > 0) {
-    file_->Erase(group_, [&](const CrashRecord& record) {
-      return record.index == 0 && record.culprit.call == call;
-    });
-  }
+  Forgive(call);
   return answer;
+}
+
+bool CrashedQueries::IsRefused(uint64_t call, MonoTime now) const {
+  const auto refused = refused_until_.find(call);
+  return refused != refused_until_.end() && now < refused->second;
+}
+
+void CrashedQueries::Forgive(uint64_t call) {
+  if (refused_until_.erase(call) == 0) return;
+  file_->Erase(group_, [&](const CrashRecord& record) {
+    return record.index == 0 && record.culprit.call == call;
+  });
 }
 
 absl::Status CrashedQueries::RunStep(Fiber& fiber, const machine::Step& step,
                                      absl::FunctionRef<void()> handler) {
-  if (!refused_steps_.empty() && refused_steps_.contains(CulpritOfStep(step).call))
+  if (!refused_until_.empty() && refused_until_.contains(CulpritOfStep(step).call))
     return CrashedStepError(step, "the same input");
+  return RunImpureStep(fiber, step, handler);
+}
+
+absl::Status CrashedQueries::RunImpureStep(Fiber& fiber, const machine::Step& step,
+                                           absl::FunctionRef<void()> handler) {
+  const uint64_t call = refused_until_.empty() ? 0 : CulpritOfStep(step).call;
+  if (IsRefused(call, fiber.now())) return CrashedStepError(step, "the same input");
   Witness witness(*this, "", &step);
   const CrashReport report(fiber, group_, witness);
   handler();
+  Forgive(call);
   return absl::OkStatus();
 }
 

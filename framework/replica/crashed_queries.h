@@ -8,7 +8,6 @@
 
 #include <cstdint>
 #include <map>
-#include <set>
 #include <string>
 #include <string_view>
 
@@ -38,7 +37,10 @@ class CrashedQueries final {
                                   const machine::StoreView& view);
   // Runs a handler. INTERNAL: this step has crashed the program, even if only once.
   absl::Status RunStep(Fiber& fiber, const machine::Step& step, absl::FunctionRef<void()> handler);
-  // The same, but after crashes in two of its steps the handler is refused for all. The leader
+  // The same for a handler that may read more than its input. It is refused as a query is.
+  absl::Status RunImpureStep(Fiber& fiber, const machine::Step& step,
+                             absl::FunctionRef<void()> handler);
+  // As RunStep, but after crashes in two of its steps the handler is refused for all. The leader
   // works through a queue by itself, and each message in it would cost another crash.
   absl::Status RunDutyStep(Fiber& fiber, const machine::Step& step,
                            absl::FunctionRef<void()> handler);
@@ -47,6 +49,9 @@ class CrashedQueries final {
   class Witness;
 
   uint64_t CallOf(std::string_view request) const;
+  bool IsRefused(uint64_t call, MonoTime now) const;
+  // The call has returned, so its crash had another cause.
+  void Forgive(uint64_t call);
 
   const GroupId group_;
   machine::StateMachine& machine_;
@@ -54,7 +59,6 @@ class CrashedQueries final {
   CrashFile* const file_;
   const uint64_t program_;
   std::map<uint64_t, MonoTime> refused_until_;  // by Culprit::call
-  std::set<uint64_t> refused_steps_;            // likewise
 };
 
 }  // namespace lockstep::replica

@@ -1,77 +1,15 @@
 #include "framework/service/call_keys.h"
 
 #include <algorithm>
-#include <set>
 #include <utility>
 
-#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
 #include "framework/base/checksum.h"
 #include "framework/base/status_macros.h"
-#include "framework/edge/group_protocol.h"
 
 namespace lockstep::service {
 namespace {
-
-using NamesInRequest = std::set<std::string_view>;
-
-constexpr char kJsonBlanks[] = " \t\r\n";
-
-// One with a digit may be an id or a time.
-void AddPlainName(std::string_view name, NamesInRequest& names) {
-  const auto is_plain = [](unsigned char one) {
-    return absl::ascii_isalpha(one) || one == '_' || one == '-' || one == '.';
-  };
-  if (!name.empty() && std::ranges::all_of(name, is_plain)) names.insert(name);
-}
-
-void AddNamesOfJson(std::string_view json, NamesInRequest& names) {
-  for (size_t quote = json.find('"'); quote != std::string_view::npos;) {
-    size_t end = quote + 1;
-    while (end < json.size() && json[end] != '"') end += json[end] == '\\' ? size_t{2} : size_t{1};
-    const size_t next = json.find_first_not_of(kJsonBlanks, end + 1);
-    if (next == std::string_view::npos) return;
-    if (json[next] == ':') AddPlainName(json.substr(quote + 1, end - quote - 1), names);
-    quote = json.find('"', next);
-  }
-}
-
-void AddNamesOfForm(std::string_view form, NamesInRequest& names) {
-  while (!form.empty()) {
-    const std::string_view field = form.substr(0, form.find('&'));
-    const size_t equals = field.find('=');
-    if (equals != std::string_view::npos) AddPlainName(field.substr(0, equals), names);
-    form.remove_prefix(std::min(form.size(), field.size() + 1));
-  }
-}
-
-// No value counts, because any may be a timestamp or a nonce.
-uint32_t ShapeOfCall(std::string_view query, std::string_view body) {
-  NamesInRequest names;
-  AddNamesOfForm(query, names);
-  const size_t first = body.find_first_not_of(kJsonBlanks);
-  if (first != std::string_view::npos && (body[first] == '{' || body[first] == '[')) {
-    AddNamesOfJson(body, names);
-  } else if (edge::IsPrintableAscii(body)) {
-    AddNamesOfForm(body, names);
-  }
-  uint64_t shape = 0;
-  for (const std::string_view name : names) shape = base::Checksum64(name, shape);
-  return static_cast<uint32_t>(shape);
-}
-
-CallRecord RecordOfCall(std::string_view method, const edge::HttpUrl& url, std::string_view body) {
-  const std::string path = url.target.substr(0, url.target.find('?'));
-  const std::string query = url.target.substr(std::min(url.target.size(), path.size() + 1));
-  const uint32_t shape = ShapeOfCall(query, body);
-  // The route is without the host, which may change while a message waits.
-  return {.route = static_cast<uint32_t>(base::Checksum64(std::string(method) + " " + path)),
-          .request = base::Checksum64(body, base::Checksum64(url.address() + url.target)),
-          .host = static_cast<uint32_t>(base::Checksum64(url.address())),
-          .shape = shape,
-          .later_shape = shape};
-}
 
 bool HasHadShape(const CallRecord& record, uint32_t shape) {
   return record.shape == shape || record.later_shape == shape;
@@ -115,8 +53,12 @@ std::optional<size_t> CallKeys::FindTaken(const CallRecord& wanted) const {
   const auto had_this_shape = [&](const Call& call) {
     return call.record.shape == wanted.shape && call.current.shape != wanted.shape;
   };
-  const std::optional<size_t> place = FindFirst(wanted.route, had_these_bytes);
-  return place ? place : FindFirst(wanted.route, had_this_shape);
+  const auto had_these_values = [&](const Call& call) {
+    return call.record.shape == wanted.shape && IsCloserTo(call.record, wanted, call.current);
+  };
+  std::optional<size_t> place = FindFirst(wanted.route, had_these_bytes);
+  if (!place) place = FindFirst(wanted.route, had_this_shape);
+  return place ? place : FindFirst(wanted.route, had_these_values);
 }
 
 absl::StatusOr<size_t> CallKeys::Begin(std::string_view method, const edge::HttpUrl& url,
@@ -162,7 +104,9 @@ absl::Status CallKeys::RefusePossibleRepeat(const CallRecord& wanted) {
 absl::StatusOr<size_t> CallKeys::PlaceChanged(const CallRecord& wanted) {
   if (const auto taken = FindTaken(wanted)) return ResolveCollision(*taken, wanted);
   const auto is_alike = [&](const Call& call) { return HasHadShape(call.record, wanted.shape); };
-  if (const auto alike = FindNext(wanted.route, is_alike)) return *alike;
+  const std::optional<size_t> alike = FindNext(wanted.route, is_alike);
+  RETURN_IF_ERROR(CheckOrder(wanted, alike));
+  if (alike) return *alike;
   const std::optional<size_t> next = FindNext(wanted.route, [](const Call&) { return true; });
   if (!next) return Add(wanted);
   if (calls_[*next].record.is_unsent) return *next;
@@ -181,6 +125,26 @@ absl::StatusOr<size_t> CallKeys::PlaceChanged(const CallRecord& wanted) {
   record.later_shape = wanted.shape;
   has_changed_ = true;
   return *next;
+}
+
+absl::Status CallKeys::CheckOrder(const CallRecord& wanted, std::optional<size_t> place) {
+  // If a handler makes two equal calls with a coarse time, the first may have had the bytes that
+  // the second had before.
+  const bool has_twin =
+      FindFirst(wanted.route, [&](const Call& call) {
+        return call.state == State::kMade && call.current.request == wanted.request;
+      }).has_value();
+  const std::optional<size_t> better = FindFirst(wanted.route, [&](const Call& call) {
+    if (call.state != State::kOfEarlierAttempt || !HasHadShape(call.record, wanted.shape))
+      return false;
+    return place ? IsCloserTo(wanted, call.record, calls_[*place].record) : has_twin;
+  });
+  if (!better) return absl::OkStatus();
+  doubt_ = absl::FailedPreconditionError(absl::StrCat(
+      "the request was not sent, because its values fit the call that had the key ", KeyOf(*better),
+      ", but its place among the calls to that path does not. If this repeats, give each of them "
+      "an Idempotency-Key in PostOptions::headers"));
+  return doubt_;
 }
 
 absl::Status CallKeys::ResolveCollision(size_t place, const CallRecord& wanted) {

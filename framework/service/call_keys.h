@@ -5,7 +5,7 @@
 // hashing them, because a body or a signed query may differ between attempts. So a call is known by
 // its method and path, and has a place among the calls with those. The message remembers each call
 // before it is sent. A later request finds its place by its bytes, else by the names of its fields,
-// else by its order.
+// else by its order. It is refused if the values of its fields contradict that order.
 #ifndef LOCKSTEP_FRAMEWORK_SERVICE_CALL_KEYS_H_
 #define LOCKSTEP_FRAMEWORK_SERVICE_CALL_KEYS_H_
 
@@ -20,6 +20,7 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "framework/edge/http/http_url.h"
+#include "framework/service/call_record.h"
 
 namespace lockstep::service {
 
@@ -28,22 +29,6 @@ namespace lockstep::service {
 inline constexpr uint32_t kCallKeysVersion = 9;
 // Has the Delivery::key in each call for such a message.
 inline constexpr char kMessageKeyHeader[] = "Lockstep-Message";
-
-// Describes the first request that had a key. It is stored with the message (docs/formats.md), and
-// its numbers are checksums.
-struct CallRecord final {
-  uint32_t route = 0;    // of the method and the path
-  uint64_t request = 0;  // of the whole URL and the body
-  uint32_t host = 0;
-  uint32_t shape = 0;        // of the names in the query and in a JSON or form body
-  uint32_t later_shape = 0;  // of the last request with this key and another shape, or `shape`
-  // The key's first use got a 2xx status, so the receiver drops whatever else has that key.
-  bool was_accepted = false;
-  // Two different calls have had the key, and only the receiver knows which one took effect.
-  bool is_disputed = false;
-  // The request was refused, so its key is still free.
-  bool is_unsent = false;
-};
 
 // Lives for one attempt. Invariant: two calls of an attempt get one key only if the second repeats
 // a first that has failed.
@@ -95,6 +80,8 @@ class CallKeys final {
   std::optional<size_t> FindTaken(const CallRecord& wanted) const;
 
   absl::StatusOr<size_t> PlaceChanged(const CallRecord& wanted);
+  // `place` is where the order alone would put the request; nothing if it would be a new call.
+  absl::Status CheckOrder(const CallRecord& wanted, std::optional<size_t> place);
   absl::Status RefusePossibleRepeat(const CallRecord& wanted);
   absl::Status ResolveCollision(size_t place, const CallRecord& wanted);
   size_t Add(const CallRecord& record);

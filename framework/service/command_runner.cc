@@ -77,12 +77,9 @@ void CommandRunner::Finish(Fiber& fiber, HandlerRun& run, machine::ApplyContext&
 
 void CommandRunner::Report(const std::string& what, const machine::ApplyContext& entry,
                            const HandlerFailure& failure) {
-  last_failure_ = absl::StrCat(what, " failed at index ", entry.index(),
-                               context_.slot > 0 ? " of " + GroupName(context_.slot) : "", ": ",
-                               failure.ToString());
-  last_error_ = failure.ToString();
-  last_cause_ = absl::StrCat(what, " failed: ", last_error_);
-  handler_failure_.Set(last_failure_);
+  const std::string slot = context_.slot > 0 ? " of " + GroupName(context_.slot) : "";
+  last_failure_ = {what, absl::StrCat(" at index ", entry.index(), slot), failure.ToString()};
+  handler_failure_.Set(last_failure_.ToString());
 }
 
 std::optional<HandlerFailure> CommandRunner::RunProcedure(Fiber& fiber,

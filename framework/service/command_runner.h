@@ -39,6 +39,22 @@ class Notice final {
   fiber::WaitQueue arrived_;
 };
 
+// All fields are empty until a handler has failed.
+struct ReportedFailure final {
+  std::string handler;
+  std::string place;  // " at index 7 of slot 3"
+  std::string error;
+
+  std::string ToString() const { return Describe(place); }
+  // The same in all slots that fail for one cause.
+  std::string WithoutPlace() const { return Describe(""); }
+
+ private:
+  std::string Describe(const std::string& where) const {
+    return handler.empty() ? "" : handler + " failed" + where + ": " + error;
+  }
+};
+
 // Borrows its arguments. Methods with a Fiber throw StoreFailed, and may suspend.
 class CommandRunner final {
  public:
@@ -56,11 +72,7 @@ class CommandRunner final {
   // The state was replaced.
   void Forget();
 
-  const std::string& last_failure() const { return last_failure_; }
-  // The same without the entry and the slot.
-  const std::string& last_cause() const { return last_cause_; }
-  // The same without the handler too.
-  const std::string& last_error() const { return last_error_; }
+  const ReportedFailure& last_failure() const { return last_failure_; }
   // Entries of this term are applied for the first time, so their handlers log and count. 0: none.
   void set_leading_term(uint64_t term) { leading_term_ = term; }
   Notice& backfills_due() { return backfills_due_; }
@@ -107,9 +119,7 @@ class CommandRunner final {
   Notice handler_failure_;
   Notice timer_failure_;
   absl::Status timer_status_;
-  std::string last_failure_;
-  std::string last_cause_;
-  std::string last_error_;
+  ReportedFailure last_failure_;
 };
 
 // The result as the log stores it.

@@ -79,8 +79,12 @@ class CallRecorder final {
   void Run(Fiber& fiber) {
     for (;;) {
       CallsList list;
-      for (auto next = waiting_.Pop(fiber); next; next = waiting_.TryPop())
+      size_t bytes = 0;
+      for (auto next = waiting_.Pop(fiber); next;
+           next = bytes < kReportBytes() ? waiting_.TryPop() : std::nullopt) {
+        bytes += BytesOfCalls(next->calls);
         list.push_back(*std::move(next));
+      }
       ProposeReport(fiber, leader_, internal::EncodeRequest(kCallsCommand, Encoded(list)));
       stored_ += list.size();
       CHECK_LE(stored_, pushed_);
@@ -89,7 +93,6 @@ class CallRecorder final {
   }
 
   machine::LeaderContext& leader_;
-  // Its capacity bounds the size of an entry.
   fiber::Queue<AttemptCalls> waiting_{kUnreportedMax()};
   uint64_t pushed_ = 0;
   uint64_t stored_ = 0;
@@ -446,7 +449,7 @@ void RunCourier(Fiber& fiber, machine::LeaderContext& leader, Handlers handlers,
     for (std::optional<Report> next = reports.Pop(fiber); next;
          next = bytes < kReportBytes() ? reports.TryPop() : std::nullopt) {
       is_new |= next->needs_new_format;
-      bytes += next->outcome.text.size() + next->outcome.calls.size() * sizeof(CallRecord);
+      bytes += next->outcome.text.size() + BytesOfCalls(next->outcome.calls);
       outcomes.push_back(std::move(next->outcome));
     }
     const std::string command =

@@ -282,7 +282,8 @@ void HandlerRun::SetTimer(std::string_view timer, std::string_view key,
 
 uint64_t HandlerRun::AddMessage(std::string_view outbox, std::string_view message) {
   RequireHandler(Handlers::Kind::kOutbox, outbox);
-  return QueueMessage(own_, outbox, message, {.has_call_keys = position_.has_call_keys});
+  return QueueMessage(own_, restore_marks().index_offset, outbox, message,
+                      {.has_call_keys = position_.has_call_keys});
 }
 
 uint64_t HandlerRun::AddOrderedMessage(std::string_view outbox, std::string_view order_key,
@@ -292,7 +293,7 @@ uint64_t HandlerRun::AddOrderedMessage(std::string_view outbox, std::string_view
   if (order_key.size() > kOrderKeyBytesMax)
     RefuseCall(absl::StatusCode::kInvalidArgument, "an order key exceeds 4,096 bytes");
   return QueueMessage(
-      own_, outbox, message,
+      own_, restore_marks().index_offset, outbox, message,
       {.order_key = std::string(order_key), .has_call_keys = position_.has_call_keys});
 }
 

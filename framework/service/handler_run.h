@@ -38,6 +38,7 @@ struct RunContext final {
   // Once it can no longer change. Reset it when the state is replaced.
   std::optional<RestoreMarks> restore_marks{};
   IndexCache indexes{};
+  RunningRow running_row{};
 };
 
 // Nothing reaches the store before WriteTo. Functions throw StoreFailed.
@@ -67,7 +68,8 @@ class HandlerRun final : public Transaction {
         kind_(kind),
         position_(position),
         own_(fiber, view),
-        tables_(fiber, view, rows, {handlers_, position_.version, own_, *this, UnbuiltIndexes()}),
+        tables_(fiber, view, rows,
+                {handlers_, position_.version, own_, *this, UnbuiltIndexes(), context.running_row}),
         notified_(fiber, view),
         schema_(fiber, view,
                 {handlers_, context.types, kind, position_.version, tables_.rows(), own_,

@@ -18,8 +18,8 @@ constexpr size_t kOutcomeBytes = 16;  // a position and a verdict
 // Any other verdict is a failure, and the least pause in nanoseconds.
 constexpr uint64_t kDeliveredVerdict = 1;
 
-uint64_t TakePosition(Rows& rows) {
-  const uint64_t position = rows.GetNumber(kLastMessageKey) + 1;
+uint64_t TakePosition(Rows& rows, uint64_t offset = 0) {
+  const uint64_t position = std::max(rows.GetNumber(kLastMessageKey), offset) + 1;
   rows.Set(kLastMessageKey, Pack(position));
   return position;
 }
@@ -59,9 +59,9 @@ StoredMessage StoredMessage::Decode(std::string_view row) {
   return message;
 }
 
-uint64_t QueueMessage(Rows& rows, std::string_view outbox, std::string_view message,
-                      StoredMessage::Notes notes) {
-  const uint64_t id = TakePosition(rows);
+uint64_t QueueMessage(Rows& rows, uint64_t id_offset, std::string_view outbox,
+                      std::string_view message, StoredMessage::Notes notes) {
+  const uint64_t id = TakePosition(rows, id_offset);
   NoteMessageHistory(rows, id);
   const StoredMessage stored{id, 0, std::string(outbox), std::string(message), std::move(notes)};
   std::string range = kQueuedMessages;

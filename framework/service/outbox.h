@@ -71,9 +71,9 @@ inline Outcome::Verdict VerdictOfFailure(const StoredMessage& message, uint64_t 
   return gives_up ? Outcome::Verdict::kGivenUp : Outcome::Verdict::kFailed;
 }
 
-// Returns the message's id.
-uint64_t QueueMessage(Rows& rows, std::string_view outbox, std::string_view message,
-                      StoredMessage::Notes notes);
+// Returns the message's id, which is above `id_offset`.
+uint64_t QueueMessage(Rows& rows, uint64_t id_offset, std::string_view outbox,
+                      std::string_view message, StoredMessage::Notes notes);
 // The handler of kRedeliveryTimer.
 void RequeueMessage(Rows& rows, const std::string& timer_key);
 // For a message whose inbox handler has failed.

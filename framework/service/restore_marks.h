@@ -23,7 +23,7 @@ struct RestoreMarks final {
                            uint64_t index = UINT64_MAX);
 
   internal::HistoryMark history{};
-  uint64_t index_offset = 0;  // for Transaction::index
+  uint64_t index_offset = 0;  // for Transaction::index and Delivery::id
   bool is_final = true;       // no later entry changes any of this
 };
 

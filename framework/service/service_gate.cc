@@ -158,8 +158,12 @@ absl::Status ServiceGate::AskService(const access::Call& call, MethodPolicy poli
   }
   // The caller is not known yet, so it does not get an exception's text.
   absl::Status decision;
-  if (replica::ExceptionOf([&] { decision = handlers_.service().Authorize(caller); }))
-    return absl::InternalError("the service's Authorize threw an exception");
+  const auto ask = [&] {
+    if (replica::ExceptionOf([&] { decision = handlers_.service().Authorize(caller); }))
+      decision = absl::InternalError("the service's Authorize threw an exception");
+  };
+  RETURN_IF_ERROR(edge_handlers_.Run(
+      call.fiber, {"Authorize for", caller.method, caller.token, caller.certificate_name}, ask));
   // The port authenticates every call. Before a body is parsed, a cheaper check is enough.
   const bool is_preview = call.response == nullptr && gateway::IsJsonCall(call.request);
   if (decision.ok() && is_preview && screen_) decision = screen_(call.fiber, call.request, caller);

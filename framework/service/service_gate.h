@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "framework/access/gate.h"
+#include "framework/service/edge_handlers.h"
 #include "framework/service/group_quota.h"
 #include "framework/service/handlers.h"
 #include "lockstep/module.h"
@@ -46,6 +47,7 @@ class ServiceGate final : public Module, public access::Gate {
   const Group group_;
   const Handlers handlers_;
   GroupQuota quota_;
+  EdgeHandlers edge_handlers_{group_.client(), /*is_pure=*/false};
   JsonScreen screen_;
 };
 

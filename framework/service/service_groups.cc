@@ -10,7 +10,6 @@
 #include "framework/base/status_macros.h"
 #include "framework/node/peers/node_methods.h"
 #include "framework/node/safety/giving_way.h"
-#include "framework/replica/entry_hold.h"
 #include "framework/replica/held_entry.h"
 #include "framework/replica/refusals.h"
 #include "framework/service/service_format.h"
@@ -84,7 +83,8 @@ ServiceGroups::ServiceGroups(const ModuleHost& host, Handlers handlers, GroupQuo
     : Router(host.environment.node, host.group.client(), replica::kSlotCallMethod, kBusySlotCalls),
       environment_(host.environment),
       large_response_bytes_(host.large_response_bytes),
-      handlers_(handlers) {
+      handlers_(handlers),
+      edge_handlers_(host.group.client(), /*is_pure=*/true) {
   locals_.emplace_back(host.group, quota, handlers);
   for (uint32_t slot = 1; slot <= slots(); ++slot) {
     const Group group = host.group.Of(GroupOfSlot(slot));
@@ -110,16 +110,10 @@ bool ServiceGroups::IsHere(uint32_t slot) const {
 // shards the main group is on another one.
 absl::StatusOr<uint32_t> ServiceGroups::SlotOfCall(Fiber& fiber, const CallParts& call) {
   if (slots() == 0) return 0;
-  replica::Shard& shard = *main().client().local().shard;
-  if (shard.group(crash_keeper_) == nullptr) {
-    const std::vector<GroupId> groups = shard.group_ids();
-    if (groups.empty()) return handlers_.SlotOfCall(call.method, call.message);
-    crash_keeper_ = std::ranges::min(groups);
-  }
   absl::StatusOr<uint32_t> slot;
-  replica::CrashedQueries& crashes = replica::EntryHold::Of(*shard.group(crash_keeper_)).queries();
-  RETURN_IF_ERROR(crashes.RunStep(fiber, {"the key function of", call.method, call.message},
-                                  [&] { slot = handlers_.SlotOfCall(call.method, call.message); }));
+  RETURN_IF_ERROR(
+      edge_handlers_.Run(fiber, {"the key function of", call.method, call.message},
+                         [&] { slot = handlers_.SlotOfCall(call.method, call.message); }));
   return slot;
 }
 

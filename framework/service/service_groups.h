@@ -13,6 +13,7 @@
 #include "absl/status/statusor.h"
 #include "framework/calls/call_format.h"
 #include "framework/placement/router.h"
+#include "framework/service/edge_handlers.h"
 #include "framework/service/local_group.h"
 #include "framework/service/slots/slot_map.h"
 #include "lockstep/module.h"
@@ -74,7 +75,7 @@ class ServiceGroups final : private placement::Router {
   std::deque<LocalGroup> locals_;
   std::vector<std::unique_ptr<RoutedSlot>> routed_;
   std::set<uint32_t> opened_;  // a replica stays open, also when it is dormant
-  GroupId crash_keeper_;       // see SlotOfCall
+  EdgeHandlers edge_handlers_;
   SlotMap map_;
   std::string map_bytes_;
   placement::Map places_;

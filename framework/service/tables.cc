@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/tunable.h"
 #include "framework/service/handler_failure.h"
@@ -346,6 +347,8 @@ bool Tables::RunBatch(
   const std::vector<machine::Row> batch = Scan(found->table, range);
   is_converting_ = found->index.empty() && found->handler->derive;
   for (machine::Row row : batch) {
+    parts_.running_row = {id, row.key};
+    const absl::Cleanup end = [this] { parts_.running_row = {}; };
     std::optional<HandlerFailure> failure;
     try {
       if (found->index.empty()) {

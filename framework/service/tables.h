@@ -16,6 +16,12 @@
 
 namespace lockstep::service {
 
+// Both are empty unless a batch is running.
+struct RunningRow final {
+  std::string_view backfill;  // its id
+  std::string_view key;
+};
+
 // Nothing reaches the store before WriteTo. Functions throw StoreFailed and HandlerFailure.
 class Tables final {
  public:
@@ -32,6 +38,7 @@ class Tables final {
     Rows& own;   // has the states of the backfills
     View& view;  // hears of rows that do not decode
     UnbuiltIndexes unbuilt;
+    RunningRow& running_row;
   };
 
   // `cache` may be null.

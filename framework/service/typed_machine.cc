@@ -285,7 +285,7 @@ class TypedMachine final : public machine::StateMachine,
       return context_.types.mismatch;
     }
     if (call.method == kDeletionsQuery) return context_.types.HasDeletions() ? "1" : "";
-    if (call.method == kFailureQuery) return commands_.last_failure();
+    if (call.method == kFailureQuery) return commands_.last_failure().ToString();
     if (call.method == kBacklogQuery) return Encoded(Backlog::Read(rows));
     if (call.method == kSlotMapQuery) return rows.Get(kSlotMapKey).value_or("");
     if (call.method == kChannelsQuery) {

@@ -150,8 +150,15 @@ absl::Status TypedProgram::FinishMigrations(Fiber& fiber, machine::GroupStore& r
     const Rows own(fiber, *view);
     if (UnfinishedBackfills(own).empty() && HasStarted(own, context(), version))
       return absl::OkStatus();
-    return absl::FailedPreconditionError(commands().last_cause());
+    return absl::FailedPreconditionError(commands().last_failure().WithoutPlace());
   });
+}
+
+std::string TypedProgram::DescribeRunningRow() const {
+  const RunningRow& row = context().running_row;
+  if (row.backfill.empty()) return "";
+  return absl::StrCat(DescribeBackfill(row.backfill), ", at the row ", Quoted(row.key), " in ",
+                      DescribeGroup());
 }
 
 absl::Status TypedProgram::CheckRows(Fiber& fiber, const machine::StoreView& view) {

@@ -22,7 +22,10 @@ class TypedProgram : public machine::ChangingProgram {
   std::string DescribeGroup() const override { return GroupName(context().slot); }
   absl::Status FinishMigrations(Fiber& fiber, machine::GroupStore& rows,
                                 ApplyCommand apply) override;
-  std::string DescribeRefusedMigration() const override { return commands().last_cause(); }
+  std::string DescribeRefusedMigration() const override {
+    return commands().last_failure().WithoutPlace();
+  }
+  std::string DescribeRunningRow() const override;
   absl::Status CheckRows(Fiber& fiber, const machine::StoreView& view) override;
   absl::StatusOr<std::vector<std::string>> FindUnusedCode(Fiber& fiber,
                                                           const machine::StoreView& view) override;

@@ -302,6 +302,21 @@ def a_crashing_key_function_is_refused_after_the_restart(tools, directory):
         check(bank.crashes() == [1], "crashes: %s" % bank.crashes())
 
 
+def a_crashing_authorize_is_refused_after_the_restart(tools, directory):
+    bank = Bank(tools, directory, count=1)
+    with bank.cluster:
+        bank.open()
+
+        def is_refused():
+            bank.revive()
+            _, body = request(bank.nodes[0], "POST", "/ledger.Ledger/Transfer", "{}", {"Authorization": "Bearer divide"})
+            return "Authorize for" in body
+        wait_until("the refusal", is_refused, 90)
+        bank.deposit(1)
+        bank.check_balances()
+        check(bank.crashes() == [1], "crashes: %s" % bank.crashes())
+
+
 def an_endless_loop_is_held_after_a_kill(tools, directory):
     bank = Bank(tools, directory, count=1)
     with bank.cluster:
@@ -319,4 +334,5 @@ if __name__ == "__main__":
     main([a_crashing_command_is_skipped_online, the_main_group_and_a_timer_crash_in_an_encrypted_directory,
           a_corrected_program_applies_the_entry, a_restore_replays_the_skip, a_held_slot_pins_no_log,
           a_crashing_query_is_refused_after_the_restart, a_crashing_outbox_ends_each_member_at_most_twice,
-          a_crashing_key_function_is_refused_after_the_restart, an_endless_loop_is_held_after_a_kill])
+          a_crashing_key_function_is_refused_after_the_restart, a_crashing_authorize_is_refused_after_the_restart,
+          an_endless_loop_is_held_after_a_kill])

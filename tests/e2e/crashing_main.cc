@@ -84,6 +84,11 @@ class CrashingLedger final : public lockstep::Service {
       return notice;
     });
   }
+
+  absl::Status Authorize(const lockstep::Caller& caller) const override {
+    CrashAsTold(std::string(caller.token));
+    return absl::OkStatus();
+  }
 };
 
 }  // namespace

@@ -50,6 +50,7 @@ def a_renamed_table_is_noticed_without_declarations(tools, directory):
 def a_check_names_its_slot_once_and_leaves_no_files(tools, directory):
     backup = make_backup(tools, directory)
     same(expect(tools, "failing-migration", backup, 1, "an odd seat").count("slot"), 1)
+    expect(tools, "crashing-migration", backup, -signal.SIGABRT, "the table 'seats' to version 2, at the row 'odd' in slot")
 
     scratch = pathlib.Path(directory, "scratch")
     scratch.mkdir()

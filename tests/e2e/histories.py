@@ -243,6 +243,9 @@ def outbox_keys_are_unique_and_a_copy_can_be_held(tools, directory):
             token = token_of(body, above=token)
         bodies, keys = zip(*{one[:2] for one in Receiver.attempts})
         check(len(set(bodies)) == len(set(keys)) == len(keys) == 8, Receiver.attempts)
+        # Two copies of one directory begin their histories at different times.
+        ids = {body: key.split("-")[1] for body, key, _ in Receiver.attempts if body.endswith("copy")}
+        check(len(set(ids.values())) == 2, ids)
         hooks.shutdown()
 
 
@@ -267,8 +270,14 @@ def a_revoked_hub_token_stays_out(tools, directory):
         check(len(epochs) == 2, "two restores have one epoch")
 
 
-def a_keyspaces_token_ends_with_its_history(tools, directory):
-    with serving(tools, Cluster(tools.serve, 1, directory, extra=["--bcrypt-cost", "4"])) as site:
+def a_json_web_token_ends_with_its_history(tools, directory):
+    secret = pathlib.Path(directory, "secret")
+    secret.write_text("s" * 32)
+    a_keyspaces_token_ends_with_its_history(tools, directory, f"jwt,sign-method=HS256,ttl=1h,priv-key={secret}")
+
+
+def a_keyspaces_token_ends_with_its_history(tools, directory, kind="simple"):
+    with serving(tools, Cluster(tools.serve, 1, directory, extra=["--bcrypt-cost", "4", "--auth-token", kind])) as site:
         def post(path, body, token=""):
             with contextlib.closing(http.client.HTTPConnection(site.node.client, timeout=60)) as connection:
                 connection.request("POST", "/v3/" + path, json.dumps(body), {"Authorization": token})
@@ -320,5 +329,5 @@ def a_reader_changes_only_its_own_holds(tools, directory):
 if __name__ == "__main__":
     main([a_feed_refuses_what_a_restore_has_lost, a_follower_notices_a_forced_cluster, a_lone_members_copy_is_forced_once,
           watches_and_revisions_after_a_snapshot, outbox_keys_are_unique_and_a_copy_can_be_held,
-          a_revoked_hub_token_stays_out, a_keyspaces_token_ends_with_its_history, a_reader_changes_only_its_own_holds,
+          a_revoked_hub_token_stays_out, a_keyspaces_token_ends_with_its_history, a_reader_changes_only_its_own_holds, a_json_web_token_ends_with_its_history,
           a_write_drops_a_timestamp_that_the_cluster_does_not_know])

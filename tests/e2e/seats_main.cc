@@ -37,6 +37,10 @@ bool Has(std::string_view change) {
   return chosen != nullptr && chosen == change;
 }
 
+bool HasMigration() {
+  return Has("failing-migration") || Has("endless-migration") || Has("crashing-migration");
+}
+
 const lockstep::Table<std::string, Seat> kSeats{Has("renamed") ? "chairs" : "seats"};
 constexpr lockstep::Table<std::tuple<std::string, uint64_t>, Seat> kNews{"news"};
 
@@ -76,7 +80,7 @@ absl::StatusOr<Seat> Archive(View& view, const Seat& request) {
 
 class BoxOffice final : public lockstep::Service {
  public:
-  BoxOffice() : Service("seats", Has("failing-migration") || Has("endless-migration") ? 2 : 1) {
+  BoxOffice() : Service("seats", HasMigration() ? 2 : 1) {
     Declare(lockstep::Slots{4});
     Declare(lockstep::SlotKey{kNews, [](const std::string& name) { return name; }});
     Handle(Command{"seats.Seats/Book", KeyOfBooking}, Book);
@@ -88,13 +92,19 @@ class BoxOffice final : public lockstep::Service {
     Handle(Query{"seats.Seats/Archive", KeyOf}, Archive);
     Has("gift") || Has("ignored-gift") ? HandleGifts<SwappedGift>() : HandleGifts<Gift>();
     if (Has("ignored-gift")) IgnoreStoredType("gift");
+    if (Has("crashing-migration")) {
+      const auto check = [](Transaction&, const std::string& name, const Seat&) {
+        if (name == "odd") std::abort();
+      };
+      Handle(lockstep::Backfill{kSeats}, check, Since{2});
+    }
     if (!Has("unsampled")) return;
     for (const char* method : {"Book", "Get", "Give", "Announce", "News", "Archive"})
       IgnoreStoredType(std::string("seats.Seats/") + method);
   }
 
   void Migrate(Transaction& tx, uint32_t /*version*/) const override {
-    if (!kSeats.Get(tx, "odd")) return;
+    if (Has("crashing-migration") || !kSeats.Get(tx, "odd")) return;
     if (Has("failing-migration")) throw std::runtime_error("an odd seat");
     std::puts("migrating");
     static_cast<void>(std::fflush(stdout));

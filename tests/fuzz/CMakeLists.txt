@@ -50,6 +50,7 @@ lockstep_fuzz(gateway_json DEPS lockstep_kv_gateway lockstep_kv_proto LIBS Boost
 lockstep_fuzz(typed_call DEPS lockstep_calls)
 lockstep_fuzz(type_graph DEPS lockstep_calls)
 lockstep_fuzz(service_manifest DEPS lockstep_service)
+lockstep_fuzz(call_record DEPS lockstep_service)
 lockstep_fuzz(json_form DEPS lockstep_gateway)
 lockstep_fuzz(filter DEPS lockstep_docs_query lockstep_docs_update)
 lockstep_fuzz(command DEPS lockstep_docs_command)

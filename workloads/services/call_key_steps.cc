@@ -57,8 +57,8 @@ class CallKeySteps final : public Steps {
       for (Call& call : calls) call.field += "_new";
       return !has_one_kind;
     }
-    // With changing bodies, only its fields tell a new call from the one that it pushes back.
-    const Call added{0, message_.signs || dice_.OneIn(2) ? "added" : calls[0].field};
+    // With changing bodies, only its fields or their values tell a new call from the next one.
+    const Call added{0, dice_.OneIn(2) ? "added" : calls[0].field};
     const size_t place = dice_.Below(calls.size() + 1);
     calls.insert(calls.begin() + static_cast<ptrdiff_t>(place), added);
     return place + 1 < calls.size();

@@ -53,6 +53,7 @@ class RepairRun final : Judge {
     bool is_stopping = false;  // or has stopped, and is not restarted
     bool loses_state = false;  // at its next start
     std::string refusal;       // with which it has exited
+    std::vector<std::string> accepted_replays;
     int crashes = 0;
   };
 
@@ -67,6 +68,8 @@ class RepairRun final : Judge {
                              {&RepairRun::RepairForgottenVersion, Site::kCommand},
                              {&RepairRun::RepairRefusedManifest, Site::kCommand},
                              {&RepairRun::RepairDivergence, Site::kCommand},
+                             {&RepairRun::RepairRefusedReplay, Site::kCommand},
+                             {&RepairRun::RepairTypeMismatch, Site::kCommand},
                              {&RepairRun::RepairTimer, Site::kTimer},
                              {&RepairRun::RepairDeadLetter, Site::kInbox},
                              {&RepairRun::RepairDeadLetter, Site::kAnswer},
@@ -136,6 +139,7 @@ class RepairRun final : Judge {
     replica::NodeOptions options = std::exchange(node.options, {});
     node.options.members = options.members;
     options.replay.build = member.build.id;
+    options.replay.accepted = member.accepted_replays;
     options.is_new_cluster &= node.shared == nullptr;
     node.shared = std::make_unique<replica::NodeShared>(1);
     fiber::Event stop;
@@ -360,8 +364,9 @@ class RepairRun final : Judge {
           Same("sum of parts", bench.parts, std::string(name) == kOddBench ? parts : 0));
     }
     ASSIGN_OR_RETURN(const std::string report, Ask(fiber, member, replica::kDiagnoseMethod, ""));
-    for (const char* check : {"timer_failing", "dead_letters", "outbox_stuck", "migration_failing",
-                              "entry_held", "type_mismatch", "slot_version", "upgrade_pause"}) {
+    for (const char* check :
+         {"timer_failing", "dead_letters", "outbox_stuck", "migration_failing", "entry_held",
+          "member_awaited", "type_mismatch", "slot_version", "upgrade_pause"}) {
       RETURN_IF_ERROR(Require(!absl::StrContains(report, check), "doctor reports: " + report));
     }
     return Require(absl::StrContains(report, R"("divergences":[])"), "doctor reports: " + report);
@@ -416,6 +421,42 @@ class RepairRun final : Judge {
     RETURN_IF_ERROR(Book(fiber, kBusyBench, Site::kCommand, 1));
     RETURN_IF_ERROR(AwaitHealth(fiber));
     odd.skew = 1;
+    return ReplaceState(fiber, odd);
+  }
+
+  // The operator takes Apply for not deterministic, and accepts the replay.
+  absl::Status RepairRefusedReplay(Fiber& fiber) {
+    constexpr std::string_view kFlag = "--accept-replay ";
+    Member& odd = *(may_refuse_ = &dice_.From(members_));
+    RETURN_IF_ERROR(Book(fiber, kBusyBench, Site::kCommand, 1));
+    RETURN_IF_ERROR(AwaitHealth(fiber));
+    odd.node.host.Kill();
+    odd.skew = 1;
+    RETURN_IF_ERROR(AwaitExit(fiber, odd, "replay refused"));
+    // Without the flag, its store had flushed all, and it has refused a new entry.
+    if (const size_t flag = odd.refusal.find(kFlag); flag != std::string::npos) {
+      const std::string rest = std::exchange(odd.refusal, "").substr(flag + kFlag.size());
+      odd.accepted_replays = {rest.substr(0, rest.find(' '))};
+      Restart(fiber, odd, build_);
+    }
+    return ReplaceState(fiber, odd);
+  }
+
+  absl::Status RepairTypeMismatch(Fiber& fiber) {
+    const WorkshopBuild previous = build_;
+    // A table has a stored type only in the groups that have rows of it.
+    RETURN_IF_ERROR(Order(fiber, kMisreadBench, Site::kCommand, 1));
+    RETURN_IF_ERROR(Roll(fiber, {.id = ++builds_, .misreads = true}));
+    RETURN_IF_ERROR(HasCode("read with another type",
+                            Call(fiber, kReadBench({kMisreadBench})).status(),
+                            absl::StatusCode::kInternal));
+    RETURN_IF_ERROR(AwaitFinding(fiber, "type_mismatch", "the previous program").status());
+    RETURN_IF_ERROR(Roll(fiber, dice_.OneIn(2) ? previous : NextBuild(1)));
+    return Call(fiber, kReadBench({kMisreadBench})).status();
+  }
+
+  // Waits until the member is found out.
+  absl::Status ReplaceState(Fiber& fiber, Member& odd) {
     RETURN_IF_ERROR(Await(fiber, [&]() -> absl::Status {
       // On probation, it exits before it diverges.
       if (absl::StrContains(odd.refusal, "replay refused")) return absl::OkStatus();
@@ -426,6 +467,7 @@ class RepairRun final : Judge {
     Stop(fiber, odd);
     may_refuse_ = nullptr;
     odd.skew = 0;
+    odd.accepted_replays.clear();
     odd.loses_state = true;
     Restart(fiber, odd, build_);
     return absl::OkStatus();

@@ -29,6 +29,8 @@ using NamedLine = JournalLine<std::string>;
 
 constexpr Table<uint64_t, uint64_t> kJournal{"journal"};  // from a number to an id
 constexpr Command<Empty, uint64_t> kAddLine{"add"};
+constexpr Outbox<Empty> kNotices{"notices"};
+constexpr Command<Empty, uint64_t> kSendNotice{"notice"};
 constexpr Command<Empty, uint64_t> kReadIndex{"index"};
 constexpr Command<uint64_t, Empty> kKeepLines{"keep"};
 constexpr ServerStream<NumberedLine, NumberedLine> kByNumber{"by-number"};
@@ -44,6 +46,8 @@ std::shared_ptr<Service> MakeJournal() {
     kJournal.Put(tx, kJournal.Scan(tx).size() + 1, tx.index());
     return tx.index();
   });
+  journal->Handle(kNotices, [](Delivery&, Empty) { return absl::OkStatus(); });
+  journal->Handle(kSendNotice, [](Transaction& tx, Empty) { return kNotices.Send(tx, {}); });
   journal->Handle(kReadIndex, [](Transaction& tx, Empty) { return tx.index(); });
   journal->Handle(kKeepLines, [](Transaction& tx, uint64_t count) {
     for (const auto& row : kJournal.Scan(tx, {.from = count + 1})) kJournal.Delete(tx, row.key);
@@ -123,7 +127,8 @@ class RestoreSteps final : public Steps {
     ASSIGN_OR_RETURN(const uint64_t id, Call(kAddLine()));
     RETURN_IF_ERROR(Require(id > highest_id_ && id < uint64_t{1} << 53, "an id is used again"));
     ids_.push_back(highest_id_ = id);
-    return absl::OkStatus();
+    ASSIGN_OR_RETURN(const uint64_t notice, Call(kSendNotice()));
+    return Require(notice > std::exchange(last_notice_, notice), "a message's id is used again");
   }
 
   absl::Status Restore() {
@@ -134,6 +139,8 @@ class RestoreSteps final : public Steps {
     lone_.position().index = restored_index_ =
         dice_.Between(restored_index_ + 1, lone_.position().index);
     lone_.Edit([&](machine::StoreTransaction& rows) {
+      // The backup lacks the last message.
+      rows.Put(machine::Column::kIndex, service::kLastMessageKey, service::Pack(last_notice_ - 1));
       CHECK_OK(replica::EndHistory(fiber_, raft::Index(restored_index_), false, rows));
     });
     ++history_;
@@ -195,6 +202,7 @@ class RestoreSteps final : public Steps {
   uint64_t restored_index_ = 0;
   std::vector<uint64_t> ids_;  // of the journal's lines
   uint64_t highest_id_ = 0;
+  uint64_t last_notice_ = 0;
   std::vector<Reader> readers_;
 };
 

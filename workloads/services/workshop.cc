@@ -101,6 +101,7 @@ void Workshop::HandleParts() {
     return Empty();
   });
   Handle(kReadBench, [=, this](View& view, const WorkshopJob& of) {
+    if (build_.misreads && of.bench == kMisreadBench) kBookedAsText.Get(view, of.bench);
     WorkshopBench bench{view.version(), kBooked.Get(view, of.bench).value_or(0)};
     if (site_ == kBackfill && view.version() > 1) {
       bench.parts = kAudited.Get(view, of.bench).value_or(0);

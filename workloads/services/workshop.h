@@ -43,6 +43,8 @@ inline constexpr uint64_t kOddPartNumber = 5;
 // Of that part, and of an order that is sent. For kUniqueIndex, another part must have it too.
 inline constexpr uint64_t kOddAmount = 13;
 
+inline constexpr char kMisreadBench[] = "misread";
+
 inline std::string BenchOf(const WorkshopJob& job) { return job.bench; }
 
 // An amount of 0 deletes the part.
@@ -55,6 +57,7 @@ struct WorkshopBuild final {
   uint32_t version = 1;
   uint32_t corrected_since = UINT32_MAX;
   bool has_other_type = false;  // for a table
+  bool misreads = false;        // kMisreadBench, with that type
 };
 
 class Workshop final : public Service {

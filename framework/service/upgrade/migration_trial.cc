@@ -41,12 +41,13 @@ class TrialEntry final : private machine::ApplyContext {
     const Rows own(fiber, store_);
     while (version_ < target) {
       if (!commands_.Migrate(fiber, ++version_, *this)) {
-        if (!MigrationBefore(own, handlers, version_)) return Failure(commands_.last_error());
+        if (!MigrationBefore(own, handlers, version_))
+          return Failure(commands_.last_failure().error);
         --version_;
         break;
       }
       const bool has_new_hook = handlers.FirstStart(version_) != handlers.FirstStart(version_ - 1);
-      if (has_new_hook && !own.Get(kStartedKey)) return Failure(commands_.last_error());
+      if (has_new_hook && !own.Get(kStartedKey)) return Failure(commands_.last_failure().error);
     }
     return absl::OkStatus();
   }

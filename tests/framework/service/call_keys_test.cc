@@ -118,6 +118,56 @@ TEST_F(KeysOfAttempts, ACallInFrontOfAChangedOneIsNoticedByItsFields) {
   EXPECT_EQ(Post("a/api?amount=5&at=2", ""), "refused");
 }
 
+TEST_F(KeysOfAttempts, ACallInFrontOfAChangedOneIsNoticedByItsValues) {
+  const std::string charge = Post("a/charge", R"({"to": "ann", "cents": 500, "at": "16:01"})");
+  Retry();
+  Post("a/charge", R"({"to": "ann", "cents": 7, "at": "16:02"})");
+  EXPECT_EQ(Post("a/charge", R"({"to": "ann", "cents": 500, "at": "16:02"})"), "refused");
+  EXPECT_TRUE(absl::StrContains(keys_->doubt().message(), charge));
+}
+
+TEST_F(KeysOfAttempts, AChangedCallDoesNotTakeTheKeyOfOneThatIsSkipped) {
+  const std::vector first{Post("a/x", "cents=5&at=1"), Post("a/x", "cents=6&at=1")};
+  Retry();
+  EXPECT_EQ(Post("a/x", "cents=6&at=2"), "refused");
+  Retry();
+  EXPECT_EQ((std::vector{Post("a/x", "cents=5&at=3"), Post("a/x", "cents=6&at=3")}), first);
+}
+
+TEST_F(KeysOfAttempts, TimesThatAgreeByChanceMoveNoKey) {
+  const std::vector first{Post("a/x", "cents=5&at=1&until=61"),
+                          Post("a/x", "cents=6&at=2&until=62")};
+  Retry();
+  EXPECT_EQ(
+      (std::vector{Post("a/x", "cents=5&at=2&until=62"), Post("a/x", "cents=6&at=2&until=62")}),
+      first);
+}
+
+TEST_F(KeysOfAttempts, EncryptedBodiesKeepTheirOrder) {
+  base::SequentialRandom random(1);
+  const auto attempt = [&] {
+    std::vector<std::string> keys(CallKeys::kRecordsMax);
+    for (std::string& key : keys) {
+      std::string body(1024, '\0');
+      for (char& byte : body) byte = static_cast<char>(random.Below(256));
+      key = Post("a/x", "\x01" + body);
+    }
+    Retry();
+    return keys;
+  };
+  const std::vector<std::string> first = attempt();
+  EXPECT_EQ(attempt(), first);
+}
+
+TEST_F(KeysOfAttempts, EqualCallsWithACoarseTimeGetNoThirdKey) {
+  const std::vector first{Post("a/x", "cents=5&at=1"), Post("a/x", "cents=5&at=2")};
+  Retry();
+  EXPECT_EQ(Post("a/x", "cents=5&at=2"), first[1]);
+  EXPECT_EQ(Post("a/x", "cents=5&at=2"), "refused");
+  Retry();
+  EXPECT_EQ((std::vector{Post("a/x", "cents=5&at=3"), Post("a/x", "cents=5&at=3")}), first);
+}
+
 TEST_F(KeysOfAttempts, SurviveADeployThatAddsAField) {
   const std::string first = Post("a/x", "to=ann", /*fails=*/true);
   Retry();
