@@ -32,8 +32,9 @@ std::shared_ptr<FoundingOptions> CommonFounding(runtime::Environment& environmen
   founding->on_need = [&environment, &directory](GroupId group, ProgramNeed need) {
     Announce(environment, directory, [=](MainGroupNews& news) { news.needs[group] = need; });
   };
-  founding->node_need = [&slot = directory.slot(environment.shard)] {
-    ProgramNeed all;
+  founding->node_need = [&directory, &slot = directory.slot(environment.shard)] {
+    // A shard that is still recovering may have entries that only this program can replay.
+    ProgramNeed all{.must_replay = slot.news->opened.size() < directory.shard_count()};
     for (const auto& [group, need] : slot.news->needs) {
       all.must_replay |= need.must_replay;
       all.is_group_build |= need.is_group_build;
@@ -88,6 +89,11 @@ void FollowRivalWatch(const PublicId& id, ReplicaOptions& replica) {
 void InitializeMainVersions(const NodeOptions& options, ShardDirectory::Slot& slot) {
   if (!MayFound(options) && slot.news->protocol_version == 0)
     slot.news->protocol_version = wire::kProtocolVersionMin;
+}
+
+void AnnounceOpenedGroups(runtime::Environment& environment, ShardDirectory& directory) {
+  Announce(environment, directory,
+           [shard = environment.shard](MainGroupNews& news) { news.opened.insert(shard); });
 }
 
 absl::Status AwaitFirstState(Fiber& fiber, GroupClient& group, MonoTime deadline) {

@@ -27,6 +27,7 @@ struct MainGroupNews final {
   std::set<NodeId> departing;
   ClusterBuild build;
   std::map<GroupId, ProgramNeed> needs;  // of all groups
+  std::set<ShardId> opened;              // the shards whose groups are all in `needs`
   uint64_t history = 0;                  // its HistoryTag
   // Only on shard 0: where each shard's replicas are held (holds/held_groups.h).
   std::map<ShardId, std::vector<HeldEntry>> held;
@@ -43,6 +44,8 @@ void FollowRivalWatch(const PublicId& id, ReplicaOptions& replica);
 
 // Before any group of the slot's shard is opened.
 void InitializeMainVersions(const NodeOptions& options, ShardDirectory::Slot& slot);
+// After they are opened. Until all shards have called this, the node counts as needing its program.
+void AnnounceOpenedGroups(runtime::Environment& environment, ShardDirectory& directory);
 // For a client's serializable read or watch. Suspends while this node has applied nothing of its
 // cluster, because it would answer from an empty store. Errors as Replica::AwaitFounding.
 absl::Status AwaitFirstState(Fiber& fiber, GroupClient& group, MonoTime deadline);

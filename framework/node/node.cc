@@ -91,6 +91,7 @@ class NodeShard final {
     RETURN_IF_ERROR(OpenGroups(fiber));
     hosted_ = std::make_unique<HostedGroups>(networks_, directory_, options_, *shard_);
     RETURN_IF_ERROR(hosted_->OpenRecorded(fiber));
+    if (options_.replay.build != 0) AnnounceOpenedGroups(environment_, directory_);
     if (environment_.shard != ShardId(0)) return absl::OkStatus();
     RETURN_IF_ERROR(rivals_.Load(fiber));
     StartModules();

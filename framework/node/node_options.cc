@@ -84,6 +84,7 @@ ShardOptions CommonShardOptions(const NodeOptions& options) {
           : Duration(0);
   shard.records_outcomes =
       options.replay.is_guarded && options.divergence_check_interval != Duration(0);
+  shard.build = options.replay.build;
   shard.heartbeat_ticks = options.raft.heartbeat_ticks;
   // A lost connection starts an election, which must not come sooner than the operator wants.
   shard.delivery_timeout =

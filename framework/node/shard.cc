@@ -22,6 +22,7 @@
 #include "framework/node/storage/file_purge.h"
 #include "framework/node/storage/lost_tail.h"
 #include "framework/raft/configuration.h"
+#include "framework/replica/crashed_queries.h"
 #include "framework/replica/divergence_alarm.h"
 #include "framework/replica/entry_hold.h"
 #include "framework/replica/group_build.h"
@@ -90,6 +91,7 @@ absl::StatusOr<std::unique_ptr<Shard>> Shard::Open(Fiber& fiber, runtime::Enviro
   RETURN_IF_ERROR(shard->OpenLog(fiber));
   RETURN_IF_ERROR(CheckLogCoversOutcomes(shard->recovered_, outcomes, directory));
   shard->journal_->Maintain(fiber);
+  shard->LoadCrashedHandlers(fiber);
   shard->exchange_ = std::make_unique<SnapshotExchange>(
       SnapshotExchange::Parts{environment, store, shard->snapshots_, *shard->log_,
                               shard->transport_,
@@ -149,6 +151,15 @@ absl::Status Shard::OpenLog(Fiber& fiber) {
                              &hosted_.file()},
       options_.scrub);
   return absl::OkStatus();
+}
+
+void Shard::LoadCrashedHandlers(Fiber& fiber) {
+  CrashFile& file = journal_->crashes();
+  file.Erase(kBeforeAnyGroup,
+             [&](const CrashRecord& record) { return record.program != options_.build; });
+  crashed_handlers_ =
+      std::make_unique<CrashedQueries>(kBeforeAnyGroup, nullptr, &file, options_.build);
+  crashed_handlers_->Load(fiber.now(), environment_.trace);
 }
 
 absl::StatusOr<Replica*> Shard::AddGroup(Fiber& fiber, const ReplicaOptions& options,

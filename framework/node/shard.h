@@ -31,6 +31,7 @@
 
 namespace lockstep::replica {
 
+class CrashedQueries;
 struct ClockReport;
 
 // The defaults of ShardOptions::tick and compaction_interval.
@@ -63,6 +64,7 @@ struct ShardOptions final {
   Duration delivery_timeout = PeerTransportOptions().delivery_timeout;
   Duration divergence_check_interval{0};  // see NodeOptions
   bool records_outcomes = false;          // see outcome_journal.h
+  uint64_t build = 0;                     // ReplayOptions::build
   // The member list or the configuration of that group may have changed. May be null.
   std::function<void(const Replica&)> on_membership{};
 };
@@ -126,6 +128,8 @@ class Shard final : private PeerHandler, public PeerLink {
   // Without dormant replicas.
   std::vector<GroupId> group_ids() const;
   NodeCalls& calls() { return calls_; }
+  // For the handlers that run before a request reaches a group.
+  CrashedQueries& crashed_handlers() { return *crashed_handlers_; }
   // Of the groups that are opened at run time. The caller records each before it adds it.
   GroupRecords& hosted() { return hosted_; }
   size_t awake_groups() const { return pulse_.awake_count(); }
@@ -181,6 +185,7 @@ class Shard final : private PeerHandler, public PeerLink {
                     wire::FrameDecoder& decoder) override;
 
   absl::Status OpenLog(Fiber& fiber);
+  void LoadCrashedHandlers(Fiber& fiber);
   void RunReplica(Replica& replica);
   void MaintainJournal(Fiber& fiber);
   void TickGroups(Fiber& fiber);
@@ -221,6 +226,7 @@ class Shard final : private PeerHandler, public PeerLink {
   NodeCalls calls_{environment_, transport_};
   std::unique_ptr<Log> log_;
   std::unique_ptr<OutcomeJournal> journal_;
+  std::unique_ptr<CrashedQueries> crashed_handlers_;
   std::unique_ptr<Scrubber> scrubber_;
   std::unique_ptr<SnapshotExchange> exchange_;
   bool log_failed_ = false;

@@ -153,6 +153,13 @@ void WriteToStderr(std::string_view text) {
   [[maybe_unused]] const ssize_t written = write(STDERR_FILENO, text.data(), text.size());
 }
 
+// Allocates no memory. A handler that runs before any group has none to name.
+std::array<char, 32> InGroup(GroupId group) {
+  std::array<char, 32> text{};
+  if (group != GroupId()) absl::SNPrintF(text.data(), text.size(), " in group %d", group.value());
+  return text;
+}
+
 }  // namespace
 
 void ReportRunningEntry(const char* cause) {
@@ -201,8 +208,8 @@ void CrashReport::Print(const char* cause, std::optional<CrashCause> recorded) c
                    entry->index.value(), group_.value(), cause, kSkipAdvice,
                    SkipToken(group_, *entry).data());
   } else {
-    absl::SNPrintF(line.data(), line.size(), "%s crashed in group %d: %s\n", witness_->subject(),
-                   group_.value(), cause);
+    absl::SNPrintF(line.data(), line.size(), "%s crashed%s: %s\n", witness_->subject(),
+                   InGroup(group_).data(), cause);
   }
   WriteToStderr(line.data());
   // Describing the command allocates memory, and so does a write that fails. That deadlocks if the
@@ -230,10 +237,10 @@ std::optional<CrashLine> CrashReport::NoteBusySecond() const {
   witness_->OnCrash(entry, CrashCause::kEndlessLoop);
   CrashLine line{};
   absl::SNPrintF(line.data(), line.size(),
-                 "%s has computed for %d s in group %d. If it does not end, kill this member and "
+                 "%s has computed for %d s%s. If it does not end, kill this member and "
                  "restart it: it then %s\n",
                  entry != nullptr ? "Apply" : witness_->subject(), kEndlessLoopSeconds,
-                 group_.value(),
+                 InGroup(group_).data(),
                  entry != nullptr ? "holds the group at this entry, which `lockstep doctor` names"
                                   : "refuses this call");
   return line;

@@ -104,7 +104,7 @@ absl::StatusOr<std::string> CrashedQueries::Run(Fiber& fiber, std::string_view r
   }
   Witness witness(*this, request, nullptr);
   const CrashReport report(fiber, group_, witness);
-  absl::StatusOr<std::string> answer = machine_.Query(fiber, request, view);
+  absl::StatusOr<std::string> answer = machine_->Query(fiber, request, view);
   Forgive(call);
   return answer;
 }

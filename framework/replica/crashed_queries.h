@@ -24,15 +24,18 @@ namespace lockstep::replica {
 // Whether this is the refusal of a query. Also if it has passed through another node.
 bool IsCrashedQuery(const absl::Status& status);
 
-// Borrows the machine and the file, which may be null.
+// The group in the records of handlers that run before a request reaches a group.
+inline constexpr GroupId kBeforeAnyGroup{0};
+
+// Borrows the machine and the file. Each may be null.
 class CrashedQueries final {
  public:
-  CrashedQueries(GroupId group, machine::StateMachine& machine, CrashFile* file, uint64_t program)
+  CrashedQueries(GroupId group, machine::StateMachine* machine, CrashFile* file, uint64_t program)
       : group_(group), machine_(machine), file_(file), program_(program) {}
 
   // REQUIRES: the file has only records of this program.
   void Load(MonoTime now, runtime::Trace& trace);
-  // StateMachine::Query. INTERNAL: the request is refused.
+  // StateMachine::Query. INTERNAL: the request is refused. REQUIRES: there is a machine.
   absl::StatusOr<std::string> Run(Fiber& fiber, std::string_view request,
                                   const machine::StoreView& view);
   // Runs a handler. INTERNAL: this step has crashed the program, even if only once.
@@ -54,8 +57,8 @@ class CrashedQueries final {
   void Forgive(uint64_t call);
 
   const GroupId group_;
-  machine::StateMachine& machine_;
-  const machine::QueryIdentity* const identity_ = dynamic_cast<machine::QueryIdentity*>(&machine_);
+  machine::StateMachine* const machine_;
+  const machine::QueryIdentity* const identity_ = dynamic_cast<machine::QueryIdentity*>(machine_);
   CrashFile* const file_;
   const uint64_t program_;
   std::map<uint64_t, MonoTime> refused_until_;  // by Culprit::call

@@ -35,7 +35,7 @@ EntryHold::EntryHold(Replica& replica, SkippedEntries& skips, OutcomeJournal* jo
       program_(ProgramFingerprint(replica.options_.replay.build,
                                   replica.machine().HighestMachineVersion(),
                                   replica.options_.fiber_stack_bytes)),
-      queries_(replica.group(), replica.machine(),
+      queries_(replica.group(), &replica.machine(),
                journal != nullptr ? &journal->crashes() : nullptr, program_) {}
 
 EntryToken EntryHold::TokenOf(const EntryDecision& decision) const {

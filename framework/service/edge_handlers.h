@@ -6,10 +6,8 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
-#include "framework/base/ids.h"
 #include "framework/machine/apply_step.h"
 #include "framework/node/group_client.h"
-#include "framework/replica/crashed_queries.h"
 
 namespace lockstep::service {
 
@@ -24,12 +22,8 @@ class EdgeHandlers final {
   absl::Status Run(Fiber& fiber, const machine::Step& step, absl::FunctionRef<void()> handler);
 
  private:
-  // Null if the shard has no replica.
-  replica::CrashedQueries* FindRecords();
-
   replica::GroupClient& client_;
   const bool is_pure_;
-  GroupId crash_keeper_;  // its replica on this shard has the records
 };
 
 }  // namespace lockstep::service
