@@ -1,8 +1,10 @@
 #include "sim/scenario/answer_model.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/marks.h"
 #include "framework/service/service_format.h"
@@ -10,6 +12,23 @@
 
 namespace lockstep::sim {
 namespace {
+
+using RowChange = machine::AppliedCommand::Change;
+
+constexpr char kNewVersionAdvice[] =
+    ". In a deploy, a member then exits with \"replay refused\" or gives up its state. Put the "
+    "change under a new version, and keep the old behaviour until that is agreed "
+    "(docs/operations/upgrade.md)";
+
+// The first row that only one list has, or that they change differently. Null if there is none.
+const RowChange* FindDifferingRow(const std::vector<RowChange>& one,
+                                  const std::vector<RowChange>& other) {
+  const auto write = [](const RowChange& row) { return std::tie(row.column, row.key, row.after); };
+  const auto [left, right] = std::ranges::mismatch(one, other, {}, write, write);
+  if (left == one.end()) return right == other.end() ? nullptr : &*right;
+  if (right == other.end()) return &*left;
+  return std::tie(right->column, right->key) < std::tie(left->column, left->key) ? &*right : &*left;
+}
 
 EntryFacts FactsOfEntry(const machine::ApplyContext& entry, uint64_t later_by) {
   return {entry.index() + later_by, entry.time(), entry.machine_version(),
@@ -21,7 +40,8 @@ EntryFacts FactsOfEntry(const machine::ApplyContext& entry, uint64_t later_by) {
 void AnswerModel::AddMachine(std::unique_ptr<machine::StateMachine> machine, size_t stack_bytes) {
   Expect(machines_.emplace_back(std::move(machine), stack_bytes).Load(), "replay",
          [] { return "Load"; });
-  if (options_.is_typed) machines_.front().RecordChanges();
+  if (!options_.is_typed && machines_.size() == 1) return;
+  for (ReplayedMachine& replayed : machines_) replayed.RecordChanges();
 }
 
 void AnswerModel::AddSettingsCheck(std::unique_ptr<SettingsCheck> check) {
@@ -68,9 +88,17 @@ void AnswerModel::OnReturn(uint64_t id, const absl::StatusOr<std::string>& answe
   }
 }
 
+void AnswerModel::OnOwnProposal(const std::string& command) {
+  ++commands_[command].sent;
+  // A typed service's other proposals only finish what commands have begun.
+  if (!options_.is_typed || service::SplitRequest(command).method == service::kTickCommand)
+    ++background_commands_;
+}
+
 void AnswerModel::OnApplied(std::string_view command, std::string_view result,
                             const machine::ApplyContext& entry) {
   if (!is_running() || entry.index() <= index_) return;
+  NoteTerm(entry);
   // Only an old program that does not declare its commands gets one that is too new.
   if (IsTooNew(command)) return marks::Reach({"exemption.undeclared_command"});
   if (listener_ != nullptr)
@@ -103,26 +131,61 @@ std::optional<ReplayedMachine::Outcome> AnswerModel::Replay(std::string_view com
                                                             std::string_view result,
                                                             const machine::ApplyContext& entry,
                                                             Cause cause) {
-  std::optional<ReplayedMachine::Outcome> newest;
+  std::vector<ReplayedMachine::Outcome> outcomes;
   for (ReplayedMachine& replayed : machines_) {
     auto outcome = replayed.Apply(command, entry);
     Expect(outcome.status(), "replay", cause);
     if (!outcome.ok()) return std::nullopt;
-    if (outcome->result != result) {
-      const char* const by = machines_.size() == 1 ? ""
-                             : newest              ? " by the old version"
-                                                   : " by the new version";
-      Report("replay", absl::StrCat("a replica and a sequential replay of the log disagree: ",
-                                    cause(), " returned ", text().Result(command, result), ", and ",
-                                    text().Result(command, outcome->result), " in the replay", by));
-      return std::nullopt;
-    }
-    if (newest) continue;
-    if (settings_ != nullptr) Expect(settings_->Apply(command, entry, *outcome), "settings", cause);
-    Count(command, {outcome->result, outcome->answer});
-    newest = *std::move(outcome);
+    outcomes.push_back(*std::move(outcome));
   }
-  return newest;
+  ReplayedMachine::Outcome& newest = outcomes.front();
+  if (outcomes.size() > 1 && !ComparePrograms(command, newest, outcomes.back(), cause))
+    return std::nullopt;
+  if (newest.result != result) {
+    Report("replay", absl::StrCat("a replica and a sequential replay of the log disagree: ",
+                                  cause(), " returned ", text().Result(command, result), ", and ",
+                                  text().Result(command, newest.result), " in the replay"));
+    return std::nullopt;
+  }
+  if (settings_ != nullptr) Expect(settings_->Apply(command, entry, newest), "settings", cause);
+  Count(command, {newest.result, newest.answer});
+  return std::move(newest);
+}
+
+bool AnswerModel::ComparePrograms(std::string_view command, const ReplayedMachine::Outcome& newer,
+                                  const ReplayedMachine::Outcome& older, Cause cause) {
+  // Only members with the new program apply the steps of an upgrade for the first time.
+  const bool is_upgrade =
+      options_.is_typed && service::SplitRequest(command).method == service::kUpgradeCommand;
+  const RowChange* const row =
+      is_upgrade ? nullptr : FindDifferingRow(newer.changes, older.changes);
+  if (newer.result != older.result) {
+    Report("replay",
+           absl::StrCat("the old and the new program return different results: ", cause(),
+                        " is answered with ", text().Result(command, older.result),
+                        " by the old version, and with ", text().Result(command, newer.result),
+                        " by the new version", kNewVersionAdvice));
+  } else if (row != nullptr) {
+    Report("deterministic apply",
+           absl::StrCat("the old and the new program write different rows: ", cause(),
+                        " differs in ", DescribeRow(*row), kNewVersionAdvice));
+  } else {
+    return true;
+  }
+  if (const auto& found = script_.violation(); found && on_changed_program_)
+    on_changed_program_(*found);
+  return false;
+}
+
+std::string AnswerModel::DescribeRow(const RowChange& row) {
+  if (!options_.is_typed) return absl::StrCat("key \"", absl::CHexEscape(row.key), "\"");
+  if (row.column != machine::Column::kPrimary) return "a timer, a message or an index";
+  return "the write " + text().Write(row.key, row.after, machine());
+}
+
+void AnswerModel::NoteTerm(const machine::ApplyContext& entry) {
+  OnLeader(entry.term());
+  applied_term_ = std::max(applied_term_, entry.term());
 }
 
 // Only a leader logs a handler's mistake, and it may crash first.
@@ -161,6 +224,7 @@ std::set<std::string> AnswerModel::PastAnswers(const std::string& query) {
 
 void AnswerModel::OnMigrated(uint32_t version, const machine::ApplyContext& entry) {
   if (!is_running() || version <= version_) return;
+  NoteTerm(entry);
   version_ = version;
   next_entry_ = FactsOfEntry(entry, 1);
   next_entry_.version = version;
@@ -181,9 +245,11 @@ void AnswerModel::Count(std::string_view command, ReplayedMachine::Outcome outco
   const auto known =
       commands_.find(options_.is_typed ? internal::WithoutPrincipal(command) : command);
   // It came through an API of the service's own.
-  if (known == commands_.end())
+  if (known == commands_.end()) {
+    ++background_commands_;
     return marks::Sometimes(!options_.is_typed || text().Decodes(command),
                             {"exemption.foreign_command"});
+  }
   Tally& tally = known->second;
   // A call that waits for an event runs several times without effect.
   if (!IsWaitingResult(outcome.result) && ++tally.executed > tally.sent) {
@@ -282,7 +348,7 @@ void AnswerModel::CheckQueryAnswer(const OpenCall& call, const std::string& answ
                           internal::DecodeResult(answer).ok() ? Met::kSuccess : Met::kRefusal);
   }
   if (call.answers.contains(answer)) return;
-  if (allows_stale_reads_ && IsStale(call, answer))
+  if (MayReadStale() && IsStale(call, answer))
     return marks::Reach({"exemption.stale_service_read"});
   const std::string& request = call.operation.bytes;
   const std::string found = text().Result(request, answer);

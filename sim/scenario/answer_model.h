@@ -5,14 +5,17 @@
 #ifndef LOCKSTEP_SIM_SCENARIO_ANSWER_MODEL_H_
 #define LOCKSTEP_SIM_SCENARIO_ANSWER_MODEL_H_
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "sim/scenario/call_text.h"
@@ -72,7 +75,7 @@ class AnswerModel final {
   void AllowRequest(uint64_t id, const std::string& request);
   void OnReturn(uint64_t id, const absl::StatusOr<std::string>& answer);
   // A leader's duty proposes the command, which clients may send, too.
-  void OnOwnProposal(const std::string& command) { ++commands_[command].sent; }
+  void OnOwnProposal(const std::string& command);
   // A typed service retries such a timer for ever, and only logs the error.
   void OnTimerFailed(std::string_view error);
   void OnHandlerFailed(std::string_view error);
@@ -81,14 +84,23 @@ class AnswerModel final {
                  const machine::ApplyContext& entry);
   void OnMigrated(uint32_t version, const machine::ApplyContext& entry);
 
+  // A replica has begun to lead.
+  void OnLeader(uint64_t term) { first_term_ = std::min(first_term_, term); }
+
   // For runs whose clocks drift more than read leases allow. A typed service must still answer from
   // some earlier state.
   void AllowStaleReads();
+  // Only a deposed leader can miss a command, so one must have been applied in a later term.
+  bool MayReadStale() const { return allows_stale_reads_ && applied_term_ > first_term_; }
   // The answers in all states since AllowStaleReads.
   std::set<std::string> PastAnswers(const std::string& query);
   // Whether OnReturn would accept the answer without an exemption.
   bool Fits(uint64_t id, const std::string& answer);
   void set_listener(ModelListener& listener) { listener_ = &listener; }
+  // Also hears the verdict if the old and the new program apply an entry differently.
+  void set_on_changed_program(std::function<void(const checkers::Violation&)> hear) {
+    on_changed_program_ = std::move(hear);
+  }
   // Ignores all later entries: a recovery drill starts another log.
   void Close() { is_closed_ = true; }
   std::string Describe(std::string_view command) const;
@@ -100,6 +112,8 @@ class AnswerModel final {
   // Of the last command.
   WallTime time() const { return time_; }
   bool has_commands() const { return index_ > 0; }
+  // Counts the commands that may go on without clients: of timers, a duty, or another host.
+  uint64_t background_commands() const { return background_commands_; }
   // Of a command that would follow at once.
   const EntryFacts& next_entry() const { return next_entry_; }
 
@@ -131,6 +145,11 @@ class AnswerModel final {
   // Of the newest version. Nothing after a failure.
   std::optional<ReplayedMachine::Outcome> Replay(std::string_view command, std::string_view result,
                                                  const machine::ApplyContext& entry, Cause cause);
+  // Returns whether the two programs agree.
+  bool ComparePrograms(std::string_view command, const ReplayedMachine::Outcome& newer,
+                       const ReplayedMachine::Outcome& older, Cause cause);
+  std::string DescribeRow(const machine::AppliedCommand::Change& row);
+  void NoteTerm(const machine::ApplyContext& entry);
   void CheckHandlers(Cause cause);
   std::optional<uint64_t> FindExecution(const OpenCall& call, const std::string& answer);
   bool IsStale(const OpenCall& query, const std::string& answer);
@@ -152,9 +171,13 @@ class AnswerModel final {
   std::map<uint64_t, OpenCall> calls_;
   std::vector<std::unique_ptr<machine::StoreView>> past_states_;  // if reads may be stale
   ModelListener* listener_ = nullptr;
+  std::function<void(const checkers::Violation&)> on_changed_program_;  // may be null
   EntryFacts next_entry_;
+  uint64_t first_term_ = UINT64_MAX;  // that had a leader
+  uint64_t applied_term_ = 0;
   uint64_t index_ = 0;
   uint64_t states_ = 0;
+  uint64_t background_commands_ = 0;
   WallTime time_;
   uint32_t version_ = machine::kFirstMachineVersion;
   bool allows_stale_reads_ = false;

@@ -18,6 +18,7 @@ namespace {
 
 // Their pauses add up to 6 s.
 constexpr uint64_t kRefusalsMax = 6;
+constexpr uint64_t kPassedCallsMax = 2;
 constexpr size_t kFirstPicks = 2;
 constexpr uint64_t kIdsPerPick = 8;
 // A stall begins with each period, and lasts for some steps.
@@ -44,6 +45,7 @@ void EffectFaults::Plan(const FaultProfile& profile) {
   // Otherwise no operator retries a dead letter.
   const bool may_fail = !has_limit || !model_.script().parts().allows_undelivered;
   refusals_ = Draw("outbox.refusals", kRefusalsMax, kRefusalsMax, !outboxes.empty() && may_fail);
+  refused_call_ = Draw("outbox.refused_call", 1, kPassedCallsMax, refusals_ > 0);
   loses_outcomes_ = Draw("outbox.lost_outcomes", 1, 1, !outboxes.empty()) > 0;
   gives_up_ = Draw("outbox.dead_letters", 1, 1, has_limit && may_fail) > 0;
   drops_ = Draw("outbox.drops", 1, 2, model_.script().parts().allows_drops);
@@ -75,22 +77,42 @@ void EffectFaults::Tell(const char* what, const std::string& where, Duration las
       world_.now(), {what, where, "", lasts > Duration(0) ? world_.now() + lasts : VirtualTime()});
 }
 
+void EffectFaults::PlanRefusal(uint64_t id) {
+  if (drops_ > 0 && Picks("drop", id)) {
+    const bool is_rejected = (drops_ + refused_.size()) % 2 == 0;
+    refused_[id] = {UINT64_MAX, is_rejected ? 400 : 503};
+    return;
+  }
+  if (refusals_ == 0 || !Picks("refusal", id)) return;
+  const std::set<uint64_t>& first = first_ids_["refusal"];
+  if (first.contains(id)) {
+    // The second message is refused at its first call, because the handler may have no other.
+    refused_[id] = {.attempts = refusals_, .first_call = first.size() == 1 ? refused_call_ : 0};
+  } else {
+    refused_[id] = {.attempts = 1 + id % refusals_, .first_call = KeyOf(id) % calls_max_};
+  }
+}
+
 std::optional<edge::HttpResponse> EffectFaults::Intercept(const edge::HttpRequest& request) {
   const auto key = MessageKeyOf(request);
   if (!key || !request.headers.Find("Lockstep-Fencing-Token")) return std::nullopt;
   const uint64_t id = MessageIdentity(*key, request.headers.Find("Lockstep-Slot").value_or("0"));
-  const uint64_t attempt = attempts_[id]++;
-  if (attempt == 0 && drops_ > 0 && Picks("drop", id)) {
-    const bool is_rejected = (drops_ + refused_.size()) % 2 == 0;
-    refused_[id] = {UINT64_MAX, is_rejected ? 400 : 503};
-  } else if (attempt == 0 && refusals_ > 0 && Picks("refusal", id)) {
-    refused_[id] = {first_ids_["refusal"].contains(id) ? refusals_ : 1 + id % refusals_};
-  }
-  const auto refusal = refused_.find(id);
-  if (refusal == refused_.end() || attempt >= refusal->second.attempts) return std::nullopt;
+  std::vector<uint64_t>& calls = calls_[id];
+  if (calls.empty()) PlanRefusal(id);
+  const uint64_t call = base::Checksum64(
+      request.target, base::Checksum64(request.headers.Find("Idempotency-Key").value_or("")));
+  const auto place = static_cast<uint64_t>(std::ranges::find(calls, call) - calls.begin());
+  if (place == calls.size()) calls.push_back(call);
+  calls_max_ = std::max(calls_max_, place + 1);
+  const auto found = refused_.find(id);
+  if (found == refused_.end()) return std::nullopt;
+  Refusal& refusal = found->second;
+  if (place < refusal.first_call || refusal.given == refusal.attempts) return std::nullopt;
   constexpr std::array kAsksForRetry{503, 429, 500, 408};
-  int status = refusal->second.lasting_status;
-  if (status == 0) status = kAsksForRetry.at(attempt % kAsksForRetry.size());
+  int status = refusal.lasting_status;
+  if (status == 0) status = kAsksForRetry.at(refusal.given % kAsksForRetry.size());
+  ++refusal.given;
+  marks::Sometimes(place > 0, {"simulation.later_call_refused"});
   Tell("a receiver answers", absl::StrCat("HTTP ", status));
   return edge::PlainText(status, "the simulator has refused the request");
 }
@@ -131,8 +153,15 @@ void EffectFaults::Stall(Fiber& fiber, uint64_t strength, const char* what, uint
 }
 
 void EffectFaults::OnProposal(Fiber& fiber, uint32_t slot, std::string& command) {
-  if (!model_.group(slot).is_running()) return;
   const service::CallParts call = service::SplitRequest(command);
+  // Also after a failure, because a handler that throws on this error fails the run first.
+  if (call.method == service::kOutcomesCommand) {
+    for (auto& outcome : service::Decoded<std::vector<service::Outcome>>(call.message)) {
+      if (outcome.verdict != service::Outcome::Verdict::kDelivered && IsKeyInDoubt(outcome.text))
+        doubt_ = std::move(outcome.text);
+    }
+  }
+  if (!model_.group(slot).is_running()) return;
   if (call.method == service::kTickCommand)
     return Stall(fiber, timer_stall_, "timers stall in", slot);
   if (call.method == service::kBackfillCommand && batch_rows_ > 0 && has_batch_size_ &&

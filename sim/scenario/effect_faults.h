@@ -42,11 +42,15 @@ class EffectFaults final {
   // The drops and retries that an operator proposes now.
   std::vector<std::string> Resolve(const service::Rows& rows, uint32_t slot);
   bool has_refused() const { return !refused_.empty(); }
+  // The last error of an attempt whose key was in doubt, or "".
+  const std::string& doubt() const { return doubt_; }
 
  private:
   struct Refusal final {
     uint64_t attempts = 0;
-    int lasting_status = 0;  // if set, no mock ever gets the message
+    int lasting_status = 0;   // if set, no mock ever gets the message
+    uint64_t first_call = 0;  // the message's earlier calls reach their mocks
+    uint64_t given = 0;
     bool was_retried = false;
   };
 
@@ -55,6 +59,8 @@ class EffectFaults final {
   // True for the first few ids of a kind, and until the run heals for some of the others. A cluster
   // may do little before that.
   bool Picks(const std::string& kind, uint64_t id);
+  // Decides at a message's first request whether it is refused, and how.
+  void PlanRefusal(uint64_t id);
   // How long a stall of that strength goes on.
   Duration StallLeft(uint64_t strength) const;
   void Stall(Fiber& fiber, uint64_t strength, const char* what, uint32_t slot);
@@ -65,6 +71,8 @@ class EffectFaults final {
   ServiceModel& model_;
   OutcomeTally& tally_;
   uint64_t refusals_ = 0;
+  uint64_t refused_call_ = 0;
+  uint64_t calls_max_ = 1;  // of any message so far
   uint64_t timer_stall_ = 0;
   uint64_t answer_stall_ = 0;
   uint64_t letter_stall_ = 0;
@@ -76,9 +84,10 @@ class EffectFaults final {
   bool has_faults_ = false;
   bool has_batch_size_ = false;
   VirtualTime letters_held_until_;
+  std::string doubt_;
   std::set<uint64_t> given_up_;
   std::map<std::string, std::set<uint64_t>> first_ids_;  // by kind
-  std::map<uint64_t, uint64_t> attempts_;                // by message
+  std::map<uint64_t, std::vector<uint64_t>> calls_;      // by message, in their first order
   std::map<uint64_t, Refusal> refused_;                  // by message
 };
 

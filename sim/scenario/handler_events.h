@@ -24,7 +24,9 @@ enum class Met : uint8_t {
   kGivingUp,
   kDrop,
   kBatches,
-  kCallBetweenBatches
+  kCallBetweenBatches,
+  kRestore,
+  kUnbuiltIndex
 };
 
 struct HandlerEvent final {

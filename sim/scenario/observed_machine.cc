@@ -12,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
 #include "framework/calls/call_format.h"
+#include "framework/machine/changing_program.h"
 #include "framework/machine/forwarding.h"
 #include "framework/service/outbox.h"
 #include "framework/service/service_format.h"
@@ -144,7 +145,7 @@ class WitnessedEntry final : public machine::ForwardingContext, private machine:
   Writes writes_;
 };
 
-class ObservedMachine final : public machine::ForwardingMachine {
+class ObservedMachine : public machine::ForwardingMachine {
  public:
   ObservedMachine(std::unique_ptr<machine::StateMachine> machine, ServiceModel& service,
                   uint32_t slot, WriteWitness witness, EffectFaults* faults)
@@ -194,6 +195,7 @@ class ObservedMachine final : public machine::ForwardingMachine {
   }
 
   void RunLeaderDuty(Fiber& fiber, machine::LeaderContext& leader) override {
+    model_.OnLeader(leader.term());
     ObservedLeader observed(leader, model_, shift_.index, slot_, faults_);
     fiber::Scope helper(fiber.scheduler());
     if (service_.handlers())
@@ -270,13 +272,56 @@ class ObservedMachine final : public machine::ForwardingMachine {
   std::optional<ObservedTrace> trace_;
 };
 
+// A replica compares builds only if its machine has this second base.
+class ObservedProgram final : public ObservedMachine, public machine::ChangingProgram {
+ public:
+  // `program` is a part of the machine.
+  template <typename... Arguments>
+  explicit ObservedProgram(machine::ChangingProgram& program, Arguments&&... arguments)
+      : ObservedMachine(std::forward<Arguments>(arguments)...), program_(program) {}
+
+  std::string WriteManifest() const override { return program_.WriteManifest(); }
+  absl::StatusOr<std::vector<std::string>> CheckManifest(std::string_view earlier) const override {
+    return program_.CheckManifest(earlier);
+  }
+  absl::Status CheckLoggedCommand(std::string_view command) const override {
+    return program_.CheckLoggedCommand(command);
+  }
+  std::vector<std::string> DescribeBlindSpots(uint32_t protocol) const override {
+    return program_.DescribeBlindSpots(protocol);
+  }
+  std::string DescribeGroup() const override { return program_.DescribeGroup(); }
+  absl::Status FinishMigrations(Fiber& fiber, machine::GroupStore& rows,
+                                ApplyCommand apply) override {
+    return program_.FinishMigrations(fiber, rows, apply);
+  }
+  std::string DescribeRefusedMigration() const override {
+    return program_.DescribeRefusedMigration();
+  }
+  std::string DescribeRunningRow() const override { return program_.DescribeRunningRow(); }
+  absl::Status CheckRows(Fiber& fiber, const machine::StoreView& view) override {
+    return program_.CheckRows(fiber, view);
+  }
+  absl::StatusOr<std::vector<std::string>> FindUnusedCode(Fiber& fiber,
+                                                          const machine::StoreView& view) override {
+    return program_.FindUnusedCode(fiber, view);
+  }
+
+ private:
+  machine::ChangingProgram& program_;
+};
+
 }  // namespace
 
 std::unique_ptr<machine::StateMachine> ObserveMachine(
     std::unique_ptr<machine::StateMachine> machine, ServiceModel& model, uint32_t slot,
     const WriteWitness& witness, EffectFaults* faults) {
-  return std::make_unique<ObservedMachine>(model.WithStart(slot, std::move(machine)), model, slot,
-                                           witness, faults);
+  auto* const program = dynamic_cast<machine::ChangingProgram*>(machine.get());
+  auto started = model.WithStart(slot, std::move(machine));
+  if (program == nullptr)
+    return std::make_unique<ObservedMachine>(std::move(started), model, slot, witness, faults);
+  return std::make_unique<ObservedProgram>(*program, std::move(started), model, slot, witness,
+                                           faults);
 }
 
 }  // namespace lockstep::sim

@@ -1,10 +1,20 @@
 #include "sim/scenario/outcome_tally.h"
 
+#include <string_view>
+#include <utility>
+
 #include "absl/strings/str_cat.h"
 #include "framework/service/backfills.h"
 #include "sim/report/outcomes.h"
 
 namespace lockstep::sim {
+namespace {
+
+constexpr char kAfterRestore[] = "after a restore";
+// The framework's mark does not say which index it was.
+constexpr std::string_view kUnbuiltIndexMark = "service.unbuilt_index_read";
+
+}  // namespace
 
 OutcomeTally::OutcomeTally(service::Handlers handlers, marks::Counts& counts, bool repeats)
     : handlers_(handlers), counts_(counts) {
@@ -31,6 +41,7 @@ void OutcomeTally::DeclareMethods(bool repeats) {
     const auto& method = versions.rbegin()->second;
     Outcomes outcomes{{Met::kSuccess, "succeeded"}, {Met::kRefusal, "refused"}};
     if (repeats && !method.is_query) outcomes[Met::kRepeat] = "repeated";
+    if (!method.is_query) outcomes[Met::kRestore] = kAfterRestore;
     if (method.resume) outcomes[Met::kResumption] = "resumed";
     const char* const read = method.resume ? "stream " : "query ";
     Declare(Kind::kMethod, name, (method.is_query ? read : "command ") + name, outcomes);
@@ -42,10 +53,11 @@ void OutcomeTally::DeclareMethods(bool repeats) {
 
 void OutcomeTally::DeclareEffects() {
   for (const auto& [name, versions] : handlers_.all(Kind::kTimer))
-    Declare(Kind::kTimer, name, "timer " + name, {{Met::kSuccess, "fired"}, {Met::kDelay, "late"}});
+    Declare(Kind::kTimer, name, "timer " + name,
+            {{Met::kSuccess, "fired"}, {Met::kDelay, "late"}, {Met::kRestore, kAfterRestore}});
   for (const auto& [name, versions] : handlers_.all(Kind::kInbox))
     Declare(Kind::kInbox, name, "inbox " + name,
-            {{Met::kSuccess, "received"}, {Met::kDelay, "late"}});
+            {{Met::kSuccess, "received"}, {Met::kDelay, "late"}, {Met::kRestore, kAfterRestore}});
   for (const auto& [name, versions] : handlers_.all(Kind::kOutbox)) {
     const auto& outbox = versions.rbegin()->second;
     Outcomes outcomes{
@@ -61,8 +73,7 @@ void OutcomeTally::DeclareEffects() {
 void OutcomeTally::DeclareMigrations() {
   const uint32_t version = handlers_.version();
   if (version == machine::kFirstMachineVersion) return;
-  Declare(Kind::kHook, kMigration, absl::StrCat("the upgrade to version ", version),
-          {{Met::kSuccess, "ran on rows"}});
+  Outcomes of_upgrade{{Met::kSuccess, "ran on rows"}};
   std::set<std::string> earlier;
   for (const auto& backfill : service::BackfillsAt(handlers_, version - 1))
     earlier.insert(backfill.id);
@@ -72,7 +83,9 @@ void OutcomeTally::DeclareMigrations() {
             {{Met::kSuccess, "ran on rows"},
              {Met::kBatches, "several batches"},
              {Met::kCallBetweenBatches, "a command between batches"}});
+    if (!backfill.index.empty()) of_upgrade[Met::kUnbuiltIndex] = "a read of an index in its build";
   }
+  Declare(Kind::kHook, kMigration, absl::StrCat("the upgrade to version ", version), of_upgrade);
 }
 
 void OutcomeTally::Count(const HandlerEvent& event, uint32_t version) {
@@ -92,6 +105,9 @@ void OutcomeTally::CountEntry(uint32_t slot, const std::vector<HandlerEvent>& ev
     if (event.met == Met::kBatches && was_called)
       Count({event.kind, event.name, Met::kCallBetweenBatches});
   }
+  if (const auto reads = counts_.find(kUnbuiltIndexMark);
+      reads != counts_.end() && std::exchange(unbuilt_index_reads_, reads->second) < reads->second)
+    Count({Kind::kHook, kMigration, Met::kUnbuiltIndex});
 }
 
 }  // namespace lockstep::sim

@@ -46,6 +46,7 @@ class OutcomeTally final {
   marks::Counts& counts_;
   std::map<std::tuple<Kind, std::string, Met>, std::string> marks_;
   std::set<uint32_t> called_since_batch_;  // slots
+  uint64_t unbuilt_index_reads_ = 0;
 };
 
 }  // namespace lockstep::sim

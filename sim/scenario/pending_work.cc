@@ -10,6 +10,7 @@
 #include "framework/service/service_format.h"
 #include "framework/service/timers.h"
 #include "framework/service/upgrade/upgrade_pause.h"
+#include "sim/scenario/message_key.h"
 #include "sim/scenario/starting_state.h"
 
 namespace lockstep::sim {
@@ -23,6 +24,8 @@ constexpr Duration kLongestSkip = Seconds(int64_t{10} * 365 * 86'400);
 constexpr int kFinalSkips = 3;
 constexpr Duration kTimerMargin = Milliseconds(500);
 constexpr size_t kExaminedRowsMax = 2000;
+constexpr char kAddReceiverAdvice[] =
+    "Add its receiver with Scenario::AddHttpHost, or call Scenario::AllowUndeliveredMessages";
 
 // Whatever has become of an upgrade, all groups end at one version, and take commands.
 std::optional<checkers::Violation> UnfinishedUpgrade(ServiceModel& model) {
@@ -147,13 +150,13 @@ std::optional<std::string> PendingWork::Undelivered(uint32_t slot) {
           ++world_.marks()["exemption.undelivered_message"];
           return;
         }
-        found = absl::StrCat("an outbox does not deliver: the message ",
-                             model_.group(slot).text().Argument(service::Handlers::Kind::kOutbox,
-                                                                message.outbox, message.bytes),
-                             " of ", service::Quoted(message.outbox), " has failed ",
-                             message.failures, " times (", message.notes.error,
-                             "). Add its receiver with Scenario::AddHttpHost, or call "
-                             "Scenario::AllowUndeliveredMessages");
+        found =
+            absl::StrCat("an outbox does not deliver: the message ",
+                         model_.group(slot).text().Argument(service::Handlers::Kind::kOutbox,
+                                                            message.outbox, message.bytes),
+                         " of ", service::Quoted(message.outbox), " has failed ", message.failures,
+                         " times (", message.notes.error, "). ",
+                         IsKeyInDoubt(message.notes.error) ? kNameKeysAdvice : kAddReceiverAdvice);
       }
     }
   });

@@ -9,12 +9,15 @@
 #include "framework/base/marks.h"
 #include "framework/calls/call_format.h"
 #include "framework/edge/host_names.h"
+#include "framework/replica/group_build.h"
 #include "framework/service/request_generator.h"
 #include "framework/service/slots/slot_map.h"
+#include "sim/cluster/exemptions.h"
 #include "sim/cluster/run_hooks.h"
 #include "sim/node_clock.h"
 #include "sim/scenario/extra_hosts.h"
 #include "sim/scenario/handler_drill.h"
+#include "sim/scenario/message_key.h"
 #include "sim/scenario/observed_machine.h"
 #include "sim/scenario/pending_work.h"
 #include "sim/scenario/protocol_run.h"
@@ -46,6 +49,19 @@ constexpr uint64_t kRefusalsOfOneToken = 20;
 constexpr uint64_t kLostAnswersPpm = 250'000;
 constexpr uint64_t kSharedDrawsMax = 6;
 constexpr uint64_t kCommandsPerRepeat = 10;
+// Longer than a healed cluster takes to commit.
+constexpr Duration kBusyPeriodMax = Milliseconds(100);
+constexpr uint64_t kOldBuild = 1;
+constexpr uint64_t kNewBuild = 2;
+
+// As `Serve` does, so that the members compare their outcomes.
+void SetBuild(replica::ReplayOptions& replay, uint64_t build) {
+  replay.is_guarded = true;
+  replay.build = build;
+  // Otherwise a member waits for the other program after an unclean stop, or for a member that
+  // never returns. Recorded outcomes are still compared.
+  replay.accepted = {replica::BuildToken(build)};
+}
 
 bool BlamesCall(const absl::Status& status) {
   return absl::IsInternal(status) || absl::IsInvalidArgument(status) ||
@@ -79,6 +95,7 @@ class ScenarioWorkload final : public Workload, private RunHooks {
     options.is_new_cluster = true;
     options.divergence_check_interval = replica::NodeOptions().divergence_check_interval;
     if (plan_.old_service != nullptr) options.initial_machine_version = model_->first_version();
+    if (has_two_programs()) SetBuild(options.replay, is_old ? kOldBuild : kNewBuild);
     (is_old ? plan_.old_service : plan_.service)->Configure(options);
     const WriteWitness witness{&world_, options.client_listen.front()};
     options.make_machine = [this, witness, make = options.make_machine] {
@@ -123,7 +140,7 @@ class ScenarioWorkload final : public Workload, private RunHooks {
       script_.Report(
           {"setup", "the service never accepts the token of Scenario::client_options", "test"});
     }
-    return script_.violation();
+    return WithDoubt(script_.violation());
   }
   absl::Status CheckRecovered(Fiber& fiber, runtime::Environment& environment,
                               const runtime::Address& endpoint) override {
@@ -138,8 +155,24 @@ class ScenarioWorkload final : public Workload, private RunHooks {
   class ClientTurn;
 
   EffectFaults* faults() { return drill_ ? &drill_->faults() : nullptr; }
+  bool has_two_programs() const {
+    return plan_.old_service != nullptr && plan_.old_service != plan_.service;
+  }
+  // A test's own checks see only the consequences of a call that was not sent.
+  std::optional<checkers::Violation> WithDoubt(std::optional<checkers::Violation> violation) {
+    if (violation && drill_ && !faults()->doubt().empty()) {
+      absl::StrAppend(&violation->verdict, "; an outbox call got FAILED_PRECONDITION before (",
+                      faults()->doubt(), "). ", kNameKeysAdvice);
+    }
+    return violation;
+  }
   void Start(Cluster& cluster, const RunOptions& options) override {
     cluster.oracle().ExpectEqualWrites();
+    // The cluster's verdict comes first, and it would not name the cause.
+    for (uint32_t slot = 0; slot <= model_->slots(); ++slot) {
+      model_->group(slot).set_on_changed_program(
+          [&cluster](const checkers::Violation& found) { cluster.oracle().Report(found); });
+    }
     hosts_.emplace(world_, cluster, script_);
     if (drill_) drill_->faults().Plan(options.profile);
     if (model_->handlers()) work_.emplace(*model_, world_, options);
@@ -147,6 +180,7 @@ class ScenarioWorkload final : public Workload, private RunHooks {
   }
   void Look() override {
     script_.CheckAlways();
+    NoteBackgroundWork();
     if (work_) work_->Look();
   }
   void GoFresh() override { hosts_->PlanFaults(); }
@@ -158,9 +192,29 @@ class ScenarioWorkload final : public Workload, private RunHooks {
     if (upgrade_ && !upgrade_->has_replaced_all())
       return {{"liveness", "the upgrade has not reached all nodes", "cluster"}};
     // The test's own verdict says more than that a message is missing.
-    const std::optional<checkers::Violation> work = work_ ? work_->Pending() : std::nullopt;
-    const std::optional<checkers::Violation> own = script_.Pending();
-    return own ? own : work;
+    std::optional<checkers::Violation> work = work_ ? work_->Pending() : std::nullopt;
+    if (auto own = script_.Pending()) return WithDoubt(std::move(own));
+    if (work) return work;
+    // The outages have been timed by now.
+    if (plan_.drills_handlers && world_.rates().outage_checks != 0 && !MustRest())
+      world_.rates().outage_checks = 0;
+    return std::nullopt;
+  }
+  // Whether the oracle "at rest" applies to a user's service.
+  bool MustRest() {
+    // With a fast timer, each of the oracle's looks can fall on a pending proposal.
+    NoteBackgroundWork();
+    const bool is_busy = world_.now() < busy_until_;
+    // A server of the user's may keep a connection after its client has gone, as in a long poll.
+    return !Exempts(is_busy, {"exemption.service_never_rests"}) &&
+           !Exempts(has_own_connections_, {"exemption.own_connections"});
+  }
+  void NoteBackgroundWork() {
+    uint64_t commands = 0;
+    for (uint32_t slot = 0; slot <= model_->slots(); ++slot)
+      commands += model_->group(slot).background_commands();
+    if (std::exchange(background_commands_, commands) != commands)
+      busy_until_ = world_.now() + kBusyPeriodMax;
   }
   void Stop() override {
     upgrade_.reset();
@@ -189,6 +243,9 @@ class ScenarioWorkload final : public Workload, private RunHooks {
   std::optional<Stage> stage_;
   std::map<std::string, bool> is_refused_;  // by token: whether that has ever happened
   bool was_default_token_accepted_ = false;
+  bool has_own_connections_ = false;  // an action has used its client's network
+  uint64_t background_commands_ = 0;
+  VirtualTime busy_until_;
   uint64_t default_token_refusals_ = 0;
   uint64_t invoked_ = 0;
   uint64_t completed_ = 0;
@@ -233,7 +290,10 @@ class ScenarioWorkload::ClientTurn final : public Turn {
   uint64_t id() const override { return (plan_.turns->number() + 1) * kClientsMax + plan_.index; }
   void UseToken(std::string token) override { token_ = std::move(token); }
   Fiber& fiber() override { return fiber_; }
-  runtime::Environment& environment() override { return environment_; }
+  runtime::Environment& environment() override {
+    run_.has_own_connections_ = true;
+    return environment_;
+  }
 
   absl::StatusOr<std::string> Send(const Operation& operation) override {
     CHECK(run_.plan_.service != nullptr) << "Turn::Send needs a simulation with a service";

@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "framework/base/status_macros.h"
+#include "framework/machine/history.h"
+#include "framework/members/lineage.h"
 #include "framework/recovery/recording_context.h"
 #include "framework/service/channels.h"
 #include "framework/service/outbox.h"
@@ -20,6 +22,20 @@ constexpr size_t kScratchDropsMax = 4;  // of each state of a message
 constexpr Duration kScratchWaitMax = Seconds(int64_t{10} * 365 * 86'400);
 constexpr Duration kScratchLatenessMin = Seconds(60);
 constexpr Duration kScratchLatenessMax = Seconds(int64_t{30} * 86'400);
+constexpr uint64_t kRestoredHistoryId = 0x5f0c'93a1'd27b'e640;
+
+// Writes what the first entry of a restored group writes, and returns that entry's index.
+uint64_t BeginRestoredHistory(machine::StoreTransaction& rows, uint64_t last_index, WallTime now) {
+  machine::WriteHistory({.id = kRestoredHistoryId,
+                         .first_index = last_index + 1,
+                         .first_time = now,
+                         .restored_index = last_index},
+                        rows);
+  replica::Lineage lineage;
+  lineage.names_cluster = true;
+  replica::WriteLineage(lineage, rows);
+  return last_index + 1;
+}
 
 }  // namespace
 
@@ -52,6 +68,8 @@ ScratchState::Group& ScratchState::GroupOf(uint32_t slot) {
   group->rows = model_.group(slot).machine().Scratch();
   group->service = service::MakeTypedMachine(*model_.handlers(), slot);
   group->next = slot == slot_ ? next_ : model_.group(slot).next_entry();
+  if (is_restored_)
+    group->next.index = BeginRestoredHistory(*group->rows, group->next.index, now_) + 1;
   Judge("replay", {"", "", slot, ""}, [&] { return group->service->Load(fiber_, *group->rows); });
   return *group;
 }
@@ -85,6 +103,8 @@ void ScratchState::ApplyIn(uint32_t slot, const std::string& command) {
       // No delivery was attempted.
       if (event.kind != OutcomeTally::Kind::kOutbox || event.met == Met::kDrop)
         tally_.Count(event, group.next.version);
+      if (is_restored_ && event.met == Met::kSuccess)
+        tally_.Count({event.kind, event.name, Met::kRestore}, group.next.version);
     }
     if (model_.script().parts().allows_failed_handlers) return absl::OkStatus();
     ASSIGN_OR_RETURN(const std::string mistake,

@@ -32,6 +32,8 @@ class ScratchState final {
                const EntryFacts& next);
   ~ScratchState();
 
+  // Marks all groups as a restore does. Call it before any other step.
+  void Restore() { is_restored_ = true; }
   void Apply(const std::string& command) { ApplyIn(slot_, command); }
   void Query(const std::string& request);
   // Lets time pass until all timers are due, or well beyond that. False if there are none.
@@ -62,6 +64,7 @@ class ScratchState final {
   Duration since_tick_{0};
   std::map<uint32_t, std::unique_ptr<Group>> groups_;
   std::optional<Failure> failure_;
+  bool is_restored_ = false;
 };
 
 }  // namespace lockstep::sim

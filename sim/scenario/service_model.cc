@@ -178,8 +178,8 @@ void ServiceModel::OnReturn(uint64_t id, const absl::StatusOr<std::string>& answ
   const OpenCall call = std::move(calls_.extract(id).mapped());
   AnswerModel& model = groups_[call.slot];
   if (answer.ok()) CheckCursor(call, *answer);
-  const bool may_be_stale = allows_stale_reads_ && !call.authentication.empty() && answer.ok() &&
-                            !model.Fits(id, *answer);
+  const bool may_be_stale = groups_.front().MayReadStale() && !call.authentication.empty() &&
+                            answer.ok() && !model.Fits(id, *answer);
   const bool is_judged = !may_be_stale || AllowPastPrincipals(id, call);
   model.OnReturn(id, is_judged ? answer : absl::UnavailableError(""));
 }
@@ -190,7 +190,6 @@ void ServiceModel::set_listener(ModelListener& listener) {
 }
 
 void ServiceModel::AllowStaleReads() {
-  allows_stale_reads_ = true;
   for (AnswerModel& group : groups_) group.AllowStaleReads();
 }
 

@@ -91,7 +91,6 @@ class ServiceModel final {
   std::map<uint64_t, OpenCall> calls_;
   ModelListener* listener_ = nullptr;
   uint32_t first_version_ = UINT32_MAX;
-  bool allows_stale_reads_ = false;
 };
 
 }  // namespace lockstep::sim

@@ -2,6 +2,7 @@
 
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "framework/calls/upgrade_progress.h"
 #include "framework/edge/grpc/grpc_client.h"
 #include "framework/members/agreement.h"
@@ -38,18 +39,20 @@ void ServiceUpgrade::Replace(size_t target) {
 }
 
 void ServiceUpgrade::Finish(Fiber& fiber, runtime::Environment& environment) {
-  // With a simulation's small batches, any migration may be a long one.
-  edge::Metadata metadata;
-  metadata.Add(service::kUpgradeInStepsHeader, "1");
+  bool allows_steps = !world_.draws().Chance("upgrade.all_or_nothing", 0, kMillion / 2);
   // The final checks need a cluster that nobody changes.
   for (size_t attempt = 0; !cluster_.clients_done(); ++attempt) {
     const NodeId node = cluster_.nodes()[attempt % cluster_.nodes().size()]->id();
     edge::GrpcChannel channel(environment.scheduler, environment.network,
                               cluster_.for_upgrade().ClientAddressOf(node));
+    edge::Metadata metadata;
+    if (allows_steps) metadata.Add(service::kUpgradeInStepsHeader, "1");
     const edge::GrpcResult result =
         channel.Call(fiber, "/lockstep.Group/Agree", replica::EncodeVersion(wire::kProtocolVersion),
                      {fiber.now() + Seconds(1), &metadata});
     if (result.ok()) return marks::Reach(kMarkUpgradeFinished);
+    // The operator follows the advice. With small batches, any migration may be a long one.
+    allows_steps |= absl::StrContains(result.message, "--in-steps");
     fiber.SleepFor(Milliseconds(50));
   }
 }

@@ -14,6 +14,8 @@ Simulation::Simulation() : options_(sim::ShortUniverses(nullptr)) { options_.nod
 Simulation::Simulation(std::shared_ptr<const NodeService> service, Generator generator)
     : service_(std::move(service)), options_(sim::ShortUniverses(nullptr)) {
   CHECK(service_ != nullptr) << "the service is null";
+  // Tune can turn it off, and a profile of the user's brings its own value.
+  options_.profile.outage_checks.on_ppm = sim::kMillion;
   if (!generator) return;
   Setup([generator = std::move(generator)](Scenario& scenario) {
     // A copy for each run, because the generator may have state.

@@ -38,16 +38,26 @@ void DropAroundCall(ScratchState& state, TriedCall call) {
   if ((state.DropMessages() || has_dropped) && state.PassTime(/*is_late=*/false)) state.Tick();
 }
 
+void RestoreBeforeCall(ScratchState& state, TriedCall call) {
+  state.Restore();
+  call();
+  if (state.PassTime(/*is_late=*/false)) state.Tick();
+  state.DropMessages();
+}
+
 struct OtherHistory final {
   service::Handlers::Kind needs;
   void (*play)(ScratchState&, TriedCall);
   const char* words;
 };
-constexpr std::array<OtherHistory, 3> kOtherHistories{{
+// The restore is last, because it includes steps of the others.
+constexpr std::array<OtherHistory, 4> kOtherHistories{{
     {service::Handlers::Kind::kOutbox, DropAroundCall,
      "an operator drops the outbox messages around"},
     {service::Handlers::Kind::kTimer, FireTimersFirst, "the timers fire before"},
     {service::Handlers::Kind::kTimer, FireTimersLate, "the timers are overdue and fire only after"},
+    {service::Handlers::Kind::kMethod, RestoreBeforeCall,
+     "a restore makes tx.index() and new message ids jump to about 2^51 before"},
 }};
 
 }  // namespace

@@ -1,7 +1,8 @@
 // WhatIf: tries what else could have happened around a call, on a copy of the state.
 //
-// A test's own checks may rightly assume that no operator drops a message, and that a call does not
-// take a week. The handlers may not. So only they and CheckInvariants see these histories.
+// A test's own checks may rightly assume that no operator drops a message or restores a backup,
+// and that a call does not take a week. The handlers may not. So only they and CheckInvariants see
+// these histories.
 #ifndef LOCKSTEP_SIM_SCENARIO_WHAT_IF_H_
 #define LOCKSTEP_SIM_SCENARIO_WHAT_IF_H_
 

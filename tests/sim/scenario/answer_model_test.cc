@@ -22,13 +22,14 @@ class AnswerModelTest : public ::testing::Test, private machine::ApplyContext {
 
   Script script_{{}, /*has_service=*/true};
   AnswerModel model_{script_};
+  uint64_t term_ = 1;
 
  private:
   machine::StoreTransaction& store() override {
     throw std::logic_error("the model has its own store");
   }
   uint64_t index() const override { return index_; }
-  uint64_t term() const override { return 1; }
+  uint64_t term() const override { return term_; }
   WallTime time() const override { return {}; }
   void Publish(std::string) override {}
 
@@ -79,6 +80,23 @@ TEST_F(AnswerModelTest, AStaleReadFails) {
   CallRead(1);
   model_.OnReturn(1, "0");
   ExpectVerdict("'0', which no state from index 1 to 1 gives");
+}
+
+TEST_F(AnswerModelTest, DriftingClocksAloneExcuseNoStaleRead) {
+  model_.AllowStaleReads();
+  ApplyAdd();
+  CallRead(1);
+  model_.OnReturn(1, "0");
+  ExpectVerdict("which no state");
+}
+
+TEST_F(AnswerModelTest, WithDriftingClocksADeposedLeaderMayAnswer) {
+  model_.AllowStaleReads();
+  model_.OnLeader(term_++);
+  ApplyAdd();
+  CallRead(1);
+  model_.OnReturn(1, "0");
+  ExpectVerdict("passed");
 }
 
 }  // namespace

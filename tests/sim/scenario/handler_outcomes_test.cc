@@ -123,7 +123,7 @@ TEST(HandlerOutcomes, AllAreReachedOrListed) {
     for (const auto& [mark, count] : result.marks) marks[mark] += count;
   }
   EXPECT_EQ(sim::OutcomeLines(marks),
-            "the handlers met 18 of 22 outcomes; not reached:\n"
+            "the handlers met 21 of 26 outcomes; not reached:\n"
             "  command order: refused\n"
             "  command unused: NEVER TESTED\n"
             "  stream news: refused\n");

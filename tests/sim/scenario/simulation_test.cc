@@ -74,7 +74,7 @@ TEST(Simulation, ANewVersionMustKeepTheOldBehaviourUntilItIsAgreed) {
   EXPECT_THAT(VerdictOf(Upgrade(Mistake::kIgnoresVersion)),
               ContainsRegex("differs in key \"sum[12]\""));
   EXPECT_THAT(VerdictOf(Sums().UpgradeFrom(SumService(Mistake::kAddsOneMore))),
-              ContainsRegex("^replay: .*'7'.* by the (old|new) version"));
+              ContainsRegex("^replay: .*'7'.* by the old version.* under a new version"));
   EXPECT_THAT(VerdictOf(Sums().UpgradeFrom(SumService(Mistake::kNone, 2))),
               HasSubstr("swap the two"));
 }
