@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
@@ -64,8 +65,12 @@ void BuildCheck::Note(const raft::Entry& entry, EntryOutcome outcome, bool needs
                       std::string_view agreed) {
   if (!is_on()) return;
   if (!own_from_) own_from_ = entry.index;
+  if (base::AreCostlyChecksOn())
+    CHECK_LE(*own_from_, entry.index) << "entries repeat although no state was loaded";
   if (needs_peer && !NeedsNoPeer()) {
     CHECK(held_.empty() || held_.back().index < entry.index);
+    if (base::AreCostlyChecksOn() && !held_.empty())
+      CHECK_EQ(held_.back().group_build, group_build_) << "two builds would wait for each other";
     held_.push_back({entry.index, entry.term, outcome, group_build_});
   }
   const std::optional<uint64_t> named = BuildNamedBy(agreed);
@@ -89,6 +94,7 @@ bool BuildCheck::HoldsBack(const EntryDigest& digest, std::string_view agreed) {
 }
 
 absl::Status BuildCheck::Confirm(Fiber& fiber, HashHistory* hashes) {
+  CHECK(!held_.empty() || held_digests_.empty()) << "the history of hashes would have a gap";
   if (held_.empty()) return absl::OkStatus();
   const raft::Index last = held_.back().index;
   RETURN_IF_ERROR(AwaitOutcomes(fiber));
@@ -427,6 +433,7 @@ void BuildCheck::Receive(NodeId from, BuildReport report) {
 }
 
 void BuildCheck::OnRecorded() {
+  CHECK(held_.empty()) << "a batch is stored before its outcomes are confirmed";
   YieldSeniorityIfOutvoted();
   EndProbationAfterRollout();
   std::erase_if(subscribers_, [this](const auto& one) {
@@ -469,6 +476,8 @@ void BuildCheck::Send(NodeId to, BuildReport report) {
   wire::StateReport frame;
   frame.group = parts_.replica.group();
   frame.keys = EncodeBuildReport(report);
+  if (base::AreCostlyChecksOn())
+    CHECK(DecodeBuildReport(frame.keys) == report) << "the peer would read another report";
   parts_.peers.SendFrame(to, std::move(frame));
 }
 

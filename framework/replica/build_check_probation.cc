@@ -4,6 +4,8 @@
 // for each other. Most restarts change nothing, so a replica goes on if no senior answers.
 #include <algorithm>
 
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/marks.h"
 #include "framework/raft/quorum.h"
 #include "framework/replica/build_check.h"
@@ -67,6 +69,9 @@ std::optional<absl::Status> BuildCheck::JudgeOnProbation(const HeldEntry& entry,
 
 bool BuildCheck::MustAwaitOnProbation(NodeId voter, const HeldEntry& entry, MonoTime since) {
   Peer& peer = peers_[voter];
+  // The wait for a peer that differs has no timeout.
+  if (base::AreCostlyChecksOn())
+    CHECK(!peer.differs || IsSenior(peer)) << "two replicas could wait for each other";
   if (!CanReach(voter)) {
     if (!peer.differs || !MayHaveReceived(voter, entry.index)) return false;
     ReportAwaitedVoter(voter, entry, "restart this one with that member's settings");

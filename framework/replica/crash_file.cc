@@ -6,7 +6,9 @@
 #include <type_traits>
 #include <utility>
 
+#include "framework/base/check.h"
 #include "framework/base/checksum.h"
+#include "framework/base/costly_checks.h"
 #include "framework/log/log_names.h"
 
 namespace lockstep::replica {
@@ -113,6 +115,8 @@ size_t CrashFile::CountCallsOf(uint64_t program, uint64_t handler) const {
 }
 
 void CrashFile::Add(CrashRecord record) {
+  if (base::AreCostlyChecksOn())
+    CHECK(!IsFreeSlot(record)) << "a crash without a cause would read as a free slot";
   auto slot = std::ranges::find_if(slots_, [&](const CrashRecord& known) {
     return !IsFreeSlot(known) && known.group == record.group && known.index == record.index &&
            (record.index > 0 || known.culprit.call == record.culprit.call);

@@ -8,7 +8,9 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "framework/base/check.h"
 #include "framework/base/checksum.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/marks.h"
 #include "framework/base/random.h"
 #include "framework/raft/configuration.h"
@@ -96,6 +98,8 @@ void EntryHold::Note(const raft::Entry& entry) {
   const auto call = deciding_.find(DecodeEnvelope(*entry.payload).value_or(Envelope()).number);
   if (call != deciding_.end()) call->second = entry.index;
   if (decision->verb == EntryDecision::Verb::kLift) return;
+  if (base::AreCostlyChecksOn() && decision->verb != EntryDecision::Verb::kAbort)
+    CHECK_LT(decision->index, entry.index) << "a decision precedes its entry";
   skips_.Foresee(entry);
   const EntryToken token = TokenOf(*decision);
   std::erase_if(prepared_, [&](const Prepared& one) { return one.entry == token; });
@@ -227,10 +231,20 @@ bool EntryHold::MustWaitAt(raft::Index index) {
 
 absl::Status EntryHold::OnEntry(const raft::Entry& entry, bool is_skipped) {
   if (const std::optional<NodeId> voter = std::exchange(fetches_from_, std::nullopt)) {
+    CHECK(held_.has_value()) << "a replica that is not held gives up its state";
     marks::Reach({"hold.state_fetched"});
     return NeedsOtherStateError(absl::StrCat("member ", absl::Hex(voter->value()),
                                              " has applied the entry at index ",
                                              entry.index.value(), ", at which this one is held"));
+  }
+  if (base::AreCostlyChecksOn()) {
+    CHECK(!held_ || entry.index < held_->entry.index) << "a replica passes its hold";
+    for (const Prepared& one : prepared_)
+      CHECK_LT(entry.index, one.entry.index) << "an entry begins while an operator decides on it";
+    for (const CrashRecord& one : crashes_) {
+      CHECK(entry.index.value() < one.index || UndecidedCrashAt(TokenOf(one)) == nullptr)
+          << "an entry that has crashed begins again without a decision";
+    }
   }
   begun_ = entry.index;
   if (!is_skipped) return absl::OkStatus();

@@ -4,7 +4,9 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "framework/base/check.h"
 #include "framework/base/checksum.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
 #include "framework/members/member_codec.h"
@@ -85,6 +87,8 @@ bool SkippedEntries::BeginEntry(const raft::Entry& entry, machine::StoreTransact
   bool is_skipped = false;
   for (const EntrySkip& skip : foreseen_) {
     if (skip.index != entry.index) continue;
+    if (base::AreCostlyChecksOn())
+      CHECK(!HasSkipDecidedAt(stored_, skip.decided_at)) << "a skip takes effect twice";
     stored_.push_back(skip);
     is_skipped = true;
   }
@@ -126,7 +130,10 @@ void SkippedEntries::OnMachineVersionRaised(machine::StoreTransaction& store) {
 
 void SkippedEntries::Save(machine::StoreTransaction& store) {
   refuses_any_ = std::ranges::any_of(stored_, &EntrySkip::is_refusing);
-  store.Put(machine::Column::kSystem, kEntrySkipsKey, EncodeEntrySkips(stored_));
+  const std::string row = EncodeEntrySkips(stored_);
+  if (base::AreCostlyChecksOn())
+    CHECK(DecodeEntrySkips(row) == stored_) << "a restart would load other skips";
+  store.Put(machine::Column::kSystem, kEntrySkipsKey, row);
 }
 
 std::optional<EntryToken> SkippedEntries::Refusing(uint64_t call, uint64_t handler) const {
@@ -138,6 +145,8 @@ std::optional<EntryToken> SkippedEntries::Refusing(uint64_t call, uint64_t handl
 }
 
 std::optional<EntryToken> SkippedEntries::BeginCommand(std::string_view command) {
+  if (base::AreCostlyChecksOn())
+    CHECK_EQ(refuses_any_, std::ranges::any_of(stored_, &EntrySkip::is_refusing));
   command_ = command;
   if (!refuses_any_) return std::nullopt;
   const uint64_t call = base::Checksum64(command);
@@ -145,6 +154,8 @@ std::optional<EntryToken> SkippedEntries::BeginCommand(std::string_view command)
 }
 
 std::optional<EntryToken> SkippedEntries::BeginStep(const machine::Step& step) {
+  if (base::AreCostlyChecksOn())
+    CHECK(step_ == nullptr) << "steps nest, so a crash would be blamed on the wrong one";
   step_ = &step;
   thrown_.reset();
   if (!refuses_any_) return std::nullopt;

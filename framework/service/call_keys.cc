@@ -78,6 +78,9 @@ absl::StatusOr<size_t> CallKeys::Begin(std::string_view method, const edge::Http
   Call& call = calls_.at(place.value());
   if (call.record.is_disputed) return DoubtDisputed(*place);
   CHECK(call.state != State::kMade) << "two calls would have one key";
+  CHECK(call.state != State::kFailed || call.current.request == wanted.request)
+      << "a request would take the key of another that has failed";
+  CHECK_EQ(call.record.route, wanted.route) << "a request would take the key of another path";
   if (call.record.is_unsent) {
     call.record = wanted;
     call.is_first_use = true;
@@ -195,6 +198,7 @@ absl::Status CallKeys::DoubtDisputed(size_t place) {
 
 void CallKeys::NoteSuccess(size_t call) {
   Call& made = calls_.at(call);
+  CHECK(made.state != State::kOfEarlierAttempt) << "a call succeeds that was not made";
   made.record.was_accepted |= made.is_first_use && made.current.request == made.record.request;
 }
 

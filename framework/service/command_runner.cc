@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "framework/machine/forwarding.h"
 #include "framework/service/channels.h"
@@ -156,6 +157,7 @@ absl::StatusOr<std::string> CommandRunner::TryCommand(
 
 std::string CommandRunner::ApplyCall(Fiber& fiber, const CallParts& call,
                                      machine::ApplyContext& entry) {
+  CHECK(!pause_ || !pause_->is_on()) << "a paused group applies a command";
   if (!is_prepared_) {
     return EncodeResult(absl::InternalError(
         "the handler of kFirstStart fails; see handler.failed in the leader's log"));
@@ -269,6 +271,7 @@ std::string CommandRunner::ApplyOutcomes(Fiber& fiber, machine::ApplyContext& en
 
 bool CommandRunner::Fire(Fiber& fiber, const TimerId& id, const TimerState& state,
                          machine::ApplyContext& entry) {
+  CHECK(!pause_ || !pause_->is_on()) << "a paused group fires a timer";
   Rows rows(fiber, entry.store());
   const auto* handler = handlers_.Find(Handlers::Kind::kTimer, id.name, entry.machine_version());
   const auto run_timer = [&] { return RunProcedure(fiber, entry, handler, id.key); };
@@ -291,6 +294,7 @@ bool CommandRunner::Fire(Fiber& fiber, const TimerId& id, const TimerState& stat
 std::optional<HandlerFailure> CommandRunner::Settle(Fiber& fiber, machine::ApplyContext& entry,
                                                     Rows& rows, const StoredMessage& message,
                                                     const absl::StatusOr<std::string>& answer) {
+  CHECK(!pause_ || !pause_->is_on()) << "a paused group handles a letter or an answer";
   const bool is_letter = message.notes.is_of_inbox;
   const auto* handler = handlers_.Find(is_letter ? Handlers::Kind::kInbox : Handlers::Kind::kOutbox,
                                        message.outbox, entry.machine_version());

@@ -7,6 +7,7 @@
 #include "absl/cleanup/cleanup.h"
 #include "framework/base/check.h"
 #include "framework/base/checksum.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/marks.h"
 
 namespace lockstep::service {
@@ -14,6 +15,10 @@ namespace {
 
 uint32_t HashOfIndexEntry(std::string_view entry) {
   return static_cast<uint32_t>(base::Checksum64(entry));
+}
+
+bool IsEntryInRange(std::string_view entry, const internal::RowRange& range) {
+  return entry.starts_with(range.prefix) && entry >= range.from && (!range.to || entry < *range.to);
 }
 
 }  // namespace
@@ -26,6 +31,7 @@ void IndexChunk::Add(std::string_view entry, std::string_view row_key) {
   if (!entry.ends_with(row_key)) text_ += row_key;
   span.end = here();
   span.row_begin = span.end - static_cast<uint32_t>(row_key.size());
+  if (base::AreCostlyChecksOn()) CHECK_EQ(std::string_view(text_).substr(span.row_begin), row_key);
   spans_.push_back(span);
 }
 
@@ -46,12 +52,17 @@ std::string_view IndexChunk::EntryAt(const Span& span) const {
 }
 
 IndexChunk IndexChunk::ToFilter() const {
+  CHECK(!is_filter_) << "the filter of a filter would deny every entry";
   IndexChunk filter;
   filter.is_filter_ = true;
   filter.end_ = end_;
   filter.hashes_.reserve(spans_.size());
   for (const Span& span : spans_) filter.hashes_.push_back(HashOfIndexEntry(EntryAt(span)));
   std::ranges::sort(filter.hashes_);
+  if (base::AreCostlyChecksOn()) {
+    for (const Span& span : spans_)
+      CHECK(filter.MayHave(EntryAt(span))) << "a unique index would miss a duplicate";
+  }
   return filter;
 }
 
@@ -66,6 +77,12 @@ void IndexChunk::Visit(const internal::RowRange& range, Visitor visit) const {
   auto last = std::partition_point(first, spans_.end(), [&](const Span& span) {
     return EntryAt(span).starts_with(range.prefix) && (!range.to || EntryAt(span) < *range.to);
   });
+  if (base::AreCostlyChecksOn()) {
+    const auto is_wanted = [&](const Span& span) { return IsEntryInRange(EntryAt(span), range); };
+    CHECK(first == last || (is_wanted(*first) && is_wanted(*std::prev(last))));
+    CHECK(first == spans_.begin() || !is_wanted(*std::prev(first))) << "an entry is left out";
+    CHECK(last == spans_.end() || !is_wanted(*last)) << "an entry is left out";
+  }
   while (first != last) {
     const Span& span = range.reverse ? *--last : *first++;
     const auto row_key = std::string_view(text_).substr(span.row_begin, span.end - span.row_begin);
@@ -86,6 +103,8 @@ void IndexCache::Walk(Fiber& fiber, const Reader& reader, const std::string& fro
                            (chunk->is_filter() && (!reader.entry || chunk->MayHave(*reader.entry)));
     if (must_read) chunk = Load(fiber, reader, *next, read);
     CHECK(chunk->EndsAfter(*next)) << "a chunk of an index covers no key";
+    CHECK(!chunk->is_filter() || (reader.entry && !chunk->MayHave(*reader.entry)))
+        << "a reader misses the entries of a chunk";
     if (!chunk->is_filter()) visit(*chunk);
     next = chunk->end();
   }
@@ -131,7 +150,10 @@ void IndexCache::Keep(const Reader& reader, const std::string& from,
       used += other->bytes();
     }
   }
-  if (fits()) chunks[from] = {reader.position, std::move(chunk)};
+  if (!fits()) return;
+  chunks[from] = {reader.position, std::move(chunk)};
+  if (base::AreCostlyChecksOn())
+    CHECK_LE(CountBytes() - from.size(), reader.bytes_max) << "the cache exceeds its limit";
 }
 
 size_t IndexCache::CountBytes() const {

@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/calls/type_changes.h"
 #include "framework/machine/program_notes.h"
 #include "framework/service/backfills.h"
@@ -270,7 +272,13 @@ std::vector<std::string> OwnRowsOf(Storage storage) {
 std::string RecordKey(Storage storage, std::string_view name) {
   std::string key{machine::kProgramNotes, static_cast<char>(storage)};
   if (HasSpaceBeforeName(storage)) key += ' ';
-  return key.append(name);
+  key.append(name);
+  // NameOfRecord calls this function with an empty name.
+  if (base::AreCostlyChecksOn() && !name.empty()) {
+    const RecordName named{storage, std::string(name)};
+    CHECK(NameOfRecord(key) == named) << "a start would not check this record";
+  }
+  return key;
 }
 
 std::optional<RecordName> NameOfRecord(std::string_view key) {
@@ -336,8 +344,11 @@ std::optional<std::string> DeclaredRecord(Handlers handlers, uint32_t version,
   if (!IsDeclared(handlers, version, name)) return std::nullopt;
   if (RulesOf(name.storage).is_function)
     return Encoded(SampleFunction(handlers, *FunctionOf(handlers, version, name), version));
-  return TypeEntry(TypeGraph::Of(*handlers.TypeOf(name.storage, name.name, version)),
-                   /*is_ahead=*/handlers.version() > version);
+  const internal::RowType type = *handlers.TypeOf(name.storage, name.name, version);
+  std::string record = TypeEntry(TypeGraph::Of(type), /*is_ahead=*/handlers.version() > version);
+  if (base::AreCostlyChecksOn())
+    CHECK(!ChangeFrom(name.storage, record, type)) << "a program would refuse its own record";
+  return record;
 }
 
 std::optional<Incompatibility> CheckRecord(Handlers handlers, uint32_t version,

@@ -6,7 +6,9 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "framework/base/check.h"
 #include "framework/base/checksum.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 #include "framework/members/agreement.h"
 #include "framework/members/lineage.h"
@@ -125,6 +127,12 @@ absl::StatusOr<Cursor> WithoutMark(internal::HistoryMark history, Cursor cursor)
   return plain;
 }
 
+template <typename Value>
+void CheckReadsBack(const absl::StatusOr<Value>& read, const Value& plain) {
+  CHECK(read.ok()) << "a history refuses its own mark";
+  CHECK_EQ(*read, plain);
+}
+
 }  // namespace
 
 RestoreMarks RestoreMarks::Read(Fiber& fiber, const machine::StoreView& view, uint64_t index) {
@@ -135,11 +143,16 @@ RestoreMarks RestoreMarks::Read(Fiber& fiber, const machine::StoreView& view, ui
 
 uint64_t MarkCursor(internal::HistoryMark history, uint64_t cursor) {
   if (history.own == 0 || cursor == 0 || cursor >= kPlainCursorEnd) return cursor;
-  return HighBitsOfCursor(history.own) | cursor;
+  const uint64_t marked = HighBitsOfCursor(history.own) | cursor;
+  if (base::AreCostlyChecksOn()) CheckReadsBack(UnmarkCursor(history, marked), cursor);
+  return marked;
 }
 
 std::string MarkCursor(internal::HistoryMark history, std::string cursor) {
-  return cursor.empty() ? cursor : std::move(cursor) + MarkSuffix(history.own);
+  if (cursor.empty()) return cursor;
+  const std::string suffix = MarkSuffix(history.own);
+  if (base::AreCostlyChecksOn()) CheckReadsBack(UnmarkCursor(history, cursor + suffix), cursor);
+  return std::move(cursor) + suffix;
 }
 
 absl::StatusOr<uint64_t> UnmarkCursor(internal::HistoryMark history, uint64_t cursor) {
@@ -165,7 +178,9 @@ absl::StatusOr<std::string> RunStream(
 }
 
 std::string MarkMessageId(internal::HistoryMark history, uint64_t id) {
-  return absl::StrCat(id, MarkSuffix(history.own));
+  std::string marked = absl::StrCat(id, MarkSuffix(history.own));
+  if (base::AreCostlyChecksOn()) CheckReadsBack(ParseMessageId(history, marked), id);
+  return marked;
 }
 
 absl::StatusOr<uint64_t> ParseMessageId(internal::HistoryMark history, std::string_view text) {

@@ -6,6 +6,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/marks.h"
 #include "framework/base/tunable.h"
 #include "framework/members/keys.h"
@@ -76,6 +78,10 @@ IndexChunk Tables::ReadChunk(const Rows& rows, std::string_view name,
     const bool is_old =
         next_old != nullptr && (next_new == nullptr || next_old->key < next_new->key);
     const machine::Row* const row = is_old ? next_old : next_new;
+    if (base::AreCostlyChecksOn() && row != nullptr) {
+      CHECK_GE(row->key, range.from) << "a chunk overlaps the one before";
+      CHECK(!range.to || row->key < *range.to) << "a chunk overlaps the next";
+    }
     if (row == nullptr || count == kIndexChunkRows() || chunk.bytes() >= kIndexChunkBytes) {
       chunk.Seal(row == nullptr ? range.to : row->key);
       return chunk;

@@ -5,6 +5,7 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/edge/tls/tls_bundle.h"
 
 namespace lockstep::edge {
@@ -26,6 +27,8 @@ absl::StatusOr<std::shared_ptr<const TlsContext>> OutsidePool::ContextTrusting(
   TlsPolicy policy;
   policy.protocols = {"http/1.1"};
   auto context = MakeBundleContext(fiber, pem, policy);
+  // A second context would keep equal requests from sharing connections.
+  if (base::AreCostlyChecksOn()) CHECK_EQ(std::ranges::count(trusts_, pem, &Trust::pem), 0);
   trusts_.push_front({pem, context});
   if (trusts_.size() > kContextsMax) trusts_.pop_back();
   return context;
@@ -37,6 +40,7 @@ std::optional<OutsidePool::Connection> OutsidePool::Take(const Key& key) {
   if (found == idle_.end()) return std::nullopt;
   found->watcher.Cancel();
   Connection connection = std::move(found->connection);
+  CHECK(connection.stream != nullptr) << "the watcher has closed a connection that was taken";
   idle_.erase(found);
   return connection;
 }
@@ -60,6 +64,8 @@ void OutsidePool::CloseIdle(const Key& key) {
 }
 
 MonoTime OutsidePool::KeptUntil(const Key& key, MonoTime expiry) const {
+  if (base::AreCostlyChecksOn())
+    CHECK(std::ranges::is_sorted(first_requests_, {}, &FirstRequest::begun_));
   for (const FirstRequest* request : first_requests_) {
     if (request->key_ == key) return std::min(expiry, request->begun_ + kHoldUpMax);
   }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 
 namespace lockstep::service {
 
@@ -22,12 +23,14 @@ class ScratchStore::MergingIterator final : public machine::Iterator {
   void Seek(Fiber& fiber, std::string_view key) override {
     stored_->Seek(fiber, key);
     Merge(changes_.lower_bound(key), changes_.end(), std::less<>(), [&] { stored_->Next(fiber); });
+    if (base::AreCostlyChecksOn()) CheckRowIsCurrent();
   }
 
   void SeekBefore(Fiber& fiber, std::string_view key) override {
     stored_->SeekBefore(fiber, key);
     Merge(std::make_reverse_iterator(changes_.lower_bound(key)), changes_.rend(), std::greater<>(),
           [&] { stored_->Previous(fiber); });
+    if (base::AreCostlyChecksOn()) CheckRowIsCurrent();
   }
 
   void Next(Fiber& fiber) override { Seek(fiber, std::string(key()) + '\0'); }
@@ -43,6 +46,12 @@ class ScratchStore::MergingIterator final : public machine::Iterator {
   absl::Status status() const override { return stored_->status(); }
 
  private:
+  void CheckRowIsCurrent() const {
+    if (!Valid() || key() < from_ || (to_ && key() >= *to_)) return;
+    CHECK(changed_ != nullptr || !changes_.contains(key()))
+        << "a trial sees a row that it has replaced or deleted";
+  }
+
   // Goes to the first row that was not deleted.
   template <typename Change, typename Order, typename Advance>
   void Merge(Change change, Change end, Order comes_before, const Advance& advance_stored) {

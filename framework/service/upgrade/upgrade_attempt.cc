@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
 #include "framework/fiber/parallel.h"
@@ -288,11 +290,15 @@ absl::Status UpgradeAttempt::PauseAndDecide(Fiber& fiber, uint64_t attempt, uint
   if (version <= version_) return absl::UnavailableError("another member has upgraded the cluster");
   // A member may have been added or replaced meanwhile.
   RETURN_IF_ERROR(AwaitMembers(fiber, deadline));
+  CHECK_LE(version, target_) << "this program could not apply its own decision";
+  CHECK(version == target_ || terms_.allows_steps) << "the upgrade is not all or nothing";
   is_deciding_ = true;
   ASSIGN_OR_RETURN(pause, ProposeUpgradeStep(fiber, groups_.main(), {kDecide, attempt, 0, version},
                                              fiber.now() + timeout_));
-  if (pause.attempt == attempt) return absl::OkStatus();
-  return absl::AbortedError("the pause ran out of time; try again");
+  if (pause.attempt != attempt) return absl::AbortedError("the pause ran out of time; try again");
+  if (base::AreCostlyChecksOn())
+    CHECK_GT(pause.decided_version, 0U) << "the main group has not recorded the decision";
+  return absl::OkStatus();
 }
 
 // After a slow trial the members have to reconnect.

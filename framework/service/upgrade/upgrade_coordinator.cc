@@ -4,6 +4,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "framework/base/check.h"
 #include "framework/calls/upgrade_progress.h"
 #include "framework/edge/grpc/grpc_method.h"
 #include "framework/members/agreement.h"
@@ -73,6 +74,7 @@ void UpgradeCoordinator::RunJobs(Fiber& fiber) {
     job->outcome = job->attempt.Run(fiber);
     // The loop's clock stands still during a migration.
     fiber.SleepFor(Duration(1));
+    CHECK(job_ == job) << "a member has accepted a second attempt while the first runs";
     job->ended = fiber.now();
     job->done.Set();
     if (job->outcome.ok()) continue;

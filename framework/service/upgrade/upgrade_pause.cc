@@ -2,6 +2,7 @@
 
 #include <optional>
 
+#include "framework/base/check.h"
 #include "framework/calls/call_format.h"
 #include "framework/service/service_format.h"
 
@@ -17,6 +18,7 @@ UpgradePause ApplyUpgradeStep(Rows& own, const UpgradeStep& step,
                               const machine::ApplyContext& entry) {
   using enum UpgradeStep::Verb;
   UpgradePause pause = UpgradePause::Read(own);
+  const bool was_decided = pause.is_on() && pause.decided_version > 0;
   const bool is_own = pause.is_on() && pause.attempt == step.attempt;
   const bool is_open = is_own && pause.decided_version == 0;
   if (step.verb == kPause && !pause.is_on() && entry.protocol_version() >= kUpgradePauseVersion) {
@@ -28,6 +30,7 @@ UpgradePause ApplyUpgradeStep(Rows& own, const UpgradeStep& step,
   } else {
     return pause;
   }
+  CHECK(!was_decided || step.verb == kEnd) << "the decision on an upgrade is changed";
   own.Set(kUpgradePauseKey, pause.is_on() ? std::optional(Encoded(pause)) : std::nullopt);
   return pause;
 }

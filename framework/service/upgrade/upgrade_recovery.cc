@@ -3,6 +3,7 @@
 #include <optional>
 #include <string>
 
+#include "framework/base/check.h"
 #include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
 #include "framework/fiber/parallel.h"
@@ -93,6 +94,7 @@ bool UpgradeRecovery::Look(Fiber& fiber, uint32_t slot, UpgradeState& main) {
 absl::Status UpgradeRecovery::Recover(Fiber& fiber, uint32_t slot, const UpgradePause& main) {
   const MonoTime deadline = fiber.now() + kUpgradeRecoveryTimeout;
   if (slot > 0 || main.decided_version > 0) return ConcludeUpgrade(fiber, groups_, slot, deadline);
+  CHECK(main.is_on()) << "only a pause makes the main group unsettled";
   if (fiber.now() - unsettled_.at(0).since < Duration(main.limit_ns)) return absl::OkStatus();
   marks::Reach({"service.upgrade_timed_out"});
   groups_.environment().trace.Emit(
