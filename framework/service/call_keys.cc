@@ -140,7 +140,11 @@ absl::Status CallKeys::CheckOrder(const CallRecord& wanted, std::optional<size_t
   const std::optional<size_t> better = FindFirst(wanted.route, [&](const Call& call) {
     if (call.state != State::kOfEarlierAttempt || !HasHadShape(call.record, wanted.shape))
       return false;
-    return place ? IsCloserTo(wanted, call.record, calls_[*place].record) : has_twin;
+    if (!place) return has_twin;
+    const CallRecord& placed = calls_[*place].record;
+    // Once its fields are renamed, a call resembles its unsent repeat more than its own record.
+    if (call.record.is_unsent && placed.shape != wanted.shape) return false;
+    return IsCloserTo(wanted, call.record, placed);
   });
   if (!better) return absl::OkStatus();
   doubt_ = absl::FailedPreconditionError(absl::StrCat(
