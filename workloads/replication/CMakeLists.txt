@@ -11,10 +11,10 @@ lockstep_library(consensus_trials
   LIBS Boost::json)
 
 lockstep_library(store_trials
-  SOURCES file_contents_trial.cc file_errors_trial.cc policies_trial.cc store_trial.cc
+  SOURCES file_contents_trial.cc file_errors_trial.cc policies_trial.cc store_parts_trial.cc store_trial.cc
   DEPS lockstep_log lockstep_replication_models lockstep_store lockstep_sim_cluster
   LIBS RocksDB::rocksdb-shared)
 
 lockstep_library(replication_sim
-  SOURCES applier_trial.cc calm_cluster_trial.cc replication_run.cc divergence_trial.cc recovery_trial.cc
+  SOURCES applier_trial.cc calm_cluster_trial.cc replication_run.cc divergence_trial.cc offline_trial.cc recovery_trial.cc
   DEPS lockstep_consensus_trials lockstep_node lockstep_recovery lockstep_store_trials)

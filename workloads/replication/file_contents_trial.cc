@@ -240,6 +240,7 @@ void TryFileContents(Trial& trial) {
     FileContentsTrial files(trial, host.node());
     while (trial.NextStep(kContentSteps)) files.Step();
   });
+  TryStoreParts(trial);
 }
 
 }  // namespace lockstep::replication

@@ -324,6 +324,7 @@ void TryFileErrors(Trial& trial) {
     FileErrorsTrial files(trial, host.node());
     while (trial.NextStep(kFileErrorSteps)) files.Step();
   });
+  TryStoreParts(trial);
 }
 
 }  // namespace lockstep::replication

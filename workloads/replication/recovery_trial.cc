@@ -370,6 +370,9 @@ class RecoveryTrial final {
 
 }  // namespace
 
-void TryRecovery(Trial& trial) { RecoveryTrial(trial).Run(); }
+void TryRecovery(Trial& trial) {
+  RecoveryTrial(trial).Run();
+  TryOfflineTools(trial);
+}
 
 }  // namespace lockstep::replication

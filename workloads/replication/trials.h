@@ -13,10 +13,14 @@ void TryEncodings(Trial& trial);
 void TryFileContents(Trial& trial);
 void TryFileErrors(Trial& trial);
 void TryMembers(Trial& trial);
+// TryRecovery ends with it.
+void TryOfflineTools(Trial& trial);
 void TryPolicies(Trial& trial);
 void TryRaftCores(Trial& trial);
 void TryRecovery(Trial& trial);
 void TryStore(Trial& trial);
+// TryFileContents and TryFileErrors end with it.
+void TryStoreParts(Trial& trial);
 
 }  // namespace lockstep::replication
 

@@ -2,6 +2,7 @@
 // fails the run.
 #include <algorithm>
 #include <array>
+#include <boost/json/serialize.hpp>
 #include <map>
 #include <memory>
 #include <string>
@@ -10,15 +11,60 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_split.h"
+#include "framework/base/status_macros.h"
+#include "framework/diagnostics/member_report.h"
 #include "framework/edge/http/http_client.h"
 #include "framework/edge/tls/tls_network.h"
 #include "framework/node/admin_service.h"
+#include "framework/node/modules/group_modules.h"
 #include "workloads/components/edge/http2_peer.h"
 #include "workloads/components/node/served_node.h"
 #include "workloads/components/trials.h"
 
 namespace lockstep::components {
 namespace {
+
+// Troubles that a node's group is made to show.
+struct MadeUpFacts final {
+  replica::ShardCounts counts;
+  bool lacks_space = false;
+  bool has_failing_disk = false;
+  std::string failing_call;  // empty: none
+};
+
+class MadeUpGroup final : public replica::GroupClient {
+ public:
+  MadeUpGroup(const GroupClient& real, const MadeUpFacts& facts)
+      : GroupClient(real), facts_(facts) {}
+
+  absl::StatusOr<replica::ReplicaStatus> Status(Fiber& fiber, MonoTime deadline) override {
+    RETURN_IF_ERROR(Begin("Status"));
+    ASSIGN_OR_RETURN(replica::ReplicaStatus status, GroupClient::Status(fiber, deadline));
+    status.no_space = facts_.lacks_space;
+    return status;
+  }
+  absl::StatusOr<replica::ShardCounts> Counts(Fiber&, MonoTime) override {
+    RETURN_IF_ERROR(Begin("Counts"));
+    return facts_.counts;
+  }
+  absl::StatusOr<std::shared_ptr<const replica::MemberList>> Members(Fiber& fiber,
+                                                                     MonoTime deadline) override {
+    RETURN_IF_ERROR(Begin("Members"));
+    return GroupClient::Members(fiber, deadline);
+  }
+  absl::StatusOr<std::vector<replica::StorageCounts>> Storage(Fiber& fiber,
+                                                              MonoTime deadline) override {
+    RETURN_IF_ERROR(Begin("Storage"));
+    return GroupClient::Storage(fiber, deadline);
+  }
+
+ private:
+  absl::Status Begin(std::string_view call) const {
+    return call == facts_.failing_call ? absl::UnavailableError("injected") : absl::OkStatus();
+  }
+
+  const MadeUpFacts& facts_;
+};
 
 class PagesTrial final : public ServedNodeTrial {
  public:
@@ -45,6 +91,7 @@ class PagesTrial final : public ServedNodeTrial {
     });
     state_ = {};
     fleet_.host(member_).disk().set_capacity(uint64_t{1} << 32);
+    Steps(6, {&Self::ReportMadeUpFacts});
     if (fleet_.size() > 1) Steps(1, {&Self::LoseMembers, &Self::Diverge});
     if (fleet_.size() == 1 && !is_http_only_ && OneIn(2)) Steps(1, {&Self::KeepRefusing});
     fleet_.PowerOff(fiber_);
@@ -70,6 +117,65 @@ class PagesTrial final : public ServedNodeTrial {
         tls_ && OneIn(8) ? SendOverTls(request)
                          : SendHttp(request, is_http_only_ || OneIn(2) ? 2381 : 2379);
     return Text(response.status, " ", response.body);
+  }
+
+  MadeUpFacts DrawFacts() {
+    MadeUpFacts facts;
+    facts.lacks_space = OneIn(2);
+    facts.has_failing_disk = OneIn(2);
+    if (OneIn(3)) facts.failing_call = PickText({"Status", "Counts", "Members", "Storage"});
+    for (const GroupId group : {GroupId(1), GroupId(2)}) {
+      if (OneIn(2)) facts.counts.flapping.insert(group);
+      if (OneIn(2))
+        facts.counts.awaited[group] = {Condition::Severity::kCritical, "awaited", "it waits", {}};
+    }
+    facts.counts.diverged[GroupId(1)] = {raft::Index(1), "it differs", OneIn(2), true, OneIn(2)};
+    return facts;
+  }
+
+  absl::StatusOr<std::string> ReportOn(const MadeUpFacts& facts) {
+    absl::StatusOr<std::string> text;
+    fleet_.RunOn(fiber_, member_, [&](Fiber& fiber, replica::GroupClient& real_group) {
+      runtime::Environment& real = fleet_.host(member_).environment(ShardId(0));
+      sim::FailingDisk disk(real.disk, facts.has_failing_disk ? 0 : sim::FailingDisk::kNever);
+      runtime::Environment environment{
+          real.node, real.shard,   real.scheduler, real.clock,        real.random, real.network,
+          disk,      real.offload, real.mailbox,   real.fault_points, real.trace};
+      MadeUpGroup group(real_group, facts);
+      const auto report = diagnostics::ReportMember(fiber, group, environment,
+                                                    replica::GroupModules::OfNode(group).node());
+      if (report.ok()) {
+        text = boost::json::serialize(*report);
+      } else {
+        text = report.status();
+      }
+    });
+    return text;
+  }
+
+  // The member's report must have each fact and no other, or fail as a whole.
+  void ReportMadeUpFacts() {
+    const MadeUpFacts facts = DrawFacts();
+    const absl::StatusOr<std::string> report = ReportOn(facts);
+    if (!facts.failing_call.empty())
+      return HasCode("a report without its facts", report.status(), absl::StatusCode::kUnavailable);
+    Ok("a report", report.status());
+    const replica::ShardCounts& counts = facts.counts;
+    const replica::Divergence& divergence = counts.diverged.begin()->second;
+    const std::map<std::string, bool> parts = {
+        {R"("disk_full":true)", facts.lacks_space},
+        {R"("disk_free_bytes":0,)", facts.has_failing_disk},
+        {R"("connected":false)", fleet_.size() > 1},
+        {"it differs", !divergence.is_conflict || !divergence.is_in_majority},
+        {"it waits", !counts.awaited.empty()},
+        {"it waits; so do 1 more groups", counts.awaited.size() == 2},
+        {"pauses writes: the main group", counts.flapping.contains(GroupId(1))},
+        {"pauses writes: the main group and 1 more", counts.flapping.size() == 2},
+        {"pauses writes: group 2", counts.flapping == std::set{GroupId(2)}}};
+    for (const auto& [part, is_due] : parts) {
+      Expect("a report has exactly the facts", absl::StrContains(*report, part) == is_due,
+             Text(part, " in ", *report));
+    }
   }
 
   edge::HttpResponse SendOverTls(const edge::HttpRequest& request) {

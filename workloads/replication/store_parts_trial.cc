@@ -1,0 +1,249 @@
+// Parts of the store against plain models, in states that the random calls of store_trial.cc do
+// not bring about.
+#include <rocksdb/db.h>           // lint: allow(home) this tests what the store gives to RocksDB
+#include <rocksdb/listener.h>     // lint: allow(home) the same
+#include <rocksdb/memtablerep.h>  // lint: allow(home) the same
+
+#include <algorithm>
+#include <array>
+#include <iterator>
+#include <map>
+#include <set>
+#include <utility>
+
+#include "framework/base/crc32c.h"
+#include "framework/base/status_macros.h"
+#include "framework/machine/purgeable_store.h"
+#include "framework/store/manifest_check.h"
+#include "framework/store/rocks_env.h"
+#include "framework/store/rocks_errors.h"
+#include "framework/store/rocks_options.h"
+#include "framework/store/rocks_store.h"
+#include "framework/store/rocks_version.h"
+#include "sim/rocks_env.h"
+#include "workloads/replication/tally_machine.h"
+#include "workloads/replication/trials.h"
+
+namespace lockstep::replication {
+namespace {
+
+constexpr uint64_t kStorePartSteps = 2;
+// Of RocksDB's log format.
+constexpr size_t kManifestBlockBytes = size_t{32} * 1024;
+constexpr size_t kManifestHeaderBytes = 7;
+
+std::string ManifestRecord(size_t bytes) {
+  constexpr char kWholeRecordType = 1;
+  constexpr uint32_t kChecksumMask = 0xa282ead8;
+  const std::string body = kWholeRecordType + std::string(bytes, 'r');
+  base::Crc32c crc;
+  crc.Add(body);
+  const uint32_t masked = ((crc.value() >> 15) | (crc.value() << 17)) + kChecksumMask;
+  const auto length = static_cast<uint16_t>(bytes);
+  std::string record(reinterpret_cast<const char*>(&masked), sizeof(masked));
+  return record.append(reinterpret_cast<const char*>(&length), sizeof(length)).append(body);
+}
+
+// Remembers the last memtable that the store's own factory has made.
+class WatchedMemtables final : public rocksdb::MemTableRepFactory {
+ public:
+  explicit WatchedMemtables(std::shared_ptr<MemTableRepFactory> below) : below_(std::move(below)) {}
+
+  const char* Name() const override { return "WatchedMemtables"; }
+  using MemTableRepFactory::CreateMemTableRep;
+  rocksdb::MemTableRep* CreateMemTableRep(const rocksdb::MemTableRep::KeyComparator& order,
+                                          rocksdb::Allocator* allocator,
+                                          const rocksdb::SliceTransform* prefixes,
+                                          rocksdb::Logger* logger) override {
+    last_ = below_->CreateMemTableRep(order, allocator, prefixes, logger);
+    return last_;
+  }
+  rocksdb::MemTableRep& last() const { return *last_; }
+
+ private:
+  const std::shared_ptr<MemTableRepFactory> below_;
+  rocksdb::MemTableRep* last_ = nullptr;
+};
+
+class StorePartsTrial final {
+ public:
+  StorePartsTrial(Trial& trial, Fiber& fiber, sim::SimNode& node)
+      : trial_(trial),
+        fiber_(fiber),
+        disk_(node.disk()),
+        env_(sim::MakeRocksEnv(node, ShardId(0), "")) {
+    options_.env = env_.get();
+    options_.profile = store::RocksProfile::kLight;
+  }
+
+  void Step() {
+    directory_ = absl::StrCat("db", trial_.step());
+    options_.path = "/memtable-" + directory_;
+    UseMemtable();
+    options_.path = "/" + directory_;
+    trial_.ExpectOk(UseStore(), "a call of the store");
+    CheckPaddedManifest();
+    HearOfError();
+  }
+
+ private:
+  std::string DrawKey() { return std::string(1 + trial_.Below(2), "abcd"[trial_.Below(4)]); }
+
+  // The store never makes these two calls, but any version of RocksDB may.
+  void UseMemtable() {
+    const auto env = store::WithoutOptionsFiles(*env_);
+    rocksdb::Options options = store::ToRocksOptions(options_);
+    const auto memtables = std::make_shared<WatchedMemtables>(options.memtable_factory);
+    options.env = env.get();
+    options.memtable_factory = memtables;
+    std::unique_ptr<rocksdb::DB> db;
+    const rocksdb::Status opened =
+        rocksdb::DB::Open(options, options_.path, store::OutDb(db).get());
+    if (!trial_.Expect(opened.ok(), "RocksDB does not open: ", opened.ToString())) return;
+    rocksdb::WriteOptions unlogged;
+    unlogged.disableWAL = true;
+    Table rows;
+    for (uint64_t count = 1 + trial_.Below(8); count > 0; --count) {
+      const std::string key = DrawKey();
+      rows[key] = absl::StrCat(count);
+      trial_.Expect(db->Put(unlogged, key, rows[key]).ok(), "a write to a memtable fails");
+    }
+    const std::unique_ptr<rocksdb::Iterator> row(db->NewIterator({}));
+    for (int count = 0; count < 8; ++count) {
+      const std::string key = DrawKey();
+      row->SeekForPrev(key);
+      const auto after = rows.upper_bound(key);
+      trial_.Expect(after == rows.begin()
+                        ? !row->Valid()
+                        : row->Valid() && row->value() == std::prev(after)->second,
+                    "a memtable misses the last row up to a key");
+    }
+    ExpectContainsItsEntries(memtables->last());
+  }
+
+  void ExpectContainsItsEntries(rocksdb::MemTableRep& memtable) {
+    const std::unique_ptr<rocksdb::MemTableRep::Iterator> entry(memtable.GetIterator(nullptr));
+    for (entry->SeekToFirst(); entry->Valid(); entry->Next()) {
+      // One byte has the length of the key and its tag, whose last byte is the most significant.
+      std::string copy(entry->key(), size_t{1} + static_cast<uint8_t>(entry->key()[0]));
+      trial_.Expect(memtable.Contains(copy.data()), "a memtable denies its entry");
+      ++copy.back();
+      trial_.Expect(!memtable.Contains(copy.data()), "a memtable has a version from the future");
+    }
+  }
+
+  absl::Status UseStore() {
+    ASSIGN_OR_RETURN(const auto store, store::RocksStore::Open(fiber_, options_));
+    const auto group = store->Group(GroupId(1));
+    Table rows;
+    RETURN_IF_ERROR(PutRows(*group, 40, rows));
+    RETURN_IF_ERROR(store->Flush(fiber_));
+    RETURN_IF_ERROR(PutRows(*group, 0, rows));
+    RETURN_IF_ERROR(ReadShortenedRows(*group->Snapshot(), rows));
+    RETURN_IF_ERROR(store->Flush(fiber_));
+    return trial_.OneIn(2) ? PurgeUnderReader(*store, *group, rows) : absl::OkStatus();
+  }
+
+  absl::Status PutRows(machine::GroupStore& group, size_t value_bytes, Table& rows) {
+    auto transaction = group.Begin();
+    for (int count = 0; count < 6; ++count) {
+      const std::string key = DrawKey();
+      rows[key] = std::string(value_bytes, 'v');
+      transaction->Put(machine::Column::kSystem, key, rows[key]);
+    }
+    return group.Commit(fiber_, std::move(transaction));
+  }
+
+  // Deferred rows have replaced longer ones, so RocksDB's rows no longer fill the chunk.
+  absl::Status ReadShortenedRows(const machine::StoreView& view, const Table& rows) {
+    const size_t bytes_max = 1 + trial_.Below(100);
+    ASSIGN_OR_RETURN(const std::vector<machine::Row> chunk,
+                     view.ReadRows(fiber_, machine::Column::kSystem, "", bytes_max));
+    size_t bytes = 0;
+    auto expected = rows.begin();
+    for (const auto& [key, value] : chunk) {
+      const bool is_next = expected != rows.end() && expected->first == key;
+      if (!trial_.Expect(is_next && expected->second == value, "a chunk has a wrong row")) break;
+      bytes += key.size() + value.size();
+      ++expected;
+    }
+    trial_.Expect(bytes >= bytes_max || expected == rows.end(), "a chunk ends too early");
+    return absl::OkStatus();
+  }
+
+  // An iterator keeps its tables on the disk, although it sees no deleted row.
+  absl::Status PurgeUnderReader(machine::OrderedStore& store, machine::GroupStore& group,
+                                const Table& rows) {
+    std::set<std::string> old_tables;
+    for (const auto& [name, file] : disk_.Find(directory_)->entries) {
+      if (name.ends_with(".sst")) old_tables.insert(name);
+    }
+    const auto purge = [&](Duration timeout) {
+      absl::Status purged = machine::PurgeStoreFiles(fiber_, store, fiber_.now() + timeout);
+      for (const std::string& name : old_tables) {
+        trial_.Expect(!purged.ok() || !disk_.Find(directory_)->entries.contains(name),
+                      "a purge leaves an old table");
+      }
+      return purged;
+    };
+    {
+      const auto view = group.Snapshot();
+      const auto row = view->NewIterator(machine::Column::kSystem);
+      row->Seek(fiber_, "");
+      const absl::Status purged = purge(Milliseconds(1500));
+      if (!absl::IsDeadlineExceeded(purged)) RETURN_IF_ERROR(purged);
+      Table read;
+      for (; row->Valid(); row->Next(fiber_)) read.emplace(row->key(), row->value());
+      trial_.Expect(read == rows, "a purge disturbs a reader");
+    }
+    return purge(Seconds(60));
+  }
+
+  // Zeros fill the end of a block that has no room for a header.
+  void CheckPaddedManifest() {
+    const size_t padding = trial_.Below(kManifestHeaderBytes);
+    std::string bytes = ManifestRecord(kManifestBlockBytes - kManifestHeaderBytes - padding);
+    bytes.resize(kManifestBlockBytes);
+    bytes += ManifestRecord(10) + ManifestRecord(10);
+    trial_.Expect(store::IsManifestIntact(bytes), "padding in a manifest counts as corruption");
+    ++bytes[kManifestBlockBytes + kManifestHeaderBytes + trial_.Below(10)];
+    trial_.Expect(!store::IsManifestIntact(bytes), "corruption after padding is not noticed");
+  }
+
+  // Only a lack of space outside the manifest lets the database go on.
+  void HearOfError() {
+    using enum rocksdb::BackgroundErrorReason;
+    constexpr std::array kReasons = {kFlushNoWAL, kCompaction, kManifestWrite, kManifestWriteNoWAL};
+    const rocksdb::BackgroundErrorReason reason = trial_.OneOf(kReasons);
+    const bool lacks_space = trial_.OneIn(2);
+    rocksdb::Status error = lacks_space ? rocksdb::Status::NoSpace() : rocksdb::Status::IOError();
+    const store::ErrorWatch watch = store::WatchErrors();
+    bool recovers_by_itself = true;
+    watch.listener->OnErrorRecoveryBegin(reason, error, &recovers_by_itself);
+    trial_.Expect(!recovers_by_itself, "RocksDB may start a thread to recover");
+    watch.listener->OnBackgroundError(reason, &error);
+    const bool goes_on = lacks_space && (reason == kFlushNoWAL || reason == kCompaction);
+    trial_.Expect(error.ok() == goes_on && watch.errors->failure().ok() == goes_on,
+                  "a background error has the wrong effect");
+  }
+
+  Trial& trial_;
+  Fiber& fiber_;
+  sim::SimDiskCore& disk_;
+  const std::unique_ptr<rocksdb::Env> env_;
+  store::RocksStoreOptions options_;
+  std::string directory_;  // of this step's store
+};
+
+}  // namespace
+
+void TryStoreParts(Trial& trial) {
+  const uint64_t last = trial.step() + kStorePartSteps;
+  Host host(trial);
+  host.RunProcess([&](Fiber& fiber, runtime::Environment&) {
+    StorePartsTrial parts(trial, fiber, host.node());
+    while (trial.NextStep(last)) parts.Step();
+  });
+}
+
+}  // namespace lockstep::replication
