@@ -78,6 +78,9 @@ absl::StatusOr<size_t> CallKeys::Begin(std::string_view method, const edge::Http
   Call& call = calls_.at(place.value());
   if (call.record.is_disputed) return DoubtDisputed(*place);
   CHECK(call.state != State::kMade) << "two calls would have one key";
+  CHECK(call.state != State::kFailed || call.current.request == wanted.request)
+      << "a request would take the key of another that has failed";
+  CHECK_EQ(call.record.route, wanted.route) << "a request would take the key of another path";
   if (call.record.is_unsent) {
     call.record = wanted;
     call.is_first_use = true;
@@ -137,7 +140,11 @@ absl::Status CallKeys::CheckOrder(const CallRecord& wanted, std::optional<size_t
   const std::optional<size_t> better = FindFirst(wanted.route, [&](const Call& call) {
     if (call.state != State::kOfEarlierAttempt || !HasHadShape(call.record, wanted.shape))
       return false;
-    return place ? IsCloserTo(wanted, call.record, calls_[*place].record) : has_twin;
+    if (!place) return has_twin;
+    const CallRecord& placed = calls_[*place].record;
+    // Once its fields are renamed, a call resembles its unsent repeat more than its own record.
+    if (call.record.is_unsent && placed.shape != wanted.shape) return false;
+    return IsCloserTo(wanted, call.record, placed);
   });
   if (!better) return absl::OkStatus();
   doubt_ = absl::FailedPreconditionError(absl::StrCat(
@@ -195,6 +202,7 @@ absl::Status CallKeys::DoubtDisputed(size_t place) {
 
 void CallKeys::NoteSuccess(size_t call) {
   Call& made = calls_.at(call);
+  CHECK(made.state != State::kOfEarlierAttempt) << "a call succeeds that was not made";
   made.record.was_accepted |= made.is_first_use && made.current.request == made.record.request;
 }
 
