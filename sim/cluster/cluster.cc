@@ -2,10 +2,12 @@
 
 #include <algorithm>
 #include <utility>
+#include <variant>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
+#include "framework/members/agreement.h"
 #include "framework/node/directory/identity.h"
 #include "framework/node/directory/outdated.h"
 #include "framework/node/peers/join.h"
@@ -38,6 +40,19 @@ constexpr int64_t kFailuresWithoutPause = 4;
 constexpr Duration kStableRun = Seconds(20);
 
 std::string HostOf(uint32_t index) { return absl::StrCat("n", index + 1); }
+
+// Members that run a newer program have asked for a protocol that the oldest one lacks.
+constexpr marks::Mark kMarkProtocolRaised{"upgrade.protocol_raised"};
+
+// A follower may apply an agreement before its leader does, so the proposal counts too.
+bool ShowsRaisedProtocol(const replica::Replica* sender, const raft::Message& message) {
+  if (sender != nullptr && sender->agreed_version() > wire::kProtocolVersionMin) return true;
+  const auto* const append = std::get_if<raft::AppendRequest>(&message.body);
+  return append != nullptr && std::ranges::any_of(append->entries, [](const raft::Entry& entry) {
+           return entry.kind == raft::EntryKind::kCommand &&
+                  replica::VersionProposed(entry.payload).value_or(0) > wire::kProtocolVersionMin;
+         });
+}
 
 }  // namespace
 
@@ -79,14 +94,34 @@ struct Cluster::Member final {
     });
     LossClaims claims(real.trace, cluster.world_, disk, atlas.MaySpoil(target),
                       [&](const char* verdict) {
-                        if (cluster.world_.rates().outage_checks != 0 &&
-                            !Exempts(is_wiped, {"exemption.wiped_disk"}))
+                        if (!MayLoseData(cluster, real, verdict))
                           cluster.oracle_.Report({{"healthy state", verdict, node}});
                       });
     runtime::Environment watched{real.node,    real.shard,        real.scheduler, real.clock,
                                  real.random,  *network,          real.disk,      real.offload,
                                  real.mailbox, real.fault_points, claims};
     return replica::RunNode(fiber, watched, *options, *shared, stops->at(real.shard.value()));
+  }
+
+  // Whether a loss that no disk fault explains has another cause.
+  bool MayLoseData(Cluster& cluster, const runtime::Environment& real,
+                   std::string_view verdict) const {
+    const std::string store =
+        absl::StrCat(replica::ShardPath(real.shard), "/", options->store_name, "/CURRENT");
+    const bool is_in_memory = cluster.nodes_[real.node.value() - 1]->disk().Find(store) == nullptr;
+    return Exempts(is_wiped, {"exemption.wiped_disk"}) ||
+           Exempts(is_in_memory && verdict == LossClaims::kLostState,
+                   {"exemption.store_in_memory"});
+  }
+
+  // Whether the status says that the program is too old, and a newer one has left it behind.
+  bool IsOutdated(World& world, const absl::Status& status) const {
+    if (!absl::StrContains(status.message(), "newer program")) return false;
+    if (absl::StrContains(status.message(), "state machine version"))
+      return world.faults().of(FaultClass::kUpgrade) > 0;
+    // A newer program may have raised the format of the directory by itself.
+    return options->protocol_version_max < wire::kProtocolVersion &&
+           (has_run_newest || WasReached(world, kMarkProtocolRaised));
   }
 
   // Whether a fault explains that the process has ended itself with this status.
@@ -110,12 +145,9 @@ struct Cluster::Member final {
     const bool is_removed = (list != nullptr && list->FindRemoved(id) != nullptr) ||
                             (WasReached(world, {"operator.removal_requested"}) &&
                              absl::StrContains(status.message(), "removed"));
-    const bool is_old = options->protocol_version_max < wire::kProtocolVersion ||
-                        (world.faults().of(FaultClass::kUpgrade) > 0 &&
-                         absl::StrContains(status.message(), "state machine version"));
     return Exempts(is_cloned, {"exemption.exit_beside_clone"}) ||
            Exempts(is_removed, {"exemption.exit_after_removal"}) ||
-           Exempts(is_old, {"exemption.exit_of_old_program"});
+           Exempts(IsOutdated(world, status), {"exemption.exit_of_old_program"});
   }
 
   // It was not added, or a fault may have kept it from the members that know.
@@ -165,6 +197,7 @@ struct Cluster::Member final {
   std::unique_ptr<SimDiskCore> copy;  // of its disk, if somebody made one
   uint64_t copied_start = 0;          // the newest that the copy knows
   bool is_older = false;              // the program that runs
+  bool has_run_newest = false;        // the program with the newest protocol
   VirtualTime booted;
   std::optional<VirtualTime> failed;  // when it last ended by itself
   int64_t failures_in_a_row = 0;
@@ -249,6 +282,10 @@ Cluster::Cluster(World& world, const ClusterShape& shape, std::vector<Workload*>
     const size_t sender = message.from.value() - 1;
     members_[sender]->LookForRepair(*this, *nodes_[sender]);
     if (shape_.spares > 0) NoteConfiguration(*nodes_[sender], group);
+    if (!WasReached(world_, kMarkProtocolRaised)) {
+      marks::Sometimes(ShowsRaisedProtocol(ReplicaOf(*nodes_[sender], group), message),
+                       kMarkProtocolRaised);
+    }
     nemesis_->OnSent(group, message, group == kGroup);
   });
   oracle_.set_on_command([this](GroupId group, std::string_view command, std::string_view result) {
@@ -264,8 +301,7 @@ Cluster::Cluster(World& world, const ClusterShape& shape, std::vector<Workload*>
   });
   oracle_.ExpectCaughtUp(shape.unapplied_max);
   oracle_.set_on_snapshot([this](NodeId from, NodeId to) { nemesis_->OnSnapshot(from, to); });
-  if (shape_.read_lease && !Exempts(!shape_.clocks.leases_hold, {"exemption.drift_beyond_lease"}))
-    oracle_.ExpectLeases();
+  if (shape_.read_lease && shape_.clocks.leases_hold) oracle_.ExpectLeases();
 }
 
 Cluster::~Cluster() {
@@ -591,6 +627,9 @@ void Cluster::Boot(SimNode& node) {
   member.shared = std::make_unique<replica::NodeShared>(shape_.shards);
   member.stops = std::make_unique<std::vector<fiber::Event>>(shape_.shards);
   member.is_stopping = false;
+  const bool is_newest = member.options->protocol_version_max >= wire::kProtocolVersion;
+  member.has_run_newest |= is_newest;
+  marks::Sometimes(!is_newest, {"upgrade.old_program_started"});
   member.booted = world_.now();
   member.disk.NoteStart();
   Member* borrowed = &member;
@@ -613,8 +652,7 @@ void Cluster::Boot(SimNode& node) {
       oracle_.Report(oracle_.differing_write().value_or(checkers::Violation{
           "redeploy", std::string(status.message()), absl::StrCat("node ", self->id().value())}));
     }
-    if (shape_.upgrades || (world_.rates().outage_checks != 0 && !is_outside &&
-                            !borrowed->MayExit(*this, self->id(), status))) {
+    if (shape_.upgrades || (!is_outside && !borrowed->MayExit(*this, self->id(), status))) {
       oracle_.Report(
           checkers::Violation{"process failure",
                               absl::StrCat("a node ended by itself, although nothing is broken: ",

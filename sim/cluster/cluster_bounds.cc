@@ -32,30 +32,33 @@ std::string BeyondBounds(const replica::HeldBytes& held, uint64_t append_bytes_m
   return Beyond("requests", held.pending_count, held.pending_count_max);
 }
 
-void CheckLastTime(const raft::Raft& raft, const World& world, Cluster& cluster) {
+void CheckLastTime(const raft::Raft& raft, World& world, Cluster& cluster) {
   if (raft.role() != raft::Role::kLeader || raft.last_index() < raft.first_index()) return;
   std::vector<Duration> leads;
   leads.reserve(cluster.nodes().size());
   for (const auto& node : cluster.nodes()) leads.push_back(node->clock().greatest_lead());
+  const bool is_alone = leads.size() == 1;
+  if (is_alone) leads.emplace_back(0);
   const Duration lead =
       WallTime{raft.EntryAt(raft.last_index()).timestamp_ns} - TrueWallTime(world);
-  if (const auto broken = CheckTimeBound(lead, leads, Nanoseconds(world.now().ns)))
-    cluster.oracle().Report(*broken);
+  const auto broken = CheckTimeBound(lead, leads, Nanoseconds(world.now().ns));
+  if (!broken) return;
+  // Some leader may have been a sole voter, or had peers that did not report their clocks.
+  if (!Exempts(is_alone || WasReached(world, {"operator.change_sent"}) ||
+                   WasReached(world, {"upgrade.old_program_started"}),
+               {"exemption.clocks_not_compared"}))
+    cluster.oracle().Report(broken);
 }
 
 }  // namespace
 
 void Cluster::CheckBounds() {
   const std::vector<GroupId> groups = GroupsInUse();
-  // Otherwise some leader may be a sole voter, or have peers that do not report their clocks.
-  const bool compares_clocks =
-      !Exempts(shape_.nodes == 1 || shape_.spares > 0 || shape_.mixes_versions || shape_.upgrades,
-               {"exemption.clocks_not_compared"});
   for (auto& node : nodes_) {
     for (const GroupId group : groups) {
       replica::Replica* replica = ReplicaOf(*node, group);
       if (replica == nullptr) continue;
-      if (compares_clocks) CheckLastTime(replica->raft(), world_, *this);
+      CheckLastTime(replica->raft(), world_, *this);
       const std::string beyond = BeyondBounds(replica->held(), world_.rates().append_bytes_max);
       if (beyond.empty()) continue;
       oracle_.Report(

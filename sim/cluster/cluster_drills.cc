@@ -20,6 +20,25 @@ constexpr Duration kFastFailoverTimeoutMin = Milliseconds(500);
 constexpr Duration kWholeAgain = Seconds(60);
 constexpr Duration kDrillLook = Milliseconds(10);
 
+// How often candidates have got in each other's way, or a leader has given up.
+uint64_t CountContests(World& world) {
+  uint64_t count = 0;
+  for (const char* const mark :
+       {"raft.pre_vote_lost", "raft.election_lost", "raft.election_undecided",
+        "raft.vote_refused_by_log", "raft.vote_already_given", "raft.vote_ignored_for_leader",
+        "raft.leader_without_quorum", "raft.yielded_to_priority", "raft.lets_others_lead"}) {
+    if (const auto found = world.marks().find(mark); found != world.marks().end())
+      count += found->second;
+  }
+  return count;
+}
+
+// Healing repairs neither a half-open connection nor a clock that stands still.
+bool MayFaultLinger(World& world) {
+  return world.faults().of(FaultClass::kSilentReset) > 0 ||
+         WasReached(world, {"clock.stood_still"});
+}
+
 }  // namespace
 
 bool Cluster::HasDrills() {
@@ -43,7 +62,9 @@ std::optional<checkers::Violation> Cluster::CheckLeadership() {
   const auto drill = cuts_link ? Drill::kCutLink
                                : static_cast<Drill>(world_.draws().Range("drill.kind", 0, 0, 2, 0));
   std::string failure;
-  for (uint64_t attempt = 0; attempt < kDrillAttempts; ++attempt) {
+  uint64_t attempt = 0;
+  for (;; ++attempt) {
+    const uint64_t contests = CountContests(world_);
     std::optional<Leadership> before;
     const bool is_whole = RunUntilTrue(kWholeAgain, [&] {
       before = NewestLeadership();
@@ -57,13 +78,14 @@ std::optional<checkers::Violation> Cluster::CheckLeadership() {
               : drill == Drill::kHandOver ? HandOver(*before, attempt)
                                           : FailOver(*before, drill);
     if (failure.empty()) return std::nullopt;
-    marks::Reach({"exemption.drill_repeated"});
+    const bool has_cause =
+        CountContests(world_) > contests || (attempt == 0 && MayFaultLinger(world_));
+    if (!Exempts(attempt + 1 < kDrillAttempts && has_cause, {"exemption.drill_repeated"})) break;
   }
   return checkers::Violation{cuts_link                   ? "outage"
                              : drill == Drill::kHandOver ? "hand-over"
                                                          : "failover",
-                             absl::StrCat(failure, ", in each of ", kDrillAttempts, " attempts"),
-                             "cluster"};
+                             absl::StrCat(failure, "; failed attempts: ", attempt + 1), "cluster"};
 }
 
 // The term tells a hand-over from an election that the heir happened to win after it failed.

@@ -37,6 +37,12 @@ void RunUntil(World& world, Duration limit, absl::FunctionRef<bool()> done) {
   }
 }
 
+// Nothing if the replica is not open, or has moved away.
+std::optional<raft::Configuration> ConfigurationOf(const replica::Replica* replica) {
+  if (replica == nullptr || replica->is_dormant()) return std::nullopt;
+  return replica->raft().configuration();
+}
+
 std::set<std::string> LogSegmentsOf(SimNode& node, uint32_t shards) {
   std::set<std::string> paths;
   for (uint32_t shard = 0; shard < shards; ++shard) {
@@ -128,15 +134,19 @@ std::optional<checkers::Violation> Cluster::CheckReads() {
   for (const size_t target : Core()) {
     SimNode& node = *nodes_[target];
     for (const GroupId group : GroupsInUse()) {
-      // (A node that finds damage just now starts again.)
-      bool is_answered = false;
-      for (int attempt = 0; attempt < kReadAttempts && !is_answered; ++attempt) {
-        marks::Sometimes(attempt > 0, {"exemption.final_read_repeated"});
-        is_answered = HoldersOf(group, {target}).empty() || AnswersRead(node, group);
+      const uint64_t failures = process_failures_;
+      for (int attempt = 1; !HoldersOf(group, {target}).empty(); ++attempt) {
+        const std::optional<raft::Configuration> before = ConfigurationOf(ReplicaOf(node, group));
+        if (AnswersRead(node, group)) break;
+        // A node that finds corruption just now starts again, and a replica may be moving.
+        const bool has_cause = process_failures_ > failures || WasCorruptionRead(world_) ||
+                               !before || before != ConfigurationOf(ReplicaOf(node, group)) ||
+                               WasReached(world_, {"clock.stood_still"});
+        if (Exempts(attempt < kReadAttempts && has_cause, {"exemption.final_read_repeated"}))
+          continue;
+        return checkers::Violation{"liveness", "answers no linearizable read after healing",
+                                   absl::StrCat("node ", node.id().value(), Named(group))};
       }
-      if (is_answered) continue;
-      return checkers::Violation{"liveness", "answers no linearizable read after healing",
-                                 absl::StrCat("node ", node.id().value(), Named(group))};
     }
   }
   return std::nullopt;
@@ -172,10 +182,15 @@ std::optional<checkers::Violation> Cluster::CheckScrubbed() {
 }
 
 std::optional<checkers::Violation> Cluster::CheckLogs() {
-  if (keeps_whole_logs_) return std::nullopt;
+  if (keeps_whole_logs_) {
+    for (const size_t target : Core())
+      marks::Sometimes(!HasSmallLogs(*nodes_[target], false), {"exemption.log_never_compacted"});
+    return std::nullopt;
+  }
   // Who stays broken may be alive, and need a log that is old.
-  const bool is_aged =
-      shape_.log_kept_for_max < kLongUniverse && world_.faults().of(FaultClass::kCoreHealed) == 0;
+  const bool is_aged = shape_.log_kept_for_max < kLongUniverse &&
+                       !Exempts(world_.faults().of(FaultClass::kCoreHealed) > 0,
+                                {"exemption.log_kept_for_broken_node"});
   for (const size_t target : Core()) {
     SimNode& node = *nodes_[target];
     const VirtualTime limit =
@@ -258,6 +273,7 @@ absl::Status Cluster::ExamineLogOf(SimNode& node, GroupId group) {
   scope.Spawn("oracle.log", [&](Fiber& fiber) {
     // It may be written meanwhile. Each dropped segment that disappears spoils an attempt, too.
     for (int attempt = 0; attempt < (absl::IsNotFound(found) ? 10 : 3); ++attempt) {
+      marks::Sometimes(attempt > 0, {"exemption.log_examined_again"});
       found = replica::ExamineLog(fiber, environment.disk, directory,
                                   {kCluster, node.id(), environment.shard})
                   .status();

@@ -11,8 +11,6 @@
 namespace lockstep::sim {
 
 std::function<void()> Cluster::PrepareStopCheck(NodeId node) {
-  // Older programs do not report their copies.
-  if (Exempts(shape_.mixes_versions, {"exemption.stop_check_with_old_program"})) return [] {};
   const auto newest_status = [this](GroupId group) {
     replica::ReplicaStatus newest;
     for (const auto& one : nodes_) {
@@ -55,6 +53,10 @@ std::function<void()> Cluster::PrepareStopCheck(NodeId node) {
           copies[nodes_[i]->id()] = {ReplicaCopy::Health::kIntact};
       }
       if (ShortageOf(now.configuration, copies) == Shortage::kNone) continue;
+      // Older programs do not report their copies.
+      if (Exempts(WasReached(world_, {"upgrade.old_program_started"}),
+                  {"exemption.stop_check_with_old_program"}))
+        continue;
       oracle_.Report(checkers::Violation{"safe to stop",
                                          absl::StrCat("it was called safe to stop, but group ",
                                                       group.value(), " has no quorum without it"),

@@ -13,7 +13,7 @@ void LossClaims::Emit(runtime::TraceLevel level, std::string_view name,
       !Exempts(disk_.bad_reads().of_corrupt_state, {"exemption.store_quarantined"}))
     report_("it quarantined its store, which was not corrupt");
   if (name == "replica.state_lost" && !Exempts(MayLoseState(), {"exemption.state_lost"}))
-    report_("it lost a group's state, although no fault took it");
+    report_(kLostState);
   trace_.Emit(level, name, fields);
 }
 

@@ -18,6 +18,7 @@ namespace lockstep::sim {
 class LossClaims final : public runtime::Trace {
  public:
   using Report = std::function<void(const char* verdict)>;
+  static constexpr char kLostState[] = "it lost a group's state, although no fault took it";
 
   LossClaims(Trace& trace, World& world, DiskHistory& disk, bool is_in_fault_budget, Report report)
       : trace_(trace),

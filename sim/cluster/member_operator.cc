@@ -190,6 +190,8 @@ bool MemberOperator::Ask(Fiber& fiber, runtime::Environment& environment, const 
   // Raft has to stay safe under forced removals too. In the end, lost members must go at any cost.
   if (healed_ || Draw("nemesis.member_guarded", 2, 0) == 0)
     credentials.Add(replica::kRemovalMetadata, replica::kForcedRemoval);
+  // A member may leave long before the answer arrives and the change counts as a fault.
+  marks::Reach({"operator.change_sent"});
   const edge::GrpcCallOptions options{fiber.now() + kAskTimeout, &credentials};
   const edge::GrpcResult result = channel.Call(fiber, "/lockstep.Group/ChangeMembers",
                                                replica::EncodeMemberChange(change), options);

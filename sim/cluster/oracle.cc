@@ -73,7 +73,7 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver,
     }
     CheckHeard(group, raft, effects, state);
     const bool knows_time = !std::exchange(state.is_told_durable, false);
-    if (oracle_.premises_->clocks_keep_bound && knows_time && AsksForPromises(effects)) {
+    if (knows_time && AsksForPromises(effects)) {
       oracle_.CheckLease(node_, group, raft);
     }
     if (oracle_.on_snapshot_) {
@@ -182,9 +182,10 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver,
   replica::ReplicaId Self(GroupId group) const { return oracle_.ids_[group].ReplicaAt(node_); }
 
   void CheckDepartures(GroupId group, const raft::Raft& raft) {
-    const BrokenPremise broken = oracle_.premises_->departures.OnConfiguration(
-        group, raft.applied(), oracle_.ids_[group].NodesOf(raft.configuration()));
-    if (!broken || !oracle_.premises_->AreReadsLinearizable()) return;
+    const BrokenPremise broken =
+        oracle_.premises_->UnlessStale(oracle_.premises_->departures.OnConfiguration(
+            group, raft.applied(), oracle_.ids_[group].NodesOf(raft.configuration())));
+    if (!broken) return;
     oracle_.Report({{broken->oracle, "a group " + broken->verdict, Where(group)}});
   }
 
@@ -369,6 +370,7 @@ void Oracle::CheckLease(NodeId node, GroupId group, const raft::Raft& raft) {
   if (raft.role() != raft::Role::kLeader) return;
   const auto& [term, leader] = newest_leader_[group];
   if (raft.term() >= term || !raft.has_lease()) return;
+  if (Exempts(!premises_->clocks_keep_bound, {"exemption.drift_beyond_lease"})) return;
   Report(checkers::Violation{
       "lease",
       absl::StrCat("node ", node.value(),

@@ -1,5 +1,8 @@
 #include "sim/cluster/peer_certificates.h"
 
+#include <chrono>
+
+#include "framework/base/marks.h"
 #include "sim/node_clock.h"
 
 namespace lockstep::sim {
@@ -35,7 +38,13 @@ replica::NodeTls PeerCertificates::For(const std::string& host) {
   replica::NodeTls tls;
   tls.policy.requires_client_certificate = true;
   tls.reload_interval = kReloadInterval;
-  tls.load = [this, host](Fiber&, runtime::Environment&) -> absl::StatusOr<edge::TlsCredentials> {
+  tls.load = [this, host](
+                 Fiber&,
+                 runtime::Environment& environment) -> absl::StatusOr<edge::TlsCredentials> {
+    // By this node's clock, the first certificates may be invalid before it looks again.
+    const Duration offset = std::chrono::abs(environment.clock.Wall() - TrueWallTime(world_));
+    marks::Sometimes(Nanoseconds(world_.now().ns) + offset + 2 * kReloadInterval >= lasts_,
+                     {"tls.certificate_expired"});
     return Issue(host);
   };
   return tls;

@@ -18,6 +18,25 @@ inline bool HasSlowDevices(const sim::FaultRates& rates) {
          rates.tick_ns < 20 * kMillisecond || rates.overload != 0;
 }
 
+// Something that holds requests up has happened, and it needs no fault.
+inline bool HasMetDelay(sim::World& world) {
+  constexpr marks::Mark kDelays[] = {{"tls.certificate_expired"},
+                                     {"raft.yielded_to_priority"},
+                                     {"raft.leader_without_quorum"},
+                                     {"raft.election_undecided"},
+                                     {"raft.lets_others_lead"},
+                                     {"raft.snapshot_needed"},
+                                     {"raft.too_much_uncommitted"},
+                                     {"replica.log_is_full"},
+                                     {"replica.append_held_off_by_full_log"},
+                                     {"replica.too_many_pending"},
+                                     {"replica.request_would_be_late"},
+                                     {"replica.request_refused_by_leader"},
+                                     {"sessions.command_postponed"}};
+  const auto was_reached = [&](const marks::Mark& mark) { return sim::WasReached(world, mark); };
+  return std::ranges::any_of(kDelays, was_reached);
+}
+
 // Make it when the run begins, because healing changes the rates.
 class DelayWitness final {
  public:
@@ -30,35 +49,17 @@ class DelayWitness final {
   }
 
   bool MayBeDown() const {
-    return changes_members_ || WasFaultInjected(world_) ||
+    return WasFaultInjected(world_) || sim::WasReached(world_, {"operator.change_sent"}) ||
            sim::WasReached(world_, {"upgrade.old_program_replaced"});
   }
 
   // Includes the two above.
-  bool MayBeLate() const {
-    constexpr marks::Mark kDelays[] = {{"tls.short_certificates"},
-                                       {"raft.yielded_to_priority"},
-                                       {"raft.leader_without_quorum"},
-                                       {"raft.election_undecided"},
-                                       {"raft.lets_others_lead"},
-                                       {"raft.snapshot_needed"},
-                                       {"raft.too_much_uncommitted"},
-                                       {"replica.log_is_full"},
-                                       {"replica.append_held_off_by_full_log"},
-                                       {"replica.too_many_pending"},
-                                       {"replica.request_would_be_late"},
-                                       {"replica.request_refused_by_leader"},
-                                       {"sessions.command_postponed"}};
-    const auto was_reached = [&](const marks::Mark& mark) { return sim::WasReached(world_, mark); };
-    return MayBeStarting() || MayBeDown() || std::ranges::any_of(kDelays, was_reached);
-  }
+  bool MayBeLate() const { return MayBeStarting() || MayBeDown() || HasMetDelay(world_); }
 
  private:
   sim::World& world_;
   const sim::VirtualTime began_ = world_.now();
   const bool is_slow_ = HasSlowDevices(world_.rates());
-  // A member may leave long before the operator hears of its removal and counts it.
-  const bool changes_members_ = world_.rates().member_change_every_ns > 0;
 };
 
 }  // namespace lockstep::kv

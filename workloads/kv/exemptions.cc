@@ -39,10 +39,17 @@ bool IsExemptByFullDisk(sim::World& world) {
 
 bool IsExemptByStorageFault(sim::World& world) {
   using enum FaultClass;
+  // A power loss takes only unsynced data, unless it tears more than was being written.
+  const bool tore_synced_data =
+      world.rates().torn_beyond_write != 0 && TookEffect(world, {kTornPage});
   return sim::Exempts(sim::CountDiskErrors(world) > 0 || WasDiskFilled(world) ||
-                          WasDataDestroyed(world) ||
-                          TookEffect(world, {kPowerLoss, kDiskSwapped, kStatesGivenUp}),
+                          WasDataDestroyed(world) || tore_synced_data ||
+                          TookEffect(world, {kDiskSwapped, kStatesGivenUp}),
                       {"exemption.kv_storage_fault"});
+}
+
+bool IsExemptByDestroyedData(sim::World& world) {
+  return sim::Exempts(WasDataDestroyed(world), {"exemption.kv_data_destroyed"});
 }
 
 bool IsExemptByFrozenClock(sim::World& world) {
@@ -51,7 +58,7 @@ bool IsExemptByFrozenClock(sim::World& world) {
 }
 
 bool IsExemptByDrift(sim::World& world, const sim::ClockBudget& clocks) {
-  return sim::Exempts(!clocks.leases_hold && WasFaultInjected(world),
+  return sim::Exempts(!clocks.leases_hold && sim::WasReached(world, {"oracle.leader_deposed"}),
                       {"exemption.kv_drift_beyond_lease"});
 }
 

@@ -14,8 +14,11 @@ bool WasFaultInjected(sim::World& world);
 bool IsExemptByFullDisk(sim::World& world);
 // A disk has failed, or lost or changed data.
 bool IsExemptByStorageFault(sim::World& world);
+// A disk was corrupted, wiped or replaced.
+bool IsExemptByDestroyedData(sim::World& world);
 bool IsExemptByFrozenClock(sim::World& world);
-// Clocks drift more than read leases allow for, and a fault may have deposed a leader.
+// Clocks drift more than read leases allow for, and a leader was elected before the previous one
+// had stepped down.
 bool IsExemptByDrift(sim::World& world, const sim::ClockBudget& clocks);
 // Some node may never serve again.
 bool IsExemptByLastingFault(sim::World& world);

@@ -63,6 +63,16 @@ absl::Status OnCallDesk::CallAdmin(Fiber& fiber, const std::string& method,
                               .last);
 }
 
+bool OnCallDesk::IsReshaping(Fiber& fiber) {
+  const edge::GrpcResult result =
+      cluster_
+          .Call(fiber, "/lockstep.admin.v1.Admin/Explain", "", client::Connection::Retry::kIfUnseen,
+                fiber.now() + kDeskTimeout)
+          .last;
+  admin::v1::ExplainResponse view;
+  return result.ok() && view.ParseFromString(result.response) && !view.is_at_rest();
+}
+
 absl::Status OnCallDesk::RemoveMember(Fiber& fiber, const std::string& id, bool is_forced) {
   uint64_t number = 0;
   if (!absl::SimpleHexAtoi(id, &number)) return absl::InvalidArgumentError(id + " is no member id");
@@ -87,7 +97,8 @@ absl::Status OnCallDesk::TakeBackup(Fiber& fiber) {
   stream->EndWrites();
   std::string bytes;
   for (std::string piece; stream->Read(fiber, &piece);) bytes += piece;
-  if (!stream->status().ok()) return absl::UnavailableError(stream->status().message);
+  if (const edge::GrpcStatus& ended = stream->status(); !ended.ok())
+    return {static_cast<absl::StatusCode>(ended.code), ended.message};
   backup_ = std::move(bytes);
   return absl::OkStatus();
 }

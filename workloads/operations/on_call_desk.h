@@ -25,6 +25,8 @@ class OnCallDesk final : private health::Reach {
 
   // A method of lockstep.admin.v1.Admin.
   absl::Status CallAdmin(Fiber& fiber, const std::string& method, const std::string& request);
+  // Whether the planner answers, and has a split, merge or move under way or planned.
+  bool IsReshaping(Fiber& fiber);
   // `lockstep backup create`. A repair uses it from then on.
   absl::Status TakeBackup(Fiber& fiber);
 

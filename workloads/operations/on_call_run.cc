@@ -32,6 +32,8 @@ constexpr Duration kSustained = Seconds(10);
 // Includes the minute after which flapping leaders count as calm.
 constexpr Duration kShiftLength = Seconds(180);
 constexpr Duration kRoundPause = Seconds(2);
+// For so long after a split, merge or move, a node may still act on the old layout.
+constexpr Duration kReshapeSettling = Seconds(1);
 
 enum class Trouble : uint8_t { kNone, kStopped, kFrozen, kDiskFull, kLost, kRemoved };
 
@@ -42,11 +44,24 @@ std::string DescribeFindings(const health::Assessment& assessment) {
   return text;
 }
 
+// Others blame the request or the program.
+bool IsTransient(const absl::Status& status) {
+  return absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status) ||
+         absl::IsAborted(status) || absl::IsFailedPrecondition(status);
+}
+
 class OnCallOperator final {
  public:
   explicit OnCallOperator(sim::Stage& stage) : stage_(stage) {
-    for (size_t pod = 0; pod < kPods; ++pod)
+    for (size_t pod = 0; pod < kPods; ++pod) {
       pods_.push_back(&stage.AddHost({NodeId(pod + 1), PodName(pod)}));
+      pods_.back()->trace().set_on_emit([this](const sim::TraceEvent& event) {
+        // Moves change the roles of replicas.
+        if (event.name.starts_with("partition.") || event.name == "raft.role" ||
+            event.name == "replica.discarded")
+          reshaped_at_ = stage_.world().now();
+      });
+    }
   }
 
   void Run() {
@@ -96,30 +111,51 @@ class OnCallOperator final {
     while (!desk_->CallAdmin(fiber, "Split", split.SerializeAsString()).ok() && fiber.now() < end)
       fiber.SleepFor(kRoundPause);
     if (fiber.now() >= end) return absl::DeadlineExceededError("a new cluster accepts no split");
-    JudgeAdminCall(
-        desk_->Run(fiber, "lockstep admin config set partitions/replication-factor " + factor)
-            .status());
+    SetConfig(fiber, "partitions/replication-factor " + factor);
     fiber.SleepFor(Seconds(4));
     return FollowDoctor(fiber).status();
   }
 
-  // Without a trouble, a valid call can only meet the splits and moves that SetUp has begun.
-  void JudgeAdminCall(const absl::Status& status) {
+  // Returns whether it has succeeded.
+  bool SetConfig(Fiber& fiber, const std::string& name_and_value) {
+    const sim::VirtualTime called = stage_.world().now();
+    const absl::Status status =
+        desk_->Run(fiber, "lockstep admin config set " + name_and_value).status();
+    JudgeAdminCall(fiber, called, status);
+    return status.ok();
+  }
+
+  // Without a trouble, a valid call can only meet a split, a merge or a move.
+  void JudgeAdminCall(Fiber& fiber, sim::VirtualTime called, const absl::Status& status) {
     if (status.ok()) return;
-    if (!DescribeTroubles().empty()) return stage_.Count({"exemption.admin_call_in_trouble"});
-    if (absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status) ||
-        absl::IsAborted(status) || absl::IsFailedPrecondition(status))
-      return stage_.Count({"exemption.admin_call_met_move"});
-    stage_.Fail("a healthy cluster refuses an admin call: " + status.ToString());
+    const bool is_impaired = !cuts_.empty() || std::ranges::any_of(troubles_, [](Trouble one) {
+      return one != Trouble::kNone;
+    });
+    if (is_impaired && IsExplainedByTrouble(status))
+      return stage_.Count({"exemption.admin_call_in_trouble"});
+    if (MetReshaping(fiber, called, status)) return stage_.Count({"exemption.admin_call_met_move"});
+    stage_.Fail("an admin call fails without a cause: " + status.ToString());
+  }
+
+  bool IsExplainedByTrouble(const absl::Status& status) const {
+    return IsTransient(status) || (absl::IsResourceExhausted(status) &&
+                                   std::ranges::count(troubles_, Trouble::kDiskFull) > 0);
+  }
+
+  // Whether the layout was changing during a call that has just failed. Suspends.
+  bool MetReshaping(Fiber& fiber, sim::VirtualTime called, const absl::Status& status) {
+    return IsTransient(status) &&
+           (desk_->IsReshaping(fiber) || reshaped_at_ + kReshapeSettling >= called);
   }
 
   // Replicas may still be moving after the change of the replication factor.
   absl::Status BackUpHealthyCluster(Fiber& fiber) {
     constexpr int kAttempts = 3;
     for (int attempt = 1;; ++attempt) {
+      const sim::VirtualTime called = stage_.world().now();
       const absl::Status status = desk_->TakeBackup(fiber);
       if (status.ok()) return absl::OkStatus();
-      if (attempt == kAttempts)
+      if (attempt == kAttempts || !MetReshaping(fiber, called, status))
         return absl::InternalError("the doctor is green, and backups fail: " + status.ToString());
       stage_.Count({"exemption.backup_repeated"});
       fiber.SleepFor(kRoundPause);
@@ -133,7 +169,9 @@ class OnCallOperator final {
     admin::v1::SplitRequest split;
     split.add_keys("k3");
     const bool merges = Below(3) != 0;
+    const sim::VirtualTime called = stage_.world().now();
     JudgeAdminCall(
+        fiber, called,
         desk_->CallAdmin(fiber, merges ? "Merge" : "Split",
                          merges ? merge.SerializeAsString() : split.SerializeAsString()));
     Pause(fiber, merges ? Milliseconds(300) : Milliseconds(1500));
@@ -149,9 +187,7 @@ class OnCallOperator final {
       stage_.network().CutBoth(pods_[pod]->host(), pods_[other]->host());
       stage_.Count({"on_call.link_cut"});
     } else if (kind == 1) {
-      const auto set = desk_->Run(fiber, "lockstep admin config set partitions/quota-bytes 1");
-      JudgeAdminCall(set.status());
-      has_quota_ |= set.ok();
+      has_quota_ |= SetConfig(fiber, "partitions/quota-bytes 1");
     } else if (kind <= 4) {
       Afflict(fiber, pod, static_cast<Trouble>(kind - 1));
     } else if (kind == 5) {
@@ -168,8 +204,12 @@ class OnCallOperator final {
     if (troubles_[pod] != Trouble::kNone) return;
     Stop(fiber, pod);
     Pause(fiber, Seconds(3));
-    if (takes_backup && !desk_->TakeBackup(fiber).ok())
+    const absl::Status status = takes_backup ? desk_->TakeBackup(fiber) : absl::OkStatus();
+    if (IsExplainedByTrouble(status)) {
       stage_.Count({"exemption.backup_beside_stopped_member"});
+    } else if (!status.ok()) {
+      stage_.Fail("a stopped member does not explain this backup: " + status.ToString());
+    }
     Start(pod);
   }
 
@@ -389,6 +429,7 @@ class OnCallOperator final {
   fiber::Scope* background_ = nullptr;
   std::vector<Trouble> troubles_ = std::vector(kPods, Trouble::kNone);
   std::set<std::pair<size_t, size_t>> cuts_;
+  sim::VirtualTime reshaped_at_;
   bool has_quota_ = false;
   std::string output_;  // of the last command that had any
 };

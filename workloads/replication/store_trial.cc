@@ -205,7 +205,9 @@ class StoreUser final {
 
   absl::Status Clear() {
     // It is not atomic, so the model could not tell what a failure leaves.
-    if (host_.world().rates().write_error_ppm > 0 || !store_.health().ok()) return absl::OkStatus();
+    if (sim::Exempts(host_.world().rates().write_error_ppm > 0 || !store_.health().ok(),
+                     {"exemption.store_not_cleared"}))
+      return absl::OkStatus();
     RETURN_IF_ERROR(groups_[group_]->Clear(fiber_));
     model_.tables[group_] = {};
     return Flush();
@@ -214,7 +216,9 @@ class StoreUser final {
   absl::Status Purge() {
     if (!trial_.OneIn(3)) pinned_.clear();
     const absl::Status purged = machine::PurgeStoreFiles(fiber_, store_, fiber_.now() + Seconds(5));
-    if (absl::IsUnimplemented(purged) || (absl::IsDeadlineExceeded(purged) && !pinned_.empty()))
+    if (sim::Exempts(absl::IsUnimplemented(purged), {"exemption.store_cannot_purge"}) ||
+        sim::Exempts(absl::IsDeadlineExceeded(purged) && !pinned_.empty(),
+                     {"exemption.purge_waits_for_view"}))
       return absl::OkStatus();
     RETURN_IF_ERROR(purged);
     ExpectNoOldValues(trial_, host_.node().disk(), model_.tables);
@@ -241,7 +245,9 @@ class StoreUser final {
   // On a full disk, a store must refuse writes before they fill the memory. It must recover by
   // itself.
   absl::Status FillMemory() {
-    if (!model_.has_small_buffer || host_.world().rates().write_error_ppm > 0)
+    // This ends with Clear, whose failure the model could not follow.
+    if (!model_.has_small_buffer ||
+        sim::Exempts(host_.world().rates().write_error_ppm > 0, {"exemption.store_not_cleared"}))
       return absl::OkStatus();
     host_.node().disk().set_capacity(host_.node().disk().used_bytes());
     absl::Status status;

@@ -28,7 +28,7 @@ bool WasDisrupted(sim::World& world) {
     if (world.faults().of(fault) > 0 && std::ranges::count(kHarmless, fault) == 0) return true;
   }
   // A member may leave long before the operator hears of its removal and counts it.
-  return world.rates().member_change_every_ns > 0;
+  return sim::WasReached(world, {"operator.change_sent"});
 }
 
 class Subscriber final {

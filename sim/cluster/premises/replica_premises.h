@@ -17,14 +17,20 @@ namespace lockstep::sim {
 
 // Shared by all replicas of a run.
 struct ClusterPremises final {
-  // Leases promise nothing if clocks drift beyond the configured bound.
-  bool AreReadsLinearizable() const { return !has_leases || clocks_keep_bound; }
+  // If clocks drift beyond the configured bound, a deposed leader may still trust its lease.
+  // Returns `broken` unless that explains it, and counts the use.
+  BrokenPremise UnlessStale(BrokenPremise broken) const;
+  // `term`: the one that the replica leads, or 0.
+  void NoteLeadership(GroupId group, NodeId replica, raft::Term term);
 
   bool has_leases = false;
   bool clocks_keep_bound = false;
+  // A leader was elected before the previous one had stepped down.
+  bool had_deposed_leader = false;
   bool has_stamps = false;  // then the values that leaders hand out are timestamps
   std::map<GroupId, GroupPremises> groups;
   DeparturePremises departures;
+  std::map<GroupId, std::map<NodeId, raft::Term>> leaders;
 };
 
 // Lives across restarts. It checks nothing before OnOpened, and never changes the run's events.
@@ -33,7 +39,7 @@ class ReplicaPremises final : public replica::PremiseObserver, public replica::W
   // `report` gets the result of every check. `cluster` is borrowed.
   ReplicaPremises(ClusterPremises& cluster, GroupId group,
                   std::function<void(BrokenPremise)> report)
-      : cluster_(cluster), group_(cluster.groups[group]), report_(std::move(report)) {}
+      : cluster_(cluster), id_(group), group_(cluster.groups[group]), report_(std::move(report)) {}
 
   DeparturePremises& departures() { return cluster_.departures; }
 
@@ -61,6 +67,7 @@ class ReplicaPremises final : public replica::PremiseObserver, public replica::W
 
  private:
   ClusterPremises& cluster_;
+  const GroupId id_;
   GroupPremises& group_;
   std::function<void(BrokenPremise)> report_;
   NodeId self_;

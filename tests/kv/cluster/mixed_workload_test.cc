@@ -151,7 +151,10 @@ TEST_F(LedgerTest, AnExemptionNeedsAFaultOfItsKind) {
   EXPECT_FALSE(kv::IsExemptByDrift(world_, referee_.clocks));
   world_.CountFault(sim::FaultClass::kPartition);
   EXPECT_FALSE(referee_.IsUndisturbed());
+  EXPECT_FALSE(kv::IsExemptByDrift(world_, referee_.clocks));
+  ++world_.marks()["oracle.leader_deposed"];
   EXPECT_TRUE(kv::IsExemptByDrift(world_, referee_.clocks));
+  world_.CountFault(sim::FaultClass::kPowerLoss);
   EXPECT_FALSE(kv::IsExemptByStorageFault(world_));
   EXPECT_FALSE(kv::IsExemptByLastingFault(world_));
 }

@@ -47,9 +47,7 @@ void DisarmOne(Turn& turn) {
 // The simulator checks that a fault explains each loss (sim/cluster/loss_claims.h). A replica that
 // installs a snapshot has no state either.
 bool IsExemptByLostState(const Turn& turn) {
-  sim::World& world = turn.stage.referee.world;
-  return sim::Exempts(sim::WasReached(world, {"replica.state_lost"}) ||
-                          sim::WasReached(world, {"raft.snapshot_needed"}),
+  return sim::Exempts(turn.stage.cluster.HasLackedState(turn.node),
                       {"exemption.kv_state_was_lost"});
 }
 
@@ -98,6 +96,8 @@ bool IsStatusErrorExplained(const Turn& turn, const Reply& reply, const std::str
             kv::IsExemptByFullDisk(referee.world));
   }
   if (absl::StrContains(error, "fetch")) return IsExemptByLostState(turn);
+  if (absl::StrContains(error, "disk is full")) return kv::IsExemptByFullDisk(referee.world);
+  if (absl::StrContains(error, "diverged")) return kv::IsExemptByDestroyedData(referee.world);
   if (referee.IsExempt({"exemption.kv_status_has_errors"})) return true;
   const bool may_lag = absl::StrContains(error, "not caught up");
   const bool has_waited = referee.now_ns() - reply.called_ns > Milliseconds(100).count();
@@ -140,17 +140,26 @@ void Diagnose(Turn& turn) {
   turn.Require(report.at("member").as_string() == absl::StrCat(absl::Hex(turn.node + 1)), reply,
                "names another member");
   const Referee& referee = turn.stage.referee;
-  if (referee.IsExempt({"exemption.kv_diagnosis"})) return;
   const auto applied = report.at("applied_index").to_number<uint64_t>();
-  turn.Require(applied >= turn.ledger.at(reply.local.first).index &&
+  const bool awaits_state = report.at("awaits_state").as_bool();
+  turn.Require(!awaits_state || IsExemptByLostState(turn), reply, "awaits a state that it has");
+  turn.Require((awaits_state || applied >= turn.ledger.at(reply.local.first).index) &&
                    applied <= report.at("commit_index").to_number<uint64_t>(),
                reply, "reports a wrong index");
-  turn.Require(!report.at("disk_full").as_bool() && report.at("divergences").as_array().empty(),
-               reply, "reports a fault that was not injected");
+  turn.Require(!report.at("disk_full").as_bool() || kv::IsExemptByFullDisk(referee.world), reply,
+               "reports a full disk that has space");
+  turn.Require(
+      report.at("divergences").as_array().empty() || kv::IsExemptByDestroyedData(referee.world),
+      reply, "reports a divergence without corruption");
+  const bool is_silent = report.at("alarms").as_array().empty();
   const auto has_alarms = [&](const State& state) {
-    return state.model.alarms().empty() == report.at("alarms").as_array().empty();
+    return state.model.alarms().empty() == is_silent;
   };
-  turn.Require(turn.ledger.Any(reply.local, has_alarms), reply, "reports wrong alarms");
+  // A node that cannot read its alarms in time lists none.
+  turn.Require(
+      turn.ledger.Any(reply.local, has_alarms) ||
+          (is_silent && (awaits_state || referee.IsExempt({"exemption.kv_alarms_not_read"}))),
+      reply, "reports wrong alarms");
 }
 
 // The keys of Top's reads name their keyspace and user: "k:OFFSET:USER.ID:".
@@ -229,6 +238,19 @@ pb::Member DrawMember(Turn& turn) {
   return turn.Pick(*main.at(main.position()).members).second;
 }
 
+// A leader refuses proposals while it hands over. A call that was refused leaves no excuse behind.
+Reply MoveLeader(Turn& turn, const std::string& method, const std::string& request) {
+  using enum edge::GrpcCode;
+  Referee& referee = turn.stage.referee;
+  ++referee.leader_moves;
+  Reply reply = turn.Call(method, request);
+  --referee.leader_moves;
+  const auto code = static_cast<edge::GrpcCode>(reply.answer.code);
+  const bool may_go_on = code == kUnavailable || code == kDeadlineExceeded || code == kAborted;
+  if (may_go_on || turn.ledger.SawElection(reply.called_ns)) referee.disturbance = kLeaderMoved;
+  return reply;
+}
+
 // None of these may change what clients see.
 void Maintain(Turn& turn) {
   pb::MoveLeaderRequest move;
@@ -244,9 +266,8 @@ void Maintain(Turn& turn) {
       {replica::kReleaseOutboxMethod, ""},
       {"/lockstep.Group/Agree", absl::StrCat(wire::kProtocolVersion)}};
   const auto [method, request] = turn.Pick(calls);
-  if (!referee.is_patient && method.ends_with("MoveLeader"))
-    referee.disturbance = {"exemption.kv_leader_moved"};
-  const Reply reply = turn.Call(method, request);
+  const bool moves = !referee.is_patient && method.ends_with("MoveLeader");
+  const Reply reply = moves ? MoveLeader(turn, method, request) : turn.Call(method, request);
   turn.JudgeAccess(reply, reply.local, /*needs_root=*/true);
 }
 

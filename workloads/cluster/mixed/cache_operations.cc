@@ -1,5 +1,6 @@
 // A user of lockstep::KeyCache, and the oracle of the contract in its header.
 #include <algorithm>
+#include <deque>
 #include <string>
 #include <vector>
 
@@ -42,7 +43,11 @@ class CacheUser final {
         options_(DrawCacheOptions(turn)),
         range_(RangeOf(std::max(options_.range.begin, kZeroKey),
                        std::max(options_.range.end, kZeroKey))),
-        cache_(turn.host.environment, options_) {}
+        cache_(turn.host.environment, options_) {
+    // The cache may use any node, and open a stream before its previous one has ended.
+    for (size_t i = 0; i < 2 * options_.client.endpoints.size(); ++i)
+      streams_.emplace_back(turn.stage.streams, i / 2);
+  }
 
   void Run() {
     const MonoTime end = turn_.fiber.now() + Milliseconds(turn_.Between(500, 3000));
@@ -51,7 +56,7 @@ class CacheUser final {
       if (turn_.Chance(10)) Sync();
       if (const auto snapshot = cache_.List(); snapshot.ok()) {
         JudgeContents(*snapshot);
-        if (!kv::IsExemptByDrift(referee_.world, referee_.clocks)) JudgeAge(snapshot->revision);
+        JudgeAge(snapshot->revision);
       }
     }
   }
@@ -59,17 +64,28 @@ class CacheUser final {
  private:
   void Sync() {
     const size_t called = ledger_.position();
-    const absl::Status status = cache_.Sync(turn_.fiber);
+    absl::Status status = cache_.Sync(turn_.fiber);
+    // A short timeout proves nothing.
+    for (Duration waited = turn_.timeout;
+         waited < kCalmTimeout && absl::IsDeadlineExceeded(status) && referee_.IsUndisturbed();
+         waited += turn_.timeout)
+      status = cache_.Sync(turn_.fiber);
     if (status.ok()) oldest_ = std::max(oldest_, called);
-    if (!absl::IsDeadlineExceeded(status) || referee_.IsExempt({"exemption.kv_cache_hung"}) ||
-        sim::Exempts(!referee_.is_patient, {"exemption.kv_short_timeout"}))
-      return;
+    if (!absl::IsDeadlineExceeded(status) || referee_.IsExempt({"exemption.kv_cache_hung"})) return;
     const auto is_corrupt = [](const State& state) { return state.model.HasAlarm(pb::CORRUPT); };
     Require(ledger_.Any({called, ledger_.position()}, is_corrupt) ||
-                (absl::StrContains(status.message(), "too many requests") &&
-                 turn_.MayMeetLimit({"exemption.kv_cache_was_refused"})),
+                (absl::StrContains(status.message(), "too many requests") && HasMetLimit()),
             "Sync hung in a run without faults: " + status.ToString());
   }
+
+  bool HasMetLimit() const {
+    for (size_t node = 0; node < options_.client.endpoints.size(); ++node) {
+      if (turn_.HasMetStreamLimit(node, created_ns_)) return true;
+    }
+    return turn_.HasMetLimit({"exemption.kv_cache_was_refused"});
+  }
+
+  bool MayBeStale() const { return kv::IsExemptByDrift(referee_.world, referee_.clocks); }
 
   void JudgeContents(const KeyCache::Snapshot& snapshot) {
     const size_t position = ledger_.PositionOfRevision(snapshot.revision);
@@ -99,7 +115,7 @@ class CacheUser final {
         ++oldest_;
     }
     const int64_t due = std::max(last_revision_, ledger_.at(oldest_).model.keys().revision());
-    Require(revision >= due,
+    Require(revision >= due || MayBeStale(),
             absl::StrCat("a read is stale: revision ", revision, " instead of ", due));
     last_revision_ = revision;
     const auto may_read = [&](const State& state) {
@@ -108,7 +124,7 @@ class CacheUser final {
           options_.user.empty() ? turn_.login : Login{options_.user, auth.revision()};
       return auth.CheckRead(login, range_.key(), range_.range_end()).code == 0;
     };
-    Require(ledger_.Any({oldest_, ledger_.position()}, may_read),
+    Require(ledger_.Any({oldest_, ledger_.position()}, may_read) || MayBeStale(),
             "a read outlasted its permission");
   }
 
@@ -125,6 +141,8 @@ class CacheUser final {
   const Referee& referee_;
   const KeyCache::Options options_;
   const pb::RangeRequest range_;
+  const int64_t created_ns_ = referee_.now_ns();
+  std::deque<StreamCensus::Entry> streams_;
   KeyCache cache_;
   size_t oldest_ = 0;  // the oldest position that a read may reflect
   int64_t last_revision_ = 0;

@@ -1,5 +1,6 @@
 #include "workloads/cluster/mixed/cluster_model.h"
 
+#include <algorithm>
 #include <boost/json.hpp>
 #include <memory>
 
@@ -27,6 +28,7 @@ class ClusterModel::Observer final : public replica::ReplicaObserver,
   }
   void OnStep(GroupId group, const raft::Raft& raft, const raft::Effects& effects) override {
     NoteProgress(group, raft);
+    if (effects.install_snapshot) model_.stateless_.insert(node_);
     next_.OnStep(group, raft, effects);
   }
   void OnApplied(GroupId group, const raft::Entry& entry, std::string_view result) override {
@@ -55,10 +57,31 @@ class ClusterModel::Observer final : public replica::ReplicaObserver,
   }
 
  private:
+  // An entry that a replica has yet to apply.
+  struct Awaited final {
+    uint64_t index = 0;
+    int64_t since_ns = 0;
+  };
+
+  void NoteLag(GroupId group, const raft::Raft& raft, const Ledger& ledger) {
+    Referee& referee = model_.referee_;
+    Awaited& awaited = awaited_[group];
+    if (raft.applied().value() >= awaited.index) {
+      awaited = {std::max(raft.last_index().value(), ledger.at(ledger.position()).index),
+                 referee.now_ns()};
+    }
+    referee.was_late |= referee.now_ns() - awaited.since_ns >= kLateAfter.count();
+  }
+
   void NoteProgress(GroupId group, const raft::Raft& raft) {
+    if (raft.state_lost()) model_.stateless_.insert(node_);
     const auto keyspace = model_.keyspaces_.find(group);
     if (keyspace == model_.keyspaces_.end()) return;
     Ledger::Progress& progress = keyspace->second.ledger.progress(node_);
+    NoteLag(group, raft, keyspace->second.ledger);
+    if (progress.led_since_ns != INT64_MAX)
+      model_.referee_.was_late |=
+          raft.leader() == NodeId(0) || progress.term != raft.term().value();
     if (raft.applied().value() < progress.applied) ++progress.starts;
     progress.applied = raft.applied().value();
     progress.leads = raft.role() == raft::Role::kLeader;
@@ -71,6 +94,7 @@ class ClusterModel::Observer final : public replica::ReplicaObserver,
   ClusterModel& model_;
   const size_t node_;
   ReplicaObserver& next_;
+  std::map<GroupId, Awaited> awaited_;
 };
 
 ClusterModel::ClusterModel(Referee& referee) : referee_(referee) {
@@ -102,7 +126,10 @@ void ClusterModel::Observe(size_t node, replica::NodeOptions& options) {
     progress = {progress.starts + 1, 0};
   }
   // A node with a wiped disk has no observer, and its peers must refuse it.
-  if (options.observer == nullptr) return;
+  if (options.observer == nullptr) {
+    stateless_.insert(node);
+    return;
+  }
   observers_.push_back(std::make_unique<Observer>(*this, node, *options.observer));
   options.observer = observers_.back().get();
 }

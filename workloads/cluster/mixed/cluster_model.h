@@ -42,6 +42,8 @@ class ClusterModel final {
   std::map<GroupId, Keyspace>& keyspaces() { return keyspaces_; }
   // Null if it was not created.
   Keyspace* Find(const std::string& name);
+  // A replica of the node has lost its state or installed a snapshot, or its disk was wiped.
+  bool HasLackedState(size_t node) const { return stateless_.contains(node); }
 
  private:
   class Observer;
@@ -56,6 +58,7 @@ class ClusterModel final {
   Referee& referee_;
   std::map<GroupId, Keyspace> keyspaces_;
   std::map<GroupId, Seen> seen_;
+  std::set<size_t> stateless_;
   std::vector<std::unique_ptr<replica::ReplicaObserver>> observers_;
 };
 

@@ -204,7 +204,6 @@ bool Ledger::OnPromised(int64_t id, int64_t ttl, int64_t called_ns, size_t oldes
 }
 
 void Ledger::OnLeaderWrote(int64_t called_ns, uint64_t term) {
-  if (sim::Exempts(was_corrupt_, {"exemption.kv_alarm_stopped_leases"})) return;
   lost_.OnWritten(called_ns, referee_.now_ns(), term);
   const int64_t drift_ns = 1000 * referee_.clocks.drift_ppm;  // in a second
   for (const auto& [id, ttl] : model().keys().LeaseTtls()) {
@@ -214,6 +213,10 @@ void Ledger::OnLeaderWrote(int64_t called_ns, uint64_t term) {
                             outages_.GraceOf(id).count() -
                             lost_.Between(renewed_ns, referee_.now_ns());
     if (late_ns <= kLeaseTicksNs) continue;
+    if (sim::Exempts(was_corrupt_, {"exemption.kv_alarm_stopped_leases"}) ||
+        kv::IsExemptByDrift(referee_.world, referee_.clocks) ||
+        kv::IsExemptByFrozenClock(referee_.world) || kv::IsExemptByFullDisk(referee_.world))
+      return;
     Fail("lease: not late", absl::StrCat("lease ", id, " exists ", late_ns,
                                          " ns after its TTL, not counting outages"));
   }

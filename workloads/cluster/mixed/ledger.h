@@ -66,7 +66,7 @@ class Ledger final {
   // +1: a client sends the command. -1: it took effect, or the client was told that it did not.
   void CountSent(const std::string& command, int change);
   // The leader has just acknowledged a write. While it does that promptly, it must also expire
-  // leases on time. REQUIRES: clocks keep their bounds, and disks have space.
+  // leases on time.
   void OnLeaderWrote(int64_t called_ns, uint64_t term);
   // A node in a state from `oldest` on has answered a renewal that may never be in the log. False
   // if no such lease existed shortly before the call. Otherwise it must last for `ttl` from the

@@ -118,8 +118,7 @@ class MixedWorkload final : public sim::Workload {
         stage_(features, {.world = world,
                           .now_ns = [&world] { return world.now().ns; },
                           .is_patient = is_calm}) {
-    if (kv::HasSlowDevices(world.rates()))
-      stage_.referee.disturbance = {"exemption.kv_slow_devices"};
+    stage_.referee.has_slow_devices = kv::HasSlowDevices(world.rates());
     base::SequentialRandom random(base::KeyedDraw(seed_, "mixed.operations", 0, 0));
     stage_.keys = 6 << random.Below(4);
     stage_.partitions.set_connect(std::bind_front(ConnectAsRoot, std::ref(stage_)));
@@ -154,10 +153,7 @@ class MixedWorkload final : public sim::Workload {
       options.is_new_cluster = true;
     }
     // Certificates expire under every profile.
-    if (options.peer_tls) {
-      stage_.referee.is_patient = false;
-      stage_.referee.disturbance = {"exemption.kv_short_certificates"};
-    }
+    if (options.peer_tls) stage_.referee.is_patient = false;
     if (random.Below(2) == 0) options.client_port.stream_queued_bytes_max = 512;
     if (Has(Feature::kStreamLimit)) {
       options.client_port.budget.streams.calls_max = kStreamsPerNode;

@@ -33,9 +33,8 @@ std::vector<Operation> CacheOperations();
 std::vector<Operation> QuotaOperations();
 std::vector<Operation> Collisions();
 
-// With Feature::kWatchLimit and Feature::kStreamLimit.
+// With Feature::kWatchLimit.
 inline constexpr size_t kWatchesPerConnection = 4;
-inline constexpr size_t kStreamsPerNode = 5;
 
 // All of the following suspend.
 

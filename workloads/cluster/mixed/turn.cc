@@ -21,8 +21,6 @@ namespace lockstep::mixed {
 namespace {
 
 constexpr int kLeaseIds = 4;
-// Without faults, every call must be answered within this time.
-constexpr Duration kCalmTimeout = Seconds(6);
 // No node concludes sooner that it has no quorum.
 constexpr Duration kQuorumWaitMin = Milliseconds(250);
 // For so long after an election or a change of the catalog, a node may still be acting on it.
@@ -37,10 +35,7 @@ Answer Lost(absl::string_view why) {
 void JudgeOverload(Turn& turn, const Reply& reply, const OverloadWitness& overload) {
   Referee& referee = turn.stage.referee;
   if (referee.IsExempt({"exemption.kv_overload_under_faults"})) return;
-  // The oracle "watch: room" judges this limit.
-  if (sim::Exempts(
-          turn.stage.features.Has(Feature::kStreamLimit) && reply.method.ends_with("Stream"),
-          {"exemption.kv_stream_limit"}))
+  if (reply.method.ends_with("Stream") && turn.HasMetStreamLimit(turn.node, reply.called_ns))
     return;
   // Only a short deadline passes while a write waits behind its client's other writes.
   const bool has_room = turn.host.plan.has_room;
@@ -106,6 +101,13 @@ bool CatalogLacked(const Turn& turn, const Reply& reply, const std::string& pref
   return catalog.at(position).model.Rows(PrefixRange(prefix)).empty();
 }
 
+// A new cluster agrees on its versions after its first election.
+bool MayLackVersion(const Turn& turn, const Reply& reply) {
+  return turn.stage.features.Has(Feature::kOldMembers) ||
+         turn.stage.referee.world.rates().upgrades != 0 ||
+         turn.ledger.SawElection(reply.called_ns - kSettlingTime.count());
+}
+
 // What a refusal says must be true.
 bool ExplainsOwnRefusal(const Turn& turn, const Reply& reply) {
   const auto says = [&](const char* words) { return absl::StrContains(reply.answer.body, words); };
@@ -113,7 +115,7 @@ bool ExplainsOwnRefusal(const Turn& turn, const Reply& reply) {
   if (reply.answer == Refuse(kv::kTooManyRequests) || says("--user-rate-limit")) return true;
   if (reply.answer.code == static_cast<int>(edge::GrpcCode::kResourceExhausted)) {
     return says(" backups") ? reply.method.ends_with("Backup")
-                            : turn.MayMeetLimit({"exemption.kv_limit_was_met"});
+                            : turn.HasMetLimit({"exemption.kv_limit_was_met"});
   }
   // Clients ask only for repairs that must be refused.
   if (says(" is not lost") || says("taken over this repair"))
@@ -128,10 +130,7 @@ bool ExplainsOwnRefusal(const Turn& turn, const Reply& reply) {
   const bool is_unsettled = turn.ledger.SawElection(reply.called_ns - kSettlingTime.count());
   if (says("does not lead")) return !turn.ledger.progress(turn.node).leads || is_unsettled;
   if (says("did not report its")) return turn.timeout < kCalmTimeout || is_unsettled;
-  // A new cluster agrees on its versions after its first election.
-  return (says("upgrade") || says("version") || says("too old")) &&
-         (turn.stage.features.Has(Feature::kOldMembers) ||
-          turn.stage.referee.world.rates().upgrades != 0 || is_unsettled);
+  return (says("upgrade") || says("version") || says("too old")) && MayLackVersion(turn, reply);
 }
 
 // A fault fills queues and disks, silences members and moves leaders. It explains no refusal that
@@ -167,25 +166,41 @@ bool ExplainsOwnError(const Turn& turn, const Reply& reply, Duration took) {
   }
 }
 
+// For RESOURCE_EXHAUSTED from a method of etcd.
+bool ExplainsExhaustion(const Turn& turn, const Reply& reply) {
+  const auto says = [&](const char* words) { return absl::StrContains(reply.answer.body, words); };
+  // JudgeOverload, JudgeRate and IsDefinite have judged these.
+  if (reply.answer == Refuse(kv::kTooManyRequests) || says("--user-rate-limit") ||
+      reply.answer == Refuse(kv::kNoSpace))
+    return true;
+  if (says("--user-space-limit"))
+    return sim::Exempts(turn.stage.quota.bytes_max > 0, {"exemption.kv_user_space"});
+  return turn.HasMetLimit({"exemption.kv_limit_was_met"}) ||
+         turn.stage.referee.IsExempt({"exemption.kv_overload_under_faults"});
+}
+
 // An error that says nothing about the state needs a cause of its kind.
 bool HasCause(const Turn& turn, const Reply& reply, Duration took) {
   using enum edge::GrpcCode;
   if (reply.method.starts_with("/lockstep.") && reply.answer.code != static_cast<int>(kDataLoss))
     return ExplainsOwnError(turn, reply, took);
   const Referee& referee = turn.stage.referee;
-  const bool is_kv = reply.method.starts_with("/etcdserverpb.KV/");
   const auto is_corrupt = [](const State& state) { return state.model.HasAlarm(pb::CORRUPT); };
   switch (static_cast<edge::GrpcCode>(reply.answer.code)) {
     case kDataLoss:
       return turn.ledger.Any(reply.local, is_corrupt) || kv::IsExemptByStorageFault(referee.world);
     case kUnknown:
     case kInternal:
-      return is_kv ? kv::IsExemptByStorageFault(referee.world)
-                   : referee.IsExempt({"exemption.kv_internal_error"});
-    case kUnavailable:
-      return ExplainsUnavailable(turn, reply, took);
+      return kv::IsExemptByStorageFault(referee.world);
+    case kResourceExhausted:
+      return ExplainsExhaustion(turn, reply);
+    case kFailedPrecondition:
+      return sim::Exempts(absl::StrContains(reply.answer.body, "newer members") &&
+                              MayLackVersion(turn, reply),
+                          {"exemption.kv_version_not_agreed"}) ||
+             referee.IsExempt({"exemption.kv_refused_under_faults"});
     default:
-      return true;
+      return ExplainsUnavailable(turn, reply, took);
   }
 }
 
@@ -291,7 +306,7 @@ bool Turn::IsDefinite(const Answer& answer) const {
     case kResourceExhausted:
       return text == kv::kNoSpace.text && !kv::IsExemptByFullDisk(stage.referee.world);
     case kDataLoss:
-      return stage.referee.IsUndisturbed();
+      return !stage.referee.IsExempt({"exemption.kv_data_loss_not_compared"});
     // Failures of a node have these codes, but not etcd's texts.
     case kUnknown:
     case kInternal:
@@ -345,6 +360,8 @@ Reply Turn::Exchange(const std::string& method, const std::string& request,
       sim::Exempts(!stage.referee.clocks.leases_hold && ledger.HasDeposedLeader(),
                    {"exemption.kv_deposed_leader"});
   send(reply);
+  const Duration took = fiber.now() - began;
+  stage.referee.was_late |= took >= kLateAfter && !ledger.SawElection(called_ns);
   reply.is_definite = IsDefinite(reply.answer);
   JudgeRate(reply, called_ns);
   reply.during = {called, ledger.position()};
@@ -354,7 +371,6 @@ Reply Turn::Exchange(const std::string& method, const std::string& request,
     recorder->OnReturned({stage.referee.now_ns()}, id,
                          reply.is_definite ? ShowAnswer(method, reply.answer) : "");
   if (reply.answer == Refuse(kv::kTooManyRequests)) JudgeOverload(*this, reply, overload);
-  const Duration took = fiber.now() - began;
   reply.freshest = took < std::min(timeout / 4, kQuorumWaitMin) ? reply.fresh : reply.local;
   if (reply.is_definite) {
     ++stage.completed;
@@ -416,6 +432,7 @@ Reply Turn::Stream(const std::string& method, const std::vector<std::string>& me
     const MonoTime deadline = fiber.now() + timeout;
     const edge::Metadata metadata = Metadata();
     const auto channel = Channel();
+    const StreamCensus::Entry counted(stage.streams, node);
     const auto opened = channel->OpenStream(fiber, method, {deadline, &metadata});
     if (!opened.ok()) return;
     edge::GrpcClientStream& stream = **opened;
@@ -456,13 +473,17 @@ bool Turn::MayFindPortClosed(int64_t called_ns) const {
          sim::Exempts(WasPortWithdrawn(*this), {"exemption.kv_keyspace_port_may_move"});
 }
 
-// The limits of these features have oracles of their own.
-bool Turn::MayMeetLimit(const marks::Mark& exemption) const {
-  const Features& features = stage.features;
-  return sim::Exempts(features.Has(Feature::kStreamLimit) || features.Has(Feature::kWatchLimit) ||
-                          features.Has(Feature::kUserRate) || !host.plan.has_room ||
-                          OverloadWitness(stage.referee.world).HasMetAnyLimit(),
+bool Turn::HasMetLimit(const marks::Mark& exemption) const {
+  sim::World& world = stage.referee.world;
+  return sim::Exempts(OverloadWitness(world).HasMetAnyLimit() ||
+                          sim::WasReached(world, {"replica.write_waits_for_window"}),
                       exemption);
+}
+
+bool Turn::HasMetStreamLimit(size_t at_node, int64_t since_ns) const {
+  return sim::Exempts(
+      stage.features.Has(Feature::kStreamLimit) && stage.streams.WasFull(at_node, since_ns),
+      {"exemption.kv_stream_limit"});
 }
 
 bool Turn::ExplainsRefusal(const Answer& refusal, Window local, Expected expected) const {
@@ -534,13 +555,8 @@ Reply Turn::Write(const std::string& method, CommandKind kind, const Message& re
   const int64_t called_ns = stage.referee.now_ns();
   Reply reply = Call(method, request.SerializeAsString());
   JudgeWrite(reply, command);
-  const sim::ClockBudget& clocks = stage.referee.clocks;
-  if (reply.ok() && ledger.progress(node).leads &&
-      !kv::IsExemptByDrift(stage.referee.world, clocks) &&
-      !kv::IsExemptByFrozenClock(stage.referee.world) &&
-      !kv::IsExemptByFullDisk(stage.referee.world)) {
+  if (reply.ok() && ledger.progress(node).leads)
     ledger.OnLeaderWrote(called_ns, HeaderOf(reply.answer).raft_term());
-  }
   const bool is_refused = (reply.is_definite && !reply.ok()) ||
                           reply.answer == Refuse(kv::kTooManyRequests) ||
                           reply.answer == Refuse(kv::kNoLeader);

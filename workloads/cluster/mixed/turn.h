@@ -17,12 +17,16 @@
 #include "framework/gateway/message_json.h"
 #include "workloads/cluster/mixed/cluster_model.h"
 #include "workloads/cluster/mixed/features.h"
+#include "workloads/cluster/mixed/overload.h"
 #include "workloads/cluster/ranges_sim_workload.h"
 #include "workloads/kv/audit_monitor.h"
 #include "workloads/kv/kv_workload.h"
 #include "workloads/kv/user_rate_monitor.h"
 
 namespace lockstep::mixed {
+
+// Without faults, every call must be answered within this time.
+inline constexpr Duration kCalmTimeout = Seconds(6);
 
 // What the clients of one run share.
 struct Stage final {
@@ -41,6 +45,7 @@ struct Stage final {
   Referee referee;
   ClusterModel cluster{referee};
   system::RangesSimWorkload partitions;
+  StreamCensus streams{referee.world};
   int keys = 0;
   std::set<std::string> created;                        // keyspaces whose creation was acknowledged
   std::map<runtime::Address, int64_t> first_answer_ns;  // by port
@@ -137,7 +142,8 @@ class Turn final {
 
   // These count their uses, so ask them last.
   bool MayFindPortClosed(int64_t called_ns) const;
-  bool MayMeetLimit(const marks::Mark& exemption) const;
+  bool HasMetLimit(const marks::Mark& exemption) const;
+  bool HasMetStreamLimit(size_t at_node, int64_t since_ns) const;
 
   // These call and judge.
   Reply Read(const std::string& method, CommandKind kind, const Message& request,

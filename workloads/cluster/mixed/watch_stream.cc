@@ -134,7 +134,7 @@ class WatchStream final {
     const auto is_corrupt = [](const State& state) { return state.model.HasAlarm(pb::CORRUPT); };
     switch (code) {
       case kResourceExhausted:
-        return turn_.MayMeetLimit(kRefused);
+        return turn_.HasMetStreamLimit(turn_.node, opened_ns_) || turn_.HasMetLimit(kRefused);
       case kUnauthenticated:
       case kPermissionDenied:
       case kInvalidArgument:
@@ -401,6 +401,7 @@ void RunWatchStream(Turn& turn) {
   if (turn.Chance(30)) turn.headers.Add("hasleader", "true");
   const edge::Metadata metadata = turn.Metadata();
   const auto channel = turn.Channel();
+  const StreamCensus::Entry counted(turn.stage.streams, turn.node);
   const auto stream = channel->OpenStream(turn.fiber, kWatchMethod, {kNoDeadline, &metadata});
   if (!stream.ok()) return watches.JudgeUnopened(stream.status());
   watches.Run(**stream);
