@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include <deque>
 #include <map>
 #include <memory>
 #include <set>
@@ -142,6 +143,25 @@ TEST(OverloadWitness, NeedsAWindowThatWasFullDuringTheCall) {
   EXPECT_FALSE(call.WasWindowFull());
   marks::Reach({"replica.write_waits_for_window"});
   EXPECT_TRUE(call.WasWindowFull());
+}
+
+TEST(StreamCensus, ANodeIsFullOnlyWithMoreStreamsThanItsLimit) {
+  sim::World world(1, sim::CalmProfile());
+  StreamCensus census(world);
+  std::deque<StreamCensus::Entry> streams;
+  while (streams.size() < kStreamsPerNode) streams.emplace_back(census, 0U);
+  EXPECT_FALSE(census.WasFull(0, 0));
+  streams.emplace_back(census, 0U);
+  EXPECT_TRUE(census.WasFull(0, 0));
+  EXPECT_FALSE(census.WasFull(1, 0));
+  EXPECT_FALSE(census.WasFull(0, world.now().ns + 1));
+}
+
+TEST_F(LedgerTest, SlowDevicesExplainNothingUntilSomethingIsLate) {
+  referee_.has_slow_devices = true;
+  EXPECT_TRUE(referee_.IsUndisturbed());
+  referee_.was_late = true;
+  EXPECT_FALSE(referee_.IsUndisturbed());
 }
 
 TEST_F(LedgerTest, AnExemptionNeedsAFaultOfItsKind) {
