@@ -270,8 +270,9 @@ class RawCalls final {
   bool HasAnswered(const runtime::Address& node) const { return answered_.contains(node); }
 
   void JudgeFailure(bool had_answered, Duration time_left, const std::string& error) {
-    // Some clusters have fewer than three nodes.
-    const bool may_be_absent = delays_.MayBeStarting() || absl::StrContains(error, "no such host");
+    // With fewer than three nodes, the others are missing, or are spares that are still off.
+    const bool may_be_absent =
+        delays_.MayBeStarting() || absl::StrContains(error, "no such host") || has_spares_;
     // A call with a key waits until the members have agreed on a protocol that has keys.
     const bool may_be_late = delays_.MayBeLate() || !HadTakenKeys();
     if (!sim::Exempts(!had_answered && may_be_absent, {"exemption.raw_call_before_start"}) &&
@@ -300,6 +301,7 @@ class RawCalls final {
   sim::World& world_;
   Scenario& run_;
   const kv::DelayWitness delays_{world_};
+  const bool has_spares_ = world_.rates().member_change_every_ns > 0;
   sim::VirtualTime first_keyed_answer_ = sim::kEndOfTime;
   std::set<runtime::Address> answered_;
 };
