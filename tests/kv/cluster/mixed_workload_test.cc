@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include <deque>
 #include <map>
 #include <memory>
 #include <set>
@@ -144,6 +145,25 @@ TEST(OverloadWitness, NeedsAWindowThatWasFullDuringTheCall) {
   EXPECT_TRUE(call.WasWindowFull());
 }
 
+TEST(StreamCensus, ANodeIsFullOnlyWithMoreStreamsThanItsLimit) {
+  sim::World world(1, sim::CalmProfile());
+  StreamCensus census(world);
+  std::deque<StreamCensus::Entry> streams;
+  while (streams.size() < kStreamsPerNode) streams.emplace_back(census, 0U);
+  EXPECT_FALSE(census.WasFull(0, 0));
+  streams.emplace_back(census, 0U);
+  EXPECT_TRUE(census.WasFull(0, 0));
+  EXPECT_FALSE(census.WasFull(1, 0));
+  EXPECT_FALSE(census.WasFull(0, world.now().ns + 1));
+}
+
+TEST_F(LedgerTest, SlowDevicesExplainNothingUntilSomethingIsLate) {
+  referee_.has_slow_devices = true;
+  EXPECT_TRUE(referee_.IsUndisturbed());
+  referee_.was_late = true;
+  EXPECT_FALSE(referee_.IsUndisturbed());
+}
+
 TEST_F(LedgerTest, AnExemptionNeedsAFaultOfItsKind) {
   referee_.clocks.leases_hold = false;
   world_.CountFault(sim::FaultClass::kPartialRead);
@@ -151,7 +171,10 @@ TEST_F(LedgerTest, AnExemptionNeedsAFaultOfItsKind) {
   EXPECT_FALSE(kv::IsExemptByDrift(world_, referee_.clocks));
   world_.CountFault(sim::FaultClass::kPartition);
   EXPECT_FALSE(referee_.IsUndisturbed());
+  EXPECT_FALSE(kv::IsExemptByDrift(world_, referee_.clocks));
+  ++world_.marks()["oracle.leader_deposed"];
   EXPECT_TRUE(kv::IsExemptByDrift(world_, referee_.clocks));
+  world_.CountFault(sim::FaultClass::kPowerLoss);
   EXPECT_FALSE(kv::IsExemptByStorageFault(world_));
   EXPECT_FALSE(kv::IsExemptByLastingFault(world_));
 }
