@@ -249,6 +249,7 @@ def production_comes_to_the_desk(tools, directory):
              [("1000", "991")])
     flags += ["--replay-slot", str(entry["group"] - 1000)]
     check(all(one["index"] < entry["index"] for one in replay(*flags, "--replay-until", str(entry["index"] - 1))), "--replay-until")
+    same(replay(*flags, "--replay-from", str(entry["index"]))[0]["index"], entry["index"])
     if shutil.which("gdb"):
         debugged = run(["gdb", "-batch", "-ex", "run", "-ex", "rbreak ^ledger::Transfer(", "-ex", "continue", "--args", *ledger.programs[0],
                         *flags, "--replay-break", str(entry["index"])], timeout=200)
