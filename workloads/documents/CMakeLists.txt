@@ -17,7 +17,7 @@ lockstep_library(docs_testing
           transaction_universe.cc vector_universe.cc workload_universe.cc memory_agent.cc memory_universe.cc
           memory_index_oracle.cc memory_index_universe.cc
           names_universe.cc devices_universe.cc fleet.cc users_universe.cc clock_jump_universe.cc repeated_requests.cc restored_hubs.cc
-          hub_clocks_universe.cc merge_universe.cc
+          hub_clocks_universe.cc merge_universe.cc refusal_causes.cc
   DEPS lockstep_access lockstep_base lockstep_machine lockstep_runtime lockstep_edge lockstep_sim lockstep_sim_cluster lockstep_sim_scenario
        lockstep_log lockstep_members lockstep_sim_report lockstep_node lockstep_recovery lockstep_replica lockstep_store lockstep_docs_bson lockstep_docs_crypto lockstep_docs_query lockstep_docs_update lockstep_docs_vector
        lockstep_docs_store lockstep_docs_sync lockstep_docs_share lockstep_docs_hub lockstep_docs_memory lockstep_fiber lockstep_docs_simulated_rows

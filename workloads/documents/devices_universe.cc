@@ -3,7 +3,6 @@
 #include <map>
 #include <set>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "docs-memory/bson/error.h"
@@ -21,14 +20,6 @@
 
 namespace lockstep::docs {
 namespace {
-
-// The syncer also calls a hub unavailable that answers wrongly. No fault here explains that.
-bool SaysHubIsAway(const absl::Status& status) {
-  const auto says = [&](const char* words) { return absl::StrContains(status.message(), words); };
-  return (absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status)) &&
-         IsHubFailure(status) && !says("makes no progress") && !says("processed nothing") &&
-         !says("has omitted");
-}
 
 class DevicesUniverse final {
  public:
@@ -61,7 +52,6 @@ class DevicesUniverse final {
   // Never deleted, because any token may take the id of a deleted document.
   static constexpr char kLastingId[] = "ann0";
   static constexpr int64_t kTrespass = -1;
-  static constexpr int kSyncRetries = 5;
 
   struct Device final {
     std::string user;
@@ -139,12 +129,8 @@ class DevicesUniverse final {
     const bool has_lasting =
         device.user == "ann" && device.writing.empty() && values_.contains(kLastingId);
     Syncer syncer(store, store.environment(), store.environment().network, sync);
+    // No fault strikes the hub, so the syncer's own retries must suffice.
     absl::Status status = syncer.Once(fiber);
-    // No fault strikes the hub, so its nodes only lag for a moment. The caller judges the last try.
-    for (int left = kSyncRetries; left > 0 && SaysHubIsAway(status); --left) {
-      marks::Reach({"exemption.devices_hub_away"});
-      status = syncer.Once(fiber);
-    }
     hub_has_lasting_ = hub_has_lasting_ || (has_lasting && status.ok());
     return status;
   }

@@ -109,7 +109,7 @@ void EdgeDisks::Replace(SyncEdge& edge) {
 
 void EdgeDisks::Fill(SyncEdge& edge, base::SequentialRandom& random) {
   stage_.Count({"edge.full"});
-  edge.ExpectTrouble();
+  edge.NoteDiskFilled();
   edge.node().disk().set_capacity(edge.node().disk().used_bytes() + random.Below(64 * 1024));
   stage_.After(edge.node(), UpTo(random, 50, 1500),
                [&edge] { edge.node().disk().set_capacity(kRoomyDiskBytes); });
@@ -119,12 +119,12 @@ void EdgeDisks::Pinch(SyncEdge& edge) {
   constexpr uint64_t kDropsPages = 3;  // FaultRates::sync_error_mode
   stage_.world().rates().full_at_sync = 1;
   stage_.world().rates().sync_error_mode = kDropsPages;
-  edge.ExpectTrouble();
   sim::SimDiskCore& disk = edge.node().disk();
   disk.set_on_sync([this, &edge, &disk] {
     if (stage_.is_healed() || disk.FreeSpace().total_bytes == 0 || !MayGetAHole(disk)) return;
     if (!stage_.Happens("nemesis.edge_pinch")) return;
     marks::Reach({"edge.full_at_manifest_sync"});
+    edge.NoteDiskFilled();
     disk.set_capacity(0);
     stage_.After(edge.node(), UpTo(random_, 1, 10), [this, &edge, &disk] {
       // The next process finds what the system has made of it.

@@ -262,6 +262,7 @@ void HubWatch::NotePush(std::string_view request, std::string_view reply, int64_
       !sim::Exempts(std::ranges::all_of(push->changes, was_in_time),
                     {"exemption.hub_time_set_back"}))
     Fail(absl::StrCat("node ", HexOf(push->node), " pushed a revision that is ahead of the hub"));
+  past_.refusals.NotePush(*push);
   if (told->status != 200) return;
   const auto answer = DecodePushAnswer(told->body.view());
   CHECK_OK(answer.status());
@@ -273,7 +274,10 @@ void HubWatch::NotePush(std::string_view request, std::string_view reply, int64_
         sim::Exempts(ever_undone_.contains(ExpiryRevision(head.rev)),
                      {"exemption.hub_expired_before_return"}))
       expired_before_return_.push_back(head);
+    if (answer->verdicts[i].verdict == Verdict::kRejected)
+      past_.refusals.NoteRefusal(*push, change, answer->verdicts[i].code);
     if (answer->verdicts[i].verdict != Verdict::kApplied) continue;
+    past_.refusals.NoteVersion(push->tenant, head.rev);
     const std::string id(change.id.ref().string());
     auto& versions = ever_[push->tenant].documents[id].versions;
     if (const auto known = versions.find(change.edit.head.rev); known != versions.end()) {
@@ -317,6 +321,7 @@ absl::Status HubWatch::NoteCommit(Fiber& fiber, const machine::StoreView& view, 
   if (heads.winner()->rev != rev || rev <= version.base)
     Fail(absl::StrCat("a write at the hub does not win: ", rev.ToText(), " of ", docs::ToText(id)));
   if (!version.head.deleted) version.head.document = FromPortable(std::move(version.head.document));
+  past_.refusals.NoteVersion(commit.tenant, rev);
   ever_[commit.tenant].documents[std::string(id.ref().string())].versions[rev] = {
       version.sequence, version.time_ms, version.base, version.resolves, version.head};
   return absl::OkStatus();
@@ -366,6 +371,8 @@ absl::Status HubWatch::NoteErasure(Fiber& fiber, const machine::StoreView& view,
   erasure.erases = true;
   versions.emplace(erasure.head.rev, erasure);
   erased_[{tenant, text}] = heads.sequence;
+  past_.refusals.NoteVersion(tenant, erasure.head.rev);
+  past_.refusals.NoteErasure(tenant, text);
   marks::Reach({"hub.erased"});
   return absl::OkStatus();
 }
@@ -437,7 +444,8 @@ absl::Status HubWatch::NoteRetention(Fiber& fiber, const machine::StoreView& vie
     auto& versions = ever_[fate.tenant].documents[fate.id].versions;
     if (fate.is_purge) {
       marks::Reach({"hub.purged"});
-      purged_ids_.insert(fate.id);
+      past_.purged_ids.insert(fate.id);
+      past_.refusals.NotePurge(fate.tenant, fate.rev);
       Grave& grave = graves_[{fate.tenant, fate.id}];
       grave.rev = std::max(grave.rev, fate.rev);
       grave.versions = versions.size();
@@ -452,6 +460,7 @@ absl::Status HubWatch::NoteRetention(Fiber& fiber, const machine::StoreView& vie
                           fate.tombstone.time_ms, " ms, which ends at ", due_ms, " ms"));
       times_.last_expiry_ms = std::max(times_.last_expiry_ms, fate.tombstone.time_ms);
       versions.emplace(fate.rev, fate.tombstone);
+      past_.refusals.NoteVersion(fate.tenant, fate.rev);
     }
   }
   return absl::OkStatus();
@@ -490,15 +499,18 @@ absl::Status HubWatch::NoteRestore(Fiber& fiber, const machine::StoreView& view,
   marks::Reach({epoch == 0 ? "hub.rolled_back" : "hub.restored"});
   if (epoch != 0) ++restored_;
   if (epoch != 0) epochs_.push_back(epoch);
+  past_.was_restored = true;
   told_.clear();
   graves_.clear();
   for (auto& [tenant, truth] : ever_) {
     for (auto& [id, one] : truth.documents) {
       std::erase_if(one.versions, [&](const auto& version) {
-        const bool goes = version.second.sequence > last[tenant];
-        if (goes) undone_.emplace(std::pair(id, version.first), version.second.head);
-        if (goes) ever_undone_.insert(version.first);
-        return goes;
+        if (version.second.sequence <= last[tenant]) return false;
+        undone_.emplace(std::pair(id, version.first), version.second.head);
+        ever_undone_.insert(version.first);
+        past_.undone_ids.insert(id);
+        past_.undone_marks.insert(MarkOf(version.second.head.document));
+        return true;
       });
     }
     std::erase_if(truth.documents,

@@ -37,8 +37,11 @@ class HubWatch final {
   const Undone& undone() const { return undone_; }
   // Whether the hub has deleted and purged the document, and nobody has begun it anew.
   bool HasPurged(const std::string& tenant, const std::string& id) const;
-  // The ids of all documents that a hub has purged, also before a restore.
-  const std::set<std::string>& purged_ids() const { return purged_ids_; }
+  const HubPast& past() const { return past_; }
+  // The operator is about to set SchemaOf(n_max), and insists until the hub has it.
+  void WillSetSchema(const std::string& tenant, int64_t n_max) {
+    past_.refusals.NoteSchema(tenant, n_max);
+  }
   uint64_t restored() const { return restored_; }
   // Versions that a restored hub refused, because another store had uploaded their expiry first.
   const std::vector<Head>& expired_before_return() const { return expired_before_return_; }
@@ -119,7 +122,7 @@ class HubWatch final {
   // By tenant and id: the sequence of the last erasure; and the marks of what was there before.
   std::map<std::pair<std::string, std::string>, uint64_t> erased_;
   std::set<std::string> erased_marks_;
-  std::set<std::string> purged_ids_;
+  HubPast past_;
   uint64_t restored_ = 0;
 };
 

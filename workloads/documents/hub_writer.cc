@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "docs-memory/bson/json.h"
 #include "docs-memory/bson/number.h"
@@ -15,6 +14,8 @@ namespace {
 
 constexpr uint64_t kLedgerCounters = 4;
 constexpr int kWriterTurnsMin = 30;
+// After healing. Most attempts have a short timeout, and one in three may ask a broken node.
+constexpr Duration kLongestCalmRetrying = Seconds(120);
 
 std::vector<Document> DocumentsOfAnswer(const Document& answer) {
   std::vector<Document> documents;
@@ -62,13 +63,27 @@ void HubWriter::Live(Fiber& fiber, runtime::Environment& environment, const std:
 }
 
 // No attempt waits long enough for E_CONTENDED, E_TIMEOUT or E_QUERY_LIMIT.
-bool HubWriter::HasCause(const std::string& code, const std::string& fields,
-                         const IsOutdated& is_outdated) const {
+bool HubWriter::HasCause(const std::string& code, const IsOutdated& is_outdated) const {
   if (code == "E_UPGRADE") return sim::Exempts(!is_agreed_, {"exemption.hub_not_agreed"});
-  if (code == "E_SCHEMA" && absl::StrContains(fields, "a.Fact"))
-    return sim::Exempts(oracle_.has_schemas(), {"exemption.hub_schema"});
+  if (code == "E_SCHEMA") {
+    return sim::Exempts(fact_ && watch_.past().refusals.BreaksSchema("ours", fact_->view()),
+                        {"exemption.hub_schema"});
+  }
   return sim::Exempts(code == "E_REV_MISMATCH" && is_outdated && is_outdated(),
                       {"exemption.hub_expected_rev"});
+}
+
+// `calm`: how long the request has been retried since the faults ended.
+void HubWriter::JudgeFailedAttempt(const absl::StatusOr<HubOperator::Answer>& answer,
+                                   Duration calm) {
+  const std::string text = answer.ok() ? ToJson(answer->second) : answer.status().ToString();
+  if (answer.ok() && CodeIn({answer->first, answer->second}) == "E_DAMAGED" &&
+      !sim::Exempts(sim::WasCorruptionRead(stage_.world()), {"exemption.hub_disk_damaged"}))
+    return Fail("a node reports corruption, and no disk has any: " + text);
+  // A fault can cut an answer short, which the HTTP client notices, but cannot garble it.
+  if (absl::IsInvalidArgument(answer.status())) return Fail("an answer is malformed: " + text);
+  if (!sim::Exempts(calm < kLongestCalmRetrying, {"exemption.hub_request_repeated"}))
+    Fail("a request keeps failing after the faults have ended: " + text);
 }
 
 bool HubWriter::MayBeReplaced(const std::string& id, const Revision& rev) const {
@@ -88,16 +103,19 @@ bool HubWriter::MayBeReplaced(const std::string& id, const Revision& rev) const 
 std::optional<Document> HubWriter::Post(Fiber& fiber, const std::string& token,
                                         const std::string& path, const std::string& fields,
                                         const IsOutdated& is_outdated) {
-  for (;; fiber.SleepFor(Milliseconds(50))) {
+  for (MonoTime calm_since = fiber.now();; fiber.SleepFor(Milliseconds(50))) {
+    if (!stage_.is_healed()) calm_since = fiber.now();
     // Short timeouts leave attempts under way while their retries run.
     const Duration timeout = Milliseconds(random_.Below(8) == 0 ? 3000 : 300);
     const auto answer = http_.Call(fiber, *environment_, token, "POST", path,
                                    absl::StrCat("{", fields, "}"), timeout);
-    if (sim::Exempts(!answer.ok() || answer->first == 503, {"exemption.hub_request_repeated"}))
+    if (!answer.ok() || answer->first == 503) {
+      JudgeFailedAttempt(answer, fiber.now() - calm_since);
       continue;
+    }
     if (answer->first == 200) return answer->second;
     const std::string code = CodeIn({answer->first, answer->second});
-    if (!HasCause(code, fields, is_outdated))
+    if (!HasCause(code, is_outdated))
       Fail(absl::StrCat(path, " ", fields,
                         " was refused without a cause: ", ToJson(answer->second)));
     // Some universes end with older members.
@@ -143,7 +161,9 @@ void HubWriter::ChangeFact(Fiber& fiber, const std::string& token) {
       absl::StrAppend(&put, R"(, "resolves": )", ToText(*conflicts));
   }
   oracle_.WillWriteAtHub("ours", fact);
+  fact_ = fact;
   if (Write(fiber, token, "/v1/put", put, is_outdated)) oracle_.Acknowledged(fact);
+  fact_.reset();
 }
 
 void HubWriter::OpenLedger(Fiber& fiber) {

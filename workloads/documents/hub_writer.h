@@ -52,8 +52,9 @@ class HubWriter final {
   // The same with a request id, and sometimes twice, as if the answer had been lost.
   std::optional<Document> Write(Fiber& fiber, const std::string& token, const std::string& path,
                                 const std::string& fields, const IsOutdated& is_outdated = {});
-  bool HasCause(const std::string& code, const std::string& fields,
-                const IsOutdated& is_outdated) const;
+  bool HasCause(const std::string& code, const IsOutdated& is_outdated) const;
+  // Of an attempt without an answer, or with status 503.
+  void JudgeFailedAttempt(const absl::StatusOr<HubOperator::Answer>& answer, Duration calm);
   bool MayBeReplaced(const std::string& id, const Revision& rev) const;
   void ChangeFact(Fiber& fiber, const std::string& token);
   void OpenLedger(Fiber& fiber);
@@ -76,7 +77,8 @@ class HubWriter final {
   runtime::Environment* environment_ = nullptr;
   std::string ledger_token_;
   uint64_t requests_ = 0;
-  bool is_agreed_ = false;  // the members have accepted a write
+  std::optional<Document> fact_;  // while it is being put
+  bool is_agreed_ = false;        // the members have accepted a write
   bool has_given_up_ = false;
   bool is_done_ = false;
 };

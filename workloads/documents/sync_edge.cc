@@ -12,6 +12,7 @@
 #include "framework/base/status_macros.h"
 #include "sim/cluster/exemptions.h"
 #include "sim/cluster/log_damage.h"
+#include "workloads/documents/edge_disks.h"
 #include "workloads/documents/simulated_rows.h"
 
 namespace lockstep::docs {
@@ -21,14 +22,6 @@ constexpr char kEdgeCollection[] = "facts";
 constexpr char kPrivate[] = "private";
 constexpr int kDeeper = 103;  // than the hub takes
 constexpr int kDeep = 97;     // as documents may be, but for JSON with what is around them
-
-// A disk has refused a call for lack of space, or the store has found too little for a rewrite.
-bool RanOutOfSpace(sim::World& world, const std::string& error) {
-  using enum sim::FaultClass;
-  const sim::FaultCounters& faults = world.faults();
-  return faults.of(kNoSpace) + faults.of(kQuotaReached) + faults.of(kNoSpaceAtSync) > 0 ||
-         absl::StrContains(error, "free bytes");
-}
 
 // Whether it says clearly that the medium is what is wrong.
 bool SaysDamaged(const std::string& text) {
@@ -50,7 +43,8 @@ class SyncEdge::Beginnings final : public StateObserver {
     const uint64_t before = std::exchange(node_, state->state.node);
     if (before != 0 && before != node_ && !oracle_.MayRejoin(before))
       failure_ = "the hub did not know the node any more";
-    if (sync.lineage.is_broken && !oracle_.MayRejoin(node_))
+    const bool was_broken = std::exchange(is_broken_, sync.lineage.is_broken) && before == node_;
+    if (is_broken_ && !was_broken && !oracle_.MayRejoin(node_))
       failure_ = "the store takes the hub for restored, which it never was";
     if (sync.reconciling && !is_reconciling_) {
       begun_ = state;
@@ -89,6 +83,7 @@ class SyncEdge::Beginnings final : public StateObserver {
   ReadStateRef begun_;
   uint64_t restored_ = 0;  // the hub, when that began
   bool is_reconciling_ = true;
+  bool is_broken_ = false;  // the lineage
   std::string failure_;
 };
 
@@ -142,17 +137,24 @@ void SyncEdge::Fail(const std::string& text) {
   stage_.Fail(text, plan_.name);
 }
 
+// The disk has refused a call of this process. Or the store has found too little room for a
+// rewrite, which needs more than a filled disk has left.
+bool SyncEdge::RanOutOfSpace(const std::string& error) const {
+  return was_filled_ && (has_failed_write_ || absl::StrContains(error, "free bytes"));
+}
+
 // (What is damaged says so, also on a full disk.)
 void SyncEdge::FailUnlessInTrouble(const std::string& text) {
   const bool is_full = absl::StrContains(text, "space") || absl::StrContains(text, "full");
-  if (!sim::Exempts(has_trouble_ && RanOutOfSpace(stage_.world(), text) &&
-                        (media_ == Media::kWell || is_full),
+  if (!sim::Exempts(RanOutOfSpace(text) && (media_ == Media::kWell || is_full),
                     {"exemption.edge_disk_full"}))
     Fail(text);
 }
 
 void SyncEdge::Live(Fiber& fiber, runtime::Environment& given, const std::string& token) {
   is_quiet_ = false;
+  was_filled_ = was_filled_ && node_.disk().FreeSpace().total_bytes < kRoomyDiskBytes;
+  has_failed_write_ = false;
   // (Wherever a store is, to itself it is node 1: see docs-memory/blocking.)
   runtime::Environment environment{
       NodeId(1),  given.shard,   given.scheduler, given.clock,        given.random, given.network,
@@ -177,8 +179,10 @@ void SyncEdge::Live(Fiber& fiber, runtime::Environment& given, const std::string
   }
   // (Of several, it is not known which of them told the hub.)
   const std::string behind = watch_.CheckTold(*(*store)->state());
-  if (!behind.empty() && !oracle_.IsShared(node)) return Fail(behind);
-  if (media_ == Media::kWell || !trusts_its_disk_) {
+  if (!behind.empty() && !sim::Exempts(oracle_.IsShared(node), {"exemption.edge_copy_behind"}))
+    return Fail(behind);
+  if (!sim::Exempts(media_ != Media::kWell && trusts_its_disk_,
+                    {"exemption.edge_damage_left_to_syncer"})) {
     const std::string wrong = oracle_.CheckStore(fiber, *(*store)->state(), plan_.tenant);
     if (!wrong.empty()) return Fail(wrong);
   }
@@ -315,11 +319,19 @@ absl::Status SyncEdge::SetRules(Fiber& fiber, Store& store) const {
 }
 
 bool SyncEdge::Excuses(const absl::Status& status) const {
-  return sim::Exempts(Is(status, ErrorCode::kReadOnly) && has_trouble_ &&
-                          RanOutOfSpace(stage_.world(), status.ToString()),
-                      {"exemption.edge_disk_full"}) ||
-         sim::Exempts(Is(status, ErrorCode::kSchema) && plan_.n_max != 0,
-                      {"exemption.edge_schema"});
+  return sim::Exempts(Is(status, ErrorCode::kReadOnly) && RanOutOfSpace(status.ToString()),
+                      {"exemption.edge_disk_full"});
+}
+
+absl::Status SyncEdge::ExcuseSchema(absl::Status status,
+                                    const std::vector<Document>& written) const {
+  const auto breaks = [this](const Document& document) {
+    return plan_.n_max != 0 && BreaksSchemaOf(plan_.n_max, document.view());
+  };
+  if (sim::Exempts(Is(status, ErrorCode::kSchema) && std::ranges::any_of(written, breaks),
+                   {"exemption.edge_schema"}))
+    return absl::OkStatus();
+  return status;
 }
 
 void SyncEdge::Act(Fiber& fiber, Store& store) {
@@ -337,7 +349,7 @@ void SyncEdge::WritePrivately(Fiber& fiber, Store& store) {
     Operation write = InsertOp(kPrivate, {Draw(absl::StrCat(plan_.name, "-", writes_), false)});
     write.options.durability = Durability::kAsync;
     const absl::Status written = store.Write(fiber, std::move(write)).status();
-    if (!written.ok() && !(Is(written, ErrorCode::kReadOnly) && Excuses(written)))
+    if (!written.ok() && !Excuses(written))
       Fail(absl::StrCat("a private write failed: ", written.ToString()));
   }
 }
@@ -391,7 +403,8 @@ absl::Status SyncEdge::Resolve(Fiber& fiber, Store& store, const std::string& id
   const bool counts = store.state()->state.sync.enqueued;
   const auto done = store.Write(fiber, std::move(replace));
   if (counts && done.ok() && done->sequence != 0) oracle_.Acknowledged(document);
-  return Is(done.status(), ErrorCode::kRevMismatch) ? absl::OkStatus() : done.status();
+  return Is(done.status(), ErrorCode::kRevMismatch) ? absl::OkStatus()
+                                                    : ExcuseSchema(done.status(), {document});
 }
 
 void SyncEdge::TakeTurn(Fiber& fiber, Store& store) {
@@ -430,6 +443,7 @@ void SyncEdge::TakeTurn(Fiber& fiber, Store& store) {
         oracle_.Acknowledged(one);
         oracle_.Acknowledged(two);
       }
+      status = ExcuseSchema(status, {one, two});
       break;
     }
     default: {
@@ -441,6 +455,7 @@ void SyncEdge::TakeTurn(Fiber& fiber, Store& store) {
         upsert.expires_at_ms = store.now_ms() + 200 + static_cast<int64_t>(random_.Below(3000));
       status = store.Write(fiber, ReplaceOp(kEdgeCollection, by_id, document, upsert)).status();
       if (status.ok() && counts) oracle_.Acknowledged(document);
+      status = ExcuseSchema(status, {document});
     }
   }
   if (!status.ok() && !Excuses(status)) Fail(absl::StrCat("a write failed: ", status.ToString()));

@@ -10,6 +10,7 @@
 #include "docs-memory/store/collection.h"
 #include "docs-memory/sync/syncer.h"
 #include "framework/base/random.h"
+#include "sim/disk_fault_watch.h"
 #include "sim/sim_node.h"
 #include "workloads/documents/hub_watch.h"
 #include "workloads/documents/sync_indexer.h"
@@ -69,9 +70,9 @@ class SyncEdge final {
   // It pulls everything once more, and has not come to the end.
   bool is_comparing() const { return is_comparing_; }
   const EdgePlan& plan() const { return plan_; }
-  // Its disk has no room, or had none lately: what it cannot write is refused, and it may have to
-  // open its store again.
-  void ExpectTrouble() { has_trouble_ = true; }
+  // Its disk has little or no room from now on: what this process cannot write is refused, and it
+  // may have to open its store again.
+  void NoteDiskFilled() { was_filled_ = true; }
   // Damages a place of its disk that nobody can take for something harmless, if there is one.
   bool Spoil(base::SequentialRandom& random);
   // The same for most of a table of rows; and from now on it is for the syncer to find such out.
@@ -103,8 +104,11 @@ class SyncEdge final {
   void Salvage(Fiber& fiber, runtime::Environment& environment, machine::OrderedStore& rows,
                const StoreOptions& options);
   absl::Status SetRules(Fiber& fiber, Store& store) const;
-  // What of a failed write is no failure of the store's.
+  bool RanOutOfSpace(const std::string& error) const;
+  // Whether the write failed because of a full disk.
   bool Excuses(const absl::Status& status) const;
+  // OK instead of a refusal by the schema, if one of the written documents breaks it.
+  absl::Status ExcuseSchema(absl::Status status, const std::vector<Document>& written) const;
   void ChangeFlags(SyncOptions& sync);
   void SyncInWrongScope(Fiber& fiber, Store& store, SyncOptions sync);
   absl::Status DropCollection(Fiber& fiber, Store& store) const;
@@ -125,7 +129,14 @@ class SyncEdge final {
   base::SequentialRandom random_;
   uint64_t writes_ = 0;
   uint64_t requests_ = 0;
-  bool has_trouble_ = false;
+  // Both concern the current process only.
+  bool was_filled_ = false;
+  bool has_failed_write_ = false;
+  const sim::DiskFaultWatch disk_watch_{
+      node_.disk(), [this](sim::DiskFault fault, const sim::Inode& /*file*/) {
+        if (fault == sim::DiskFault::kFailedWrite || fault == sim::DiskFault::kFailedSync)
+          has_failed_write_ = true;
+      }};
   Media media_ = Media::kWell;
   bool misdirects_ = false;
   bool is_copy_ = false;          // what is on its disk was, or is, somewhere else

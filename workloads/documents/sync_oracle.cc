@@ -29,6 +29,12 @@ Document SchemaOf(int64_t n_max) {
   return Document{{"properties", Value(Document{{"body", Value(body)}})}};
 }
 
+bool BreaksSchemaOf(int64_t n_max, std::string_view document) {
+  const auto body = FindField(document, "body");
+  const auto n = body ? FindField(*body, "n") : std::nullopt;
+  return n && n->int64() > n_max;
+}
+
 absl::StatusOr<std::string> FindMark(Fiber& fiber, const machine::StoreView& view,
                                      const std::set<std::string>& marks) {
   // As BSON begins a field of that name: there may be documents in whatever holds them.
@@ -150,13 +156,28 @@ void SyncOracle::Forgive(const std::string& store, uint64_t after) {
   }
 }
 
-void SyncOracle::FoundRejected(std::string_view code, std::string_view document) {
-  // The only reasons that these universes give.
-  const std::string_view codes[] = {"E_DOC_TOO_DEEP", "E_DEPENDS_ON_REJECTED", "E_DELETED",
-                                    "E_FORGOTTEN"};
-  const bool is_expected = std::find(std::begin(codes), std::end(codes), code) != std::end(codes);
-  if (!is_expected && !(has_schemas_ && code == "E_SCHEMA")) return;
-  rejected_.insert(MarkOf(document));
+bool SyncOracle::MayRejoin(uint64_t node) const {
+  return sim::Exempts(IsShared(node), {"exemption.sync_copy_rejoined"}) ||
+         sim::Exempts(past_.was_restored, {"exemption.sync_rejoined_after_restore"});
+}
+
+void SyncOracle::NoteDeadLetter(const std::string& tenant, const RejectedChange& letter) {
+  const Mutation& change = letter.mutation;
+  if (change.op != MutationOp::kPut) return;
+  if (const std::string mark = MarkOf(change.document); !mark.empty()) {
+    rejected_[mark].insert(letter.why.code);
+  } else if (past_.refusals.WasErased(tenant, std::string(change.id.ref().string()))) {
+    emptied_[absl::StrCat(tenant, "/", KeyOf(change.id))].insert(change.rev);
+  }
+}
+
+bool SyncOracle::WasRefusedForCause(const std::string& mark) const {
+  const auto codes = rejected_.find(mark);
+  if (codes == rejected_.end()) return false;
+  return std::ranges::any_of(codes->second, [&](const std::string& code) {
+    const auto exemption = past_.refusals.ExemptionOf(mark, code);
+    return sim::Exempts(exemption.has_value(), exemption.value_or(marks::Mark()));
+  });
 }
 
 std::string SyncOracle::CheckBody(const std::string& tenant, std::string_view document) const {
@@ -178,9 +199,7 @@ std::string SyncOracle::CheckStore(Fiber& fiber, const ReadState& state,
   std::set<Revision> refused;
   for (const RejectedChange& one : *rejected) {
     refused.insert({one.mutation.rev, ExpiryRevision(one.mutation.rev)});
-    FoundRejected(one.why.code, one.mutation.document);
-    if (one.mutation.op == MutationOp::kPut && MarkOf(one.mutation.document).empty())
-      emptied_[absl::StrCat(tenant, "/", KeyOf(one.mutation.id))].insert(one.mutation.rev);
+    NoteDeadLetter(tenant, one);
   }
   const auto& scope = state.state.sync.scope;
   const bool is_filtered = scope != nullptr && !scope->filter.empty();
@@ -211,9 +230,7 @@ std::string SyncOracle::CheckStore(Fiber& fiber, const ReadState& state,
     }
     auto& [last, is_deleted] = newest[absl::StrCat(mutation->collection, "/", KeyOf(mutation->id))];
     // (What was refused is taken back.)
-    const bool forgets =
-        has_purges_ &&
-        (purged_ids_ == nullptr || purged_ids_->contains(std::string(mutation->id.ref().string())));
+    const bool forgets = past_.purged_ids.contains(std::string(mutation->id.ref().string()));
     // (That life may be over, too, before this store hears of it.)
     const bool may_begin_anew = forgets && is_deleted;
     // A store that cannot upload its tombstone to a restored hub takes the hub's older tombstone.
@@ -235,7 +252,9 @@ std::string SyncOracle::CheckStore(Fiber& fiber, const ReadState& state,
     // A removal has the revision of the version that it removes.
     const bool vanishes =
         mutation->op == MutationOp::kDelete && mutation->rev == last && !is_deleted;
-    if (vanishes && is_reconciling && refused.count(last) == 0 && !forgets && !left) {
+    if (vanishes && is_reconciling && refused.count(last) == 0 &&
+        !sim::Exempts(forgets, {"exemption.sync_tombstone_dropped"}) &&
+        !sim::Exempts(left, {"exemption.sync_left_filter"})) {
       return absl::StrCat("at sequence ", sequence, " ", docs::ToText(mutation->id),
                           " vanished, although nobody deleted it");
     }
@@ -262,7 +281,9 @@ std::string SyncOracle::CheckHeads(const std::string& id, const Heads& heads,
                                                          rev) != one.resolves.end();
       if (replaces && (by == nullptr || one.sequence > by->sequence)) by = &one;
     }
-    if (has_restores_ && by != nullptr && by->sequence < version.sequence) replaced.erase(rev);
+    if (by != nullptr && by->sequence < version.sequence &&
+        sim::Exempts(past_.undone_ids.contains(id), {"exemption.sync_head_returned"}))
+      replaced.erase(rev);
   }
   AddReplacedByExpiryRule(ever, replaced);
   Heads wanted;
@@ -270,7 +291,8 @@ std::string SyncOracle::CheckHeads(const std::string& id, const Heads& heads,
     if (replaced.count(version->first) == 0) wanted.all.push_back(version->second.head);
   }
   if (SameHeads(wanted, heads)) return {};
-  if (sim::Exempts(heads.evicted > 0 || wanted.all.size() > kHeadsMax,
+  const bool may_have_evicted = heads.evicted > 0 && ever.versions.size() > kHeadsMax;
+  if (sim::Exempts(may_have_evicted || wanted.all.size() > kHeadsMax,
                    {"exemption.sync_heads_evicted"}))
     return {};
   // (The hub itself has deleted it, since it was asked.)
@@ -288,7 +310,9 @@ std::string SyncOracle::CheckHeads(const std::string& id, const Heads& heads,
   }
   for (const Head& head : wanted.all) {
     if (heads.Find(head.rev) != nullptr) continue;
-    if (!head.deleted) return wrong;
+    if (!sim::Exempts(head.deleted && past_.purged_ids.contains(id),
+                      {"exemption.sync_tombstone_dropped"}))
+      return wrong;
     if (heads.all.empty() || head.rev < heads.all[0].rev) continue;
     // Only who knew nothing of the document may begin it anew.
     const HubTruth::Version* root = &ever.versions.at(heads.all[0].rev);
@@ -345,7 +369,7 @@ void SyncOracle::WillWriteAtHub(const std::string& tenant, const Document& docum
 }
 
 // (A version that is written once more has another mark.)
-std::string SyncOracle::CheckArrival(const HubTruth::Version& version) {
+std::string SyncOracle::CheckArrival(const std::string& id, const HubTruth::Version& version) {
   const Head& head = version.head;
   if (head.deleted) return {};
   const auto [first, is_new] = arrived_.emplace(MarkOf(head.document), head.rev);
@@ -359,8 +383,13 @@ std::string SyncOracle::CheckArrival(const HubTruth::Version& version) {
   if (is_new ||
       sim::Exempts(copied_while_queued_.contains(first->first), {"exemption.sync_queue_copied"}))
     return {};
-  // MissingAtHub::kUpload gives new revisions to versions that the hub may have forgotten.
-  if (sim::Exempts(has_restores_ && has_purges_, {"exemption.sync_version_reissued"})) return {};
+  // MissingAtHub::kUpload gives new revisions to versions that the hub may have forgotten. It
+  // cannot tell them from those that the restore took.
+  const bool was_missing =
+      past_.purged_ids.contains(id) || past_.undone_marks.contains(first->first);
+  if (sim::Exempts(past_.was_restored && has_retention_ && was_missing,
+                   {"exemption.sync_version_reissued"}))
+    return {};
   return absl::StrCat("applied twice: ", first->first, ", as ", first->second.ToText(), " and ",
                       head.rev.ToText());
 }
@@ -370,7 +399,7 @@ std::string SyncOracle::CheckTruth(const std::string& tenant, const HubTruth& tr
   for (const auto& [id, one] : ever.documents) {
     for (const auto& [rev, version] : one.versions) {
       std::string wrong = CheckVersion(tenant, version, one);
-      if (wrong.empty()) wrong = CheckArrival(version);
+      if (wrong.empty()) wrong = CheckArrival(id, version);
       if (!wrong.empty()) return wrong;
     }
     const auto there = truth.documents.find(id);
@@ -441,10 +470,8 @@ std::string SyncOracle::CheckViolations(Fiber& fiber, const ReadState& state, in
   std::set<std::string> broken;
   const absl::Status visited =
       VisitRows(fiber, state, *info, [&](std::string_view, const Record& record) {
-        if (record.meta.deleted) return;
-        const auto body = FindField(record.document, "body");
-        const auto n = body ? FindField(*body, "n") : std::nullopt;
-        if (n && n->int64() > n_max) broken.insert(ToText(*FindField(record.document, "_id")));
+        if (!record.meta.deleted && BreaksSchemaOf(n_max, record.document))
+          broken.insert(ToText(*FindField(record.document, "_id")));
       });
   if (!visited.ok()) return visited.ToString();
   if (told == broken) return {};
@@ -455,7 +482,7 @@ std::string SyncOracle::CheckViolations(Fiber& fiber, const ReadState& state, in
 std::string SyncOracle::CheckNothingLost() const {
   std::map<std::string, size_t> excused;
   for (const std::string& mark : acknowledged_) {
-    if (!arrived_.contains(mark) && !rejected_.contains(mark) &&
+    if (!arrived_.contains(mark) && !WasRefusedForCause(mark) &&
         !sim::Exempts(forgiven_.contains(mark), {"exemption.sync_disk_replaced"}) &&
         !sim::Exempts(lost_.contains(mark), {"exemption.sync_lost_in_restore"})) {
       const auto& [tenant, body] = written_.at(mark);
@@ -464,7 +491,10 @@ std::string SyncOracle::CheckNothingLost() const {
           sim::Exempts(++excused[letters->first] <= letters->second.size(),
                        {"exemption.sync_dead_letter_erased"}))
         continue;
-      return absl::StrCat("an acknowledged write is lost: ", mark);
+      std::string lost = absl::StrCat("an acknowledged write is lost: ", mark);
+      if (const auto codes = rejected_.find(mark); codes != rejected_.end())
+        absl::StrAppend(&lost, ", refused without a cause: ", absl::StrJoin(codes->second, " "));
+      return lost;
     }
   }
   return {};

@@ -13,6 +13,8 @@
 #include "docs-memory/bson/value.h"
 #include "docs-memory/store/heads.h"
 #include "docs-memory/store/reader.h"
+#include "docs-memory/store/sync_state.h"
+#include "workloads/documents/refusal_causes.h"
 
 namespace lockstep::docs {
 
@@ -38,6 +40,16 @@ struct HubTruth final {
   uint64_t checkpoint = 0;               // when the heads were asked for
 };
 
+// What has really happened to a hub, whatever was restored since: the causes of exemptions.
+struct HubPast final {
+  bool was_restored = false;  // or wiped, or rolled back
+  std::set<std::string> purged_ids;
+  // Of the versions that a restore took from the hub.
+  std::set<std::string> undone_ids;
+  std::set<std::string> undone_marks;
+  RefusalCauses refusals;
+};
+
 // Bodies carry a mark, "w", that no other write has: what is found somewhere is told apart by it.
 // (A tombstone has no document, and so no mark.)
 std::string MarkOf(std::string_view document);
@@ -47,15 +59,17 @@ absl::StatusOr<std::string> FindMark(Fiber& fiber, const machine::StoreView& vie
 
 // Only documents with a greater "n" than that break it.
 Document SchemaOf(int64_t n_max);
+bool BreaksSchemaOf(int64_t n_max, std::string_view document);
 
 class SyncOracle final {
  public:
+  // `past` outlives this.
+  explicit SyncOracle(const HubPast& past) : past_(past) {}
+
   // A store of that tenant is about to write the document.
   void WillWrite(const std::string& tenant, const Document& document);
   // It was acknowledged as durable.
   void Acknowledged(const Document& document);
-  // A refusal of the hub was found at a store.
-  void FoundRejected(std::string_view code, std::string_view document);
 
   // What is wrong with a store by itself; "" if nothing: what was written is what was asked for, by
   // the own tenant, and no document ever went back.
@@ -70,10 +84,8 @@ class SyncOracle final {
   // ... whose documents shall have no greater "n" than that: those that others wrote may, and it
   // says which do.
   static std::string CheckViolations(Fiber& fiber, const ReadState& state, int64_t n_max);
-  // Whatever was acknowledged was applied by the hub, or was refused and says so.
+  // Whatever was acknowledged was applied by the hub, or was refused for a cause and says so.
   std::string CheckNothingLost() const;
-  // The hub is restored from a backup: stores may have to introduce themselves anew.
-  void ExpectRestores() { has_restores_ = true; }
   // The disk of a store was lost, or went back: and with it what the hub has not heard of of the
   // writes behind that number.
   void Forgive(const std::string& store, uint64_t after = 0);
@@ -86,20 +98,14 @@ class SyncOracle final {
   // Before such a store syncs. Each copy may give these changes a revision of its own.
   absl::Status NoteCopiedQueue(Fiber& fiber, const ReadState& state);
   bool IsShared(uint64_t node) const { return shared_.count(StoreOf(node)) != 0; }
-  // Whether the hub may take the node for another one than it is.
-  bool MayRejoin(uint64_t node) const { return has_restores_ || IsShared(node); }
+  // Whether the hub may take the node for another one than it is. Counts the exemption.
+  bool MayRejoin(uint64_t node) const;
   // As WillWrite, for a write through the HTTP API that is retried with its request id.
   void WillWriteAtHub(const std::string& tenant, const Document& document);
-  // The hub has schemas, and refuses what breaks them.
-  void ExpectSchemas() { has_schemas_ = true; }
-  bool has_schemas() const { return has_schemas_; }
-  // The hub forgets what was deleted: who knew nothing of it may begin it anew.
-  void ExpectPurges() { has_purges_ = true; }
+  // The hub has a retention policy by which it forgets versions within the run.
+  void ExpectRetention() { has_retention_ = true; }
   // The hub's time went back, so its revisions may be that far ahead of it.
   void ExpectRevisionLead(int64_t ms) { revision_lead_ms_ = ms; }
-  // Only documents with these ids may leave a store without a deletion. The set outlives the
-  // oracle's checks.
-  void WatchPurges(const std::set<std::string>& ids) { purged_ids_ = &ids; }
   // A restore took this version from the hub. It need not arrive again if it was replaced, or if no
   // store has it any more; CheckStore and CheckConverged see to those that a store still shows.
   void Lost(const Head& head);
@@ -114,11 +120,14 @@ class SyncOracle final {
                          const HubTruth::One& ever) const;
   std::string CheckVersion(const std::string& tenant, const HubTruth::Version& version,
                            const HubTruth::One& ever) const;
-  std::string CheckArrival(const HubTruth::Version& version);
+  std::string CheckArrival(const std::string& id, const HubTruth::Version& version);
+  void NoteDeadLetter(const std::string& tenant, const RejectedChange& letter);
+  bool WasRefusedForCause(const std::string& mark) const;
 
+  const HubPast& past_;
   std::map<std::string, std::pair<std::string, std::string>> written_;  // mark: tenant, body
   std::set<std::string> acknowledged_;                                  // marks
-  std::set<std::string> rejected_;
+  std::map<std::string, std::set<std::string>> rejected_;  // by mark: codes of dead letters
   // By tenant and id: dead letters whose bodies an erasure took. Each accounts for one write.
   std::map<std::string, std::set<Revision>> emptied_;
   std::map<std::string, Revision> arrived_;
@@ -129,10 +138,7 @@ class SyncOracle final {
   std::map<std::string, std::set<std::string>> carried_;  // marks, by store
   std::set<std::string> forgiven_;
   int64_t revision_lead_ms_ = 0;
-  const std::set<std::string>* purged_ids_ = nullptr;
-  bool has_restores_ = false;
-  bool has_purges_ = false;
-  bool has_schemas_ = false;
+  bool has_retention_ = false;
   uint64_t conflicts_ = 0;
 };
 

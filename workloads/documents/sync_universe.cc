@@ -43,8 +43,7 @@ class Universe final {
  public:
   Universe(sim::Stage& stage, const SyncRunOptions& options) : stage_(stage), options_(options) {
     retains_ = traits_.Below(2) == 0 || wakes_late();
-    if (retains_) oracle_.ExpectPurges();
-    oracle_.WatchPurges(watch_.purged_ids());
+    if (retains_) oracle_.ExpectRetention();
     if (traits_.Below(4) == 0) {
       backup_at_ = 3 + traits_.Below(10);
       restore_at_ = backup_at_ + 3 + traits_.Below(15);
@@ -445,7 +444,6 @@ class Universe final {
         Govern(fiber, environment);
       if (round == backup_at_) admin_.Insist(fiber, environment, "/test/backup", "{}");
       if (round != restore_at_ || !stage_.Happens("nemesis.hub_restore")) continue;
-      oracle_.ExpectRestores();
       if (restores_often()) LeaveBehind();
       const char* const restore = wipes() ? "/test/wipe" : "/test/restore";
       admin_.Insist(fiber, environment, rolls_back() ? "/test/rollback" : restore, "{}");
@@ -478,8 +476,9 @@ class Universe final {
     }
     if (!has_rules() || governing_.Below(5) != 0) return;
     const auto n_max = static_cast<int64_t>(500 + governing_.Below(700));
-    oracle_.ExpectSchemas();
-    admin_.SetSchema(fiber, environment, n_max > 1000 ? "{}" : ToJson(SchemaOf(n_max)));
+    if (n_max > 1000) return admin_.SetSchema(fiber, environment, "{}");
+    watch_.WillSetSchema("ours", n_max);
+    admin_.SetSchema(fiber, environment, ToJson(SchemaOf(n_max)));
   }
 
   void SetPolicy(Fiber& fiber, runtime::Environment& environment) {
@@ -549,7 +548,7 @@ class Universe final {
              watch_.HasPurged("ours", document.first);
     };
     const auto is_told = [&] {
-      std::erase_if(truth.documents, is_gone);
+      stage_.Count({"exemption.sync_tombstone_dropped"}, std::erase_if(truth.documents, is_gone));
       return listener_.Compare(truth).empty();
     };
     if (!stage_.RunUntil(limit, is_told))
@@ -578,7 +577,7 @@ class Universe final {
   HubOperator admin_{stage_, random_};
   EventListener listener_{stage_, situation_ ^ 0x6c697374};
   sim::Cluster& cluster_ = AddHub();
-  SyncOracle oracle_;
+  SyncOracle oracle_{watch_.past()};
   HubLedger ledger_;
   std::deque<HubWriter> writers_;
   std::deque<SyncIndexer> indexers_;  // by store
