@@ -8,6 +8,7 @@
 #include "framework/calls/routes.h"
 #include "framework/calls/upgrade_progress.h"
 #include "lockstep/client.h"
+#include "sim/cluster/exemptions.h"
 #include "workloads/services/api_cluster.h"
 #include "workloads/services/runs.h"
 #include "workloads/services/ticket_office.h"
@@ -129,15 +130,18 @@ class UpgradeRun final {
         return SetOdd(own, odd_show, is_odd);
       });
     }
+    const uint64_t kills_before = kills_;
     if (has_fault) helpers.Spawn("fault", [&](Fiber& own) { KillOne(own, is_over); });
     fiber.SleepFor(Microseconds(dice_.Between(0, 10'000)));
     const absl::Status finished = Finish(fiber);
+    const bool met_kill = kills_ > kills_before;
     // Sales go on during the conversion.
     fiber.SleepFor(Milliseconds(finished.ok() ? 100 : 0));
     is_over = true;
     while (helpers.size() > 0) fiber.SleepFor(Milliseconds(10));
     RETURN_IF_ERROR(load);
-    return CheckOutcome(fiber, finished, has_fault, odd_rows);
+    RETURN_IF_ERROR(CheckOutcome(fiber, finished, has_fault, odd_rows));
+    return finished.ok() ? absl::OkStatus() : CheckRefusal(finished, met_kill, odd_rows);
   }
 
   absl::Status CheckOutcome(Fiber& fiber, const absl::Status& finished, bool had_fault,
@@ -147,24 +151,30 @@ class UpgradeRun final {
     // No group may stay paused.
     for (Show& show : shows_) RETURN_IF_ERROR(SellOne(fiber, show));
     ASSIGN_OR_RETURN(version_, ReadVersion(fiber));
-    const auto says = [&](const char* text) { return absl::StrContains(finished.message(), text); };
     if (finished.ok()) RETURN_IF_ERROR(judge_.Same("version after an upgrade", version_, target_));
     if (!allows_steps_ && version_ > 1)
       RETURN_IF_ERROR(judge_.Same("version after a jump", version_, target_));
     if (odd_rows == 1)
       RETURN_IF_ERROR(Require(version_ < fussy_version_, "a failed migration has taken effect"));
-    if (had_fault) {
-      // A fault may have ended the attempt after it raised the protocol.
-      is_of_old_release_ = false;
-      return absl::OkStatus();
-    }
-    if (finished.ok()) return absl::OkStatus();
+    // A fault may have ended the attempt after it raised the protocol.
+    if (had_fault) is_of_old_release_ = false;
+    return absl::OkStatus();
+  }
+
+  // `met_kill`: a member was killed before the command returned.
+  absl::Status CheckRefusal(const absl::Status& finished, bool met_kill, uint64_t odd_rows) {
+    const auto says = [&](const char* text) { return absl::StrContains(finished.message(), text); };
     const std::string refusal = ": " + finished.ToString();
     if (says("--in-steps")) {
       const auto is_long = [](const Show& show) { return show.sold > 8; };
       return Require(!allows_steps_ && target_ > 2 && std::ranges::any_of(shows_, is_long),
                      "a short jump is refused" + refusal);
     }
+    // A kill can end an attempt at any step, but does not make a migration fail.
+    const bool blames_migration =
+        says("not deterministic") || (says("an odd row") && odd_rows == 0);
+    if (sim::Exempts(met_kill && !blames_migration, {"exemption.upgrade_met_kill"}))
+      return absl::OkStatus();
     RETURN_IF_ERROR(Require(odd_rows > 0, "an upgrade is refused without a cause" + refusal));
     RETURN_IF_ERROR(Require(says("an odd row") && (slots_.count == 0 || says("in slot ")),
                             "a refusal does not name the slot and the cause" + refusal));
@@ -183,6 +193,7 @@ class UpgradeRun final {
     AwaitMigrations(fiber, dice_.Between(1u, 3 * (slots_.count + 1)), is_over);
     fiber.SleepFor(Microseconds(dice_.Between(0, 3000)));
     ApiCluster::Member& member = dice_.From(members_);
+    ++kills_;
     ApiCluster::Stop(fiber, member);
     fiber.SleepFor(Milliseconds(dice_.Pick({10, 500, 6000})));
     Start(member, next_);
@@ -260,6 +271,7 @@ class UpgradeRun final {
   std::vector<Show> shows_;
   Client* client_ = nullptr;  // while Direct runs
   bool is_deployed_ = false;
+  uint64_t kills_ = 0;    // during upgrades
   uint32_t version_ = 1;  // as last read
 };
 
