@@ -4,10 +4,8 @@
 #include <rocksdb/listener.h>     // lint: allow(home) the same
 #include <rocksdb/memtablerep.h>  // lint: allow(home) the same
 
-#include <algorithm>
 #include <array>
 #include <iterator>
-#include <map>
 #include <set>
 #include <utility>
 
@@ -89,7 +87,7 @@ class StorePartsTrial final {
  private:
   std::string DrawKey() { return std::string(1 + trial_.Below(2), "abcd"[trial_.Below(4)]); }
 
-  // The store never makes these two calls, but any version of RocksDB may.
+  // RocksDB 7.8 calls neither SeekForPrev nor Contains of a memtable, but a later version may.
   void UseMemtable() {
     const auto env = store::WithoutOptionsFiles(*env_);
     rocksdb::Options options = store::ToRocksOptions(options_);
@@ -102,23 +100,26 @@ class StorePartsTrial final {
     if (!trial_.Expect(opened.ok(), "RocksDB does not open: ", opened.ToString())) return;
     rocksdb::WriteOptions unlogged;
     unlogged.disableWAL = true;
-    Table rows;
+    std::multiset<std::string> keys;
     for (uint64_t count = 1 + trial_.Below(8); count > 0; --count) {
-      const std::string key = DrawKey();
-      rows[key] = absl::StrCat(count);
-      trial_.Expect(db->Put(unlogged, key, rows[key]).ok(), "a write to a memtable fails");
+      const std::string& key = *keys.insert(DrawKey());
+      trial_.Expect(db->Put(unlogged, key, "").ok(), "a write to a memtable fails");
     }
-    const std::unique_ptr<rocksdb::Iterator> row(db->NewIterator({}));
-    for (int count = 0; count < 8; ++count) {
-      const std::string key = DrawKey();
-      row->SeekForPrev(key);
-      const auto after = rows.upper_bound(key);
-      trial_.Expect(after == rows.begin()
-                        ? !row->Valid()
-                        : row->Valid() && row->value() == std::prev(after)->second,
-                    "a memtable misses the last row up to a key");
-    }
+    for (int count = 0; count < 8; ++count) SeekBackwards(memtables->last(), keys);
     ExpectContainsItsEntries(memtables->last());
+  }
+
+  // The versions of a key are in the order of falling tags.
+  void SeekBackwards(rocksdb::MemTableRep& memtable, const std::multiset<std::string>& keys) {
+    const std::string key = DrawKey();
+    const bool includes_key = trial_.OneIn(2);
+    const std::string tag(sizeof(uint64_t), includes_key ? '\0' : '\xff');
+    const std::unique_ptr<rocksdb::MemTableRep::Iterator> entry(memtable.GetIterator(nullptr));
+    ptrdiff_t passed = 0;
+    for (entry->SeekForPrev(key + tag, nullptr); entry->Valid(); entry->Prev()) ++passed;
+    const auto end = includes_key ? keys.upper_bound(key) : keys.lower_bound(key);
+    trial_.Expect(passed == std::distance(keys.begin(), end),
+                  "a memtable misses the last entry up to a key");
   }
 
   void ExpectContainsItsEntries(rocksdb::MemTableRep& memtable) {
