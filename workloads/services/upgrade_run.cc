@@ -77,6 +77,9 @@ class UpgradeRun final {
       for (uint64_t left = count + dice_.Below(8); left > 0; --left)
         RETURN_IF_ERROR(SellOne(fiber, show));
     }
+    // Without a command, the next program would found the cluster at its own version.
+    if (std::ranges::all_of(shows_, [](const Show& show) { return show.sold == 0; }))
+      RETURN_IF_ERROR(SellOne(fiber, shows_.front()));
     for (int round = 0; round < 4 && version_ == 1; ++round) {
       if (!stage_.TakesTurn(0)) continue;
       RETURN_IF_ERROR(TryUnderLoad(fiber));
