@@ -108,14 +108,23 @@ absl::Status BuildCheck::AwaitOutcomes(Fiber& fiber) {
   MonoTime since = now();
   decides_batch_ = false;
   lease_request_.reset();
+  // If the voters differ among themselves, this replica breaks the tie. By fetching the state of
+  // one that has diverged, it would turn that state into the majority's.
+  const auto is_confirmed = [this](const HeldEntry& entry) {
+    int lead = 0;
+    for (const auto& [node, peer] : peers_) {
+      if (const std::optional<EntryOutcome> outcome = peer.outcomes.At(entry.index))
+        lead += outcome->Matches(entry.outcome) ? 1 : -1;
+    }
+    return lead >= 0;
+  };
   while (!held_.empty()) {
     const HeldEntry& entry = held_.front();
-    const std::optional<EntryOutcome> reported = ReportedOutcome(entry.index);
     std::optional<absl::Status> verdict;
     if (LeaderHasOwnBuild()) lease_end_ = now() + kBuildLease;
-    if (!reported) {
+    if (!ReportedOutcome(entry.index)) {
       verdict = JudgeUnconfirmed(entry, since);
-    } else if (reported->Matches(entry.outcome)) {
+    } else if (is_confirmed(entry)) {
       marks::Reach({"builds.outcome_confirmed"});
       verdict = absl::OkStatus();
       since = now();
@@ -140,7 +149,7 @@ absl::Status BuildCheck::AwaitOutcomes(Fiber& fiber) {
   return absl::OkStatus();
 }
 
-// All that voters have stored is equal, so any of them will do.
+// Any voter's. They are equal unless one has diverged.
 std::optional<EntryOutcome> BuildCheck::ReportedOutcome(raft::Index index) const {
   for (const auto& [node, peer] : peers_) {
     if (const std::optional<EntryOutcome> outcome = peer.outcomes.At(index)) return outcome;

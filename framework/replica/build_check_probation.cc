@@ -121,6 +121,13 @@ void BuildCheck::YieldSeniorityIfOutvoted() {
 std::optional<bool> BuildCheck::DiffersFromAllSeniors(const HeldEntry& entry) const {
   const std::vector<Member>& members = parts_.replica.members()->members;
   if (entry.group_build != parts_.build || members.size() < kMembersForRefusalMin) return false;
+  // Another founder is no senior, but may yet confirm this replica's outcome.
+  const auto may_confirm = [&](const auto& one) {
+    const auto& [node, peer] = one;
+    return CanReach(node) && Votes(node) && peer.last.WillApplyWith(parts_.build) &&
+           peer.last.applied < entry.index;
+  };
+  if (!past_.has_log && std::ranges::any_of(peers_, may_confirm)) return std::nullopt;
   bool is_complete = true;
   for (const Member& member : members) {
     if (member.id == parts_.environment.node) continue;
