@@ -11,6 +11,8 @@
 namespace lockstep::service {
 namespace {
 
+constexpr size_t kFirstFieldsBytesMax = 4 * CallRecord::kFieldsMax;
+
 bool HasHadShape(const CallRecord& record, uint32_t shape) {
   return record.shape == shape || record.later_shape == shape;
 }
@@ -126,6 +128,8 @@ absl::StatusOr<size_t> CallKeys::PlaceChanged(const CallRecord& wanted) {
     return *next;
   }
   record.later_shape = wanted.shape;
+  // Otherwise the renamed call would resemble its unsent repeat more than its own record.
+  record.fields = record.fields.substr(0, kFirstFieldsBytesMax) + wanted.fields;
   has_changed_ = true;
   return *next;
 }
@@ -140,11 +144,7 @@ absl::Status CallKeys::CheckOrder(const CallRecord& wanted, std::optional<size_t
   const std::optional<size_t> better = FindFirst(wanted.route, [&](const Call& call) {
     if (call.state != State::kOfEarlierAttempt || !HasHadShape(call.record, wanted.shape))
       return false;
-    if (!place) return has_twin;
-    const CallRecord& placed = calls_[*place].record;
-    // Once its fields are renamed, a call resembles its unsent repeat more than its own record.
-    if (call.record.is_unsent && placed.shape != wanted.shape) return false;
-    return IsCloserTo(wanted, call.record, placed);
+    return place ? IsCloserTo(wanted, call.record, calls_[*place].record) : has_twin;
   });
   if (!better) return absl::OkStatus();
   doubt_ = absl::FailedPreconditionError(absl::StrCat(

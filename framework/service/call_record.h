@@ -28,7 +28,7 @@ struct CallRecord final {
   bool is_disputed = false;
   // The request was refused, so its key is still free.
   bool is_unsent = false;
-  // Four bytes for each of the first fields of the query and of a text body, with their values.
+  // Four bytes for each of the first fields of the query and a text body, also of `later_shape`.
   std::string fields{};
 };
 

@@ -209,6 +209,15 @@ TEST_F(KeysOfAttempts, ARepeatThatWasNotSentDoesNotBlockARenamedCall) {
   EXPECT_EQ(Post("a/x", "slow=4&name=ann"), first);
 }
 
+TEST_F(KeysOfAttempts, AnUnsentCallDoesNotTakeTheKeyOfARenamedOne) {
+  const std::string first = Post("a/x", "slow=1&user=ann");
+  Retry();
+  EXPECT_EQ(Post("a/x", "slow=2&name=ann", /*fails=*/true), first);
+  EXPECT_EQ(Post("a/x", "slow=3&name=bob"), "refused");
+  Retry();
+  EXPECT_EQ(Post("a/x", "slow=4&name=bob"), "refused");
+}
+
 TEST_F(KeysOfAttempts, LookupsTakeNoPlace) {
   const edge::HttpUrl url = edge::ParseHttpUrl("http://a/x").value();
   EXPECT_NE(keys_->KeyOfLookup("GET", url, "").value_or("k"), "k");
