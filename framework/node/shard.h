@@ -64,7 +64,7 @@ struct ShardOptions final {
   Duration delivery_timeout = PeerTransportOptions().delivery_timeout;
   Duration divergence_check_interval{0};  // see NodeOptions
   bool records_outcomes = false;          // see outcome_journal.h
-  uint64_t build = 0;                     // ReplayOptions::build
+  uint64_t build = 0;                     // a hash of the build id and the stack size
   // The member list or the configuration of that group may have changed. May be null.
   std::function<void(const Replica&)> on_membership{};
 };
