@@ -98,7 +98,7 @@ void AnswerModel::OnOwnProposal(const std::string& command) {
 void AnswerModel::OnApplied(std::string_view command, std::string_view result,
                             const machine::ApplyContext& entry) {
   if (!is_running() || entry.index() <= index_) return;
-  NoteTerm(entry);
+  OnLeader(entry.term());
   // Only an old program that does not declare its commands gets one that is too new.
   if (IsTooNew(command)) return marks::Reach({"exemption.undeclared_command"});
   if (listener_ != nullptr)
@@ -183,9 +183,9 @@ std::string AnswerModel::DescribeRow(const RowChange& row) {
   return "the write " + text().Write(row.key, row.after, machine());
 }
 
-void AnswerModel::NoteTerm(const machine::ApplyContext& entry) {
-  OnLeader(entry.term());
-  applied_term_ = std::max(applied_term_, entry.term());
+void AnswerModel::OnLeader(uint64_t term) {
+  first_term_ = std::min(first_term_, term);
+  last_term_ = std::max(last_term_, term);
 }
 
 // Only a leader logs a handler's mistake, and it may crash first.
@@ -224,7 +224,7 @@ std::set<std::string> AnswerModel::PastAnswers(const std::string& query) {
 
 void AnswerModel::OnMigrated(uint32_t version, const machine::ApplyContext& entry) {
   if (!is_running() || version <= version_) return;
-  NoteTerm(entry);
+  OnLeader(entry.term());
   version_ = version;
   next_entry_ = FactsOfEntry(entry, 1);
   next_entry_.version = version;

@@ -85,13 +85,13 @@ class AnswerModel final {
   void OnMigrated(uint32_t version, const machine::ApplyContext& entry);
 
   // A replica has begun to lead.
-  void OnLeader(uint64_t term) { first_term_ = std::min(first_term_, term); }
+  void OnLeader(uint64_t term);
 
   // For runs whose clocks drift more than read leases allow. A typed service must still answer from
   // some earlier state.
   void AllowStaleReads();
-  // Only a deposed leader can miss a command, so one must have been applied in a later term.
-  bool MayReadStale() const { return allows_stale_reads_ && applied_term_ > first_term_; }
+  // Only a deposed leader can miss a command.
+  bool MayReadStale() const { return allows_stale_reads_ && last_term_ > first_term_; }
   // The answers in all states since AllowStaleReads.
   std::set<std::string> PastAnswers(const std::string& query);
   // Whether OnReturn would accept the answer without an exemption.
@@ -149,7 +149,6 @@ class AnswerModel final {
   bool ComparePrograms(std::string_view command, const ReplayedMachine::Outcome& newer,
                        const ReplayedMachine::Outcome& older, Cause cause);
   std::string DescribeRow(const machine::AppliedCommand::Change& row);
-  void NoteTerm(const machine::ApplyContext& entry);
   void CheckHandlers(Cause cause);
   std::optional<uint64_t> FindExecution(const OpenCall& call, const std::string& answer);
   bool IsStale(const OpenCall& query, const std::string& answer);
@@ -174,7 +173,7 @@ class AnswerModel final {
   std::function<void(const checkers::Violation&)> on_changed_program_;  // may be null
   EntryFacts next_entry_;
   uint64_t first_term_ = UINT64_MAX;  // that had a leader
-  uint64_t applied_term_ = 0;
+  uint64_t last_term_ = 0;
   uint64_t index_ = 0;
   uint64_t states_ = 0;
   uint64_t background_commands_ = 0;
