@@ -329,5 +329,6 @@ def a_reader_changes_only_its_own_holds(tools, directory):
 if __name__ == "__main__":
     main([a_feed_refuses_what_a_restore_has_lost, a_follower_notices_a_forced_cluster, a_lone_members_copy_is_forced_once,
           watches_and_revisions_after_a_snapshot, outbox_keys_are_unique_and_a_copy_can_be_held,
-          a_revoked_hub_token_stays_out, a_keyspaces_token_ends_with_its_history, a_reader_changes_only_its_own_holds, a_json_web_token_ends_with_its_history,
+          a_revoked_hub_token_stays_out, a_keyspaces_token_ends_with_its_history, a_reader_changes_only_its_own_holds,
+          a_json_web_token_ends_with_its_history,
           a_write_drops_a_timestamp_that_the_cluster_does_not_know])
