@@ -11,8 +11,6 @@
 namespace lockstep::service {
 namespace {
 
-constexpr size_t kFirstFieldsBytesMax = 4 * CallRecord::kFieldsMax;
-
 bool HasHadShape(const CallRecord& record, uint32_t shape) {
   return record.shape == shape || record.later_shape == shape;
 }
@@ -63,6 +61,14 @@ std::optional<size_t> CallKeys::FindTaken(const CallRecord& wanted) const {
   return place ? place : FindFirst(wanted.route, had_these_values);
 }
 
+std::optional<size_t> CallKeys::FindSkipped(const CallRecord& wanted, size_t place) const {
+  const std::optional<size_t> first = FindFirst(wanted.route, [&](const Call& call) {
+    return call.state == State::kOfEarlierAttempt && !call.record.is_unsent &&
+           HasHadShape(call.record, wanted.shape);
+  });
+  return first && *first < place ? first : std::nullopt;
+}
+
 absl::StatusOr<size_t> CallKeys::Begin(std::string_view method, const edge::HttpUrl& url,
                                        std::string_view body) {
   const CallRecord wanted = RecordOfCall(method, url, body);
@@ -84,6 +90,7 @@ absl::StatusOr<size_t> CallKeys::Begin(std::string_view method, const edge::Http
       << "a request would take the key of another that has failed";
   CHECK_EQ(call.record.route, wanted.route) << "a request would take the key of another path";
   if (call.record.is_unsent) {
+    RETURN_IF_ERROR(CheckFirstUse(wanted, *place));
     call.record = wanted;
     call.is_first_use = true;
     has_changed_ = true;
@@ -94,13 +101,15 @@ absl::StatusOr<size_t> CallKeys::Begin(std::string_view method, const edge::Http
   return *place;
 }
 
+void CallKeys::RememberUnsent(const CallRecord& wanted) {
+  if (FindNext(wanted.route, [](const Call&) { return true; })) return;
+  Call& call = calls_[Add(wanted)];
+  call.record.is_unsent = true;
+  call.state = State::kFailed;
+}
+
 absl::Status CallKeys::RefusePossibleRepeat(const CallRecord& wanted) {
-  // If it comes again unchanged, it is a call of its own.
-  if (!FindNext(wanted.route, [](const Call&) { return true; })) {
-    Call& call = calls_[Add(wanted)];
-    call.record.is_unsent = true;
-    call.state = State::kFailed;
-  }
+  RememberUnsent(wanted);
   return absl::FailedPreconditionError(
       "the request was not sent, because it may be a changed repeat of one that has timed out; if "
       "this repeats, give each call to that path an Idempotency-Key in PostOptions::headers");
@@ -113,7 +122,10 @@ absl::StatusOr<size_t> CallKeys::PlaceChanged(const CallRecord& wanted) {
   RETURN_IF_ERROR(CheckOrder(wanted, alike));
   if (alike) return *alike;
   const std::optional<size_t> next = FindNext(wanted.route, [](const Call&) { return true; });
-  if (!next) return Add(wanted);
+  if (!next) {
+    RETURN_IF_ERROR(CheckFirstUse(wanted, calls_.size()));
+    return Add(wanted);
+  }
   if (calls_[*next].record.is_unsent) return *next;
 
   // Where one path serves calls of several kinds, new fields may well mean a new call.
@@ -127,31 +139,36 @@ absl::StatusOr<size_t> CallKeys::PlaceChanged(const CallRecord& wanted) {
     if (!record.was_accepted || record.host != wanted.host) return doubt;
     return *next;
   }
-  record.later_shape = wanted.shape;
-  // Otherwise the renamed call would resemble its unsent repeat more than its own record.
-  record.fields = record.fields.substr(0, kFirstFieldsBytesMax) + wanted.fields;
+  NoteLaterShape(record, wanted);
   has_changed_ = true;
   return *next;
 }
 
 absl::Status CallKeys::CheckOrder(const CallRecord& wanted, std::optional<size_t> place) {
-  // If a handler makes two equal calls with a coarse time, the first may have had the bytes that
-  // the second had before.
-  const bool has_twin =
-      FindFirst(wanted.route, [&](const Call& call) {
-        return call.state == State::kMade && call.current.request == wanted.request;
-      }).has_value();
+  // The handler may not have skipped that call. With a coarse time, it can have sent it with the
+  // bytes that a later call had before, and this request would then be that later call.
+  if (const auto skipped = FindSkipped(wanted, place.value_or(calls_.size()))) {
+    RememberUnsent(wanted);
+    return DoubtOrder(*skipped);
+  }
+  if (!place) return absl::OkStatus();
   const std::optional<size_t> better = FindFirst(wanted.route, [&](const Call& call) {
-    if (call.state != State::kOfEarlierAttempt || !HasHadShape(call.record, wanted.shape))
-      return false;
-    return place ? IsCloserTo(wanted, call.record, calls_[*place].record) : has_twin;
+    return call.state == State::kOfEarlierAttempt && HasHadShape(call.record, wanted.shape) &&
+           IsCloserTo(wanted, call.record, calls_[*place].record);
   });
-  if (!better) return absl::OkStatus();
-  doubt_ = absl::FailedPreconditionError(absl::StrCat(
-      "the request was not sent, because its values fit the call that had the key ", KeyOf(*better),
-      ", but its place among the calls to that path does not. If this repeats, give each of them "
-      "an Idempotency-Key in PostOptions::headers"));
-  return doubt_;
+  return better ? DoubtOrder(*better) : absl::OkStatus();
+}
+
+absl::Status CallKeys::CheckFirstUse(const CallRecord& wanted, size_t place) {
+  // With a coarse time, the first request of a retry can equal a repeat that was refused.
+  if (const auto skipped = FindSkipped(wanted, place)) return DoubtOrder(*skipped);
+  // A new call may have come first, and have had the key of this one.
+  const auto fits_in_part = [&](const Call& call) {
+    return call.record.shape == wanted.shape && HasFieldBeyond(call.record, wanted, call.current);
+  };
+  std::optional<size_t> taken = FindTaken(wanted);
+  if (!taken) taken = FindFirst(wanted.route, fits_in_part);
+  return taken ? ResolveCollision(*taken, wanted) : absl::OkStatus();
 }
 
 absl::Status CallKeys::ResolveCollision(size_t place, const CallRecord& wanted) {
@@ -159,7 +176,8 @@ absl::Status CallKeys::ResolveCollision(size_t place, const CallRecord& wanted) 
   Call& call = calls_[place];
   const CallRecord added = call.current;
   const bool was_dropped = call.record.was_accepted && call.record.host == added.host;
-  if (!was_dropped || call.record.request != wanted.request) {
+  // If the time has gone back, the call that seems to be new may be one that is still to come.
+  if (!was_dropped || call.record.request != wanted.request || FindSkipped(added, calls_.size())) {
     call.record.is_disputed = true;
     return DoubtDisputed(place);
   }
@@ -179,6 +197,15 @@ size_t CallKeys::Add(const CallRecord& record) {
   has_changed_ |= calls_.size() < kRecordsMax;
   calls_.push_back({.record = record, .current = record, .is_first_use = true});
   return calls_.size() - 1;
+}
+
+absl::Status CallKeys::DoubtOrder(size_t place) {
+  doubt_ = absl::FailedPreconditionError(absl::StrCat(
+      "the request was not sent, because the calls to its path do not come in their earlier order, "
+      "and it may be the one that had the key ",
+      KeyOf(place),
+      ". If this repeats, give each of them an Idempotency-Key in PostOptions::headers"));
+  return doubt_;
 }
 
 absl::Status CallKeys::DoubtShape(size_t place) {

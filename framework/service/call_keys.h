@@ -5,7 +5,8 @@
 // hashing them, because a body or a signed query may differ between attempts. So a call is known by
 // its method and path, and has a place among the calls with those. The message remembers each call
 // before it is sent. A later request finds its place by its bytes, else by the names of its fields,
-// else by its order. It is refused if the values of its fields contradict that order.
+// else by its order. It is refused if the values of its fields contradict that order, or if the
+// attempt has left that order.
 #ifndef LOCKSTEP_FRAMEWORK_SERVICE_CALL_KEYS_H_
 #define LOCKSTEP_FRAMEWORK_SERVICE_CALL_KEYS_H_
 
@@ -78,14 +79,21 @@ class CallKeys final {
   std::optional<size_t> FindNext(uint32_t route, Filter matches) const;
   // The place of `wanted` in an earlier attempt, which another request has taken in this one.
   std::optional<size_t> FindTaken(const CallRecord& wanted) const;
+  // A call in front of `place` that has the fields of `wanted`, and that this attempt has not made.
+  std::optional<size_t> FindSkipped(const CallRecord& wanted, size_t place) const;
 
   absl::StatusOr<size_t> PlaceChanged(const CallRecord& wanted);
   // `place` is where the order alone would put the request; nothing if it would be a new call.
   absl::Status CheckOrder(const CallRecord& wanted, std::optional<size_t> place);
+  // If a refused request comes again unchanged, it must not take the key of another call.
+  void RememberUnsent(const CallRecord& wanted);
   absl::Status RefusePossibleRepeat(const CallRecord& wanted);
+  // A key that no request has had repeats the effect of a call that was made with another key.
+  absl::Status CheckFirstUse(const CallRecord& wanted, size_t place);
   absl::Status ResolveCollision(size_t place, const CallRecord& wanted);
   size_t Add(const CallRecord& record);
   // These set `doubt_` and return it.
+  absl::Status DoubtOrder(size_t place);
   absl::Status DoubtShape(size_t place);
   absl::Status DoubtDisputed(size_t place);
 

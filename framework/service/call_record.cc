@@ -103,16 +103,24 @@ CallRecord RecordOfCall(std::string_view method, const edge::HttpUrl& url, std::
           .fields = std::move(fields)};
 }
 
-bool IsCloserTo(const CallRecord& target, const CallRecord& one, const CallRecord& other) {
-  bool has_more = false;
+void NoteLaterShape(CallRecord& record, const CallRecord& later) {
+  record.later_shape = later.shape;
+  // Otherwise the renamed call would resemble its unsent repeat more than its own record.
+  record.fields =
+      record.fields.substr(0, CallRecord::kFieldsMax * kFieldChecksumBytes) + later.fields;
+}
+
+bool HasFieldBeyond(const CallRecord& target, const CallRecord& one, const CallRecord& other) {
   for (size_t at = 0; at < target.fields.size(); at += kFieldChecksumBytes) {
     const std::string_view field = std::string_view(target.fields).substr(at, kFieldChecksumBytes);
-    const bool is_in_one = HasField(one, field);
-    if (is_in_one == HasField(other, field)) continue;
-    if (!is_in_one) return false;
-    has_more = true;
+    if (HasField(one, field) && !HasField(other, field)) return true;
   }
-  return has_more;
+  return false;
+}
+
+bool IsCloserTo(const CallRecord& target, const CallRecord& one, const CallRecord& other) {
+  return HasFieldBeyond(target, /*one=*/one, /*other=*/other) &&
+         !HasFieldBeyond(target, /*one=*/other, /*other=*/one);
 }
 
 size_t BytesOfCalls(const std::vector<CallRecord>& calls) {

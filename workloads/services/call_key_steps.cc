@@ -17,11 +17,17 @@ class CallKeySteps final : public Steps {
   using Steps::Steps;
 
   absl::Status Step() override {
-    message_ = {.is_json = dice_.OneIn(2), .signs = dice_.OneIn(2)};
+    message_ = {.format = static_cast<Format>(dice_.Below(3)),
+                .clock = static_cast<Clock>(dice_.Below(3))};
     const bool has_one_kind = dice_.OneIn(2);
-    for (int left = dice_.Between(1, 3); left > 0; --left)
-      message_.calls.push_back({left, has_one_kind ? "a" : std::string(1, "abcd"[left])});
-    const int deploy = dice_.Between(1, 2 * kFaultyAttempts);
+    const bool has_twins = has_one_kind && dice_.OneIn(2);
+    for (int left = dice_.Between(1, 3); left > 0; --left) {
+      message_.calls.push_back({has_twins ? dice_.Between(1, 2) : left,
+                                has_one_kind ? "a" : std::string(1, "abcd"[left])});
+    }
+    // Only the order tells these calls apart, so the handler must keep it.
+    const bool keeps_order = has_twins || message_.format == Format::kBinary;
+    const int deploy = keeps_order ? -1 : dice_.Between(1, 2 * kFaultyAttempts);
     bool may_be_refused = false;
     absl::Status status;
     for (int attempt = 0; attempt < kFaultyAttempts + 2; ++attempt) {
@@ -37,13 +43,17 @@ class CallKeySteps final : public Steps {
  private:
   static constexpr int kFaultyAttempts = 4;
 
+  enum class Format { kJson, kForm, kBinary };
+  // The time in a body. A coarse one can be the same in two attempts, and differ within one.
+  enum class Clock { kNone, kFine, kCoarse };
   struct Call final {
     int id = 0;
     std::string field{};
   };
   struct Message final {
-    bool is_json = false;
-    bool signs = false;  // its bodies differ in each attempt
+    Format format = Format::kJson;
+    Clock clock = Clock::kNone;
+    int time = 0;
     std::vector<Call> calls{};
     std::vector<service::CallRecord> stored{};
     std::set<std::string> seen_keys{};  // by the receiver
@@ -64,11 +74,14 @@ class CallKeySteps final : public Steps {
     return place + 1 < calls.size();
   }
 
-  std::string BodyOf(const Call& call, int now) const {
-    const int time = message_.signs ? now : 0;
-    return message_.is_json ? absl::StrCat(R"({"at" : "\")", time, R"(:", ")", call.field, R"(": )",
-                                           call.id, "}")
-                            : absl::StrCat("at=", time, "&x", time, "=&", call.field, "=", call.id);
+  std::string NextBodyOf(const Call& call, bool has_faults) {
+    const bool is_stuck = message_.clock == Clock::kCoarse && has_faults && dice_.OneIn(2);
+    if (message_.clock != Clock::kNone && !is_stuck) ++message_.time;
+    const int time = message_.time;
+    if (message_.format == Format::kBinary) return absl::StrCat("\x01", time, call.field, call.id);
+    if (message_.format == Format::kForm)
+      return absl::StrCat("at=", time, "&x", time, "=&", call.field, "=", call.id);
+    return absl::StrCat(R"({"at" : "\")", time, R"(:", ")", call.field, R"(": )", call.id, "}");
   }
 
   absl::Status Attempt(int attempt) {
@@ -76,10 +89,10 @@ class CallKeySteps final : public Steps {
     service::CallKeys keys("key", message_.stored);
     absl::Status status;
     for (const Call& call : message_.calls) {
-      status = Make(keys, call, BodyOf(call, 2 * attempt), has_faults);
+      status = Make(keys, call, NextBodyOf(call, has_faults), has_faults);
       // Some handlers repeat a request at once.
       if (absl::IsDeadlineExceeded(status) && dice_.OneIn(2))
-        status = Make(keys, call, BodyOf(call, 2 * attempt + 1), has_faults);
+        status = Make(keys, call, NextBodyOf(call, has_faults), has_faults);
       if (!status.ok()) break;
     }
     // The handler fails later on, or its leader is lost before it can report anything.
@@ -103,8 +116,10 @@ class CallKeySteps final : public Steps {
   }
 
   absl::Status CheckEffects() {
-    for (const Call& call : message_.calls)
-      RETURN_IF_ERROR(Same("number of a call's effects", message_.effects[call.id], 1));
+    std::map<int, int> expected;
+    for (const Call& call : message_.calls) ++expected[call.id];
+    for (const auto& [id, count] : expected)
+      RETURN_IF_ERROR(Same("number of a call's effects", message_.effects[id], count));
     return absl::OkStatus();
   }
 

@@ -58,8 +58,8 @@ TEST_F(KeysOfAttempts, SurviveCallsThatAreSkippedAddedOrReordered) {
   EXPECT_TRUE(all.insert(Post("a/status", "")).second);
   EXPECT_EQ(Post("a/y", "other"), first[2]);
   EXPECT_EQ(Post("a/x", "2"), first[1]);
-  EXPECT_TRUE(all.insert(Post("a/x", "new")).second);
   EXPECT_EQ(Post("a/x", "1"), first[0]);
+  EXPECT_TRUE(all.insert(Post("a/x", "new")).second);
 }
 
 TEST_F(KeysOfAttempts, OnlyTheSameRequestRepeatsAFailedCall) {
@@ -166,6 +166,33 @@ TEST_F(KeysOfAttempts, EqualCallsWithACoarseTimeGetNoThirdKey) {
   EXPECT_EQ(Post("a/x", "cents=5&at=2"), "refused");
   Retry();
   EXPECT_EQ((std::vector{Post("a/x", "cents=5&at=3"), Post("a/x", "cents=5&at=3")}), first);
+}
+
+TEST_F(KeysOfAttempts, NorDoTheyIfTheTimeAdvancesBetweenThemAgain) {
+  const std::vector first{Post("a/x", "\x01 at 1"), Post("a/x", "\x01 at 2")};
+  Retry();
+  EXPECT_EQ(Post("a/x", "\x01 at 2"), first[1]);
+  EXPECT_EQ(Post("a/x", "\x01 at 3"), "refused");
+  Retry();
+  EXPECT_EQ(Post("a/x", "\x01 at 3"), "refused");
+  Retry();
+  EXPECT_EQ((std::vector{Post("a/x", "\x01 at 4"), Post("a/x", "\x01 at 4")}), first);
+}
+
+TEST_F(KeysOfAttempts, ARetryThatEqualsARefusedRepeatGetsNoSecondKey) {
+  const std::string first = Post("a/x", "slow at 1", /*fails=*/true);
+  EXPECT_EQ(Post("a/x", "slow at 2"), "refused");
+  Retry();
+  EXPECT_EQ(Post("a/x", "slow at 2"), "refused");
+  Retry();
+  EXPECT_EQ(Post("a/x", "slow at 3"), first);
+}
+
+TEST_F(KeysOfAttempts, ACallInFrontIsNoticedAlthoughItHasTheEarlierTime) {
+  Post("a/x", "cents=500&at=1");
+  Retry();
+  Post("a/x", "cents=7&at=1");
+  EXPECT_EQ(Post("a/x", "cents=500&at=2"), "refused");
 }
 
 TEST_F(KeysOfAttempts, SurviveADeployThatAddsAField) {
