@@ -72,16 +72,19 @@ std::optional<size_t> CallKeys::FindSkipped(const CallRecord& wanted, size_t pla
 absl::StatusOr<size_t> CallKeys::Begin(std::string_view method, const edge::HttpUrl& url,
                                        std::string_view body) {
   const CallRecord wanted = RecordOfCall(method, url, body);
+  // An unsent request has no claim to its place, because it may have been a repeat.
   const auto is_unchanged = [&](const Call& call) {
-    return call.current.request == wanted.request && call.state != State::kMade;
+    return call.current.request == wanted.request && call.state != State::kMade &&
+           !call.record.is_unsent;
   };
   std::optional<size_t> place = FindFirst(wanted.route, is_unchanged);
-  const auto has_timed_out = [&](const Call& call) {
-    return call.has_timed_out && call.current.host == wanted.host;
-  };
   if (!place) {
-    if (FindFirst(wanted.route, has_timed_out)) return RefusePossibleRepeat(wanted);
-    ASSIGN_OR_RETURN(place, PlaceChanged(wanted));
+    const absl::StatusOr<size_t> placed = PlaceChanged(wanted);
+    if (!placed.ok()) {
+      RememberUnsent(wanted);
+      return placed.status();
+    }
+    place = *placed;
   }
   Call& call = calls_.at(place.value());
   if (call.record.is_disputed) return DoubtDisputed(*place);
@@ -90,7 +93,6 @@ absl::StatusOr<size_t> CallKeys::Begin(std::string_view method, const edge::Http
       << "a request would take the key of another that has failed";
   CHECK_EQ(call.record.route, wanted.route) << "a request would take the key of another path";
   if (call.record.is_unsent) {
-    RETURN_IF_ERROR(CheckFirstUse(wanted, *place));
     call.record = wanted;
     call.is_first_use = true;
     has_changed_ = true;
@@ -102,30 +104,42 @@ absl::StatusOr<size_t> CallKeys::Begin(std::string_view method, const edge::Http
 }
 
 void CallKeys::RememberUnsent(const CallRecord& wanted) {
+  refused_.emplace(wanted.route, wanted.host);
   if (FindNext(wanted.route, [](const Call&) { return true; })) return;
   Call& call = calls_[Add(wanted)];
   call.record.is_unsent = true;
   call.state = State::kFailed;
 }
 
-absl::Status CallKeys::RefusePossibleRepeat(const CallRecord& wanted) {
-  RememberUnsent(wanted);
-  return absl::FailedPreconditionError(
-      "the request was not sent, because it may be a changed repeat of one that has timed out; if "
-      "this repeats, give each call to that path an Idempotency-Key in PostOptions::headers");
+bool CallKeys::IsOrderLost(const CallRecord& wanted, std::optional<size_t> place) const {
+  if (refused_.empty()) return false;
+  if (refused_.contains({wanted.route, wanted.host})) return true;
+  // No record would tell the next attempt how many places the refused requests have taken.
+  if (!place) return calls_.size() >= kRecordsMax;
+  const CallRecord& record = calls_[*place].record;
+  return record.is_unsent || refused_.contains({wanted.route, record.host});
 }
 
 absl::StatusOr<size_t> CallKeys::PlaceChanged(const CallRecord& wanted) {
+  // An unsent request may have been a repeat, so calls to other hosts do not count it.
+  const std::optional<size_t> alike = FindNext(wanted.route, [&](const Call& call) {
+    return HasHadShape(call.record, wanted.shape) &&
+           (!call.record.is_unsent || call.record.host == wanted.host);
+  });
+  const std::optional<size_t> next = FindNext(wanted.route, [](const Call&) { return true; });
+  const auto has_timed_out = [&](const Call& call) {
+    return call.has_timed_out && call.current.host == wanted.host;
+  };
+  if (FindFirst(wanted.route, has_timed_out) || IsOrderLost(wanted, alike ? alike : next)) {
+    return absl::FailedPreconditionError(
+        "the request was not sent, because it may be a changed repeat of one that has timed out or "
+        "was refused; if this repeats, give each call to that path an Idempotency-Key in "
+        "PostOptions::headers");
+  }
   if (const auto taken = FindTaken(wanted)) return ResolveCollision(*taken, wanted);
-  const auto is_alike = [&](const Call& call) { return HasHadShape(call.record, wanted.shape); };
-  const std::optional<size_t> alike = FindNext(wanted.route, is_alike);
   RETURN_IF_ERROR(CheckOrder(wanted, alike));
   if (alike) return *alike;
-  const std::optional<size_t> next = FindNext(wanted.route, [](const Call&) { return true; });
-  if (!next) {
-    RETURN_IF_ERROR(CheckFirstUse(wanted, calls_.size()));
-    return Add(wanted);
-  }
+  if (!next) return Add(wanted);
   if (calls_[*next].record.is_unsent) return *next;
 
   // Where one path serves calls of several kinds, new fields may well mean a new call.
@@ -147,28 +161,18 @@ absl::StatusOr<size_t> CallKeys::PlaceChanged(const CallRecord& wanted) {
 absl::Status CallKeys::CheckOrder(const CallRecord& wanted, std::optional<size_t> place) {
   // The handler may not have skipped that call. With a coarse time, it can have sent it with the
   // bytes that a later call had before, and this request would then be that later call.
-  if (const auto skipped = FindSkipped(wanted, place.value_or(calls_.size()))) {
-    RememberUnsent(wanted);
+  if (const auto skipped = FindSkipped(wanted, place.value_or(calls_.size())))
     return DoubtOrder(*skipped);
-  }
   if (!place) return absl::OkStatus();
+  const CallRecord& by_order = calls_[*place].record;
   const std::optional<size_t> better = FindFirst(wanted.route, [&](const Call& call) {
+    // An unsent request may have been a repeat, so its values say nothing of the next call.
+    if (by_order.is_unsent && (call.record.is_unsent || call.record.host != wanted.host))
+      return false;
     return call.state == State::kOfEarlierAttempt && HasHadShape(call.record, wanted.shape) &&
-           IsCloserTo(wanted, call.record, calls_[*place].record);
+           (call.record.request == wanted.request || IsCloserTo(wanted, call.record, by_order));
   });
   return better ? DoubtOrder(*better) : absl::OkStatus();
-}
-
-absl::Status CallKeys::CheckFirstUse(const CallRecord& wanted, size_t place) {
-  // With a coarse time, the first request of a retry can equal a repeat that was refused.
-  if (const auto skipped = FindSkipped(wanted, place)) return DoubtOrder(*skipped);
-  // A new call may have come first, and have had the key of this one.
-  const auto fits_in_part = [&](const Call& call) {
-    return call.record.shape == wanted.shape && HasFieldBeyond(call.record, wanted, call.current);
-  };
-  std::optional<size_t> taken = FindTaken(wanted);
-  if (!taken) taken = FindFirst(wanted.route, fits_in_part);
-  return taken ? ResolveCollision(*taken, wanted) : absl::OkStatus();
 }
 
 absl::Status CallKeys::ResolveCollision(size_t place, const CallRecord& wanted) {

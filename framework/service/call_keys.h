@@ -13,6 +13,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -85,11 +86,10 @@ class CallKeys final {
   absl::StatusOr<size_t> PlaceChanged(const CallRecord& wanted);
   // `place` is where the order alone would put the request; nothing if it would be a new call.
   absl::Status CheckOrder(const CallRecord& wanted, std::optional<size_t> place);
-  // If a refused request comes again unchanged, it must not take the key of another call.
+  // Keeps a place for a refused request, and keeps it from taking the key of another call later.
   void RememberUnsent(const CallRecord& wanted);
-  absl::Status RefusePossibleRepeat(const CallRecord& wanted);
-  // A key that no request has had repeats the effect of a call that was made with another key.
-  absl::Status CheckFirstUse(const CallRecord& wanted, size_t place);
+  // A refused request may or may not have been a call of its own, so `place` may be off by one.
+  bool IsOrderLost(const CallRecord& wanted, std::optional<size_t> place) const;
   absl::Status ResolveCollision(size_t place, const CallRecord& wanted);
   size_t Add(const CallRecord& record);
   // These set `doubt_` and return it.
@@ -98,7 +98,8 @@ class CallKeys final {
   absl::Status DoubtDisputed(size_t place);
 
   const std::string message_key_;
-  std::vector<Call> calls_;  // only grows, so each call keeps its key
+  std::vector<Call> calls_;                          // only grows, so each call keeps its key
+  std::set<std::pair<uint32_t, uint32_t>> refused_;  // routes and hosts, in this attempt
   bool has_changed_ = false;
   absl::Status doubt_;
 };

@@ -110,17 +110,16 @@ void NoteLaterShape(CallRecord& record, const CallRecord& later) {
       record.fields.substr(0, CallRecord::kFieldsMax * kFieldChecksumBytes) + later.fields;
 }
 
-bool HasFieldBeyond(const CallRecord& target, const CallRecord& one, const CallRecord& other) {
+bool IsCloserTo(const CallRecord& target, const CallRecord& one, const CallRecord& other) {
+  bool has_more = false;
   for (size_t at = 0; at < target.fields.size(); at += kFieldChecksumBytes) {
     const std::string_view field = std::string_view(target.fields).substr(at, kFieldChecksumBytes);
-    if (HasField(one, field) && !HasField(other, field)) return true;
+    const bool is_in_one = HasField(one, field);
+    if (is_in_one == HasField(other, field)) continue;
+    if (!is_in_one) return false;
+    has_more = true;
   }
-  return false;
-}
-
-bool IsCloserTo(const CallRecord& target, const CallRecord& one, const CallRecord& other) {
-  return HasFieldBeyond(target, /*one=*/one, /*other=*/other) &&
-         !HasFieldBeyond(target, /*one=*/other, /*other=*/one);
+  return has_more;
 }
 
 size_t BytesOfCalls(const std::vector<CallRecord>& calls) {

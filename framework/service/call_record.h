@@ -37,8 +37,6 @@ CallRecord RecordOfCall(std::string_view method, const edge::HttpUrl& url, std::
 // Adds the shape and the fields of a request that has the record's key and other field names.
 void NoteLaterShape(CallRecord& record, const CallRecord& later);
 
-// Whether `one` has a field of `target` that `other` lacks.
-bool HasFieldBeyond(const CallRecord& target, const CallRecord& one, const CallRecord& other);
 // Whether `one` has each field of `target` that `other` has, and a further one. Counting them would
 // not do, because two times that agree by chance would outweigh an amount.
 bool IsCloserTo(const CallRecord& target, const CallRecord& one, const CallRecord& other);

@@ -21,10 +21,16 @@ class CallKeySteps final : public Steps {
                 .clock = static_cast<Clock>(dice_.Below(3))};
     const bool has_one_kind = dice_.OneIn(2);
     const bool has_twins = has_one_kind && dice_.OneIn(2);
-    for (int left = dice_.Between(1, 3); left > 0; --left) {
+    const bool fans_out = has_twins && dice_.OneIn(2);
+    for (int left = dice_.Between(1, 4); left > 0; --left) {
       message_.calls.push_back({has_twins ? dice_.Between(1, 2) : left,
-                                has_one_kind ? "a" : std::string(1, "abcd"[left])});
+                                has_one_kind ? "a" : std::string(1, "abcde"[left]),
+                                fans_out ? std::to_string(dice_.Below(3)) : "0"});
     }
+    // A request that equals one that has just failed counts as its repeat.
+    std::set<std::string> effects;
+    for (const Call& call : message_.calls) effects.insert(EffectOf(call));
+    message_.goes_on = effects.size() == message_.calls.size() && dice_.OneIn(2);
     // Only the order tells these calls apart, so the handler must keep it.
     const bool keeps_order = has_twins || message_.format == Format::kBinary;
     const int deploy = keeps_order ? -1 : dice_.Between(1, 2 * kFaultyAttempts);
@@ -49,20 +55,25 @@ class CallKeySteps final : public Steps {
   struct Call final {
     int id = 0;
     std::string field{};
+    std::string host = "0";
   };
   struct Message final {
     Format format = Format::kJson;
     Clock clock = Clock::kNone;
+    bool goes_on = false;  // after a call has failed, and returns the error at its end
     int time = 0;
     std::vector<Call> calls{};
     std::vector<service::CallRecord> stored{};
-    std::set<std::string> seen_keys{};  // by the receiver
-    std::map<int, int> effects{};       // by call
+    std::set<std::string> seen_keys{};     // by each receiver
+    std::map<std::string, int> effects{};  // by EffectOf
   };
+
+  static std::string EffectOf(const Call& call) { return absl::StrCat(call.host, "/", call.id); }
 
   // Returns whether the change can leave a key in doubt.
   bool Deploy(bool has_one_kind) {
     std::vector<Call>& calls = message_.calls;
+    if (message_.clock != Clock::kNone) ++message_.time;
     if (dice_.OneIn(3)) {
       for (Call& call : calls) call.field += "_new";
       return !has_one_kind;
@@ -89,11 +100,12 @@ class CallKeySteps final : public Steps {
     service::CallKeys keys("key", message_.stored);
     absl::Status status;
     for (const Call& call : message_.calls) {
-      status = Make(keys, call, NextBodyOf(call, has_faults), has_faults);
+      absl::Status made = Make(keys, call, NextBodyOf(call, has_faults), has_faults);
       // Some handlers repeat a request at once.
-      if (absl::IsDeadlineExceeded(status) && dice_.OneIn(2))
-        status = Make(keys, call, NextBodyOf(call, has_faults), has_faults);
-      if (!status.ok()) break;
+      while (!made.ok() && has_faults && dice_.OneIn(2))
+        made = Make(keys, call, NextBodyOf(call, has_faults), has_faults);
+      status.Update(made);
+      if (!status.ok() && !message_.goes_on) break;
     }
     // The handler fails later on, or its leader is lost before it can report anything.
     if (has_faults && dice_.OneIn(3)) return absl::UnavailableError("the leader is lost");
@@ -104,22 +116,22 @@ class CallKeySteps final : public Steps {
 
   absl::Status Make(service::CallKeys& keys, const Call& call, const std::string& body,
                     bool has_faults) {
-    const auto number = keys.Begin("POST", {false, "provider", "80", "/api"}, body);
+    const auto number = keys.Begin("POST", {false, call.host, "80", "/api"}, body);
     if (keys.TakeChange()) message_.stored = keys.Records();
     RETURN_IF_ERROR(number.status());
     const bool fails = has_faults && dice_.OneIn(4);
     const bool arrives = !fails || dice_.OneIn(2);
-    if (arrives && message_.seen_keys.insert(keys.KeyOf(*number)).second)
-      ++message_.effects[call.id];
+    if (arrives && message_.seen_keys.insert(call.host + keys.KeyOf(*number)).second)
+      ++message_.effects[EffectOf(call)];
     fails ? keys.NoteFailure(*number, /*has_timed_out=*/true) : keys.NoteSuccess(*number);
     return fails ? absl::DeadlineExceededError("no answer") : absl::OkStatus();
   }
 
   absl::Status CheckEffects() {
-    std::map<int, int> expected;
-    for (const Call& call : message_.calls) ++expected[call.id];
-    for (const auto& [id, count] : expected)
-      RETURN_IF_ERROR(Same("number of a call's effects", message_.effects[id], count));
+    std::map<std::string, int> expected;
+    for (const Call& call : message_.calls) ++expected[EffectOf(call)];
+    for (const auto& [effect, count] : expected)
+      RETURN_IF_ERROR(Same("number of a call's effects", message_.effects[effect], count));
     return absl::OkStatus();
   }
 

@@ -188,11 +188,32 @@ TEST_F(KeysOfAttempts, ARetryThatEqualsARefusedRepeatGetsNoSecondKey) {
   EXPECT_EQ(Post("a/x", "slow at 3"), first);
 }
 
-TEST_F(KeysOfAttempts, ACallInFrontIsNoticedAlthoughItHasTheEarlierTime) {
-  Post("a/x", "cents=500&at=1");
+TEST_F(KeysOfAttempts, ARefusedRepeatStaysRefusedInItsAttempt) {
+  Post("a/x", "slow at 1", /*fails=*/true);
+  EXPECT_EQ(Post("a/x", "slow at 2"), "refused");
+  EXPECT_EQ(Post("a/x", "slow at 2"), "refused");
+}
+
+TEST_F(KeysOfAttempts, ARefusedRequestMovesNoKeyOfAnotherHost) {
+  Post("a/hook?to=1", "slow at 1", /*fails=*/true);
+  EXPECT_EQ(Post("a/hook?to=2", "at 1"), "refused");
+  const std::string other = Post("b/hook?to=3", "at 1");
+  EXPECT_TRUE(other.ends_with("-3"));
   Retry();
-  Post("a/x", "cents=7&at=1");
-  EXPECT_EQ(Post("a/x", "cents=500&at=2"), "refused");
+  Post("a/hook?to=1", "at 2");
+  EXPECT_TRUE(Post("a/hook?to=2", "at 2").ends_with("-2"));
+  EXPECT_EQ(Post("b/hook?to=3", "at 2"), other);
+  Retry();
+  Post("a/hook?to=1", "slow at 3", /*fails=*/true);
+  EXPECT_EQ(Post("a/hook?to=2", "at 3"), "refused");
+  EXPECT_EQ(Post("b/hook?to=3", "at 3"), "refused");
+}
+
+TEST_F(KeysOfAttempts, ValuesFromAChangedStatePutNoKeyInDoubt) {
+  const std::string first = Post("a/x", "to=ann&status=pending", /*fails=*/true);
+  Retry();
+  EXPECT_EQ(Post("a/x", "to=ann&status=paid"), first);
+  EXPECT_TRUE(Post("a/x", "to=bob&status=pending").ends_with("-2"));
 }
 
 TEST_F(KeysOfAttempts, SurviveADeployThatAddsAField) {
