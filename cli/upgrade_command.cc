@@ -1,4 +1,5 @@
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <cstdio>
 #include <memory>
 #include <string>
@@ -23,7 +24,8 @@ adopts the new protocol version, and rejects programs that do not support it. Ev
 be up and listed in --endpoints.
 
 A service with handlers gets its new version in all slots or in none. The command waits for that,
-also beyond --command-timeout. If you interrupt it, the upgrade goes on.)";
+also beyond --command-timeout. If you interrupt it, the upgrade goes on. With slots, a new version
+also adopts protocol version 9, whatever --protocol-version says.)";
 
 struct UpgradeOptions final {
   ClientOptions client;
@@ -31,12 +33,15 @@ struct UpgradeOptions final {
   bool allows_steps = false;
 };
 
-// etcd's API does not report one.
-void PrintMachineVersion(Fiber& fiber, Client& client, size_t leader) {
+// The members may have agreed on more than was asked. etcd's API reports neither version.
+void PrintVersions(Fiber& fiber, Client& client, size_t leader, uint32_t asked) {
   const edge::GrpcResult result =
       client.AskOne(fiber, leader, "/etcdserverpb.Maintenance/Status", "");
   adminpb::StatusResponse status;
-  if (!status.ParseFromString(result.response) || status.machine_version() == 0) return;
+  if (!status.ParseFromString(result.response)) status.Clear();
+  std::printf("the members have agreed on protocol version %u\n",
+              std::max(asked, status.protocol_version()));
+  if (status.machine_version() == 0) return;
   std::printf("the state machine is at version %u\n", status.machine_version());
 }
 
@@ -94,8 +99,7 @@ int Finish(Fiber& fiber, Client& client, const UpgradeOptions& options, UpgradeW
   Client::Answer answer = AskLeader(fiber, client, "/lockstep.Group/Agree",
                                     replica::EncodeVersion(options.version), metadata);
   if (answer.ok()) {
-    std::printf("the members have agreed on protocol version %u\n", options.version);
-    PrintMachineVersion(fiber, client, answer.endpoint);
+    PrintVersions(fiber, client, answer.endpoint, options.version);
     return kExitOk;
   }
   wait.NoteFailure(answer, /*has_timed_out=*/fiber.now() >= client.deadline());

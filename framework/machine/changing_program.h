@@ -37,6 +37,8 @@ class ChangingProgram {
   virtual std::vector<std::string> DescribeBlindSpots(uint32_t protocol) const = 0;
   // For messages: "slot 3".
   virtual std::string DescribeGroup() const = 0;
+  // Whether the service has slots, which must all get a new version together.
+  virtual bool HasSlots() const { return false; }
 
   // Does what the leader would do in the background, until no migration of `rows` is running.
   // FAILED_PRECONDITION: one has stopped.

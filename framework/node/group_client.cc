@@ -9,6 +9,7 @@
 #include "framework/fiber/sync.h"
 #include "framework/node/config/urls.h"
 #include "framework/node/main_group_news.h"
+#include "framework/node/modules/group_modules.h"
 #include "framework/node/mutants.h"
 #include "framework/node/peers/peer_schemes.h"
 #include "framework/node/public_id.h"
@@ -219,6 +220,7 @@ void GroupClient::AwaitChange(Fiber& fiber, const MemberChange& change, MonoTime
 }
 
 absl::Status GroupClient::AgreeOn(Fiber& fiber, uint32_t version, MonoTime deadline) {
+  RETURN_IF_ERROR(GroupModules::UpgradeSlots(fiber, *this, version, deadline));
   const auto agree = [version, deadline](Fiber& serving, Replica& replica) -> absl::StatusOr<bool> {
     RETURN_IF_ERROR(replica.AgreeOn(serving, version, deadline));
     return replica.is_hosted();

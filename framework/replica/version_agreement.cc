@@ -7,9 +7,11 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/limits.h"
 #include "framework/base/status_macros.h"
+#include "framework/machine/changing_program.h"
 #include "framework/members/agreement.h"
 #include "framework/raft/configuration.h"
 #include "framework/replica/apply_failure.h"
+#include "framework/replica/founding.h"
 
 namespace lockstep::replica {
 namespace {
@@ -17,6 +19,19 @@ namespace {
 constexpr uint32_t kShortcutsVersion = 8;  // of the peer protocol
 constexpr Duration kVersionPollTimeout = Seconds(2);
 constexpr Duration kVersionPollPause = Milliseconds(200);
+
+// Only the service's coordinator may raise the main group of slots, and a slot may only follow it.
+absl::Status CheckMayRaiseAlone(Replica& replica, const ReplicaOptions& options, uint32_t version) {
+  const auto* const program = dynamic_cast<const machine::ChangingProgram*>(&replica.machine());
+  if (program == nullptr || !program->HasSlots()) return absl::OkStatus();
+  const bool is_main = options.founding == nullptr || !options.founding->cluster_versions;
+  if (!is_main && (!options.is_hosted || version <= options.founding->cluster_versions().machine))
+    return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      absl::StrCat("this call would raise only ", program->DescribeGroup(), " to version ", version,
+                   ", and could leave a slot behind: run `lockstep upgrade finish`, or call "
+                   "GroupClient::AgreeOn on shard 0"));
+}
 
 }  // namespace
 
@@ -199,11 +214,12 @@ absl::Status VersionAgreement::FinishUpgrade(Fiber& fiber, MonoTime deadline) {
     return TooOldFor(wire::kStateReportsVersion, options_.protocol_version_max);
   }
   RETURN_IF_ERROR(replica_.AwaitFounding(fiber, deadline));
+  const uint32_t own = replica_.machine().HighestMachineVersion();
   // The main group has compared the programs. A poll here would wait for members without a replica.
-  if (options_.is_hosted &&
-      applier_.machine_version() >= replica_.machine().HighestMachineVersion()) {
+  if (options_.is_hosted && applier_.machine_version() >= own)
     return EnsureAgreed(fiber, wire::kStateReportsVersion, deadline);
-  }
+  if (applier_.machine_version() < own)
+    RETURN_IF_ERROR(CheckMayRaiseAlone(replica_, options_, own));
   const std::map<NodeId, uint32_t> versions = PollMachineVersions(fiber, deadline);
   uint32_t highest = 0;
   for (const auto& [node, version] : versions) highest = std::max(highest, version);

@@ -104,6 +104,7 @@ class TypedServiceModule final : public Module {
         gate_(host.Start<service::ServiceGate>(setup_.handlers)),
         groups_(host, setup_.handlers, gate_.quota()) {
     if (groups_.slots() > 0) slots_.emplace(groups_, relay_, setup_.node);
+    if (is_first_group_) upgrades_.InterceptAgreeOn();
   }
 
   void AddHealthChecks(HealthChecks& checks) override {

@@ -20,6 +20,7 @@ class TypedProgram : public machine::ChangingProgram {
   absl::Status CheckLoggedCommand(std::string_view command) const override;
   std::vector<std::string> DescribeBlindSpots(uint32_t protocol) const override;
   std::string DescribeGroup() const override { return GroupName(context().slot); }
+  bool HasSlots() const override { return context().handlers.slots().count > 0; }
   absl::Status FinishMigrations(Fiber& fiber, machine::GroupStore& rows,
                                 ApplyCommand apply) override;
   std::string DescribeRefusedMigration() const override {

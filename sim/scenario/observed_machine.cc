@@ -291,6 +291,7 @@ class ObservedProgram final : public ObservedMachine, public machine::ChangingPr
     return program_.DescribeBlindSpots(protocol);
   }
   std::string DescribeGroup() const override { return program_.DescribeGroup(); }
+  bool HasSlots() const override { return program_.HasSlots(); }
   absl::Status FinishMigrations(Fiber& fiber, machine::GroupStore& rows,
                                 ApplyCommand apply) override {
     return program_.FinishMigrations(fiber, rows, apply);

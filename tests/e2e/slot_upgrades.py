@@ -73,8 +73,12 @@ def a_failure_in_one_slot_leaves_all_at_the_old_version(tools, directory):
         check(versions(node) == {1}, "a slot was raised")
         must(node, "Set", show="0", code="even")
         deploy(cluster.nodes, 2)
-        wait_until("the upgrade", lambda: admin(tools, cluster, "upgrade", "finish")[0] == 0)
+        # As the command of release 0.5.0 asks.
+        finish = ("upgrade", "finish", "--protocol-version", "8")
+        wait_until("the upgrade", lambda: admin(tools, cluster, *finish)[0] == 0)
         check(versions(node) == {2}, "the command returned before all slots had the version")
+        code, text = admin(tools, cluster, *finish)
+        check(code == 0 and "agreed on protocol version 9" in text, text)
 
 
 def a_slow_migration_gets_its_time(tools, directory):

@@ -1,13 +1,19 @@
 // DirectUpgrade of runs.h.
 #include <algorithm>
 #include <deque>
+#include <functional>
 #include <optional>
+#include <utility>
 
 #include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
 #include "framework/base/marks.h"
 #include "framework/calls/routes.h"
+#include "framework/calls/slot_group.h"
 #include "framework/calls/upgrade_progress.h"
+#include "framework/edge/grpc/grpc_method.h"
 #include "lockstep/client.h"
+#include "lockstep/module.h"
 #include "sim/cluster/exemptions.h"
 #include "workloads/services/api_cluster.h"
 #include "workloads/services/runs.h"
@@ -19,6 +25,42 @@ namespace {
 // Longer than a member's downtime and the pause that it can leave behind.
 constexpr Duration kLongestUpgradeOutage = Seconds(25);
 constexpr uint32_t kProtocolBeforePauses = 8;
+constexpr char kAgreeMethod[] = "/lockstep.Group/Agree";
+constexpr char kAgreeOnMethod[] = "/office.Upgrades/AgreeOn";        // with a protocol version
+constexpr char kRaiseAloneMethod[] = "/office.Upgrades/RaiseAlone";  // with a slot, or 0
+
+// Lets the operator upgrade as a program does, by calls inside a member.
+class InsideUpgrades final : public Module {
+ public:
+  explicit InsideUpgrades(const ModuleHost& host) : main_(host.group) {}
+
+  void AddMethods(edge::GrpcRegistry& methods) override {
+    Add(methods, kAgreeOnMethod, [this](Fiber& fiber, uint32_t protocol, MonoTime deadline) {
+      return main_.client().AgreeOn(fiber, protocol, deadline);
+    });
+    Add(methods, kRaiseAloneMethod, [this](Fiber& fiber, uint32_t slot, MonoTime deadline) {
+      const Group group = slot == 0 ? main_ : main_.Of(service::GroupOfSlot(slot));
+      return group.client().Ask(fiber, deadline, [deadline](Fiber& own, replica::Replica& one) {
+        return one.FinishUpgrade(own, deadline);
+      });
+    });
+  }
+
+ private:
+  static void Add(edge::GrpcRegistry& methods, const char* name,
+                  std::function<absl::Status(Fiber&, uint32_t, MonoTime)> call) {
+    methods.AddUnary(name, [call = std::move(call)](Fiber& fiber, const edge::GrpcRequest& request,
+                                                    std::string*) {
+      uint32_t number = 0;
+      CHECK(absl::SimpleAtoi(request.message, &number));
+      const MonoTime deadline = edge::AnswerDeadline(fiber.now(), request, Seconds(5));
+      const absl::Status done = call(fiber, number, deadline);
+      return done.ok() ? edge::GrpcStatus() : edge::GrpcStatus::Of(done);
+    });
+  }
+
+  const Group main_;
+};
 
 // Clients sell tickets, and write and delete an odd row, while an operator upgrades the cluster.
 class UpgradeRun final {
@@ -55,7 +97,8 @@ class UpgradeRun final {
 
   void Start(ApiCluster::Member& member, const Service& program) {
     member.Deploy(program);
-    if (&program == &previous_ && is_of_old_release_)
+    AddModule<InsideUpgrades>(member.options);
+    if ((&program == &previous_ && is_of_old_release_) || &member == straggler_)
       member.options.protocol_version_max = kProtocolBeforePauses;
     member.Start(stage_);
   }
@@ -80,6 +123,7 @@ class UpgradeRun final {
     // Without a command, the next program would found the cluster at its own version.
     if (std::ranges::all_of(shows_, [](const Show& show) { return show.sold == 0; }))
       RETURN_IF_ERROR(SellOne(fiber, shows_.front()));
+    if (slots_.count > 0 && manners_.OneIn(3)) RETURN_IF_ERROR(TryUnsafeUpgrade(fiber));
     for (int round = 0; round < 4 && version_ == 1; ++round) {
       if (!stage_.TakesTurn(0)) continue;
       RETURN_IF_ERROR(TryUnderLoad(fiber));
@@ -102,6 +146,29 @@ class UpgradeRun final {
   absl::Status Deploy(Fiber& fiber) {
     if (!std::exchange(is_deployed_, true)) DeployAll(fiber, next_);
     return ReadVersion(fiber).status();
+  }
+
+  // These could leave a slot behind, so they are refused although every migration would pass.
+  absl::Status TryUnsafeUpgrade(Fiber& fiber) {
+    if (is_of_old_release_) straggler_ = &manners_.From(members_);
+    RETURN_IF_ERROR(Deploy(fiber));
+    const uint64_t slot = manners_.Below(slots_.count + 1);
+    RETURN_IF_ERROR(ApiCluster::Await(fiber, [&] {
+      const absl::Status raised = Call(fiber, manners_.From(members_), kRaiseAloneMethod, slot);
+      return Require(absl::StrContains(raised.message(), "could leave a slot behind"),
+                     "one group is raised alone: " + raised.ToString());
+    }));
+    if (straggler_ != nullptr) {
+      const absl::Status finished = Finish(fiber);
+      const std::string cause =
+          absl::StrCat("member ", straggler_->host.id().value(), " speaks protocol version 8");
+      RETURN_IF_ERROR(Require(absl::StrContains(finished.message(), cause),
+                              "a member without pauses is not named: " + finished.ToString()));
+      straggler_ = nullptr;
+      is_deployed_ = false;
+    }
+    ASSIGN_OR_RETURN(version_, ReadVersion(fiber));
+    return judge_.Same("version after an unsafe upgrade", version_, 1);
   }
 
   absl::Status TryUnderLoad(Fiber& fiber) {
@@ -202,18 +269,28 @@ class UpgradeRun final {
     Start(member, next_);
   }
 
-  // As `lockstep upgrade finish`.
-  absl::Status Finish(Fiber& fiber) {
+  absl::Status Call(Fiber& fiber, const ApiCluster::Member& member, const char* method,
+                    uint64_t number) {
     edge::Metadata metadata;
     if (allows_steps_) metadata.Add(service::kUpgradeInStepsHeader, "1");
+    edge::GrpcChannel channel(fiber.scheduler(), desk_.environment(ShardId(0)).network,
+                              member.address());
+    const MonoTime deadline = fiber.now() + Milliseconds(dice_.Pick({400, 5000}));
+    return ResponseOf(channel.Call(fiber, method, absl::StrCat(number), {deadline, &metadata}))
+        .status();
+  }
+
+  // As `lockstep upgrade finish` of this release or of 0.5.0, or as a program.
+  absl::Status Finish(Fiber& fiber) {
+    const bool has_slots = slots_.count > 0;
+    const uint32_t protocol =
+        has_slots && manners_.OneIn(2) ? kProtocolBeforePauses : wire::kProtocolVersion;
+    // A program cannot allow steps.
+    const char* const method =
+        has_slots && !allows_steps_ && manners_.OneIn(2) ? kAgreeOnMethod : kAgreeMethod;
     absl::Status answer;
     for (size_t at = 0, refused = 0; refused < 40 * size_; ++at) {
-      edge::GrpcChannel channel(fiber.scheduler(), desk_.environment(ShardId(0)).network,
-                                members_[at % size_].address());
-      answer = ResponseOf(channel.Call(
-                              fiber, "/lockstep.Group/Agree", absl::StrCat(wire::kProtocolVersion),
-                              {fiber.now() + Milliseconds(dice_.Pick({400, 5000})), &metadata}))
-                   .status();
+      answer = Call(fiber, members_[at % size_], method, protocol);
       if (absl::StartsWith(answer.message(), service::kUpgradeIsRunning)) continue;
       // The members may still be connecting.
       if (answer.message() != "this node does not lead" &&
@@ -259,6 +336,7 @@ class UpgradeRun final {
 
   sim::Stage& stage_;
   Dice dice_{stage_.seed()};
+  Dice manners_{stage_.seed() + 1};  // of asking for an upgrade
   Judge judge_;
   const size_t size_ = dice_.OneIn(3) ? 1 : 3;
   const Slots slots_{dice_.Pick({0u, 2u, 3u, 3u}), dice_.Pick({1u, 3u})};
@@ -272,7 +350,8 @@ class UpgradeRun final {
   sim::SimNode& desk_ = stage_.AddHost({NodeId(101), "desk"});
   std::deque<ApiCluster::Member> members_;
   std::vector<Show> shows_;
-  Client* client_ = nullptr;  // while Direct runs
+  Client* client_ = nullptr;                       // while Direct runs
+  const ApiCluster::Member* straggler_ = nullptr;  // has the next program on the old release
   bool is_deployed_ = false;
   uint64_t kills_ = 0;    // during upgrades
   uint32_t version_ = 1;  // as last read

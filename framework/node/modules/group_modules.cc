@@ -78,6 +78,14 @@ GroupModules& GroupModules::OfNode(const GroupClient& client) {
   return *client.directory_.modules_;
 }
 
+absl::Status GroupModules::UpgradeSlots(Fiber& fiber, const GroupClient& client, uint32_t protocol,
+                                        MonoTime deadline) {
+  if (client.environment_.shard != ShardId(0)) return absl::OkStatus();
+  const GroupModules* const first = client.directory_.modules_;
+  if (first == nullptr || !first->upgrade_slots) return absl::OkStatus();
+  return first->upgrade_slots(fiber, protocol, deadline);
+}
+
 std::unique_ptr<ClientPort> GroupModules::MakePort(edge::HttpHandler& pages, PortBudget budget) {
   return std::unique_ptr<ClientPort>(
       new ClientPort(client_.environment_, *this, pages, std::move(budget)));

@@ -37,6 +37,9 @@ class GroupModules final : private HealthChecks {
   // Those of the node's first group. REQUIRES: the client is one of shard 0, which is up.
   static GroupModules& OfNode(const GroupClient& client);
   static ShardDirectory& DirectoryOf(const GroupClient& client) { return client.directory_; }
+  // Calls `upgrade_slots` of the node's first group. Does nothing on other shards than 0.
+  static absl::Status UpgradeSlots(Fiber& fiber, const GroupClient& client, uint32_t protocol,
+                                   MonoTime deadline);
 
   const GroupOptions& options() const { return options_; }
   GroupClient& client() { return client_; }
@@ -56,6 +59,9 @@ class GroupModules final : private HealthChecks {
   std::vector<Condition> Conditions(Fiber& fiber);
   // Answers the request "cluster" of kDiagnoseMethod. Null: the node has no health module.
   std::function<absl::StatusOr<std::string>(Fiber&)> examine_cluster;
+  // Raises the version of a typed service in all slots or in none, before GroupClient::AgreeOn
+  // does the rest. May be null.
+  std::function<absl::Status(Fiber&, uint32_t protocol, MonoTime deadline)> upgrade_slots;
   // The last timestamp that a module returns, or 0.
   absl::StatusOr<int64_t> PrepareBackup(Fiber& fiber, MonoTime deadline);
   GroupManager& manager() { return *manager_; }

@@ -52,7 +52,9 @@ absl::Status UpgradeAttempt::RaiseInSteps(Fiber& fiber) {
     if (version_ >= target_) return absl::OkStatus();
     ASSIGN_OR_RETURN(const replica::ReplicaStatus main,
                      groups_.main().client().Status(fiber, fiber.now() + timeout_));
-    const uint32_t protocol = std::max(terms_.protocol, main.agreed_version);
+    // Without the pause a slot could stay behind, so slots get it whatever the caller asks for.
+    const uint32_t needed = groups_.slots() > 0 ? kUpgradePauseVersion : 0;
+    const uint32_t protocol = std::max({terms_.protocol, main.agreed_version, needed});
     const bool may_pause = protocol >= kUpgradePauseVersion;
     const MonoTime patient_until =
         fiber.now() + (version_ > first_version_ ? timeout_ : Duration());

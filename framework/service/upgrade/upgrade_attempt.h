@@ -19,7 +19,7 @@ class UpgradeAttempt final {
  public:
   // What the operator allows.
   struct Terms final {
-    uint32_t protocol = 0;
+    uint32_t protocol = 0;      // a new version of a service with slots may need a higher one
     bool allows_steps = false;  // the cluster may stay at a version in between
 
     bool operator==(const Terms&) const = default;
@@ -28,8 +28,9 @@ class UpgradeAttempt final {
   UpgradeAttempt(ServiceGroups& groups, UpgradeMembers& members, Terms terms)
       : groups_(groups), members_(members), terms_(terms) {}
 
-  // An error names the group, the cause and the version at which the cluster is. Below
-  // kUpgradePauseVersion it only tries the migrations, and leaves the rest to the caller. Suspends.
+  // An error names the group, the cause and the version at which the cluster is. Without slots and
+  // below kUpgradePauseVersion, it only tries the migrations, and leaves the rest to the caller.
+  // Suspends.
   absl::Status Run(Fiber& fiber);
   const Terms& terms() const { return terms_; }
   // Of the main group, as Run has last seen it.

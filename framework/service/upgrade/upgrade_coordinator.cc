@@ -8,6 +8,7 @@
 #include "framework/calls/upgrade_progress.h"
 #include "framework/edge/grpc/grpc_method.h"
 #include "framework/members/agreement.h"
+#include "framework/node/modules/group_modules.h"
 
 namespace lockstep::service {
 namespace {
@@ -15,6 +16,11 @@ namespace {
 constexpr Duration kUpgradeCallTimeout = Seconds(7);
 // For a command that is between two of its calls. A later command may follow a repair.
 constexpr Duration kUpgradeRefusalLifetime = Seconds(10);
+
+// A lower request raises no state machine version, and the node refuses a higher one.
+bool FinishesUpgrade(uint32_t protocol) {
+  return protocol >= wire::kStateReportsVersion && protocol <= wire::kProtocolVersion;
+}
 
 }  // namespace
 
@@ -25,7 +31,7 @@ void UpgradeCoordinator::AddMethods(edge::GrpcRegistry& registry) {
                             const edge::UnaryHandler& next) {
     const uint32_t protocol =
         replica::DecodeVersion({request.message.data(), request.message.size()}).value_or(0);
-    if (protocol >= wire::kStateReportsVersion && protocol <= wire::kProtocolVersion) {
+    if (FinishesUpgrade(protocol)) {
       const bool allows_steps = request.metadata.Find(kUpgradeInStepsHeader).has_value();
       const absl::Status finished =
           Finish(fiber, {protocol, allows_steps},
@@ -35,6 +41,21 @@ void UpgradeCoordinator::AddMethods(edge::GrpcRegistry& registry) {
     return next(fiber, request, response);
   };
   registry.Intercept("/lockstep.Group/Agree", serve, nullptr);
+}
+
+void UpgradeCoordinator::InterceptAgreeOn() {
+  if (groups_.slots() == 0 || groups_.handlers().version() == machine::kFirstMachineVersion) return;
+  replica::GroupModules::OfNode(groups_.main().client()).upgrade_slots =
+      [this](Fiber& fiber, uint32_t protocol, MonoTime deadline) {
+        // The method of AddMethods arrives here too, after its own attempt.
+        const bool is_over = StaleMainVersion(fiber) == groups_.handlers().version() && !job_;
+        if (is_over || !FinishesUpgrade(protocol)) return absl::OkStatus();
+        return Finish(fiber, {protocol}, deadline);
+      };
+}
+
+uint32_t UpgradeCoordinator::StaleMainVersion(Fiber& fiber) {
+  return groups_.main().StaleUpgradeState(fiber).value_or(UpgradeState()).version;
 }
 
 void UpgradeCoordinator::Spawn(fiber::Scope& work) {
@@ -47,7 +68,7 @@ void UpgradeCoordinator::Spawn(fiber::Scope& work) {
 absl::Status UpgradeCoordinator::Finish(Fiber& fiber, UpgradeAttempt::Terms terms,
                                         MonoTime deadline) {
   const bool leads = groups_.main().LeaderStatus(fiber).has_value();
-  const uint32_t version = groups_.main().StaleUpgradeState(fiber).value_or(UpgradeState()).version;
+  const uint32_t version = StaleMainVersion(fiber);
   // Only a refusal is worth keeping: a new attempt confirms a success. It is outdated once another
   // member has raised the version.
   if (job_ != nullptr && job_->done.is_set() &&

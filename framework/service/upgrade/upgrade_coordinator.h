@@ -18,6 +18,8 @@ class UpgradeCoordinator final {
  public:
   explicit UpgradeCoordinator(ServiceGroups& groups) : groups_(groups) {}
 
+  // Makes GroupClient::AgreeOn run an attempt. REQUIRES: the main group is the node's first.
+  void InterceptAgreeOn();
   // As in Module.
   void AddMethods(edge::GrpcRegistry& registry);
   void Spawn(fiber::Scope& work);
@@ -35,6 +37,8 @@ class UpgradeCoordinator final {
   };
 
   absl::Status Finish(Fiber& fiber, UpgradeAttempt::Terms terms, MonoTime deadline);
+  // 0: this member cannot read it.
+  uint32_t StaleMainVersion(Fiber& fiber);
   [[noreturn]] void RunJobs(Fiber& fiber);
 
   ServiceGroups& groups_;

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
 #include "framework/fiber/parallel.h"
+#include "framework/node/modules/group_modules.h"
 #include "framework/node/peers/node_methods.h"
 #include "framework/raft/configuration.h"
 #include "framework/replica/crashed_queries.h"
@@ -26,6 +27,21 @@ constexpr char kCrashedTrialError[] = "has crashed in a trial of the migration o
 struct UpgradePoll final {
   std::optional<int64_t> hold_ns{};
 };
+
+absl::Status CheckSpeaks(uint32_t protocol) {
+  if (protocol >= kUpgradePauseVersion) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      absl::StrCat("speaks protocol version ", protocol, ", and an all-or-nothing upgrade needs ",
+                   kUpgradePauseVersion,
+                   ": build its program with Lockstep 0.6.0 or later and start it without "
+                   "--max-protocol-version, or remove it"));
+}
+
+absl::Status OfMember(NodeId node, const absl::Status& status) {
+  if (status.ok()) return status;
+  return absl::FailedPreconditionError(
+      absl::StrCat("member ", absl::Hex(node.value()), " ", status.message()));
+}
 
 }  // namespace
 
@@ -73,6 +89,9 @@ void UpgradeMembers::Serve(Fiber& fiber) {
 absl::Status UpgradeMembers::AskAll(Fiber& fiber, std::optional<Duration> hold) {
   const MonoTime deadline = fiber.now() + kUpgradePollTimeout;
   replica::GroupClient& main = groups_.main().client();
+  // First, because this member's limit would look like that of its peers.
+  const uint32_t own_limit = replica::GroupModules::OfNode(main).node().protocol_version_max;
+  RETURN_IF_ERROR(OfMember(groups_.environment().node, CheckSpeaks(own_limit)));
   ASSIGN_OR_RETURN(const auto list, main.Members(fiber, deadline));
   ASSIGN_OR_RETURN(const replica::ReplicaStatus status, main.Status(fiber, deadline));
   // A removed member stays in the configuration while it has slots.
@@ -84,11 +103,7 @@ absl::Status UpgradeMembers::AskAll(Fiber& fiber, std::optional<Duration> hold) 
   fiber::RunInParallel(fiber, "service.call", nodes.size(), [&](Fiber& own, size_t i) {
     answers[i] = Ask(own, nodes[i], hold, deadline);
   });
-  for (size_t i = 0; i < nodes.size(); ++i) {
-    if (answers[i].ok()) continue;
-    return absl::FailedPreconditionError(
-        absl::StrCat("member ", absl::Hex(nodes[i].value()), " ", answers[i].message()));
-  }
+  for (size_t i = 0; i < nodes.size(); ++i) RETURN_IF_ERROR(OfMember(nodes[i], answers[i]));
   return absl::OkStatus();
 }
 
@@ -99,11 +114,7 @@ absl::Status UpgradeMembers::Ask(Fiber& fiber, NodeId node, std::optional<Durati
       node == groups_.environment().node ? kUpgradePauseVersion : calls.VersionOf(node);
   if (speaks == 0)
     return absl::UnavailableError("is not connected, and may be too old: start it, or remove it");
-  if (speaks < kUpgradePauseVersion) {
-    return absl::FailedPreconditionError(absl::StrCat("speaks protocol version ", speaks, ", not ",
-                                                      kUpgradePauseVersion,
-                                                      ": upgrade it first, or remove it"));
-  }
+  RETURN_IF_ERROR(CheckSpeaks(speaks));
   const UpgradePoll poll{hold ? std::optional(hold->count()) : std::nullopt};
   const auto reply = calls.Call(fiber, node, replica::kUpgradeMethod, Encoded(poll), deadline);
   if (absl::IsAborted(reply.status())) return reply.status();

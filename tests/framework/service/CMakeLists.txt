@@ -4,7 +4,7 @@ lockstep_test(typed_service_test
   SOURCES client_test.cc codec_test.cc effects_test.cc handlers_test.cc keyed_results_test.cc rpc_test.cc row_cache_test.cc
     call_keys_test.cc
     callers_test.cc connection_test.cc event_waits_test.cc limits_test.cc receivers_test.cc
-    request_generator_test.cc stored_schema_test.cc type_changes_test.cc
+    request_generator_test.cc slot_upgrade_test.cc stored_schema_test.cc type_changes_test.cc
   DEPS lockstep_service lockstep_client lockstep_sim_scenario lockstep_sim_interpose typed_test_schema MUTANTS)
 # With gcc too, because clang-tidy takes gcc's options.
 target_compile_options(typed_test_schema PUBLIC --include=${PROJECT_SOURCE_DIR}/framework/wire/kj_comparisons.h)
