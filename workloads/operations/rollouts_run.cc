@@ -4,8 +4,10 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <optional>
 #include <string>
 #include <tuple>
+#include <utility>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
@@ -27,6 +29,7 @@ namespace {
 constexpr int kRollouts = 4;
 constexpr int64_t kPlainSavingMax = 50;
 constexpr Duration kRolloutPatience = Seconds(60);
+constexpr Duration kSlowOpeningMax = Seconds(6);
 constexpr std::array kSavers = {"ann", "bob"};
 
 using Saving = std::tuple<std::string, int64_t>;  // account, amount
@@ -104,7 +107,7 @@ class RolloutOperator final {
  public:
   explicit RolloutOperator(sim::Stage& stage) : stage_(stage) {
     for (size_t pod = 0; pod < 3; ++pod) {
-      members_.push_back({stage.AddHost({NodeId(pod + 1), PodName(pod)})});
+      members_.push_back({stage.AddHost({NodeId(pod + 1), PodName(pod), shards_})});
       members_.back().host.trace().set_on_emit([this](const sim::TraceEvent& event) {
         if (event.name == "replica.diverged") stage_.Fail("a deploy made the members diverge");
         is_member_awaited_ |= event.name == "replica.awaits_member";
@@ -126,6 +129,21 @@ class RolloutOperator final {
     bool has_data = false;
     bool is_stopping = false;
     bool has_refused = false;
+  };
+
+  // What the shards of one start share.
+  struct Process final {
+    Process(int64_t bonus, uint32_t slots, uint32_t shards)
+        : typed(bonus, slots),
+          plain("savings", [=] { return std::make_unique<SavingsMachine>(bonus); }),
+          shared(shards) {}
+
+    const SavingsService typed;
+    const Service plain;
+    replica::NodeOptions options;
+    replica::NodeShared shared;
+    std::optional<ShardId> slow_shard;  // until it begins to open
+    Duration opening_time{};
   };
 
   absl::Status Operate(Fiber& fiber) {
@@ -313,35 +331,50 @@ class RolloutOperator final {
     const bool is_new = !std::exchange(member.has_data, true);
     member.build = build;
     member.is_stopping = member.has_refused = false;
-    stage_.Boot(member.host, [this, &member, build, is_new, accepts](
-                                 Fiber& fiber, runtime::Environment& environment) {
-      replica::NodeOptions options = OptionsOf(member);
-      options.is_new_cluster = is_new;
-      options.replay.build = build.id;
-      if (accepts) options.replay.accepted = {replica::BuildToken(build.id)};
-      const SavingsService typed(build.bonus, slots_);
-      const Service plain("savings", [=] { return std::make_unique<SavingsMachine>(build.bonus); });
-      (is_plain_ ? plain : typed).Configure(options);
-      replica::NodeShared shared(1);
-      fiber::Event stop;
-      fiber::Scope signals(environment.scheduler);
-      signals.Spawn("signal", [&](Fiber& own) {
-        while (!member.is_stopping) own.SleepFor(Milliseconds(10));
-        stop.Set();
-      });
-      absl::Status ended = replica::RunNode(fiber, environment, options, shared, stop);
-      if (!absl::StrContains(ended.message(), "than the program that the other members run"))
-        return ended;
-      member.has_refused = true;
-      OnRefusal(member.host.id().value() - 1);
-      return absl::OkStatus();
+    const auto process = std::make_shared<Process>(build.bonus, slots_, shards_);
+    process->options = OptionsOf(member);
+    process->options.is_new_cluster = is_new;
+    process->options.replay.build = build.id;
+    if (accepts) process->options.replay.accepted = {replica::BuildToken(build.id)};
+    (is_plain_ ? process->plain : process->typed).Configure(process->options);
+    if (shards_ > 1 && !is_new && Below(2) == 0) {
+      process->slow_shard = ShardId(static_cast<uint32_t>(Below(shards_)));
+      process->opening_time = kSlowOpeningMax * static_cast<int64_t>(Below(4) + 1) / 4;
+    }
+    stage_.Boot(member.host, [this, &member, process](Fiber& fiber, runtime::Environment& own) {
+      return RunShard(fiber, own, member, *process);
     });
+  }
+
+  absl::Status RunShard(Fiber& fiber, runtime::Environment& environment, Member& member,
+                        Process& process) {
+    if (process.slow_shard == environment.shard) {
+      fiber.SleepFor(process.opening_time);
+      process.slow_shard.reset();
+    }
+    fiber::Event stop;
+    fiber::Scope signals(environment.scheduler);
+    signals.Spawn("signal", [&](Fiber& own) {
+      while (!member.is_stopping && !member.has_refused) own.SleepFor(Milliseconds(10));
+      stop.Set();
+    });
+    absl::Status ended =
+        replica::RunNode(fiber, environment, process.options, process.shared, stop);
+    if (!absl::StrContains(ended.message(), "than the program that the other members run"))
+      return ended;
+    // That shard may have entries that only this build can replay.
+    if (process.slow_shard) stage_.Fail("a member refused its build before all shards had opened");
+    if (!std::exchange(member.has_refused, true)) OnRefusal(member.host.id().value() - 1);
+    return absl::OkStatus();
   }
 
   replica::NodeOptions OptionsOf(const Member& member) const {
     replica::NodeOptions options;
     options.cluster = ClusterId(1);
-    for (const Member& one : members_) options.members[one.host.id()] = {one.host.name() + ":2380"};
+    for (const Member& one : members_) {
+      for (uint32_t shard = 0; shard < shards_; ++shard)
+        options.members[one.host.id()].push_back(absl::StrCat(one.host.name(), ":", 2380 + shard));
+    }
     options.name = member.host.name();
     options.client_listen = {member.address()};
     // The default timeouts, with fewer events.
@@ -430,6 +463,7 @@ class RolloutOperator final {
   // With a short log, the members forget outcomes.
   const uint64_t retained_bytes_ = Below(3) == 0 ? 4096 : 0;
   const bool is_plain_ = slots_ == 0 && base::SequentialRandom(stage_.seed() + 2).Below(3) == 0;
+  const uint32_t shards_ = base::SequentialRandom(stage_.seed() + 3).Below(4) == 0 ? 2 : 1;
   std::deque<Member> members_;
   std::array<SavingsBuild, 3> advised_{};
   SavingsBuild newest_;
