@@ -159,6 +159,11 @@ class Raft::Core final {
   // --- election.cc ------------------------------------------------------------------------------
   bool HasLiveLeader() const;
   bool CanCampaign() const;
+  // A committed configuration has waited so long that the state machine may never get to it.
+  bool IsApplyStuck() const;
+  bool AwaitsConfiguration() const {
+    return log_.HasConfigurationBetween(log_.applied(), log_.commit());
+  }
   // More waits to be applied than a leader should have in front of its requests, or can be at all.
   bool Lags() const {
     return log_.state_lost() || log_.commit() > log_.applied() + options_.unapplied_max;
@@ -316,6 +321,8 @@ class Raft::Core final {
   std::variant<Follower, Candidate, Leader> role_;
   Ticks election_elapsed_ = 0;
   Ticks election_timeout_ = 0;
+  // Election timeouts that passed in AwaitsConfiguration since an entry was last applied.
+  uint64_t stuck_timeouts_ = 0;
   // Whoever asks first may campaign first, once: set when the leader was lost.
   bool gives_way_ = false;
   base::SequentialRandom random_;

@@ -12,6 +12,19 @@
 #include "framework/raft/mutants.h"
 
 namespace lockstep::raft {
+namespace {
+
+constexpr uint64_t kTimeoutsOfStuckApply = 2;
+
+size_t CountUnappliedConfigurations(const Log& log) {
+  size_t count = 0;
+  for (Index index = log.applied() + 1; index <= log.last_index(); ++index) {
+    if (log.At(index).kind == EntryKind::kConfiguration) ++count;
+  }
+  return count;
+}
+
+}  // namespace
 
 // ---- time
 
@@ -47,6 +60,7 @@ void Raft::Core::TickElection() {
   }
   // (A vote that cannot be saved elects nobody.)
   if (!CanCampaign() || DiskStalls()) {
+    if (AwaitsConfiguration()) ++stuck_timeouts_;
     ResetElectionTimer();
     return;
   }
@@ -174,10 +188,14 @@ bool Raft::Core::CanCampaign() const {
   if (log_.state_lost()) return CanTakeCare();
   // A snapshot is being installed.
   if (log_.applied() < log_.snapshot().index) return false;
-  // A configuration that is committed and not yet applied here: the election would count by an old
-  // one, which the rest may have left two steps behind.
-  return !log_.HasConfigurationBetween(log_.applied(), log_.commit());
+  if (!AwaitsConfiguration()) return true;
+  // The election counts by the applied configuration. With two later ones in the log, the rest may
+  // use quorums that do not meet its quorums. With one, this node does only what it would do if it
+  // had not heard of the commit (docs/decisions/0144-a-crashing-entry-is-held.md).
+  return IsApplyStuck() && CountUnappliedConfigurations(log_) == 1;
 }
+
+bool Raft::Core::IsApplyStuck() const { return stuck_timeouts_ >= kTimeoutsOfStuckApply; }
 
 void Raft::Core::Campaign() {
   if (std::holds_alternative<Leader>(role_) || !CanCampaign() || Promised()) return;

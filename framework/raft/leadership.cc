@@ -49,8 +49,7 @@ void Raft::Core::OnTimeoutNow(Follower& follower, const Envelope& envelope) {
   if (follower.leader != envelope.from) return;
   // As a caretaker it would hand leadership back, and each transfer aborts the snapshot it needs.
   if (log_.state_lost()) return;
-  follower.campaign_when_applied =
-      CanCampaign() || log_.HasConfigurationBetween(log_.applied(), log_.commit());
+  follower.campaign_when_applied = CanCampaign() || AwaitsConfiguration();
   CampaignIfAsked();
 }
 

@@ -294,6 +294,11 @@ void Raft::Core::Persisted(WriteId id) {
 void Raft::Core::Applied(Index index) {
   const Index before = log_.applied();
   if (index <= before) return;
+  // Its votes are counted by a configuration that is about to be replaced.
+  if (IsApplyStuck() && std::holds_alternative<Candidate>(role_)) {
+    BecomeFollower(hard_.term, NodeId(0));
+  }
+  stuck_timeouts_ = 0;
   log_.AppliedTo(index);
   for (Index i = std::max(before + 1, log_.first_index()); i <= index; ++i) {
     const Entry& entry = log_.At(i);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <set>
 #include <utility>
 #include <variant>
 
@@ -26,6 +27,22 @@ constexpr Duration kDecisionPollPause = Milliseconds(5);
 // A change of any of these may be the repair, so it ends a hold.
 uint64_t ProgramFingerprint(uint64_t build, uint32_t machine_version, size_t stack_bytes) {
   return base::Mix64(base::Mix64(base::Mix64(build) + machine_version) + stack_bytes);
+}
+
+// A configuration after the entry is in force only where the entry is applied. So one of these
+// replicas applies the entry first, if any does.
+std::set<ReplicaId> MembersBefore(const raft::Raft& log, raft::Index entry) {
+  std::set<ReplicaId> members;
+  const auto add = [&](const raft::Configuration& configuration) {
+    for (const ReplicaId one : raft::Members(configuration)) members.insert(one);
+  };
+  add(log.configuration());
+  const raft::Index end = std::min(entry, log.last_index() + 1);
+  for (raft::Index at = std::max(log.applied() + 1, log.first_index()); at < end; ++at) {
+    const raft::Entry& earlier = log.EntryAt(at);
+    if (earlier.kind == raft::EntryKind::kConfiguration) add(*earlier.configuration);
+  }
+  return members;
 }
 
 }  // namespace
@@ -322,7 +339,8 @@ EntryView EntryHold::ViewOf(const EntryToken& entry) {
     view.skipped_at = std::max(view.skipped_at, skip.decided_at);
     view.is_refusing |= skip.is_refusing;
   }
-  for (const ReplicaId one : log.AllMembers()) view.replicas.push_back(replica_.ids().NodeOf(one));
+  for (const ReplicaId one : MembersBefore(log, entry.index))
+    view.replicas.push_back(replica_.ids().NodeOf(one));
   return view;
 }
 

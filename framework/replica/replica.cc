@@ -868,7 +868,7 @@ void Replica::ConfirmWanted(Fiber& fiber) {
 }
 
 void Replica::ApproachWanted(bool is_newest) {
-  // No replica may campaign while it has a committed configuration that it cannot apply.
+  // The replicas could not apply a new configuration.
   if (hold_->held()) return;
   Reconfiguration::Step next = reconfiguration_.Next(*raft_);
   if (alarm_->check() != nullptr &&

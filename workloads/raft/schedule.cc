@@ -83,7 +83,7 @@ void Schedule::PlayNode(uint64_t id, base::SequentialRandom& random) {
     while (cluster_.PersistOne(id) && random.Below(3) != 0) {
     }
   } else if (kind < 46) {
-    cluster_.ApplyAll(id);
+    if (!held_.contains(id)) cluster_.ApplyAll(id);
   } else if (kind < 50) {
     cluster_.SendSnapshots(id);
   } else if (kind < 55) {

@@ -3,6 +3,8 @@
 #define LOCKSTEP_WORKLOADS_RAFT_SCHEDULE_H_
 
 #include <cstdint>
+#include <set>
+#include <utility>
 #include <vector>
 
 #include "framework/base/random.h"
@@ -25,6 +27,9 @@ class Schedule final {
   // Heals everything and asks for progress. False if a command does not reach all members in time.
   bool Recovers();
 
+  // From now on, these nodes apply nothing during Play.
+  void Hold(std::set<uint64_t> ids) { held_ = std::move(ids); }
+
   Safety& safety() { return safety_; }
   Cluster& cluster() { return cluster_; }
 
@@ -38,6 +43,7 @@ class Schedule final {
   Cluster cluster_;
   Safety safety_;
   Members members_;
+  std::set<uint64_t> held_;
   int64_t now_ns_ = 0;  // true time
   uint64_t reads_ = 0;
   uint64_t commands_ = 0;

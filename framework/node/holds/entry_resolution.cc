@@ -55,6 +55,17 @@ const EntryView* FindView(const EntryViews& views, const Predicate& holds) {
   return nullptr;
 }
 
+// A replica that is added after the entry gets no log from the held ones. So it can neither hear of
+// a decision nor reach the entry.
+bool MayReachEntry(const EntryViews& views, NodeId node, raft::Index entry) {
+  if (views.at(node).commit >= entry) return true;
+  return std::ranges::any_of(views, [node](const auto& one) {
+    const auto& [other, view] = one;
+    const bool may_send = other != node && !view.is_dormant;
+    return may_send && std::ranges::count(view.replicas, node) > 0;
+  });
+}
+
 class EntryResolution final {
  public:
   EntryResolution(Fiber& fiber, GroupClient& first, const EntryRequest& request, MonoTime deadline)
@@ -175,13 +186,14 @@ class EntryResolution final {
 
   // Returns what the skip is to refuse.
   absl::StatusOr<uint64_t> AwaitPrepared(raft::Index prepared_at) {
-    const auto lags = [&](const auto& one) {
-      return !one.second.is_dormant && one.second.prepared_at < prepared_at;
-    };
     for (;; fiber_.SleepFor(kResolutionPause)) {
       ASSIGN_OR_RETURN(const EntryViews views, calls_.Survey(fiber_, deadline_));
       RETURN_IF_ERROR(CheckMaySkip(views));
-      const auto lagging = std::ranges::find_if(views, lags);
+      const auto lagging = std::ranges::find_if(views, [&](const auto& one) {
+        const auto& [node, view] = one;
+        return !view.is_dormant && view.prepared_at < prepared_at &&
+               MayReachEntry(views, node, request_.entry.index);
+      });
       if (lagging == views.end()) {
         const EntryView& crashed = *FindView(views, &EntryView::has_crashed);
         return request_.refuses_all ? crashed.handler : crashed.call;

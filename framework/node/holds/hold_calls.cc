@@ -98,7 +98,7 @@ absl::StatusOr<raft::Index> HoldCalls::Decide(Fiber& fiber, EntryDecision decisi
   return absl::UnavailableError(absl::StrCat(
       "group ", entry_.group.value(),
       " has no leader: start a majority of its members, and try again. If they run and elect "
-      "none, restart all with --skip-entry ",
+      "none within a minute, restart all with --skip-entry ",
       entry_.ToString()));
 }
 

@@ -1,5 +1,7 @@
 // Exceptions in a state machine. Crashes need processes: tests/e2e/faulty_machine.py.
+#include "absl/cleanup/cleanup.h"
 #include "framework/node/holds/entry_resolution.h"
+#include "framework/replica/entry_decision.h"
 #include "tests/framework/machine/machine_cluster.h"
 
 namespace lockstep::replica {
@@ -31,6 +33,23 @@ class ApplyFailures : public MachineCluster {
       return ResolveEntry(fiber, client, cluster_->shard(id)->environment(), request,
                           Deadline(fiber));
     });
+  }
+  // Commits the change's configuration after a crashing entry. Returns that entry once all members
+  // are held and know of the commit.
+  std::string CrashDuring(const MemberStep& change) {
+    Call(1, [&](Fiber& fiber, GroupClient&) {
+      Replica& leader = *cluster_->replica(1);
+      CHECK(*leader.ChangeMembers(fiber, {{change}}, Deadline(fiber)) == MemberRefusal::kNone);
+      // The leader appends the configuration at its next tick, and must not crash before.
+      for (const uint64_t id : {2, 3}) cluster_->node(id).Kill();
+      return leader.Propose(fiber, "custom", fiber.now() + Milliseconds(100));
+    });
+    const raft::Raft& log = cluster_->replica(1)->raft();
+    CHECK(log.EntryAt(log.last_index()).kind == raft::EntryKind::kConfiguration);
+    std::string token = EntryToken::Of(GroupId(1), log.EntryAt(log.last_index() - 1)).ToString();
+    RestartUntilHeld(Throwing());
+    RestartAll(Throwing());
+    return token;
   }
 };
 
@@ -125,6 +144,41 @@ TEST_F(ApplyFailures, ALogThatIsReplayedFromItsStartHasTheSkip) {
   EXPECT_THAT(Resolve(2, "retry " + token), HasSubstr("stays skipped"));
   EXPECT_EQ(Propose(2, "custom"), "done");
   ExpectAllVerified();
+}
+
+TEST_F(ApplyFailures, AHeldGroupTakesASkipWhileAVoterIsDemoted) {
+  Start(Throwing());
+  ASSERT_EQ(FinishUpgrade(), "OK");
+  Member demoted;
+  demoted.id = NodeId(3);
+  const std::string token = CrashDuring({MemberStep::Kind::kDemote, demoted});
+  ASSERT_THAT(Resolve(2, "skip " + token), HasSubstr("skipped the entry"));
+  EXPECT_EQ(Propose(2, "a"), "1");
+  EXPECT_THAT(Status(2).configuration.learners, testing::ElementsAre(NodeId(3)));
+  ExpectAllVerified();
+}
+
+TEST_F(ApplyFailures, ASkipDoesNotWaitForAMemberThatIsAddedAfterTheEntry) {
+  NodeOptions options;
+  Start({.custom = Throwing().custom, .configure = [&](NodeOptions& node) { options = node; }});
+  ASSERT_EQ(FinishUpgrade(), "OK");
+  const Member learner{NodeId(4), "", {"n4:2380"}, {}, /*is_learner=*/true, {}};
+  const std::string token = CrashDuring({MemberStep::Kind::kAdd, learner});
+  options.peer_listen = options.peer_advertise = {"n4:2380"};
+  options.upkeep = nullptr;
+  NodeShared shared(1);
+  sim::SimNode added(cluster_->world(), cluster_->network(), {NodeId(4), "n4", 1});
+  const absl::Cleanup stop = [&] { added.Kill(); };
+  added.Boot([&](Fiber& fiber, runtime::Environment& environment) {
+    fiber::Event never;
+    CHECK_OK(RunNode(fiber, environment, options, shared, never));
+  });
+  Settle();
+  ASSERT_THAT(Resolve(2, "skip " + token), HasSubstr("skipped the entry"));
+  EXPECT_EQ(Propose(2, "a"), "1");
+  ExpectAllVerified();
+  EXPECT_EQ(shared.directory.slot(ShardId(0)).shard->group(GroupId(1))->status().applied,
+            Status(2).applied);
 }
 
 TEST_F(ApplyFailures, AnOlderProtocolRefusesTheOnlineSkip) {

@@ -3,6 +3,7 @@
 #include <rapidcheck/gtest.h>
 
 #include <cstdint>
+#include <set>
 #include <vector>
 
 #include "workloads/raft/schedule.h"
@@ -32,6 +33,25 @@ RC_GTEST_PROP(RaftProperty, FiveNodesAreSafeAndRecover, ()) {
 }
 RC_GTEST_PROP(RaftProperty, FiveNodesAreSafeWhileMembersChange, ()) {
   PlayAndCheck(5, Schedule::Members::kChanging);
+}
+
+// A hold must last several election timeouts, which the schedules above are too short for.
+TEST(RaftProperty, FiveNodesAreSafeWhileMembersChangeAndSomeApplyNothing) {
+  for (uint64_t seed = 0; seed < 24; ++seed) {
+    Schedule schedule(5, seed, Schedule::Members::kChanging);
+    base::SequentialRandom random(seed);
+    for (int phase = 0; phase < 10; ++phase) {
+      std::set<uint64_t> held;
+      for (const uint64_t id : schedule.cluster().ids()) {
+        if (random.Below(2) == 0) held.insert(id);
+      }
+      schedule.Hold(held);
+      for (int event = 0; event < 8000; ++event)
+        schedule.Play(static_cast<uint32_t>(random.Below(1U << 30)));
+      ASSERT_EQ(schedule.safety().violation(), "") << "seed " << seed;
+    }
+    EXPECT_TRUE(schedule.Recovers()) << "seed " << seed;
+  }
 }
 
 }  // namespace

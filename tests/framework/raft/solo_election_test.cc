@@ -300,6 +300,43 @@ TEST(CommitByBallot, ACandidateStopsOnlyForAConfiguration) {
   EXPECT_EQ(solo.raft.role(), Role::kFollower);
 }
 
+// Entry 2 is a committed configuration, and more may follow it.
+InitialState WithUnappliedConfigurations(const std::vector<Configuration>& configurations) {
+  InitialState initial = WithLog({1});
+  for (const Configuration& configuration : configurations)
+    initial.entries.push_back(ConfigurationEntry(1, initial.entries.size() + 1, configuration));
+  initial.hard_state.commit = Index(2);
+  return initial;
+}
+
+TEST(StuckApply, AVoterCampaignsLateByItsAppliedConfiguration) {
+  Solo solo(WithUnappliedConfigurations({Voters({1, 2, 3, 4})}));
+  solo.applies = false;
+  EXPECT_GE(solo.TicksUntilPreVote().value_or(0), 300U);
+  solo.Receive(2, Answers(true, true), 2);
+  solo.Receive(2, Answers(false, true));
+  EXPECT_EQ(solo.raft.role(), Role::kLeader);
+  solo.Run(solo.raft.ProposeConfiguration(Voters({1, 2}), 0));
+  EXPECT_EQ(solo.proposed.refusal, ProposeRefusal::kConfigurationPending);
+}
+
+TEST(StuckApply, ASecondConfigurationPreventsTheCampaignEvenIfItIsNotCommitted) {
+  Solo solo(WithUnappliedConfigurations({Voters({1, 2, 3, 4}), Voters({1, 2, 3, 4, 5})}));
+  solo.applies = false;
+  EXPECT_EQ(solo.TicksUntilPreVote(), std::nullopt);
+}
+
+TEST(StuckApply, TheCampaignEndsWhenTheConfigurationIsApplied) {
+  Solo solo(WithUnappliedConfigurations({Voters({2, 3})}));
+  solo.applies = false;
+  ASSERT_TRUE(solo.TicksUntilPreVote().has_value());
+  solo.Receive(2, Answers(true, true), 2);
+  ASSERT_EQ(solo.raft.role(), Role::kCandidate);
+  solo.CatchUp();
+  solo.Receive(2, Answers(false, true));
+  EXPECT_EQ(solo.raft.role(), Role::kFollower);
+}
+
 TEST(LeaderEvents, TheSameLeaderInANewTermIsNews) {
   Solo solo;
   solo.Follow(2, 1);
