@@ -41,8 +41,8 @@ std::array<char, 64> SkipToken(GroupId group, const raft::Entry& entry);
 absl::Status CheckSkipTokens(const std::vector<std::string>& tokens);
 // Precedes the token in messages.
 inline constexpr char kSkipAdvice[] =
-    "restart the member, which then holds the group at this entry, and run `lockstep doctor`. A "
-    "restore needs a corrected program, or --skip-entry ";
+    "restart the member, which then holds the group at this entry, and run `lockstep doctor`. For "
+    "a restore or --force-new-cluster, use a corrected program, or add --skip-entry ";
 
 // FAILED_PRECONDITION: the machine is too old for a group at that version.
 absl::Status CheckMachineSupports(const machine::StateMachine& machine, GroupId group,

@@ -227,6 +227,41 @@ def a_restore_replays_the_skip(tools, directory):
         check(call(node, "Transfer", **fatal).get("code") == 13 and bank.crashes() == [1], "the restored cluster runs the command")
 
 
+def restore_as_advised(bank, entry, target):
+    """Restores the only member from a backup that has the entry, and starts it without a flag."""
+    node, = bank.nodes
+    node.kill()
+    backup = target + ".backup"
+    saved = run([bank.tools.lockstep, "backup", "create", backup, "--data-dir", node.data_dir])
+    check(saved.returncode == 0, saved.stderr)
+    node.data_dir = node.command[node.command.index("--data-dir") + 1] = target
+    restore = [*node.command, "--restore-from", backup]
+    failed = run(restore)
+    check(failed.returncode != 0 and "add --skip-entry " + entry in failed.stderr, failed.stderr)
+    restored = run([*restore, "--skip-entry", entry])
+    check(restored.returncode == 0, restored.stderr)
+    node.start()
+
+
+def a_restore_from_before_the_decision_loses_nothing_else(tools, directory):
+    bank = Bank(tools, directory, count=1)
+    with bank.cluster:
+        bank.open()
+        node, = bank.nodes
+        call(node, "Transfer", to=1, amount=1000, memo="divide")
+        restore_as_advised(bank, bank.await_hold("in the command"), os.path.join(directory, "command"))
+        bank.check_balances()
+        for handler, way, finding in (("timer", {"delay_ms": 1000}, "timer_failing"), ("inbox", {"source": 1}, "dead_letters")):
+            check("code" not in call(node, "Schedule", to=2, amount=10, **way), "nothing is scheduled")
+            bank.balances[2] += 10
+            call(node, "Schedule", to=2, amount=1000, memo="divide", **way)
+            restore_as_advised(bank, bank.await_hold("in the " + handler), os.path.join(directory, handler))
+            # The flag has failed only the entry, so the leader proposes its work again.
+            bank.skip(bank.await_hold("in the " + handler))
+            bank.check_balances()
+            wait_until("doctor reports " + finding, lambda finding=finding: finding in bank.admin("doctor")[1], 60)
+
+
 def a_held_slot_pins_no_log(tools, directory):
     bank = Bank(tools, directory, count=1)
     with bank.cluster:
@@ -302,8 +337,7 @@ def a_crashing_key_function_is_refused_after_the_restart(tools, directory):
         check(bank.crashes() == [1], "crashes: %s" % bank.crashes())
 
 
-def a_crashing_authorize_is_refused_after_the_restart(tools, directory):
-    bank = Bank(tools, directory, count=1)
+def check_crash_in_authorize(bank):
     with bank.cluster:
         bank.open()
 
@@ -315,6 +349,18 @@ def a_crashing_authorize_is_refused_after_the_restart(tools, directory):
         bank.deposit(1)
         bank.check_balances()
         check(bank.crashes() == [1], "crashes: %s" % bank.crashes())
+
+
+def a_crashing_authorize_is_refused_after_the_restart(tools, directory):
+    check_crash_in_authorize(Bank(tools, directory, count=1))
+
+
+def a_shard_without_replicas_guards_authorize_too(tools, directory):
+    bank = Bank(tools, directory, count=1)
+    # Shard 0 serves the clients, and the only group is on shard 1.
+    bank.cluster.set_shards(2)
+    bank.nodes[0].command[1] = "TEST_VARIANT=unslotted"
+    check_crash_in_authorize(bank)
 
 
 def an_endless_loop_is_held_after_a_kill(tools, directory):
@@ -332,7 +378,8 @@ def an_endless_loop_is_held_after_a_kill(tools, directory):
 
 if __name__ == "__main__":
     main([a_crashing_command_is_skipped_online, the_main_group_and_a_timer_crash_in_an_encrypted_directory,
-          a_corrected_program_applies_the_entry, a_restore_replays_the_skip, a_held_slot_pins_no_log,
+          a_corrected_program_applies_the_entry, a_restore_replays_the_skip,
+          a_restore_from_before_the_decision_loses_nothing_else, a_held_slot_pins_no_log,
           a_crashing_query_is_refused_after_the_restart, a_crashing_outbox_ends_each_member_at_most_twice,
           a_crashing_key_function_is_refused_after_the_restart, a_crashing_authorize_is_refused_after_the_restart,
-          an_endless_loop_is_held_after_a_kill])
+          a_shard_without_replicas_guards_authorize_too, an_endless_loop_is_held_after_a_kill])

@@ -1,5 +1,6 @@
 // A typed service with slots whose handlers crash as their request's memo says
-// (crashing_handlers.py). With TEST_VARIANT=corrected, none does.
+// (crashing_handlers.py). With TEST_VARIANT=corrected, none does. With `unslotted`, it has no
+// slots.
 #include <array>
 #include <csignal>
 #include <cstdlib>
@@ -17,6 +18,12 @@ using lockstep::Command, lockstep::Query, lockstep::Transaction, lockstep::View;
 constexpr lockstep::Table<uint64_t, int64_t> kAccounts{"accounts"};
 constexpr lockstep::Timer<Move> kLater{"later"};
 constexpr lockstep::Outbox<Move> kMail{"mail"};
+constexpr lockstep::Inbox<Move> kIncoming{"incoming"};
+
+bool IsVariant(const std::string& name) {
+  const char* const variant = std::getenv("TEST_VARIANT");
+  return variant != nullptr && variant == name;
+}
 
 [[gnu::noinline]] int Descend(uint64_t depth) {
   std::array<volatile char, 1024> frame{};
@@ -26,8 +33,7 @@ constexpr lockstep::Outbox<Move> kMail{"mail"};
 }
 
 void CrashAsTold(const std::string& memo) {
-  const char* const variant = std::getenv("TEST_VARIANT");
-  if (variant != nullptr && std::string(variant) == "corrected") return;
+  if (IsVariant("corrected")) return;
   // On some processors a division by zero does not trap.
   if (memo == "divide") std::raise(SIGFPE);
   if (memo == "recurse") CHECK_GT(Descend(uint64_t{1} << 40), 0);
@@ -52,11 +58,13 @@ std::string KeyOfMove(const Move& move) {
 class CrashingLedger final : public lockstep::Service {
  public:
   CrashingLedger() : Service("ledger") {
-    Declare(lockstep::Slots{4});
+    if (!IsVariant("unslotted")) Declare(lockstep::Slots{4});
     Handle(Command<Move, Account>{"ledger.Ledger/Transfer", KeyOfMove}, Deposit);
     Handle(Command<Move, Move>{"ledger.Ledger/Schedule", KeyOfMove},
            [](Transaction& tx, const Move& move) {
-             if (move.delay_ms() == 0) {
+             if (move.source() != 0) {
+               kIncoming.Send(tx, KeyOfMove(move), move);
+             } else if (move.delay_ms() == 0) {
                kMail.Send(tx, move);
              } else {
                kLater.Set(tx, move, lockstep::Milliseconds(move.delay_ms()));
@@ -73,6 +81,7 @@ class CrashingLedger final : public lockstep::Service {
           if (sent.ok()) Deposit(tx, move);
         });
     Handle(kLater, [](Transaction& tx, const Move& move) { Deposit(tx, move); });
+    Handle(kIncoming, [](Transaction& tx, const Move& move) { Deposit(tx, move); });
     Handle(Query<Move, Move>{"ledger.Ledger/Last", KeyOfMove}, [](View& view, Move move) {
       CrashAsTold(move.memo());
       move.set_amount(kAccounts.Get(view, move.to()).value_or(0));
