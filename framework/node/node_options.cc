@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "framework/base/random.h"
+#include "framework/replica/entry_hold.h"
 
 namespace lockstep::replica {
 namespace {
@@ -85,8 +85,9 @@ ShardOptions CommonShardOptions(const NodeOptions& options) {
           : Duration(0);
   shard.records_outcomes =
       options.replay.is_guarded && options.divergence_check_interval != Duration(0);
-  // A change of either may repair a handler that has crashed.
-  shard.build = base::Mix64(base::Mix64(options.replay.build) + options.fiber_stack_bytes);
+  // No one state machine belongs to a shard.
+  shard.build =
+      ProgramFingerprint(options.replay.build, /*machine_version=*/0, options.fiber_stack_bytes);
   shard.heartbeat_ticks = options.raft.heartbeat_ticks;
   // A lost connection starts an election, which must not come sooner than the operator wants.
   shard.delivery_timeout =

@@ -24,11 +24,6 @@ namespace {
 
 constexpr Duration kDecisionPollPause = Milliseconds(5);
 
-// A change of any of these may be the repair, so it ends a hold.
-uint64_t ProgramFingerprint(uint64_t build, uint32_t machine_version, size_t stack_bytes) {
-  return base::Mix64(base::Mix64(base::Mix64(build) + machine_version) + stack_bytes);
-}
-
 // A configuration after the entry is in force only where the entry is applied. So one of these
 // replicas applies the entry first, if any does.
 std::set<ReplicaId> MembersBefore(const raft::Raft& log, raft::Index entry) {
@@ -46,6 +41,10 @@ std::set<ReplicaId> MembersBefore(const raft::Raft& log, raft::Index entry) {
 }
 
 }  // namespace
+
+uint64_t ProgramFingerprint(uint64_t build, uint32_t machine_version, size_t stack_bytes) {
+  return base::Mix64(base::Mix64(base::Mix64(build) + machine_version) + stack_bytes);
+}
 
 EntryHold::EntryHold(Replica& replica, SkippedEntries& skips, OutcomeJournal* journal)
     : replica_(replica),

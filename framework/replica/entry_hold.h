@@ -22,6 +22,9 @@
 
 namespace lockstep::replica {
 
+// A change of any of these may repair what has crashed, so it ends a hold or a refusal.
+uint64_t ProgramFingerprint(uint64_t build, uint32_t machine_version, size_t stack_bytes);
+
 // Owned by the Replica. Methods with a Fiber suspend.
 class EntryHold final : public CrashWitness, public MessageSink {
  public:
