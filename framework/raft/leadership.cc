@@ -89,7 +89,7 @@ void Raft::Core::StepDown(Leader& leader) {
 
 // (Who cannot save a vote, may not campaign, or would let requests wait, is nobody's better.)
 uint32_t Raft::Core::OwnPriority() const {
-  return DiskStalls() || !CanCampaign() || Lags() ? 0 : vitals_.priority;
+  return DiskStalls() || !CanCampaign() || AwaitsConfiguration() || Lags() ? 0 : vitals_.priority;
 }
 
 NodeId Raft::Core::BetterLeader(const Leader& leader) const {
