@@ -112,12 +112,21 @@ void CallKeys::RememberUnsent(const CallRecord& wanted) {
 }
 
 bool CallKeys::IsOrderLost(const CallRecord& wanted, std::optional<size_t> place) const {
-  if (refused_.empty()) return false;
+  const auto is_on_route = [&](const auto& refused) { return refused.first == wanted.route; };
+  if (std::ranges::none_of(refused_, is_on_route)) return false;
   if (refused_.contains({wanted.route, wanted.host})) return true;
   // No record would tell the next attempt how many places the refused requests have taken.
   if (!place) return calls_.size() >= kRecordsMax;
   const CallRecord& record = calls_[*place].record;
   return record.is_unsent || refused_.contains({wanted.route, record.host});
+}
+
+bool CallKeys::IsUncountedTwin(const CallRecord& wanted) const {
+  const std::optional<size_t> twin = FindFirst(wanted.route, [&](const Call& call) {
+    return call.state == State::kMade && !call.is_first_use &&
+           call.record.request == wanted.request;
+  });
+  return twin && !FindSkipped(wanted, *twin);
 }
 
 absl::StatusOr<size_t> CallKeys::PlaceChanged(const CallRecord& wanted) {
@@ -137,6 +146,7 @@ absl::StatusOr<size_t> CallKeys::PlaceChanged(const CallRecord& wanted) {
         "PostOptions::headers");
   }
   if (const auto taken = FindTaken(wanted)) return ResolveCollision(*taken, wanted);
+  if (alike && !calls_[*alike].record.is_unsent && IsUncountedTwin(wanted)) return Add(wanted);
   RETURN_IF_ERROR(CheckOrder(wanted, alike));
   if (alike) return *alike;
   if (!next) return Add(wanted);

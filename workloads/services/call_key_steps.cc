@@ -27,14 +27,15 @@ class CallKeySteps final : public Steps {
                                 has_one_kind ? "a" : std::string(1, "abcde"[left]),
                                 fans_out ? std::to_string(dice_.Below(3)) : "0"});
     }
-    // A request that equals one that has just failed counts as its repeat.
+    // A request that equals a failed one counts as its repeat, which only equal bytes can mend.
     std::set<std::string> effects;
     for (const Call& call : message_.calls) effects.insert(EffectOf(call));
-    message_.goes_on = effects.size() == message_.calls.size() && dice_.OneIn(2);
+    const bool are_distinct = effects.size() == message_.calls.size();
+    message_.goes_on = (are_distinct || message_.clock == Clock::kNone) && dice_.OneIn(2);
     // Only the order tells these calls apart, so the handler must keep it.
     const bool keeps_order = has_twins || message_.format == Format::kBinary;
     const int deploy = keeps_order ? -1 : dice_.Between(1, 2 * kFaultyAttempts);
-    bool may_be_refused = false;
+    bool may_be_refused = message_.goes_on && !are_distinct;
     absl::Status status;
     for (int attempt = 0; attempt < kFaultyAttempts + 2; ++attempt) {
       if (attempt == deploy && attempt <= kFaultyAttempts) may_be_refused = Deploy(has_one_kind);

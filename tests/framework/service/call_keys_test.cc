@@ -209,6 +209,16 @@ TEST_F(KeysOfAttempts, ARefusedRequestMovesNoKeyOfAnotherHost) {
   EXPECT_EQ(Post("b/hook?to=3", "at 3"), "refused");
 }
 
+TEST_F(KeysOfAttempts, ACallThatCountedAsARepeatDoesNotTakeTheKeyOfTheNext) {
+  const std::string apple = Post("a/x", "apple", /*fails=*/true);
+  EXPECT_EQ(Post("a/x", "apple", /*fails=*/true), apple);
+  const std::string pear = Post("a/x", "pear", /*fails=*/true);
+  Retry();
+  EXPECT_EQ(Post("a/x", "apple"), apple);
+  EXPECT_TRUE(Post("a/x", "apple").ends_with("-3"));
+  EXPECT_EQ(Post("a/x", "pear"), pear);
+}
+
 TEST_F(KeysOfAttempts, ValuesFromAChangedStatePutNoKeyInDoubt) {
   const std::string first = Post("a/x", "to=ann&status=pending", /*fails=*/true);
   Retry();
