@@ -17,7 +17,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = ROOT / "build-coverage"
 # All that a node or a store runs above the runtime interfaces. The rest parses a command line, or needs real threads and files.
 SCOPE = re.compile(r"(?!framework/arguments/|docs-memory/(blocking|c)/|lockstep/(sim|scenario|in_memory))"
-                   r"(framework|kv|docs-memory|lockstep)/")
+                   r"(framework|kv|docs-memory|lockstep|server)/")
 OFTEN = 8
 
 
