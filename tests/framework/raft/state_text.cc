@@ -19,7 +19,7 @@ namespace {
 // guarded by their structured bindings.
 #if defined(__x86_64__) && defined(__GLIBCXX__)
 static_assert(sizeof(Log) == 336 && sizeof(PendingWrites) == 104 && sizeof(Progress) == 184);
-static_assert(sizeof(ReadIndexQueue) == 104 && sizeof(Votes) == 144 && sizeof(Raft::Core) == 1608);
+static_assert(sizeof(ReadIndexQueue) == 104 && sizeof(Votes) == 144 && sizeof(Raft::Core) == 1616);
 #endif
 
 class StateWriter final {
