@@ -16,8 +16,12 @@ from .points import Points
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = ROOT / "build-coverage"
 # All that a node or a store runs above the runtime interfaces. The rest parses a command line, or needs real threads and files.
+# Of `server`, only the files that decide something count. The others are the real side of `main`: they run real loops and threads,
+# or work on real directories, DNS, signals and /proc. The simulator replaces them, as it does net/ and disk/.
+SERVER_LOGIC = (r"server/(config/|serve_join\.|admin/admin_guard\.|backups/(backup_flags|locations|s3_settings)\.|"
+                r"bootstrap/(auto_bootstrap|force_check|srv_records)\.|memory/memory_plan\.)")
 SCOPE = re.compile(r"(?!framework/arguments/|docs-memory/(blocking|c)/|lockstep/(sim|scenario|in_memory))"
-                   r"(framework|kv|docs-memory|lockstep|server)/")
+                   r"(framework|kv|docs-memory|lockstep)/|" + SERVER_LOGIC)
 OFTEN = 8
 
 

@@ -10,10 +10,11 @@ namespace {
 struct TrialKind final {
   const char* mark;
   void (*run)(const Setup&);
+  void (*then)(const Setup&) = nullptr;  // a short trial that needs no seeds of its own
 };
 
 constexpr TrialKind kTrials[] = {
-    {"components.budgets", TryBudgets},
+    {"components.budgets", TryBudgets, TryFirstStart},
     {"components.grpc_calls", TryGrpcCalls},
     {"components.grpc_client", TryGrpcClient},
     {"components.grpc_overload", TryGrpcOverload},
@@ -27,7 +28,7 @@ constexpr TrialKind kTrials[] = {
     {"components.backup_files", TryBackupFiles},
     {"components.directory", TryDirectory},
     {"components.s3", TryS3},
-    {"components.s3_keys", TryS3Keys},
+    {"components.s3_keys", TryS3Keys, TryS3Settings},
     {"components.membership", TryMembership},
     {"components.snapshots", TrySnapshots},
     {"components.admin", TryAdmin},
@@ -35,12 +36,12 @@ constexpr TrialKind kTrials[] = {
     {"components.load", TryLoad},
     {"components.pages", TryPages},
     {"components.scheduler", TryScheduler},
-    {"components.settings", TrySettings},
+    {"components.settings", TrySettings, TryConfigFiles},
     {"components.stopped_node", TryStoppedNode},
     {"components.tracing", TryTracing},
     {"components.events", TryEvents},
     {"components.node_calls", TryNodeCalls},
-    {"components.flags", TryFlags},
+    {"components.flags", TryFlags, TryPlans},
     {"components.restarts", TryRestarts},
     {"components.result_forecast", TryResultForecast},
 };
@@ -62,6 +63,7 @@ void Direct(const TrialKind& kind, sim::Stage& stage) {
   server.Boot([](Fiber& fiber, runtime::Environment&) { fiber::Event().Wait(fiber); });
   client.Boot([&](Fiber& fiber, runtime::Environment&) {
     kind.run({stage, fiber, client, server});
+    if (kind.then != nullptr) kind.then({stage, fiber, client, server});
   });
   stage.Await(
       Seconds(100'000), Text("a trial hangs: ", kind.mark), [&] { return !client.running(); },

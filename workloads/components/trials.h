@@ -25,6 +25,7 @@ void TryBackupFiles(const Setup& setup);
 void TryDirectory(const Setup& setup);
 void TryS3(const Setup& setup);
 void TryS3Keys(const Setup& setup);
+void TryS3Settings(const Setup& setup);
 
 // peers/
 void TryMembership(const Setup& setup);
@@ -33,11 +34,14 @@ void TrySnapshots(const Setup& setup);
 
 // node/
 void TryAdmin(const Setup& setup);
+void TryConfigFiles(const Setup& setup);
 void TryDoctor(const Setup& setup);
 void TryEvents(const Setup& setup);
+void TryFirstStart(const Setup& setup);
 void TryFlags(const Setup& setup);
 void TryLoad(const Setup& setup);
 void TryPages(const Setup& setup);
+void TryPlans(const Setup& setup);
 void TryRestarts(const Setup& setup);
 void TryScheduler(const Setup& setup);
 void TrySettings(const Setup& setup);

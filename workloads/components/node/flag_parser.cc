@@ -5,9 +5,21 @@
 
 #include "framework/arguments/arguments.h"
 #include "framework/base/status_macros.h"
-#include "server/config/serve_flags.h"
 
 namespace lockstep::components {
+namespace {
+
+absl::Status ResolveWith(CLI::App& app, server::ServeFlags& flags,
+                         const std::vector<std::string>& words,
+                         const std::vector<std::string>& environment) {
+  flags.AddTo(app);
+  std::ostringstream errors;
+  if (cli::ParseArguments(app, words, errors, errors))
+    return absl::InvalidArgumentError(errors.str());
+  return flags.Resolve(environment);
+}
+
+}  // namespace
 
 absl::StatusOr<ParsedFlags> ParseFlags(const std::vector<std::string>& words,
                                        const std::vector<std::string>& environment,
@@ -16,17 +28,19 @@ absl::StatusOr<ParsedFlags> ParseFlags(const std::vector<std::string>& words,
   server::ServeFlags flags(kFlagVariablePrefix, server::ServeFlags::FileRule::kUnderlies);
   flags.Add("Client limits", server::LimitTable(parsed.limits));
   CLI::App app("", "text");
-  flags.AddTo(app);
-  std::ostringstream errors;
-  if (cli::ParseArguments(app, words, errors, errors))
-    return absl::InvalidArgumentError(errors.str());
-  RETURN_IF_ERROR(flags.Resolve(environment));
+  RETURN_IF_ERROR(ResolveWith(app, flags, words, environment));
   for (const CLI::Option* const option : app.get_options()) {
     if (const auto* const flag = flags.Find(option->get_single_name()))
       parsed.variables[flag->row.name] = flag->row.text();
   }
   ASSIGN_OR_RETURN(parsed.plan, server::PlanOf(flags.settings(), ".lockstep", host));
   return parsed;
+}
+
+absl::Status ResolveFlags(server::ServeFlags& flags, const std::vector<std::string>& words,
+                          const std::vector<std::string>& environment) {
+  CLI::App app("", "text");
+  return ResolveWith(app, flags, words, environment);
 }
 
 }  // namespace lockstep::components

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "lockstep/client_limits.h"
+#include "server/config/serve_flags.h"
 #include "server/config/serve_plan.h"
 
 namespace lockstep::components {
@@ -22,6 +23,10 @@ struct ParsedFlags final {
 absl::StatusOr<ParsedFlags> ParseFlags(const std::vector<std::string>& words,
                                        const std::vector<std::string>& environment,
                                        const server::HostFacts& host);
+
+// Afterwards, only the settings of `flags` may be used.
+absl::Status ResolveFlags(server::ServeFlags& flags, const std::vector<std::string>& words,
+                          const std::vector<std::string>& environment);
 
 }  // namespace lockstep::components
 
