@@ -94,7 +94,7 @@ class ConfigFilesTrial final : public Trial {
 
   // As written, and as a flag's value.
   std::pair<std::string, std::string> DrawValue() {
-    const std::string word = "v" + Word();
+    const std::string word = Text("v", Word());
     return Pick<std::pair<std::string, std::string>>({{word, word},
                                                       {word + " # why", word},
                                                       {Text("'", word, ": #'"), word + ": #"},

@@ -1,13 +1,22 @@
-// What a server asks others before its node starts: the SRV records of its cluster, and whether
-// --force-new-cluster would remove running members. The workload `operations` has the bootstrap.
+// What a server asks others before its node starts: the SRV records of its cluster, whether it may
+// join, and whether --force-new-cluster would remove running members. The workload `operations` has
+// the joins that succeed.
 #include <algorithm>
+#include <memory>
 #include <string>
 #include <vector>
 
 #include "absl/strings/str_join.h"
+#include "framework/edge/grpc/grpc_client.h"
+#include "framework/node/admin_service.h"
 #include "framework/node/peers/join.h"
+#include "framework/node/peers/peer_schemes.h"
+#include "server/admin/admin.pb.h"
+#include "server/admin/admin_guard.h"
+#include "server/bootstrap/auto_bootstrap.h"
 #include "server/bootstrap/force_check.h"
 #include "server/bootstrap/srv_records.h"
+#include "server/serve_join.h"
 #include "workloads/components/node/fleet.h"
 #include "workloads/components/trials.h"
 
@@ -21,9 +30,15 @@ class FirstStartTrial final : public Trial {
   void Run() {
     Steps(30, [this] { ReadSrvAnswer(); });
     Fleet& fleet = setup_.stage.scenario().Make<Fleet>(setup_.stage, size_t{3});
-    for (size_t member = 0; member < fleet.size(); ++member) fleet.Start(member, QuietOptions());
+    replica::NodeOptions options = QuietOptions();
+    options.backup.service = "text";
+    server::GuardAdminMethods({.token = "secret"}, options);
+    for (size_t member = 0; member < fleet.size(); ++member) fleet.Start(member, options);
     fleet.AwaitLeader(fiber_);
     AwaitAllStarted();
+    Steps(4, [this] { CallAdmin(); });
+    Steps(12, [this] { JoinByMistake(); });
+    Steps(3, [this] { InterruptBootstrap(); });
     for (size_t member = 0; member < fleet.size(); ++member) {
       Ok("a stop", fleet.Stop(fiber_, member));
       Steps(8, [&] { Force(fleet.size() - member - 1); });
@@ -38,7 +53,7 @@ class FirstStartTrial final : public Trial {
 
   static std::string Record(uint64_t type, const std::string& data) {
     // The root as its name, the class IN, and no time to live.
-    return '\0' + Number(type) + Number(1) + Number(0) + Number(0) + Number(data.size()) + data;
+    return Text('\0', Number(type), Number(1), Number(0), Number(0), Number(data.size()), data);
   }
 
   static std::string SrvRecord(uint64_t priority, uint64_t weight, const std::string& host) {
@@ -91,15 +106,95 @@ class FirstStartTrial final : public Trial {
     }
   }
 
+  void CallAdmin() {
+    const std::string token = PickText({"secret", "wrong"});
+    edge::Metadata metadata;
+    metadata.Add("authorization", "Bearer " + token);
+    edge::GrpcChannel channel(environment_.scheduler, environment_.network, "n1:2379");
+    const edge::GrpcResult result =
+        channel.Call(fiber_, replica::kStatusMethod, "", {now() + Seconds(5), &metadata});
+    Equal("an admin call's code", edge::GrpcCodeName(result.code),
+          edge::GrpcCodeName(token == "secret" ? edge::GrpcCode::kOk
+                                               : edge::GrpcCode::kUnauthenticated));
+  }
+
+  static replica::NodeConfig Newcomer() {
+    replica::NodeConfig config;
+    config.node.name = "new";
+    config.node.names[NodeId(9)] = "new";
+    config.node.peer_listen = config.node.peer_advertise = {"client:2380"};
+    config.node.backup.service = "text";
+    return config;
+  }
+
+  // It has no admin token, so the fleet refuses every change.
+  std::unique_ptr<client::Connection> Connect(Fiber& fiber) {
+    client::Settings settings;
+    settings.targets.push_back({"n1", "n1:2379"});
+    auto connection = std::make_unique<client::Connection>(settings);
+    Ok("a client", connection->Prepare(fiber, {environment_.scheduler, environment_.network,
+                                               environment_.clock, environment_.trace}));
+    return connection;
+  }
+
+  void JoinByMistake() {
+    replica::NodeConfig config = Newcomer();
+    adminpb::MemberListResponse list;
+    list.mutable_header()->set_cluster_id(cluster_.cluster.value());
+    list.mutable_header()->set_service("text");
+    adminpb::Member& other = *list.add_members();
+    other.set_id(1);
+    other.set_name("n1");
+    other.add_peerurls("http://n1:2380");
+    if (OneIn(2)) list.add_members()->add_peerurls("http://client:2380");
+    const std::string advice = PickText(
+        {"runs the service 'text'", "set --shards", "choose another --name", "check the network",
+         "the list of members is malformed", "the same --admin-token-file"});
+    if (advice.starts_with("runs")) config.node.backup.service = "shop";
+    if (advice.ends_with("--shards")) config.shards = 2;
+    if (advice.ends_with("--name")) config.node.name = "n1";
+    if (advice.ends_with("network")) list.mutable_header()->set_cluster_id(77);
+    const std::string answer = advice.ends_with("malformed") ? "\xff" : list.SerializeAsString();
+    replica::PeerNetwork peers(environment_.network, environment_.network,
+                               replica::PeerNetwork::NoCertificates());
+    const absl::Status joined = server::JoinAsNewMember(fiber_, *Connect(fiber_), peers, answer,
+                                                        environment_.random, trace_, config);
+    Contains("the way out of a refused join", Text(joined), advice);
+    Equal("whether waiting may help", absl::IsUnavailable(joined), advice.ends_with("network"));
+    Expect("a refused node has no identity", config.self == NodeId());
+  }
+
+  void InterruptBootstrap() {
+    replica::NodeConfig config = Newcomer();
+    const bool has_members_url = OneIn(2);
+    if (has_members_url) config.node.peer_advertise = {"n2:2380"};
+    fiber::Event interrupted;
+    interrupted.Set();
+    const auto connect = [](Fiber&) -> absl::StatusOr<std::unique_ptr<client::Connection>> {
+      return absl::UnavailableError("no route");
+    };
+    HasCode("an interrupted bootstrap",
+            server::Bootstrap(
+                fiber_, {environment_.network, environment_.random, trace_, interrupted, connect},
+                config),
+            absl::StatusCode::kCancelled);
+    std::vector<RecordedTrace::Fields> waits = trace_.Take("bootstrap.waiting");
+    Equal("reports of waiting", waits.size(), 1);
+    Contains("why a node waits", waits[0]["reason"],
+             has_members_url ? "a member with data runs at n2:2380" : "no route");
+  }
+
   // The member n1 has stopped, and `running` others have not.
   void Force(size_t running) {
     server::ForcedMember member{.cluster = cluster_, .id = NodeId(1), .is_flag_left_on = OneIn(2)};
-    const std::string oddity = PickText({"", "", "", "old list", "copy", "other cluster", "alone"});
+    const std::string oddity =
+        PickText({"", "", "", "old list", "copy", "other cluster", "alone", "removed"});
     replica::NodeOptions node;
     node.peer_listen = node.peer_advertise = {"n1:2381"};
     if (oddity != "copy") (OneIn(2) ? node.peer_listen : node.peer_advertise) = {"n1:2380"};
     if (oddity == "old list") member.cluster.list.version = 0;
     if (oddity == "other cluster") member.cluster.cluster = ClusterId(77);
+    if (oddity == "removed") member.id = NodeId(9);
     if (oddity == "alone") member.cluster.list.members.resize(1);
     Given(Text(oddity, " with ", running, member.is_flag_left_on ? ", flag left on" : ""));
     const auto verdict = server::MayForceNewCluster(fiber_, environment_.network, node, member);

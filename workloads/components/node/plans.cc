@@ -9,6 +9,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "framework/base/status_macros.h"
+#include "server/backups/locations.h"
 #include "server/config/service_plan.h"
 #include "workloads/components/node/flag_rules.h"
 #include "workloads/components/trials.h"
@@ -26,7 +27,14 @@ constexpr FlagCombination kFlagCombinations[] = {
     {"--logger=capnslog", "", "--logger=capnslog (lines are JSON)"},
     {"--logger=", ""},
     {"--logger=glog", "use zap"},
-    {"--log-format=", ""},
+    {"--log-format= --log-level= --memory-limit=auto --auto-tls --log-outputs=/l", ""},
+    {"--log-outputs=file://", "is no file"},
+    {"--log-outputs=/l/", "is no file"},
+    {"--cors=a", "--cors"},
+    {"--audit-log=yep", "is not true or false"},
+    {"--initial-cluster=default=http://localhost:2380", ""},
+    {"--initial-cluster=x --initial-cluster-state=auto", "--initial-cluster"},
+    {"--backup-target=a*=/b", "--backup-target"},
     {"--old-text=x --old-switch", "", "--old-text, --old-switch"},
     {"--auto-tls --cert-file=c --key-file=k", "", "--auto-tls (there is a --cert-file)"},
     {"--client-cert-file=c --client-key-file=k", "", "--client-cert-file, --client-key-file"},
@@ -67,9 +75,10 @@ class PlansTrial final : public Trial {
 
   void Run() {
     using Self = PlansTrial;
-    Steps(40, [this] { CombineFlags(); });
+    Steps(60, [this] { CombineFlags(); });
     Steps(120, {&Self::NameMembers, &Self::NameMembers, &Self::NameMembers, &Self::MixSources,
-                &Self::LeavePortOpen, &Self::NameService, &Self::DivideMemory, &Self::GuardAdmin});
+                &Self::LeavePortOpen, &Self::NameService, &Self::DivideMemory, &Self::GuardAdmin,
+                &Self::NameBackup});
   }
 
  private:
@@ -242,6 +251,16 @@ class PlansTrial final : public Trial {
     std::string advice = is_peer ? "-peer-urls is missing" : "-client-urls is missing";
     if (name != "shop") advice = name.empty() ? "name is empty" : "choose another";
     ExpectRefusal(server::ServicePlanOf(name, settings, {}).status(), advice);
+  }
+
+  // Only refusals, because a location that is in order leads to a real directory or bucket.
+  void NameBackup() {
+    const std::string location = PickText({"ftp://server/b", "s3://b/c?hidden", "backups/"});
+    const auto use = [](replica::BackupReader&) { return absl::OkStatus(); };
+    const absl::Status status =
+        server::WithBackup(fiber_, server::BackupDevices::Of(environment_), location, {}, {}, use);
+    ExpectRefusal(status, location.ends_with('/') ? "lacks a file name" : "s3://BUCKET/PATH");
+    Expect("a refusal quotes no query", !absl::StrContains(status.message(), "hidden"));
   }
 
   void DivideMemory() {

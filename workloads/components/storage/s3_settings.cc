@@ -24,6 +24,7 @@ constexpr S3Mistake kS3Mistakes[] = {
     {"keys", "AWS_ACCESS_KEY_ID", ""},
     {"keys", "AWS_SECRET_ACCESS_KEY", ""},
     {"keys", "LOCKSTEP_S3_CREDENTIALS", "any"},
+    {"keys", "HTTPS_PROXY", "ftp://hidden@server"},
     {"file", "AWS_SHARED_CREDENTIALS_FILE", ""},
     {"web-identity", "AWS_WEB_IDENTITY_TOKEN_FILE", ""},
     {"container", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "keys"},
@@ -99,7 +100,10 @@ class S3SettingsTrial final : public Trial {
     } else if (!has_keys && OneIn(3)) {
       // An incomplete source does not give way to the next.
       all["AWS_WEB_IDENTITY_TOKEN_FILE"] = "f";
-      return ExpectRefusal(Read(all).status(), "needs both");
+      ExpectRefusal(Read(all).status(), "needs both");
+      all["AWS_ROLE_ARN"] = "r";
+      all["AWS_ENDPOINT_URL_STS"] = "server";
+      return ExpectRefusal(Read(all).status(), "AWS_ENDPOINT_URL_STS");
     } else if (has_keys && OneIn(3)) {
       all["AWS_SESSION_TOKEN"] = "hidden token";
       return ExpectRefusal(Read(all).status(), "has a space");
@@ -125,10 +129,11 @@ class S3SettingsTrial final : public Trial {
     const std::string chosen = PickText({"a", "ab", "c"});
     std::string text;
     std::string wanted;
-    for (const std::string profile : {"ab", "a", "b"}) {
+    for (const char* profile : {"ab", "a", "b"}) {
       text += Text("[", profile, "]\n");
       for (const char* key : {"aws_access_key_id", "AWS_Secret_Access_Key", "aws_session_token"}) {
-        const std::string value = Word() + PickText({"", "=", "'"});
+        std::string value = Word();
+        value += PickText({"", "=", "'"});
         const std::string quote = PickText({"", "'", "\""});
         text += Text(key, PickText({"=", " = "}), quote, value, quote, "\n");
         if (profile == chosen) wanted += value;
