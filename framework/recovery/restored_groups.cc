@@ -36,6 +36,11 @@ absl::StatusOr<uint32_t> ReadAgreedVersion(Fiber& fiber, machine::GroupStore& ro
   return version;
 }
 
+// Such a group is part of the first group's service, and may have an outbox.
+bool IsPlaced(const GroupSeed& seed) {
+  return seed.hosted && seed.hosted->spec.starts_with(kPlacedSpecPrefix);
+}
+
 absl::Status MarkRestored(Fiber& fiber, const GroupSeed& seed, const BackupOptions& options,
                           machine::StoreTransaction& rows) {
   // Entries must be applied at the version at which the old cluster applied them.
@@ -84,8 +89,9 @@ absl::StatusOr<std::vector<GroupSeed>> RestoredGroups::Restore(Fiber& fiber, con
     // Without the machine, the service's program may be older than this one. It would ignore a
     // hold.
     const bool excludes_older = group.machine != nullptr || parts.options.backup.holds_outbox;
-    if (!group.seed.hosted && excludes_older &&
-        parts.options.protocol_version_max >= kHistoriesVersion) {
+    // A slot marks its cursors only if its new history begins at kLineageVersion.
+    const bool is_raised = !group.seed.hosted || (IsPlaced(group.seed) && group.machine != nullptr);
+    if (is_raised && excludes_older && parts.options.protocol_version_max >= kHistoriesVersion) {
       const uint32_t version = group.machine == nullptr
                                    ? kHistoriesVersion
                                    : std::min(kLineageVersion, parts.options.protocol_version_max);
@@ -124,8 +130,7 @@ absl::StatusOr<std::vector<GroupSeed>> RestoredGroups::Restore(Fiber& fiber, con
     RETURN_IF_ERROR(restored.ReplaceMembers(fiber, group));
     auto transaction = group.rows->Begin();
     transaction->Delete(Column::kSystem, kCopiesKey);
-    // Such a group is part of the first group's service, and may have an outbox.
-    if (!group.seed.hosted || group.seed.hosted->spec.starts_with(kPlacedSpecPrefix))
+    if (!group.seed.hosted || IsPlaced(group.seed))
       RETURN_IF_ERROR(MarkRestored(fiber, group.seed, parts.options.backup, *transaction));
     RETURN_IF_ERROR(CommitWaiting(fiber, *group.rows, std::move(transaction)));
     if (base::AreCostlyChecksOn()) CheckSeed(group.seed, parts.members);

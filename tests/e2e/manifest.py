@@ -168,6 +168,28 @@ def cursors_tokens_and_ids_notice_a_restore(tools, directory):
             lost_ids, lost_cursor, lost_token, lost_letter = ids, news[2]["cursor"], token, letter
 
 
+def slots_notice_the_restore_of_an_older_backup(tools, directory):
+    with BoxOffice(tools, directory) as office:
+        node = office.nodes[0]
+        node.command += ["--max-protocol-version", "8"]
+        office.start()
+        call(node, "Announce", name="hall", text="kept")
+        office.ok("backup", "create", directory + "/backup")
+        call(node, "Announce", name="hall", text="lost")
+        lost_cursor = post(node, "News", name="hall")[-1]["result"]["cursor"]
+
+        node.kill()
+        shutil.rmtree(node.data_dir)
+        del node.command[-2:]
+        restored = run([*node.command, "--restore-from", directory + "/backup"], timeout=300)
+        check(restored.returncode == 0, restored.stderr)
+        node.start()
+        call(node, "Announce", name="hall", text="new")
+        same([code_of(line) for line in post(node, "News", name="hall", cursor=lost_cursor)], [OUT_OF_RANGE])
+        same([line["result"]["text"] for line in post(node, "News", name="hall")], ["kept", "new"])
+
+
 if __name__ == "__main__":
     main([changed_programs_are_refused, an_idle_service_forgets_an_ignored_type,
-          a_new_member_does_not_route_by_another_key_function, cursors_tokens_and_ids_notice_a_restore])
+          a_new_member_does_not_route_by_another_key_function, cursors_tokens_and_ids_notice_a_restore,
+          slots_notice_the_restore_of_an_older_backup])
