@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
 #include "framework/service/backfills.h"
+#include "framework/service/function_samples.h"
 #include "framework/service/leader_duties.h"
 #include "framework/service/manifest_file.h"
 #include "framework/service/routing_evidence.h"
@@ -100,6 +101,13 @@ void AddReplacedHandlers(Handlers handlers, Handlers::Kind kind, uint32_t versio
   }
 }
 
+// Its request has a type without samples, or its key function rejects them all.
+bool HasUncheckedKeyFunction(Handlers handlers, const Handlers::Handler& method) {
+  const FunctionRecord record = SampleFunction(handlers, method, handlers.version());
+  return !record.results.empty() &&
+         std::ranges::all_of(record.results, [](uint16_t result) { return result == 0; });
+}
+
 }  // namespace
 
 std::string TypedProgram::WriteManifest() const {
@@ -117,11 +125,23 @@ absl::Status TypedProgram::CheckLoggedCommand(std::string_view command) const {
 }
 
 std::vector<std::string> TypedProgram::DescribeBlindSpots(uint32_t protocol) const {
+  const Handlers handlers = context().handlers;
   std::vector<std::string> sentences;
-  if (HasUndeclaredTables(context().handlers)) {
+  if (HasUndeclaredTables(handlers)) {
     sentences.emplace_back(
         "the service declares no tables, so a renamed one can go unnoticed; pass each to "
         "Service::Declare");
+  }
+  // With slot keys, a command in the wrong slot fails at its first row.
+  if (context().slot == 0 && HasSlots() && handlers.all(Handlers::Kind::kSlotKey).empty()) {
+    for (const auto& [name, versions] : handlers.all(Handlers::Kind::kMethod)) {
+      if (handlers.IgnoresType(name) ||
+          !HasUncheckedKeyFunction(handlers, versions.rbegin()->second))
+        continue;
+      sentences.push_back(absl::StrCat("the key function of ", Quoted(name),
+                                       " accepts no synthetic request, so a change of it can go "
+                                       "unnoticed; declare a SlotKey for each table"));
+    }
   }
   if (context().slot > 0 && protocol < machine::kManifestVersion) {
     sentences.emplace_back(

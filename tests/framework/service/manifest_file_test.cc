@@ -5,6 +5,8 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_replace.h"
+#include "framework/machine/changing_program.h"
+#include "framework/service/typed_machine.h"
 #include "notes.pb.h"
 
 namespace shop {
@@ -115,6 +117,28 @@ TEST(ManifestFile, AMalformedOneIsRefusedWithItsLine) {
   EXPECT_TRUE(absl::StrContains(error_after("\nend", "").message(), "cut short"));
   EXPECT_TRUE(absl::StrContains(error_after("inbox", "<<<<<<<").message(), "not a kind of entry"));
   EXPECT_TRUE(absl::IsInvalidArgument(CheckManifest(MakeShop(), "").status()));
+}
+
+TEST(BlindSpots, NameAKeyFunctionWithoutSamplesUnlessThereAreSlotKeys) {
+  constexpr Table<std::string, int> kSeats{"seats"};
+  Service shop("shop");
+  shop.Declare(Slots{4});
+  shop.Declare(kSeats);
+  const auto ignore = [](Transaction&, const std::string&) { return Empty(); };
+  const auto whole = [](const std::string& seat) { return seat; };
+  const auto none = [](const std::string&) { return std::optional<std::string>().value(); };
+  shop.Handle(Command<std::string, Empty>{"book", whole}, ignore);
+  shop.Handle(Command<std::string, Empty>{"swap", none}, ignore);
+  const auto blind_spots = [&] {
+    const auto typed = MakeTypedMachine(Handlers(shop));
+    return dynamic_cast<machine::ChangingProgram&>(*typed).DescribeBlindSpots(
+        machine::kManifestVersion);
+  };
+  const std::vector<std::string> found = blind_spots();
+  ASSERT_EQ(found.size(), 1u);
+  EXPECT_TRUE(absl::StrContains(found[0], "the key function of 'swap'"));
+  shop.Declare(SlotKey{kSeats, whole});
+  EXPECT_TRUE(blind_spots().empty());
 }
 
 }  // namespace
