@@ -13,7 +13,7 @@ import sys
 import time
 from pathlib import Path
 
-from runner.rounds import COVERAGE_TEST, rounds
+from runner.rounds import rounds
 from runner.selection import ROOT, Test, chosen_by_ctest, left_out_of, quick_tests, read_tests, slots
 from runner.stages import Stages, say
 from runner.summary import Summary
@@ -57,7 +57,7 @@ def run_until(deadline: float, stages: Stages, tests: dict[str, Test], slot: str
         if slot != "lint" and deadline - time.time() < SECONDS_FOR_A_SLOT_AND_TIDY:
             os.environ.setdefault("LOCKSTEP_TIDY", "off")
         # The last round also compiles the programs that no test runs, such as benchmarks.
-        stages.run([tests[name] for name in names], set() if left - {COVERAGE_TEST} else {"all"}, summary)
+        stages.run([tests[name] for name in names], set() if left else {"all"}, summary)
         say(f"{len(left)} tests and {max(0, int(deadline - time.time()))} s are left")
     summary.skip_for_time(left)
 

@@ -115,10 +115,6 @@ class Rounds(unittest.TestCase):
         self.assertEqual(self.sizes(5, 1), [1, 2, 30])
         self.assertEqual(self.sizes(-30), [1, 2])
 
-    def test_coverage_runs_last_and_only_if_it_fits(self) -> None:
-        self.assertEqual(list(rounds({"a", "sim_coverage"}, set(), set(), lambda: 900))[2:], [{"a"}, {"sim_coverage"}])
-        self.assertEqual(list(rounds({"a", "sim_coverage"}, set(), set(), lambda: 600))[2:], [{"a"}])
-
 
 class ThisProject(unittest.TestCase):
     def test_the_slots_together_run_everything_and_each_runs_the_default(self) -> None:

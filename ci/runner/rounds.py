@@ -8,9 +8,6 @@ SECONDS_PER_TEST = 10
 # A smaller round leaves the cores idle. A larger one could end long after its estimate.
 ROUND_TESTS_MIN = 12
 ROUND_TESTS_MAX = 50
-# This test compiles the simulator again, so it runs last and needs this much time.
-COVERAGE_TEST = "sim_coverage"
-COVERAGE_SECONDS = 12 * 60
 
 
 def rounds(names: set[str], quick: set[str], required: set[str], seconds_left: Callable[[], float]) -> Iterator[set[str]]:
@@ -18,12 +15,10 @@ def rounds(names: set[str], quick: set[str], required: set[str], seconds_left: C
     yield names & quick
     yield (names & required) - quick
     # A random order, so that runs which are short of time do not all miss the same tests.
-    others = list(names - quick - required - {COVERAGE_TEST})
+    others = list(names - quick - required)
     random.shuffle(others)
     while others:
         count = min(int(seconds_left() / SECONDS_PER_TEST), ROUND_TESTS_MAX, len(others))
         if count < min(ROUND_TESTS_MIN, len(others)):
             return
         yield {others.pop() for _ in range(count)}
-    if COVERAGE_TEST in names and seconds_left() >= COVERAGE_SECONDS:
-        yield {COVERAGE_TEST}
