@@ -1,6 +1,5 @@
 #include "tests/examples/changed_book.h"
 
-#include <csignal>
 #include <stdexcept>
 #include <tuple>
 #include <utility>
@@ -93,7 +92,6 @@ class ChangedBook final : public lockstep::Service {
   }
 
   absl::StatusOr<Move> TransferWithMemo(Transaction& tx, Move move) const {
-    if (change_ == "crash" && move.amount() == 666) static_cast<void>(std::raise(SIGFPE));
     if (change_ == "fee") move.set_amount(move.amount() + 1);
     if (move.memo().empty()) move.set_memo("transfer");
     return Transfer(tx, move);

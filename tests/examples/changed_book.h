@@ -17,7 +17,6 @@ namespace ledger {
 //   fee:     Transfer takes a fee, without a new version
 //   migrate: Migrate throws on one account
 //   convert: a Backfill throws on the last entry of one account
-//   crash:   a transfer of 666 divides by zero
 std::unique_ptr<lockstep::Service> MakeChangedBook(uint32_t version, const std::string& change);
 
 }  // namespace ledger
