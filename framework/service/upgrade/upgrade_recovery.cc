@@ -120,7 +120,9 @@ void UpgradeRecovery::Examine(MonoTime now, std::vector<Condition>& found) const
                      "slot_version",
                      GroupName(slot) + " has not reached the version of the main group",
                      {{"It waits for an earlier migration, or its own fails. See which, and "
-                       "correct the rows or the program.",
+                       "correct the rows or the program. For a corrected program, stop all members "
+                       "with SIGTERM before you start any: the slot keeps trying its migration, so "
+                       "a member that is restarted alone exits with `replay refused`.",
                        "lockstep upgrade finish"}}});
   }
 }
