@@ -4,10 +4,12 @@
 #include <boost/json.hpp>
 #include <deque>
 #include <map>
+#include <optional>
 #include <stdexcept>
 
 #include "absl/strings/match.h"
 #include "framework/calls/inspection.h"
+#include "framework/calls/routes.h"
 #include "framework/node/admin_service.h"
 #include "framework/replica/crash_report.h"
 #include "lockstep/client.h"
@@ -19,8 +21,36 @@ namespace lockstep::services {
 namespace {
 
 constexpr Duration kRepairPatience = Seconds(90);
-constexpr char kOddBench[] = "odd";
 constexpr char kBusyBench[] = "busy";
+constexpr uint32_t kRepairSlotCount = 2;
+// A rehearsal of a migration sees this index, which no entry has.
+constexpr uint64_t kRehearsalIndex = uint64_t{1} << 62;
+
+// A bench in the slot that kOddBench is not in.
+std::string DistantBench() {
+  const uint32_t odd_slot = service::SlotOf(kOddBench, kRepairSlotCount);
+  std::string bench = "x";
+  while (service::SlotOf(bench, kRepairSlotCount) == odd_slot) bench += 'x';
+  return bench;
+}
+
+// The operator's eye on a member's log. Borrows both arguments.
+class ForgettingWatch final : public runtime::Trace {
+ public:
+  ForgettingWatch(runtime::Trace& log, bool& has_forgotten)
+      : log_(log), has_forgotten_(has_forgotten) {}
+
+  bool enabled(runtime::TraceLevel level) const override { return log_.enabled(level); }
+  void Emit(runtime::TraceLevel level, std::string_view name,
+            absl::Span<const runtime::TraceField> fields) override {
+    if (name == "service.types_forgotten") has_forgotten_ = true;
+    log_.Emit(level, name, fields);
+  }
+
+ private:
+  runtime::Trace& log_;
+  bool& has_forgotten_;
+};
 
 class RepairRun final : Judge {
  public:
@@ -29,6 +59,8 @@ class RepairRun final : Judge {
     stage.world().draws().FixLimit("service.backfill_rows", dice_.Pick({1u, 2u}));
     // Otherwise every member has every slot, so the new one has to copy them all.
     if (case_.repair == &RepairRun::RepairCrashingTrial) slots_.replicas = 2;
+    if (case_.repair == &RepairRun::RepairLaggingSlot) slots_.count = kRepairSlotCount;
+    if (case_.repair == &RepairRun::RepairInboxWithoutQuorum) slots_ = {kRepairSlotCount, 2};
     for (uint64_t id = 1; id <= 3; ++id) members_.emplace_back(stage, id, placeholder_);
     for (Member& member : members_) {
       for (const Member& peer : members_)
@@ -49,10 +81,11 @@ class RepairRun final : Judge {
 
     ApiCluster::Member node;
     WorkshopBuild build;
-    uint64_t skew = 0;         // outside the state, so it makes the member diverge
-    bool is_stopping = false;  // or has stopped, and is not restarted
-    bool loses_state = false;  // at its next start
-    std::string refusal;       // with which it has exited
+    uint64_t skew = 0;                 // outside the state, so it makes the member diverge
+    bool is_stopping = false;          // or has stopped, and is not restarted
+    bool loses_state = false;          // at its next start
+    bool has_forgotten_types = false;  // as this process has logged
+    std::string refusal;               // with which it has exited
     std::vector<std::string> accepted_replays;
     int crashes = 0;
   };
@@ -62,6 +95,9 @@ class RepairRun final : Judge {
     Site site;
     bool crashes = false;  // the flaw does, instead of throwing
   };
+
+  // Of an upgrade's pause.
+  enum class Phase : uint8_t { kTrial, kDecided };
 
   Case DrawCase() {
     return dice_.Pick<Case>({{&RepairRun::RepairCommand, Site::kCommand},
@@ -81,7 +117,12 @@ class RepairRun final : Judge {
                              {&RepairRun::RepairStoppedMigration, Site::kConversion},
                              {&RepairRun::RepairStoppedMigration, Site::kIndexFunction},
                              {&RepairRun::RepairStoppedMigration, Site::kUniqueIndex},
-                             {&RepairRun::RepairCrashingIndex, Site::kIndexFunction, true}});
+                             {&RepairRun::RepairCrashingIndex, Site::kIndexFunction, true},
+                             {&RepairRun::RepairManifestByIgnoring, Site::kCommand},
+                             {&RepairRun::RepairPause, Site::kConversion},
+                             {&RepairRun::RepairLaggingSlot, Site::kMigrate},
+                             {&RepairRun::RepairInboxBehindIndex, Site::kIndexFunction},
+                             {&RepairRun::RepairInboxWithoutQuorum, Site::kMigrate}});
   }
 
   absl::Status Direct(Fiber& fiber) {
@@ -132,8 +173,9 @@ class RepairRun final : Judge {
         RETURN_IF_ERROR(environment.disk.RemoveDirectory(fiber, directory));
     }
     ApiCluster::Member& node = member.node;
-    const Workshop service(
+    Workshop service(
         member.build, slots_, case_.site, [this, &member] { Fail(member); }, member.skew);
+    service.set_on_migrate([this, &member](Transaction& tx) { LoseQuorumIfDue(member, tx); });
     node.Deploy(service);
     // They refer to the service, which ends with this process.
     replica::NodeOptions options = std::exchange(node.options, {});
@@ -148,14 +190,53 @@ class RepairRun final : Judge {
       while (!member.is_stopping) own.SleepFor(Milliseconds(50));
       stop.Set();
     });
-    absl::Status ended = replica::RunNode(fiber, environment, options, *node.shared, stop);
+    ForgettingWatch log(environment.trace, member.has_forgotten_types);
+    runtime::Environment watched{environment.node,
+                                 environment.shard,
+                                 environment.scheduler,
+                                 environment.clock,
+                                 environment.random,
+                                 environment.network,
+                                 environment.disk,
+                                 environment.offload,
+                                 environment.mailbox,
+                                 environment.fault_points,
+                                 log};
+    absl::Status ended = replica::RunNode(fiber, watched, options, *node.shared, stop);
     if (ended.ok() || &member != may_refuse_) return ended;
     member.refusal = std::string(ended.message());
     member.is_stopping = true;
     return absl::OkStatus();
   }
 
+  // As opposed to a trial, which is a query.
+  static bool IsApplying(Member& member) {
+    return member.node.host.environment(ShardId(0)).scheduler.current()->name() == "replica.apply";
+  }
+
+  // Spares a member whose replica of the main group is paused.
+  void LoseQuorumIfDue(Member& member, Transaction& tx) {
+    if (!fatal_phase_ || tx.index() >= kRehearsalIndex) return;
+    if (slots_.count > 0 && (tx.IsSlotOf(kOddBench) || tx.IsSlotOf(DistantBench()))) return;
+    if (fatal_phase_ != (IsApplying(member) ? Phase::kDecided : Phase::kTrial)) return;
+    fatal_phase_.reset();
+    for (Member& other : members_) {
+      if (&other != &member) KeepDown(other);
+    }
+  }
+
+  static void KeepDown(Member& member) {
+    member.is_stopping = true;
+    member.node.host.Kill();
+  }
+
+  void StartAllMembers() {
+    for (Member& member : members_) member.is_stopping = false;
+  }
+
   void Fail(Member& member) {
+    if (spares_trials_ && !IsApplying(member)) return;
+    spares_trials_ = false;
     if (!case_.crashes) throw std::runtime_error("an odd part");  // lint: allow(throw) the flaw
     if (!member.node.host.running()) return;
     ++member.crashes;
@@ -177,6 +258,7 @@ class RepairRun final : Judge {
   static void Restart(Fiber& fiber, Member& member, const WorkshopBuild& build) {
     Stop(fiber, member);
     member.build = build;
+    member.has_forgotten_types = false;
     member.is_stopping = false;
   }
 
@@ -188,6 +270,19 @@ class RepairRun final : Judge {
       Restart(fiber, member, build);
     }
     return AwaitCopies(fiber);
+  }
+
+  // The operator is slow at times, so the members stop at different entries.
+  void RestartTogether(Fiber& fiber, const WorkshopBuild& build) {
+    build_ = build;
+    for (Member& member : members_) {
+      Stop(fiber, member);
+      fiber.SleepFor(Seconds(dice_.Pick({0, 0, 6})));
+    }
+    for (Member& member : members_) {
+      Restart(fiber, member, build);
+      fiber.SleepFor(Seconds(dice_.Pick({0, 0, 6})));
+    }
   }
 
   WorkshopBuild NextBuild(uint32_t version, uint32_t corrected_since = UINT32_MAX) {
@@ -235,6 +330,12 @@ class RepairRun final : Judge {
     RETURN_IF_ERROR(Order(fiber, bench, way, amount));
     booked_[bench] += amount;
     return absl::OkStatus();
+  }
+
+  // The inbox of kOddBench gets it from the other slot.
+  absl::Status BookFromAfar(Fiber& fiber, uint64_t amount) {
+    booked_[kOddBench] += amount;
+    return Call(fiber, kPassOrder({DistantBench(), 0, amount})).status();
   }
 
   absl::Status ExpectFailingCommand(Fiber& fiber) {
@@ -317,11 +418,12 @@ class RepairRun final : Judge {
     return Finish(fiber);
   }
 
-  absl::Status AwaitRefusedUpgrade(Fiber& fiber, const std::string& cause) {
+  absl::Status AwaitRefusedUpgrade(Fiber& fiber, const std::string& cause,
+                                   const std::string& standing = "stays at version 1") {
     return Await(fiber, [&] {
       const absl::Status finished = TryToFinish(fiber);
       return Require(absl::StrContains(finished.message(), cause) &&
-                         absl::StrContains(finished.message(), "stays at version 1"),
+                         absl::StrContains(finished.message(), standing),
                      "wrong answer to an upgrade: " + finished.ToString());
     });
   }
@@ -344,6 +446,16 @@ class RepairRun final : Judge {
     return report.substr(report.find(advice) + advice.size());
   }
 
+  // The advice is to look at `lockstep service migrations`, which must then show `cause`.
+  absl::Status AwaitInboxBehindMigration(Fiber& fiber, const std::string& cause) {
+    RETURN_IF_ERROR(AwaitFinding(fiber, "inbox_stuck", "lockstep service migrations").status());
+    return Await(fiber, [&]() -> absl::Status {
+      ASSIGN_OR_RETURN(const auto items, List(fiber, service::Inspection::Subject::kMigrations));
+      const auto shows = [&](const std::string& item) { return absl::StrContains(item, cause); };
+      return Require(std::ranges::any_of(items, shows), "no migration is listed with " + cause);
+    });
+  }
+
   absl::Status AwaitExit(Fiber& fiber, const Member& member, const std::string& cause) {
     return Await(fiber, [&] {
       return Require(absl::StrContains(member.refusal, cause),
@@ -354,19 +466,19 @@ class RepairRun final : Judge {
   absl::Status CheckMember(Fiber& fiber, const Member& member) {
     Client client(environment(),
                   {.endpoints = {member.node.address()}, .discovers_members = false});
-    for (const char* name : {kBusyBench, kOddBench}) {
+    const std::string benches[] = {kBusyBench, kOddBench, DistantBench()};
+    for (const std::string& name : benches) {
       ASSIGN_OR_RETURN(const WorkshopBench bench, client.Call(fiber, kReadBench({name})));
       RETURN_IF_ERROR(Same("version", bench.version, version_));
       RETURN_IF_ERROR(Same(absl::StrCat("bookings of ", name), bench.booked, booked_[name]));
       uint64_t parts = 0;
       for (const auto& [number, amount] : parts_) parts += amount;
-      RETURN_IF_ERROR(
-          Same("sum of parts", bench.parts, std::string(name) == kOddBench ? parts : 0));
+      RETURN_IF_ERROR(Same("sum of parts", bench.parts, name == kOddBench ? parts : 0));
     }
     ASSIGN_OR_RETURN(const std::string report, Ask(fiber, member, replica::kDiagnoseMethod, ""));
     for (const char* check :
          {"timer_failing", "dead_letters", "outbox_stuck", "migration_failing", "entry_held",
-          "member_awaited", "type_mismatch", "slot_version", "upgrade_pause"}) {
+          "member_awaited", "type_mismatch", "slot_version", "upgrade_pause", "inbox_stuck"}) {
       RETURN_IF_ERROR(Require(!absl::StrContains(report, check), "doctor reports: " + report));
     }
     return Require(absl::StrContains(report, R"("divergences":[])"), "doctor reports: " + report);
@@ -403,15 +515,41 @@ class RepairRun final : Judge {
     return RepairCommand(fiber);
   }
 
-  absl::Status RepairRefusedManifest(Fiber& fiber) {
-    Member& first = *(may_refuse_ = &dice_.From(members_));
+  absl::Status ExpectRefusedManifest(Fiber& fiber, Member& first) {
+    may_refuse_ = &first;
     RETURN_IF_ERROR(Book(fiber, kBusyBench, Site::kCommand, 1));
     RETURN_IF_ERROR(AwaitHealth(fiber));
     Restart(fiber, first, {.id = ++builds_, .has_other_type = true});
     RETURN_IF_ERROR(AwaitExit(fiber, first, "start the previous program"));
     may_refuse_ = nullptr;
+    return absl::OkStatus();
+  }
+
+  absl::Status RepairRefusedManifest(Fiber& fiber) {
+    Member& first = dice_.From(members_);
+    RETURN_IF_ERROR(ExpectRefusedManifest(fiber, first));
     Restart(fiber, first, build_);
     return absl::OkStatus();
+  }
+
+  // The change is safe. Each slot has rows, and one of them gets no command meanwhile.
+  absl::Status RepairManifestByIgnoring(Fiber& fiber) {
+    RETURN_IF_ERROR(Book(fiber, DistantBench(), Site::kCommand, 1));
+    RETURN_IF_ERROR(BookFromAfar(fiber, 7));
+    Member& first = dice_.From(members_);
+    RETURN_IF_ERROR(ExpectRefusedManifest(fiber, first));
+    RETURN_IF_ERROR(AwaitExit(fiber, first, "IgnoreStoredType"));
+    build_ = {.id = ++builds_, .has_other_type = true, .ignores_type = true};
+    Restart(fiber, first, build_);
+    for (Member& member : members_) {
+      RETURN_IF_ERROR(AwaitCopies(fiber));
+      if (&member != &first) Restart(fiber, member, build_);
+    }
+    RETURN_IF_ERROR(Await(fiber, [&] {
+      return Require(std::ranges::all_of(members_, &Member::has_forgotten_types),
+                     "a member does not log service.types_forgotten");
+    }));
+    return Roll(fiber, {.id = ++builds_, .has_other_type = true});
   }
 
   absl::Status RepairDivergence(Fiber& fiber) {
@@ -563,15 +701,86 @@ class RepairRun final : Judge {
     return Resume(fiber);
   }
 
+  absl::Status RepairPause(Fiber& fiber) {
+    RETURN_IF_ERROR(Roll(fiber, NextBuild(2, 2)));
+    const Phase phase = dice_.Pick({Phase::kTrial, Phase::kDecided});
+    fatal_phase_ = phase;
+    RETURN_IF_ERROR(Await(fiber, [&] {
+      TryToFinish(fiber).IgnoreError();
+      return Require(!fatal_phase_, "the upgrade does not reach its pause");
+    }));
+    RETURN_IF_ERROR(AwaitFinding(fiber, "upgrade_pause", "It needs a quorum").status());
+    StartAllMembers();
+    // The pause ends without another command of the operator, in all groups with the same version.
+    if (phase == Phase::kDecided) version_ = 2;
+    RETURN_IF_ERROR(BookFromAfar(fiber, 7));
+    RETURN_IF_ERROR(AwaitHealth(fiber));
+    return Finish(fiber);
+  }
+
+  // The migration passes its trials and then fails. A slot without a quorum would stay paused.
+  absl::Status RepairLaggingSlot(Fiber& fiber) {
+    RETURN_IF_ERROR(Roll(fiber, NextBuild(2)));
+    spares_trials_ = true;
+    RETURN_IF_ERROR(AwaitRefusedUpgrade(fiber, "an odd part", "has decided on version 2"));
+    RETURN_IF_ERROR(BookFromAfar(fiber, 7));
+    RETURN_IF_ERROR(AwaitInboxBehindMigration(fiber, "the upgrade from version 1 to 2"));
+    RETURN_IF_ERROR(AwaitFinding(fiber, "slot_version", "stop all members with SIGTERM").status());
+    if (dice_.OneIn(2)) {
+      RETURN_IF_ERROR(RepairRow(fiber));
+    } else {
+      RestartTogether(fiber, NextBuild(2, 2));
+    }
+    return Finish(fiber);
+  }
+
+  absl::Status RepairInboxBehindIndex(Fiber& fiber) {
+    RETURN_IF_ERROR(Upgrade(fiber, NextBuild(2)));
+    RETURN_IF_ERROR(AwaitFinding(fiber, "migration_failing", "lockstep service resume").status());
+    RETURN_IF_ERROR(BookFromAfar(fiber, 7));
+    RETURN_IF_ERROR(AwaitInboxBehindMigration(fiber, R"("error":)"));
+    RETURN_IF_ERROR(RepairRow(fiber));
+    return Resume(fiber);
+  }
+
+  absl::Status RepairInboxWithoutQuorum(Fiber& fiber) {
+    RETURN_IF_ERROR(AwaitHealth(fiber));
+    RETURN_IF_ERROR(Await(fiber, [&] { return StopOddSlotAlone(fiber); }));
+    RETURN_IF_ERROR(BookFromAfar(fiber, 7));
+    RETURN_IF_ERROR(AwaitFinding(fiber, "inbox_stuck", "once that slot has a quorum").status());
+    StartAllMembers();
+    return absl::OkStatus();
+  }
+
+  // Kills a member that has one of the two replicas of the odd bench's slot, and no other slot.
+  absl::Status StopOddSlotAlone(Fiber& fiber) {
+    ASSIGN_OR_RETURN(const auto slots, List(fiber, service::Inspection::Subject::kSlots));
+    RETURN_IF_ERROR(Same("number of slots", slots.size(), kRepairSlotCount));
+    const std::string& odd = slots[service::SlotOf(kOddBench, kRepairSlotCount) - 1];
+    const std::string& other = slots[service::SlotOf(DistantBench(), kRepairSlotCount) - 1];
+    const std::string both = odd + other;
+    RETURN_IF_ERROR(
+        Require(!absl::StrContains(both, R"("is_moving":true)"), "a slot moves: " + both));
+    for (Member& member : members_) {
+      const std::string& name = member.node.host.name();
+      if (!absl::StrContains(odd, name) || absl::StrContains(other, name)) continue;
+      KeepDown(member);
+      return absl::OkStatus();
+    }
+    return absl::InternalError("two members have all slots: " + both);
+  }
+
   sim::Stage& stage_;
   Dice dice_{stage_.seed()};
   const Case case_ = DrawCase();
-  Slots slots_{dice_.Pick({0u, 2u}), 5};
+  Slots slots_{dice_.Pick({0u, kRepairSlotCount}), 5};
   const Service placeholder_{"workshop"};
   sim::SimNode& desk_ = stage_.AddHost({NodeId(101), "desk"});
   std::deque<Member> members_;
-  Member* may_refuse_ = nullptr;  // its program
-  WorkshopBuild build_;           // of the last complete rollout
+  Member* may_refuse_ = nullptr;      // its program
+  WorkshopBuild build_;               // of the last complete rollout
+  std::optional<Phase> fatal_phase_;  // in which the main group is yet to lose its quorum
+  bool spares_trials_ = false;        // the flaw does, until it has shown in the log
   uint64_t builds_ = 1;
   uint64_t calls_ = 0;
   // The model.

@@ -12,6 +12,7 @@
 #include "framework/calls/slot_group.h"
 #include "framework/calls/upgrade_progress.h"
 #include "framework/edge/grpc/grpc_method.h"
+#include "framework/node/admin_service.h"
 #include "lockstep/client.h"
 #include "lockstep/module.h"
 #include "sim/cluster/exemptions.h"
@@ -24,6 +25,8 @@ namespace {
 
 // Longer than a member's downtime and the pause that it can leave behind.
 constexpr Duration kLongestUpgradeOutage = Seconds(25);
+// For the planner to give a new member its slots, and for the members to compare their hashes.
+constexpr Duration kNewMemberSettling = Seconds(8);
 constexpr uint32_t kProtocolBeforePauses = 8;
 constexpr char kAgreeMethod[] = "/lockstep.Group/Agree";
 constexpr char kAgreeOnMethod[] = "/office.Upgrades/AgreeOn";        // with a protocol version
@@ -63,6 +66,7 @@ class InsideUpgrades final : public Module {
 };
 
 // Clients sell tickets, and write and delete an odd row, while an operator upgrades the cluster.
+// A restart and a new member end the run, wherever the upgrade has got to.
 class UpgradeRun final {
  public:
   explicit UpgradeRun(sim::Stage& stage) : stage_(stage) {
@@ -96,6 +100,7 @@ class UpgradeRun final {
   };
 
   void Start(ApiCluster::Member& member, const Service& program) {
+    program_ = &program;
     member.Deploy(program);
     AddModule<InsideUpgrades>(member.options);
     if ((&program == &previous_ && is_of_old_release_) || &member == straggler_)
@@ -123,15 +128,29 @@ class UpgradeRun final {
     // Without a command, the next program would found the cluster at its own version.
     if (std::ranges::all_of(shows_, [](const Show& show) { return show.sold == 0; }))
       RETURN_IF_ERROR(SellOne(fiber, shows_.front()));
+    RETURN_IF_ERROR(UpgradeOrGiveUp(fiber));
+    RETURN_IF_ERROR(ApiCluster::Await(fiber, [&] { return CheckTakings(fiber); }));
+    marks::Sometimes(version_ < target_, {"service.joined_after_refused_upgrade"});
+    RETURN_IF_ERROR(RestartAndAddMember(fiber));
+    options.endpoints = {members_.back().address()};
+    Client client_of_added(environment, options);
+    client_ = &client_of_added;
+    return CheckGrownCluster(fiber);
+  }
+
+  absl::Status UpgradeOrGiveUp(Fiber& fiber) {
     if (slots_.count > 0 && manners_.OneIn(3)) RETURN_IF_ERROR(TryUnsafeUpgrade(fiber));
+    if (straggler_ != nullptr) {
+      if (endings_.OneIn(3)) return absl::OkStatus();
+      straggler_ = nullptr;
+      is_deployed_ = false;
+    }
     for (int round = 0; round < 4 && version_ == 1; ++round) {
       if (!stage_.TakesTurn(0)) continue;
       RETURN_IF_ERROR(TryUnderLoad(fiber));
-      if (version_ > 1 || !dice_.OneIn(2)) continue;
-      marks::Reach({"service.previous_program_returned"});
-      DeployAll(fiber, previous_);
-      is_deployed_ = false;
-      for (Show& show : shows_) RETURN_IF_ERROR(SellOne(fiber, show));
+      if (version_ == 1 && dice_.OneIn(2)) RETURN_IF_ERROR(ReturnToPrevious(fiber));
+      // Few runs stop between two steps, so more of those end there.
+      if (version_ < target_ && endings_.OneIn(version_ == 1 ? 4 : 2)) return absl::OkStatus();
     }
     for (const Show& show : shows_) RETURN_IF_ERROR(SetOdd(fiber, show, false));
     RETURN_IF_ERROR(Deploy(fiber));
@@ -139,8 +158,58 @@ class UpgradeRun final {
     // The first answer may be that of an attempt which nobody waited for.
     RETURN_IF_ERROR(ApiCluster::Await(fiber, [&] { return Finish(fiber); }));
     ASSIGN_OR_RETURN(version_, ReadVersion(fiber));
-    RETURN_IF_ERROR(judge_.Same("version after an upgrade", version_, target_));
-    return ApiCluster::Await(fiber, [&] { return CheckTakings(fiber); });
+    return judge_.Same("version after an upgrade", version_, target_);
+  }
+
+  absl::Status ReturnToPrevious(Fiber& fiber) {
+    marks::Reach({"service.previous_program_returned"});
+    DeployAll(fiber, previous_);
+    is_deployed_ = false;
+    for (Show& show : shows_) RETURN_IF_ERROR(SellOne(fiber, show));
+    return absl::OkStatus();
+  }
+
+  // Waits for a minute.
+  static absl::Status AwaitLong(Fiber& fiber, absl::FunctionRef<absl::Status()> attempt) {
+    absl::Status status = attempt();
+    for (int left = 5; left > 0 && !status.ok(); --left) status = ApiCluster::Await(fiber, attempt);
+    return status;
+  }
+
+  absl::Status RestartAndAddMember(Fiber& fiber) {
+    ApiCluster::Member& restarted = straggler_ != nullptr ? *straggler_ : endings_.From(members_);
+    ApiCluster::Stop(fiber, restarted);
+    Start(restarted, *program_);
+    ApiCluster::Member& added = members_.emplace_back(stage_, size_ + 1, *program_);
+    // A second voter would take the quorum away until it has started.
+    const bool is_learner = size_ == 1;
+    RETURN_IF_ERROR(AwaitLong(fiber, [&] {
+      return added.Join(fiber, desk_.environment(ShardId(0)).network, members_.front(), is_learner);
+    }));
+    Start(added, *program_);
+    return absl::OkStatus();
+  }
+
+  absl::Status CheckGrownCluster(Fiber& fiber) {
+    fiber.SleepFor(kNewMemberSettling);
+    RETURN_IF_ERROR(AwaitLong(fiber, [&]() -> absl::Status {
+      ASSIGN_OR_RETURN(const uint32_t version, ReadVersion(fiber));
+      return judge_.Same("version at a new member", version, version_);
+    }));
+    for (Show& show : shows_) RETURN_IF_ERROR(SellOne(fiber, show));
+    RETURN_IF_ERROR(AwaitLong(fiber, [&] { return CheckTakings(fiber); }));
+    for (const ApiCluster::Member& member : members_)
+      RETURN_IF_ERROR(AwaitLong(fiber, [&] { return CheckReport(fiber, member); }));
+    return absl::OkStatus();
+  }
+
+  absl::Status CheckReport(Fiber& fiber, const ApiCluster::Member& member) {
+    edge::GrpcChannel channel(fiber.scheduler(), desk_.environment(ShardId(0)).network,
+                              member.address());
+    ASSIGN_OR_RETURN(
+        const std::string report,
+        ResponseOf(channel.Call(fiber, replica::kDiagnoseMethod, "", {fiber.now() + Seconds(10)})));
+    return Require(absl::StrContains(report, R"("divergences":[])"), "doctor reports: " + report);
   }
 
   absl::Status Deploy(Fiber& fiber) {
@@ -164,8 +233,6 @@ class UpgradeRun final {
           absl::StrCat("member ", straggler_->host.id().value(), " speaks protocol version 8");
       RETURN_IF_ERROR(Require(absl::StrContains(finished.message(), cause),
                               "a member without pauses is not named: " + finished.ToString()));
-      straggler_ = nullptr;
-      is_deployed_ = false;
     }
     ASSIGN_OR_RETURN(version_, ReadVersion(fiber));
     return judge_.Same("version after an unsafe upgrade", version_, 1);
@@ -337,6 +404,7 @@ class UpgradeRun final {
   sim::Stage& stage_;
   Dice dice_{stage_.seed()};
   Dice manners_{stage_.seed() + 1};  // of asking for an upgrade
+  Dice endings_{stage_.seed() + 2};
   Judge judge_;
   const size_t size_ = dice_.OneIn(3) ? 1 : 3;
   const Slots slots_{dice_.Pick({0u, 2u, 3u, 3u}), dice_.Pick({1u, 3u})};
@@ -350,8 +418,9 @@ class UpgradeRun final {
   sim::SimNode& desk_ = stage_.AddHost({NodeId(101), "desk"});
   std::deque<ApiCluster::Member> members_;
   std::vector<Show> shows_;
-  Client* client_ = nullptr;                       // while Direct runs
-  const ApiCluster::Member* straggler_ = nullptr;  // has the next program on the old release
+  Client* client_ = nullptr;                 // while Direct runs
+  const Service* program_ = nullptr;         // that the members run
+  ApiCluster::Member* straggler_ = nullptr;  // has the next program on the old release
   bool is_deployed_ = false;
   uint64_t kills_ = 0;    // during upgrades
   uint32_t version_ = 1;  // as last read

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <string>
+#include <utility>
 
 #include "lockstep/service.h"
 
@@ -43,6 +44,7 @@ inline constexpr uint64_t kOddPartNumber = 5;
 // Of that part, and of an order that is sent. For kUniqueIndex, another part must have it too.
 inline constexpr uint64_t kOddAmount = 13;
 
+inline constexpr char kOddBench[] = "odd";
 inline constexpr char kMisreadBench[] = "misread";
 
 inline std::string BenchOf(const WorkshopJob& job) { return job.bench; }
@@ -50,14 +52,17 @@ inline std::string BenchOf(const WorkshopJob& job) { return job.bench; }
 // An amount of 0 deletes the part.
 inline constexpr Command<WorkshopJob, Empty> kPutPart{"put-part", BenchOf};
 inline constexpr Command<WorkshopJob, Empty> kPlaceOrder{"order", BenchOf};
+// Runs in the slot of the job's bench, and has an inbox book the amount for kOddBench.
+inline constexpr Command<WorkshopJob, Empty> kPassOrder{"pass-order", BenchOf};
 inline constexpr Query<WorkshopJob, WorkshopBench> kReadBench{"bench", BenchOf};
 
 struct WorkshopBuild final {
   uint64_t id = 1;
   uint32_t version = 1;
   uint32_t corrected_since = UINT32_MAX;
-  bool has_other_type = false;  // for a table
-  bool misreads = false;        // kMisreadBench, with that type
+  bool has_other_type = false;  // for the table of bookings, with the same bytes
+  bool ignores_type = false;    // of that table
+  bool misreads = false;        // kMisreadBench, as text
 };
 
 class Workshop final : public Service {
@@ -66,8 +71,11 @@ class Workshop final : public Service {
   Workshop(const WorkshopBuild& build, Slots slots, WorkshopSite site, std::function<void()> fail,
            const uint64_t& skew);
   void Migrate(Transaction& tx, uint32_t version) const override;
+  // Migrate calls it first, in each group and also in trials.
+  void set_on_migrate(std::function<void(Transaction&)> hook) { on_migrate_ = std::move(hook); }
 
  private:
+  uint64_t BookedFor(View& view, const std::string& bench) const;
   void Trip(WorkshopSite site, uint32_t version, uint64_t amount) const;
   void Book(WorkshopSite site, Transaction& tx, const WorkshopJob& order) const;
   void HandleOrders();
@@ -77,6 +85,7 @@ class Workshop final : public Service {
   const WorkshopSite site_;
   const std::function<void()> fail_;
   const uint64_t& skew_;
+  std::function<void(Transaction&)> on_migrate_;
 };
 
 }  // namespace lockstep::services
