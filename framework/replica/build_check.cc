@@ -34,6 +34,16 @@ constexpr uint64_t kOutcomesKeptForFollowers = uint64_t{1} << 20;
 // A follower that has told nothing is taken to have applied all but so many of its entries.
 constexpr uint64_t kAssumedUnappliedEntries = 4096;
 
+// A replica does not campaign before it has applied a change of members or installed a snapshot.
+bool MustApplyToCampaign(const raft::Raft& log) {
+  if (log.applied() < log.snapshot().index) return true;
+  for (raft::Index at = std::max(log.applied() + 1, log.first_index()); at <= log.last_index();
+       ++at) {
+    if (log.EntryAt(at).kind == raft::EntryKind::kConfiguration) return true;
+  }
+  return false;
+}
+
 }  // namespace
 
 BuildCheck::BuildCheck(const Parts& parts) : parts_(parts) {
@@ -232,6 +242,14 @@ std::optional<absl::Status> BuildCheck::JudgeUnreported(const HeldEntry& entry, 
   if (survey.lacks_voter && entry.group_build != 0 && waited < kAbsentVoterTimeout)
     return std::nullopt;
   if (MustAwaitAbsentVoter(entry, since)) return std::nullopt;
+  // Only a majority can tell that no absent voter has applied the entry.
+  const auto is_present = [this](ReplicaId voter) -> std::optional<bool> {
+    return voter == parts_.replica.id() || CanReach(parts_.replica.ids().NodeOf(voter));
+  };
+  if (entry.group_build != 0 &&
+      raft::Outcome(parts_.replica.raft().configuration(), is_present) != raft::VoteOutcome::kWon) {
+    return std::nullopt;
+  }
   marks::Reach({"builds.leader_decides"});
   decides_batch_ = true;
   if (entry.group_build == group_build_) decides_in_ = parts_.replica.raft().term();
@@ -277,11 +295,13 @@ bool BuildCheck::LeaderTakesNoPart() const {
          now() < peer->second.heard_at + kRequestLifetime;
 }
 
-// A replica that has not applied a committed change of members does not campaign. If that holds for
-// a majority, no leader will come.
+// If a majority must apply before it campaigns, no leader will come. Any other replica waits for
+// the election: the majority may have just returned, and an absent voter may have answered the
+// entry.
 bool BuildCheck::IsStuck(MonoTime since) const {
   return parts_.replica.leader() == NodeId(0) && now() - since >= kSilentVoterTimeout &&
-         HasMajority(std::nullopt, now() - kRequestLifetime);
+         HasMajority(std::nullopt, now() - kRequestLifetime) &&
+         MustApplyToCampaign(parts_.replica.raft());
 }
 
 bool BuildCheck::AppliesFreely(const HeldEntry& entry) const {
