@@ -150,8 +150,8 @@ absl::Status ReplayCheck::OnUnverified(const raft::Entry& entry, const LastRun& 
       return Refuse(absl::StrCat(
           "the program has changed since an unclean stop, and ", Name(entry),
           " may have been acknowledged but has no recorded outcome. Nothing of it was stored. Run "
-          "the previous program until the member is ready, and stop it with SIGTERM. Or, if this "
-          "program applies all commands as that one did, add --accept-replay ",
+          "the previous program until `lockstep member check` passes, and stop it with SIGTERM. "
+          "Or, if this program applies all commands as that one did, add --accept-replay ",
           token));
     }
   }
