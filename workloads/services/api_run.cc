@@ -78,6 +78,10 @@ sim::RunOptions ServiceApiRun(uint64_t seed) {
   if (base::KeyedDraw(seed, "service_api.repairs", 0, 0) % 6 == 0)
     return sim::Directed("repair model", profile, DirectRepairs);
   const uint64_t kind = base::KeyedDraw(seed, "service_api.kind", 0, 0) % 16;
+  if (kind >= 11 && base::KeyedDraw(seed, "service_api.redeploys", 0, 0) % 3 == 0) {
+    profile.unsynced_lost_percent = {.on_ppm = sim::kMillion, .low = 50, .high = 100};
+    return sim::Directed("repair model", profile, DirectRedeploys);
+  }
   if (kind >= 13) return sim::Directed("crash model", profile, DirectCrashes);
   if (kind < 4)
     return sim::Directed("service model", profile, kind == 0 ? DirectPlainService : DirectDuties);

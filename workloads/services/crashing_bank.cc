@@ -7,6 +7,15 @@
 namespace lockstep::services {
 namespace {
 
+// lint: allow(thread_local) a key function is a plain function
+thread_local const std::function<void(uint64_t)>* bank_key_fuse = nullptr;
+
+std::string AccountOfPayment(const BankPayment& payment) {
+  if (payment.way == BankPayment::kByFusedKey && bank_key_fuse != nullptr)
+    (*bank_key_fuse)(payment.amount);
+  return payment.account;
+}
+
 constexpr Table<std::string, uint64_t> kBankBalances{"balances"};
 constexpr Command<BankPayment, uint64_t> kBankPay{"Pay", AccountOfPayment};
 constexpr Command<BankPayment, uint64_t> kBankPayMain{"PayMain"};
@@ -17,6 +26,8 @@ constexpr Inbox<BankPayment> kBankInbox{"incoming"};
 
 }  // namespace
 
+void SetBankKeyFuse(const std::function<void(uint64_t)>* fuse) { bank_key_fuse = fuse; }
+
 Request<uint64_t> PayRequest(const BankPayment& payment) {
   return payment.account == kMainAccount ? kBankPayMain(payment) : kBankPay(payment);
 }
@@ -25,12 +36,14 @@ Request<uint64_t> BalanceRequest(const BankPayment& payment) {
   return payment.account == kMainAccount ? kBankBalanceMain(payment) : kBankBalance(payment);
 }
 
-CrashingBank::CrashingBank(uint32_t slots, std::function<void(uint64_t)> fuse)
+CrashingBank::CrashingBank(uint32_t slots, std::function<void(uint64_t)> fuse,
+                           const uint64_t& doubled_amount)
     : Service("bank", 2), fuse_(std::move(fuse)) {
   if (slots > 0) Declare(Slots{slots});
-  const auto book = [this](Transaction& tx, const BankPayment& payment) {
+  const auto book = [this, &doubled_amount](Transaction& tx, const BankPayment& payment) {
+    const uint64_t amount = payment.amount * (payment.amount == doubled_amount ? 2 : 1);
     kBankBalances.Put(tx, payment.account,
-                      kBankBalances.Get(tx, payment.account).value_or(0) + payment.amount);
+                      kBankBalances.Get(tx, payment.account).value_or(0) + amount);
     fuse_(payment.amount);
   };
   const auto pay = [book](Transaction& tx, const BankPayment& payment) {

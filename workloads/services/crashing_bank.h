@@ -11,15 +11,16 @@
 namespace lockstep::services {
 
 struct BankPayment final {
-  // The handler that books it.
-  enum Way : uint32_t { kByCommand, kByTimer, kByInbox };
+  // The handler that books it. The last is a command whose key function calls the key fuse.
+  enum Way : uint32_t { kByCommand, kByTimer, kByInbox, kByFusedKey };
 
   std::string account;
   uint64_t amount = 0;  // differs between all payments
   uint32_t way = kByCommand;
 };
 
-inline std::string AccountOfPayment(const BankPayment& payment) { return payment.account; }
+// A key function has no state, so all banks of the thread share this fuse. Borrows it; may be null.
+void SetBankKeyFuse(const std::function<void(uint64_t amount)>* fuse);
 
 // Accounts with this name are in the main group, and have methods without a slot key.
 inline constexpr char kMainAccount[] = "main";
@@ -33,8 +34,10 @@ inline constexpr uint64_t kBackfillAmount = 2;
 
 class CrashingBank final : public Service {
  public:
-  // Each handler calls `fuse` with its amount, after its writes.
-  CrashingBank(uint32_t slots, std::function<void(uint64_t amount)> fuse);
+  // Each handler calls `fuse` with its amount, after its writes. A payment of `doubled_amount` is
+  // booked twice, as by a changed handler. Borrows that number.
+  CrashingBank(uint32_t slots, std::function<void(uint64_t amount)> fuse,
+               const uint64_t& doubled_amount);
 
   void Migrate(Transaction& tx, uint32_t version) const override;
 

@@ -27,6 +27,8 @@ void DirectPlainService(sim::Stage& stage);
 void DirectChangedRestarts(sim::Stage& stage);
 // Three members whose handlers crash, and an operator who follows `doctor`.
 void DirectCrashes(sim::Stage& stage);
+// The same members, and each repair that restarts them with other flags, files or programs.
+void DirectRedeploys(sim::Stage& stage);
 // Upgrades under load that fail in one slot, lose a member or take two steps, and the way back.
 void DirectUpgrade(sim::Stage& stage);
 // Each repair that `doctor` or the manual advises for a service, then a restart and a new member.
