@@ -487,6 +487,7 @@ BuildReport BuildCheck::MakeReport() const {
   report.build = parts_.build;
   report.age = now() - started_at_;
   report.cut_offs = cut_offs_;
+  report.unverified = past_.unverified;
   report.has_state = is_on() && parts_.replica.CheckReadable().ok();
   if (!report.has_state) return report;
   report.is_held = IsHeld();

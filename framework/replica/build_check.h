@@ -52,6 +52,7 @@ class BuildCheck final {
     bool has_other_version = false;         // its program had another highest state machine version
     std::optional<raft::Index> replays_to;  // the last recorded entry, if the store lacks it
     std::optional<raft::Index> crashed_at;  // an entry that its program cannot get past
+    UnverifiedLog unverified;
   };
 
   explicit BuildCheck(const Parts& parts);

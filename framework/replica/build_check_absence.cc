@@ -80,6 +80,12 @@ bool BuildCheck::MayHaveReceived(NodeId absent, raft::Index index) const {
 bool BuildCheck::MayHaveApplied(NodeId voter, const HeldEntry& entry, MonoTime since) const {
   const auto found = peers_.find(voter);
   const Peer* const peer = found != peers_.end() ? &found->second : nullptr;
+  // Its previous process may have, whichever build it runs now. Only a command has a result.
+  if (peer != nullptr && entry.outcome.result != 0 && peer->last.applied < entry.index &&
+      peer->last.unverified.Has(entry.index, entry.term)) {
+    marks::Reach({"builds.unverified_entry_awaited"});
+    return true;
+  }
   // It hangs, and its connection has not timed out yet.
   if (CanReach(voter))
     return peer != nullptr && peer->heard_at < since && peer->last.WillApplyWith(entry.group_build);
@@ -112,10 +118,12 @@ void BuildCheck::ReportAwaitedVoter(NodeId voter, const HeldEntry& entry,
       absl::StrCat("the group waits for member ", absl::Hex(voter.value()),
                    ", which may have applied ", Name(entry), " with another program");
   const std::string way_out = std::string(other_way) + " (docs/operations/replay.md)";
-  awaited_ = {Condition::Severity::kCritical,
-              "member_awaited",
-              problem,
-              {{"Start that member, with either program."}, {"If it is lost, " + way_out + "."}}};
+  awaited_ = {
+      Condition::Severity::kCritical,
+      "member_awaited",
+      problem,
+      {{"Start that member, with either program. If it refuses the new one, follow its message."},
+       {"If it is lost, " + way_out + "."}}};
   awaited_at_ = now();
   if (now() < next_awaited_report_) return;
   next_awaited_report_ = now() + kAwaitedVoterReportPause;

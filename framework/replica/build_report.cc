@@ -22,6 +22,8 @@ struct BuildReportHeader final {
   uint64_t own_from;
   uint64_t age_ns;
   uint64_t cut_offs;  // their number
+  uint64_t unverified_index;
+  uint64_t unverified_term;
   uint64_t wanted_from;
   uint64_t request;
   uint64_t answered;
@@ -50,6 +52,8 @@ std::string EncodeBuildReport(const BuildReport& report) {
                                  .own_from = report.own_from.value(),
                                  .age_ns = static_cast<uint64_t>(report.age.count()),
                                  .cut_offs = report.cut_offs.size(),
+                                 .unverified_index = report.unverified.index.value(),
+                                 .unverified_term = report.unverified.term.value(),
                                  .wanted_from = report.wanted_from.value(),
                                  .request = report.request,
                                  .answered = report.answered,
@@ -86,22 +90,24 @@ std::optional<BuildReport> DecodeBuildReport(std::string_view bytes) {
     bytes.remove_prefix(sizeof(cut_off));
     cut_offs[NodeId(cut_off.node)] = raft::Index(cut_off.index);
   }
-  BuildReport report{.build = header.build,
-                     .group_build = header.group_build,
-                     .has_state = header.has_state != 0,
-                     .is_held = header.is_held != 0,
-                     .differs = header.differs != 0,
-                     .applied = raft::Index(header.applied),
-                     .kept_from = raft::Index(header.kept_from),
-                     .kept_end = raft::Index(header.kept_end),
-                     .own_from = raft::Index(header.own_from),
-                     .age = Duration(static_cast<int64_t>(header.age_ns)),
-                     .cut_offs = std::move(cut_offs),
-                     .wanted_from = raft::Index(header.wanted_from),
-                     .request = header.request,
-                     .answered = header.answered,
-                     .first = raft::Index(header.first),
-                     .outcomes = std::vector<EntryOutcome>(bytes.size() / sizeof(EntryOutcome))};
+  BuildReport report{
+      .build = header.build,
+      .group_build = header.group_build,
+      .has_state = header.has_state != 0,
+      .is_held = header.is_held != 0,
+      .differs = header.differs != 0,
+      .applied = raft::Index(header.applied),
+      .kept_from = raft::Index(header.kept_from),
+      .kept_end = raft::Index(header.kept_end),
+      .own_from = raft::Index(header.own_from),
+      .age = Duration(static_cast<int64_t>(header.age_ns)),
+      .cut_offs = std::move(cut_offs),
+      .unverified = {raft::Index(header.unverified_index), raft::Term(header.unverified_term)},
+      .wanted_from = raft::Index(header.wanted_from),
+      .request = header.request,
+      .answered = header.answered,
+      .first = raft::Index(header.first),
+      .outcomes = std::vector<EntryOutcome>(bytes.size() / sizeof(EntryOutcome))};
   if (!bytes.empty()) std::memcpy(report.outcomes.data(), bytes.data(), bytes.size());
   return report;
 }

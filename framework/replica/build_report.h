@@ -19,6 +19,19 @@ namespace lockstep::replica {
 // For each voter that is out of contact, the last index of the log when the contact ended.
 using CutOffs = std::map<NodeId, raft::Index>;
 
+// The end of a log that another build has left at an unclean stop. That build may have answered
+// the commands up to there and lost their outcomes, so the replica refuses them (replay_check.h).
+struct UnverifiedLog final {
+  bool Has(raft::Index entry_index, raft::Term entry_term) const {
+    return entry_index <= index && entry_term <= term;
+  }
+
+  raft::Index index;  // 0: there is no such log
+  raft::Term term;
+
+  bool operator==(const UnverifiedLog&) const = default;
+};
+
 struct BuildReport final {
   bool Keeps(raft::Index index) const { return kept_from <= index && index < kept_end; }
   bool WillApplyWith(uint64_t wanted) const { return has_state && !is_held && build == wanted; }
@@ -35,6 +48,7 @@ struct BuildReport final {
   raft::Index own_from;  // its present process has computed those from this index on
   Duration age{};        // of that process's replica
   CutOffs cut_offs;
+  UnverifiedLog unverified;
   raft::Index wanted_from;  // above 0, the sender asks for a report with outcomes from there on
   uint64_t request = 0;     // numbers that request
   uint64_t answered = 0;    // the receiver's latest request that the sender has seen

@@ -65,7 +65,11 @@ raft::Index ReplayCheck::Start(raft::Index applied, const std::vector<raft::Entr
     log_end_term_ = log.back().term;
   }
   unrecorded_from_ = std::max(known_->end(), applied + 1);
-  if (builds_ != nullptr) builds_->Start(PastOf(parts_, applied, !log.empty()));
+  if (builds_ != nullptr) {
+    BuildCheck::Past past = PastOf(parts_, applied, !log.empty());
+    if (RefusesUnverified(known_->run)) past.unverified = {log_end_, log_end_term_};
+    builds_->Start(past);
+  }
   if (applied >= log_end_) BeginRun();
   const bool repeats_outcomes = known_->At(applied + 1) && parts_.options.accepted.empty();
   const raft::Index certain = repeats_outcomes ? known_->end() - 1 : applied;
@@ -139,21 +143,24 @@ absl::Status ReplayCheck::OnDifference(const raft::Entry& entry, bool writes_dif
   return absl::OkStatus();
 }
 
-absl::Status ReplayCheck::OnUnverified(const raft::Entry& entry, const LastRun& run) {
-  if (run.has_stopped != 0) return absl::OkStatus();
+bool ReplayCheck::RefusesUnverified(const LastRun& run) const {
   const uint64_t build = parts_.options.build;
   const bool is_changed = run.build != build && run.build != 0 && build != 0;
   // Programs of different versions have declared how they differ.
-  if (is_changed && run.machine_version == parts_.machine.HighestMachineVersion()) {
-    const std::string token = BuildToken(build);
-    if (!Accepts(token)) {
-      return Refuse(absl::StrCat(
-          "the program has changed since an unclean stop, and ", Name(entry),
-          " may have been acknowledged but has no recorded outcome. Nothing of it was stored. Run "
-          "the previous program until `lockstep member check` passes, and stop it with SIGTERM. "
-          "Or, if this program applies all commands as that one did, add --accept-replay ",
-          token));
-    }
+  return run.has_stopped == 0 && is_changed &&
+         run.machine_version == parts_.machine.HighestMachineVersion() &&
+         !Accepts(BuildToken(build));
+}
+
+absl::Status ReplayCheck::OnUnverified(const raft::Entry& entry, const LastRun& run) {
+  if (run.has_stopped != 0) return absl::OkStatus();
+  if (RefusesUnverified(run)) {
+    return Refuse(absl::StrCat(
+        "the program has changed since an unclean stop, and ", Name(entry),
+        " may have been acknowledged but has no recorded outcome. Nothing of it was stored. Run "
+        "the previous program until `lockstep member check` passes, and stop it with SIGTERM. "
+        "Or, if this program applies all commands as that one did, add --accept-replay ",
+        BuildToken(parts_.options.build)));
   }
   if (std::exchange(has_warned_, true)) return absl::OkStatus();
   parts_.trace.Emit(

@@ -87,6 +87,7 @@ class ReplayCheck final {
   absl::StatusOr<bool> Compare(const raft::Entry& entry, EntryOutcome outcome,
                                const GroupOutcomes& known, bool is_old);
   absl::Status OnDifference(const raft::Entry& entry, bool writes_differ);
+  bool RefusesUnverified(const LastRun& run) const;
   absl::Status OnUnverified(const raft::Entry& entry, const LastRun& run);
   absl::Status Refuse(const std::string& message);
   bool Accepts(const std::string& token) const;

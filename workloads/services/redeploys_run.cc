@@ -311,7 +311,8 @@ class RedeployRun final : public BankRun {
     }));
     strike_ = nullptr;
     Disarm();
-    RestartAtOnce(fiber, [this](BankMember& member) {
+    // A member that lacks the payment must not decide it while the others refuse it.
+    RestartAll(fiber, [this](BankMember& member) {
       InstallNextBuild(member);
       member.may_refuse = true;
     });
