@@ -103,9 +103,18 @@ class Measuring(unittest.TestCase):
     def test_an_excuse_needs_a_reason_and_a_test_that_exists(self) -> None:
         path, excuse = self.root / "excuses.txt", "kv/* | Price | items > 50\n"
         path.write_text("# Nobody buys so many.\ntest: kv/price.cc main\n" + excuse)
-        self.assertEqual({point.line for point in filter(read_excuses(path, self.root)[0].covers, self.counts)}, {12})
+        self.assertEqual({point.line for point in filter(read_excuses(path, self.root).places[0].covers, self.counts)}, {12})
         for head in ("# Why.\n", "test: kv/price.cc\n", "# Why.\ntest: kv/price.cc Gone\n", "# Why.\ntest: kv/price.cc\n\n"):
             path.write_text(head + excuse)
+            self.assertRaisesRegex(Refusal, r"excuses\.txt:\d", read_excuses, path, self.root)
+
+    def test_a_file_is_measured_unless_the_list_names_it(self) -> None:
+        path, head = self.root / "excuses.txt", "# It reads real prices.\ntest: kv/price.cc\n"
+        path.write_text(head + "unmeasured: kv/price.*\n")
+        paths = ["kv/price.cc", "kv/price.h", "kv/price_list.cc", "server/new.cc", "net/socket.cc"]
+        self.assertEqual(list(filter(read_excuses(path, self.root).scope().match, paths)), ["kv/price_list.cc", "server/new.cc"])
+        for text in ("unmeasured: kv/price.*\n", head + "unmeasured: kv/price.* kv/gone.*\n"):
+            path.write_text(text)
             self.assertRaisesRegex(Refusal, r"excuses\.txt:\d", read_excuses, path, self.root)
 
     def test_floors_only_rise_and_a_new_folder_must_reach_the_goal(self) -> None:
@@ -132,7 +141,7 @@ class Choosing(unittest.TestCase):
         self.assertEqual([one.seed for one in corpus.choose(runs, points, seconds_max=1)], [1, 8])
 
     def test_the_projects_excuses_name_tests_that_exist(self) -> None:
-        self.assertTrue(read_excuses(ROOT / "ci/coverage_excuses.txt", ROOT))
+        self.assertTrue(read_excuses(ROOT / "ci/coverage_excuses.txt", ROOT).places)
 
 
 if __name__ == "__main__":

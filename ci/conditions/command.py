@@ -4,6 +4,7 @@ import argparse
 import itertools
 import os
 import random
+import re
 import sys
 from collections.abc import Iterator
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
@@ -107,10 +108,10 @@ def _without_excused(missed: list[Point], points: list[Point], excuses: list[Exc
             [f"{excuse.place}: no code matches; correct the line or delete it" for excuse, found in zip(excuses, covered) if not found])
 
 
-def _measure(options: argparse.Namespace) -> Measurement:
+def _measure(options: argparse.Namespace, scope: re.Pattern[str]) -> Measurement:
     _say("building")
-    simulator.build(options.jobs)
-    measurement = Measurement(simulator.read_points(), options.workload, options.jobs)
+    simulator.build(scope, options.jobs)
+    measurement = Measurement(simulator.read_points(scope), options.workload, options.jobs)
     seeds = itertools.count(options.seed)
     if options.seeds:
         measurement.run(itertools.islice(seeds, options.seeds))
@@ -130,10 +131,10 @@ def _measure(options: argparse.Namespace) -> Measurement:
 def _run(options: argparse.Namespace) -> int:
     added = report.added_lines(ROOT, options.since) if options.since else set()
     excuses = read_excuses(ROOT / "ci/coverage_excuses.txt", ROOT)
-    measurement = _measure(options)
+    measurement = _measure(options, excuses.scope())
     points, runs = measurement.points.all, measurement.runs
     reached = measurement.reached(runs)
-    missed, problems = _without_excused(list(itertools.compress(points, ~reached)), points, excuses)
+    missed, problems = _without_excused(list(itertools.compress(points, ~reached)), points, excuses.places)
     (BUILD / "unreached.txt").write_text("".join(line + "\n" for line in report.listing(missed)))
     new = list(report.listing([point for point in missed if (point.path, point.line) in added]))
     print("\n".join(new) or "All new code is reached or excused." if options.since else measurement.folders.table(reached))

@@ -15,13 +15,6 @@ from .points import Points
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = ROOT / "build-coverage"
-# All that a node or a store runs above the runtime interfaces. The rest parses a command line, or needs real threads and files.
-# Of `server`, only the files that decide something count. The others are the real side of `main`: they run real loops and threads,
-# or work on real directories, DNS, signals and /proc. The simulator replaces them, as it does net/ and disk/.
-SERVER_LOGIC = (r"server/(config/|serve_join\.|admin/admin_guard\.|backups/(backup_flags|locations|s3_settings)\.|"
-                r"bootstrap/(auto_bootstrap|force_check|srv_records)\.|memory/memory_plan\.)")
-SCOPE = re.compile(r"(?!framework/arguments/|docs-memory/(blocking|c)/|lockstep/(sim|scenario|in_memory))"
-                   r"(framework|kv|docs-memory|lockstep)/|" + SERVER_LOGIC)
 OFTEN = 8
 
 
@@ -45,7 +38,7 @@ def _ninja_targets(suffix: str) -> list[str]:
     return re.findall(rf"^(\S+/\S+\.{suffix}):", listing, re.M)
 
 
-def build(jobs: int) -> None:
+def build(scope: re.Pattern[str], jobs: int) -> None:
     variables = {**os.environ, "CC": "clang-22", "CXX": "clang++-22", "CCACHE_BASEDIR": str(ROOT), "CCACHE_NOHASHDIR": "1"}
 
     def call(*words: str) -> None:
@@ -56,7 +49,7 @@ def build(jobs: int) -> None:
     if not (BUILD / "build.ninja").exists():
         call("cmake", "-S", str(ROOT), "-B", str(BUILD), "-G", "Ninja", "-DLOCKSTEP_COVERAGE=ON", "-DLOCKSTEP_UNITY=ON")
     call("ninja", "-C", str(BUILD), "build.ninja")
-    call("ninja", "-C", str(BUILD), "-j", str(jobs), "lockstep-sim", *filter(SCOPE.match, _ninja_targets("a")))
+    call("ninja", "-C", str(BUILD), "-j", str(jobs), "lockstep-sim", *filter(scope.match, _ninja_targets("a")))
 
 
 def _call(arguments: list[str]) -> tuple[str, float, Profile]:
@@ -69,9 +62,9 @@ def _call(arguments: list[str]) -> tuple[str, float, Profile]:
         return output.read(), usage.ru_utime + usage.ru_stime, Profile(pathlib.Path(folder, "profile").read_bytes())
 
 
-def read_points() -> Points:
+def read_points(scope: re.Pattern[str]) -> Points:
     objects = [str(BUILD / path) for path in _ninja_targets("o") if not path.startswith("tests/") and (BUILD / path).exists()]
-    return Points(read_functions(objects, str(BUILD)), _call(["--help"])[2], str(ROOT), SCOPE)
+    return Points(read_functions(objects, str(BUILD)), _call(["--help"])[2], str(ROOT), scope)
 
 
 def run_seed(points: Points, workload: str, seed: int) -> Run:
