@@ -127,6 +127,9 @@ absl::StatusOr<std::vector<GroupSeed>> RestoredGroups::Restore(Fiber& fiber, con
   }
   std::vector<GroupSeed> seeds;
   for (auto& [id, group] : restored.groups_) {
+    // A slot checks its key functions against its rows only until MarkRestored raises its protocol.
+    if (IsPlaced(group.seed) && group.machine != nullptr)
+      RETURN_IF_ERROR(group.machine->Load(fiber, *group.rows->Snapshot()));
     RETURN_IF_ERROR(restored.ReplaceMembers(fiber, group));
     auto transaction = group.rows->Begin();
     transaction->Delete(Column::kSystem, kCopiesKey);

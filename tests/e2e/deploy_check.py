@@ -94,6 +94,9 @@ def rows_reveal_a_changed_key_function(tools, directory):
         expect(tools, "", directory + "/backup", 0, "has no samples of key functions")
         expect(tools, "key", directory + "/backup", 1, "placed by keys that no method returns now")
         expect_refusal(node, "key", "the key function of the method")
+        restore = [word.replace(node.data_dir, directory + "/restored") for word in node.command]
+        restored = run([*restore, "--restore-from", directory + "/backup"], timeout=300)
+        check(restored.returncode == 1 and "placed by keys that no method returns now" in restored.stderr, restored.stderr)
         expect_refusal(node, "one-key", "'seats.Seats/Book' has changed for a command in the log")
         start(node)
         same({code_of(call(node, "Book", name=name)) for name in names}, {ALREADY_EXISTS})
