@@ -13,10 +13,12 @@
 #include "framework/service/manifest_file.h"
 #include "framework/service/routing_evidence.h"
 #include "framework/service/service_format.h"
+#include "framework/service/slot_keys.h"
 #include "framework/service/tables.h"
 #include "framework/service/undeclared_tables.h"
 #include "framework/service/value_check.h"
 #include "framework/service/value_json.h"
+#include "google/protobuf/message.h"
 
 namespace lockstep::service {
 namespace {
@@ -101,8 +103,22 @@ void AddReplacedHandlers(Handlers handlers, Handlers::Kind kind, uint32_t versio
   }
 }
 
+// All samples of such a type are empty, and a key function accepts them.
+bool IsLiteMessage(const internal::TypeInfo& type) {
+  return type.prototype != nullptr &&
+         dynamic_cast<const google::protobuf::Message*>(&type.prototype()) == nullptr;
+}
+
+bool HasOnlyTablesWithSlotKeys(Handlers handlers) {
+  const auto& tables = handlers.all(Handlers::Kind::kTable);
+  return !tables.empty() && std::ranges::all_of(tables, [&](const auto& table) {
+    return SlotKeyAt(handlers, table.first, handlers.version()) != nullptr;
+  });
+}
+
 // Its request has a type without samples, or its key function rejects them all.
 bool HasUncheckedKeyFunction(Handlers handlers, const Handlers::Handler& method) {
+  if (method.key_of && IsLiteMessage(*method.type.key)) return true;
   const FunctionRecord record = SampleFunction(handlers, method, handlers.version());
   return !record.results.empty() &&
          std::ranges::all_of(record.results, [](uint16_t result) { return result == 0; });
@@ -133,7 +149,7 @@ std::vector<std::string> TypedProgram::DescribeBlindSpots(uint32_t protocol) con
         "Service::Declare");
   }
   // With slot keys, a command in the wrong slot fails at its first row.
-  if (context().slot == 0 && HasSlots() && handlers.all(Handlers::Kind::kSlotKey).empty()) {
+  if (context().slot == 0 && HasSlots() && !HasOnlyTablesWithSlotKeys(handlers)) {
     for (const auto& [name, versions] : handlers.all(Handlers::Kind::kMethod)) {
       if (handlers.IgnoresType(name) ||
           !HasUncheckedKeyFunction(handlers, versions.rbegin()->second))

@@ -8,4 +8,4 @@ lockstep_test(typed_service_test
   DEPS lockstep_service lockstep_client lockstep_sim_scenario lockstep_sim_interpose typed_test_schema MUTANTS)
 # With gcc too, because clang-tidy takes gcc's options.
 target_compile_options(typed_test_schema PUBLIC --include=${PROJECT_SOURCE_DIR}/framework/wire/kj_comparisons.h)
-lockstep_test(manifest_file_test SOURCES manifest_file_test.cc DEPS lockstep_service typed_test_schema)
+lockstep_test(manifest_file_test SOURCES manifest_file_test.cc DEPS lockstep_service lockstep_top_proto typed_test_schema)

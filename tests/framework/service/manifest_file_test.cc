@@ -7,6 +7,7 @@
 #include "absl/strings/str_replace.h"
 #include "framework/machine/changing_program.h"
 #include "framework/service/typed_machine.h"
+#include "framework/telemetry/top.pb.h"
 #include "notes.pb.h"
 
 namespace shop {
@@ -139,6 +140,12 @@ TEST(BlindSpots, NameAKeyFunctionWithoutSamplesUnlessThereAreSlotKeys) {
   EXPECT_TRUE(absl::StrContains(found[0], "the key function of 'swap'"));
   shop.Declare(SlotKey{kSeats, whole});
   EXPECT_TRUE(blind_spots().empty());
+  shop.Declare(Table<std::string, int>{"rows"});
+  EXPECT_EQ(blind_spots(), found);
+  using Lite = adminpb::TopRow;
+  shop.Handle(Command<Lite, Empty>{"trim", [](const Lite& row) { return row.name(); }},
+              [](Transaction&, const Lite&) { return Empty(); });
+  EXPECT_TRUE(absl::StrContains(blind_spots().back(), "the key function of 'trim'"));
 }
 
 }  // namespace
