@@ -96,6 +96,9 @@ absl::StatusOr<size_t> CallKeys::Begin(std::string_view method, const edge::Http
     call.record = wanted;
     call.is_first_use = true;
     has_changed_ = true;
+  } else if (call.state == State::kFailed && !call.record.was_repeated) {
+    call.record.was_repeated = true;
+    has_changed_ = true;
   }
   call.current = wanted;
   call.state = State::kMade;
@@ -121,12 +124,11 @@ bool CallKeys::IsOrderLost(const CallRecord& wanted, std::optional<size_t> place
   return record.is_unsent || refused_.contains({wanted.route, record.host});
 }
 
-bool CallKeys::IsUncountedTwin(const CallRecord& wanted) const {
-  const std::optional<size_t> twin = FindFirst(wanted.route, [&](const Call& call) {
-    return call.state == State::kMade && !call.is_first_use &&
+std::optional<size_t> CallKeys::FindRepeatedTwin(const CallRecord& wanted) const {
+  return FindFirst(wanted.route, [&](const Call& call) {
+    return call.state == State::kMade && !call.is_first_use && call.record.was_repeated &&
            call.record.request == wanted.request;
   });
-  return twin && !FindSkipped(wanted, *twin);
 }
 
 absl::StatusOr<size_t> CallKeys::PlaceChanged(const CallRecord& wanted) {
@@ -146,7 +148,9 @@ absl::StatusOr<size_t> CallKeys::PlaceChanged(const CallRecord& wanted) {
         "PostOptions::headers");
   }
   if (const auto taken = FindTaken(wanted)) return ResolveCollision(*taken, wanted);
-  if (alike && !calls_[*alike].record.is_unsent && IsUncountedTwin(wanted)) return Add(wanted);
+  // The request is either the next call with another body, or a call that has no place yet.
+  if (alike && !calls_[*alike].record.is_unsent && FindRepeatedTwin(wanted))
+    return DoubtOrder(*alike);
   RETURN_IF_ERROR(CheckOrder(wanted, alike));
   if (alike) return *alike;
   if (!next) return Add(wanted);
@@ -190,8 +194,12 @@ absl::Status CallKeys::ResolveCollision(size_t place, const CallRecord& wanted) 
   Call& call = calls_[place];
   const CallRecord added = call.current;
   const bool was_dropped = call.record.was_accepted && call.record.host == added.host;
-  // If the time has gone back, the call that seems to be new may be one that is still to come.
-  if (!was_dropped || call.record.request != wanted.request || FindSkipped(added, calls_.size())) {
+  // If the time has gone back, the call that seems to be new may be one that is still to come, or
+  // one for which a place is kept.
+  const bool may_have_place =
+      FindSkipped(added, calls_.size()) ||
+      FindFirst(wanted.route, [](const Call& one) { return one.record.is_unsent; });
+  if (!was_dropped || call.record.request != wanted.request || may_have_place) {
     call.record.is_disputed = true;
     return DoubtDisputed(place);
   }

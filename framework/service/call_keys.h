@@ -82,9 +82,8 @@ class CallKeys final {
   std::optional<size_t> FindTaken(const CallRecord& wanted) const;
   // A call in front of `place` that has the fields of `wanted`, and that this attempt has not made.
   std::optional<size_t> FindSkipped(const CallRecord& wanted, size_t place) const;
-  // The request equals an unchanged call of this attempt, and has no place. An earlier attempt
-  // has then taken it for a repeat of that call, or has not got that far.
-  bool IsUncountedTwin(const CallRecord& wanted) const;
+  // An equal call of this attempt. An earlier attempt may have taken `wanted` for its repeat.
+  std::optional<size_t> FindRepeatedTwin(const CallRecord& wanted) const;
 
   absl::StatusOr<size_t> PlaceChanged(const CallRecord& wanted);
   // `place` is where the order alone would put the request; nothing if it would be a new call.

@@ -30,6 +30,8 @@ struct CallRecord final {
   bool is_unsent = false;
   // Four bytes for each of the first fields of the query and a text body, also of `later_shape`.
   std::string fields{};
+  // An attempt has sent the request again after a failure. That may have been another, equal call.
+  bool was_repeated = false;
 };
 
 CallRecord RecordOfCall(std::string_view method, const edge::HttpUrl& url, std::string_view body);

@@ -27,7 +27,7 @@ class CallKeySteps final : public Steps {
                                 has_one_kind ? "a" : std::string(1, "abcde"[left]),
                                 fans_out ? std::to_string(dice_.Below(3)) : "0"});
     }
-    // A request that equals a failed one counts as its repeat, which only equal bytes can mend.
+    // A request that equals a failed one counts as its repeat. Only equal bytes reveal that.
     std::set<std::string> effects;
     for (const Call& call : message_.calls) effects.insert(EffectOf(call));
     const bool are_distinct = effects.size() == message_.calls.size();
@@ -39,6 +39,12 @@ class CallKeySteps final : public Steps {
     absl::Status status;
     for (int attempt = 0; attempt < kFaultyAttempts + 2; ++attempt) {
       if (attempt == deploy && attempt <= kFaultyAttempts) may_be_refused = Deploy(has_one_kind);
+      // A new leader's clock may be behind. A call can then have the earlier bytes of another.
+      if (keeps_order && message_.clock == Clock::kCoarse && attempt < kFaultyAttempts &&
+          dice_.OneIn(6)) {
+        message_.time -= dice_.Between(1, 3);
+        may_be_refused = true;
+      }
       status = Attempt(attempt);
       if (status.ok()) return CheckEffects();
     }

@@ -215,8 +215,27 @@ TEST_F(KeysOfAttempts, ACallThatCountedAsARepeatDoesNotTakeTheKeyOfTheNext) {
   const std::string pear = Post("a/x", "pear", /*fails=*/true);
   Retry();
   EXPECT_EQ(Post("a/x", "apple"), apple);
-  EXPECT_TRUE(Post("a/x", "apple").ends_with("-3"));
+  EXPECT_EQ(Post("a/x", "apple"), "refused");
   EXPECT_EQ(Post("a/x", "pear"), pear);
+}
+
+TEST_F(KeysOfAttempts, AClockThatGoesBackGivesNoCallASecondPlace) {
+  Post("a/x", "slow at 1");
+  Post("a/x", "slow at 1", /*fails=*/true);
+  EXPECT_EQ(Post("a/x", "slow at 2"), "refused");
+  Retry();
+  Post("a/x", "slow at 0");
+  Post("a/x", "slow at 1");
+  EXPECT_EQ(Post("a/x", "slow at 1"), "refused");
+  EXPECT_EQ(keys_->Records().size(), 3u);
+}
+
+TEST_F(KeysOfAttempts, ACallKeepsItsKeyIfItBecomesEqualToTheOneBefore) {
+  const std::string first = Post("a/x", "price=10");
+  const std::string second = Post("a/x", "price=11", /*fails=*/true);
+  Retry();
+  EXPECT_EQ(Post("a/x", "price=10"), first);
+  EXPECT_EQ(Post("a/x", "price=10"), second);
 }
 
 TEST_F(KeysOfAttempts, ValuesFromAChangedStatePutNoKeyInDoubt) {
