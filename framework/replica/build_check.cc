@@ -34,14 +34,20 @@ constexpr uint64_t kOutcomesKeptForFollowers = uint64_t{1} << 20;
 // A follower that has told nothing is taken to have applied all but so many of its entries.
 constexpr uint64_t kAssumedUnappliedEntries = 4096;
 
-// A replica does not campaign before it has applied a change of members or installed a snapshot.
+bool AwaitsSnapshot(const raft::Raft& log) { return log.applied() < log.snapshot().index; }
+
+// With a single unapplied change of members, a replica only campaigns later.
 bool MustApplyToCampaign(const raft::Raft& log) {
-  if (log.applied() < log.snapshot().index) return true;
+  if (AwaitsSnapshot(log)) return true;
+  int changes = 0;
+  bool is_committed = false;
   for (raft::Index at = std::max(log.applied() + 1, log.first_index()); at <= log.last_index();
        ++at) {
-    if (log.EntryAt(at).kind == raft::EntryKind::kConfiguration) return true;
+    if (log.EntryAt(at).kind != raft::EntryKind::kConfiguration) continue;
+    ++changes;
+    is_committed |= at <= log.commit();
   }
-  return false;
+  return is_committed && changes > 1;
 }
 
 }  // namespace
@@ -230,14 +236,20 @@ std::optional<absl::Status> BuildCheck::JudgeUnreported(const HeldEntry& entry, 
   const Survey survey = SurveyOn(entry, since);
   const Duration waited = now() - since;
   // A voter that has just returned needs its time to report too.
-  const bool is_patient = now() - std::max(since, awaited_at_) < kSilentVoterTimeout;
-  if ((!survey.is_complete || survey.is_promised) && is_patient) return std::nullopt;
+  const MonoTime patience_end =
+      std::max({since, awaited_at_, NoteLatestReturn()}) + kSilentVoterTimeout;
+  if ((!survey.is_complete || survey.is_promised) && now() < patience_end) return std::nullopt;
   if (survey.is_forgotten) return Forgotten(Name(entry));
   if (parts_.replica.is_dormant() && waited >= kAbsentVoterTimeout) {
     return NeedsOtherStateError(absl::StrCat("another build has applied ", Name(entry),
                                              ", and this replica has moved away"));
   }
-  if (!Leads()) return IsStuck(since) ? std::optional(absl::OkStatus()) : std::nullopt;
+  if (!Leads()) {
+    // A voter with the group's build may be stuck too, and must go first.
+    if (!IsStuck(survey.is_promised ? patience_end : since)) return std::nullopt;
+    if (AwaitsSnapshot(parts_.replica.raft())) return Forgotten(Name(entry));
+    return MustAwaitAbsentVoter(entry, since) ? std::nullopt : std::optional(absl::OkStatus());
+  }
   // An absent voter may still have its lease.
   if (survey.lacks_voter && entry.group_build != 0 && waited < kAbsentVoterTimeout)
     return std::nullopt;
@@ -258,7 +270,10 @@ std::optional<absl::Status> BuildCheck::JudgeUnreported(const HeldEntry& entry, 
 
 // This replica has the group's build, but a leader with another one may have passed it over.
 std::optional<absl::Status> BuildCheck::JudgeWithoutLease(const HeldEntry& entry, MonoTime since) {
-  if (parts_.replica.is_dormant() || LeaderTakesNoPart() || IsStuck(since)) return absl::OkStatus();
+  if (parts_.replica.is_dormant() || LeaderTakesNoPart()) return absl::OkStatus();
+  // Peers must not confirm an outcome that the snapshot may contradict.
+  if (IsStuck(since))
+    return AwaitsSnapshot(parts_.replica.raft()) ? Forgotten(Name(entry)) : absl::OkStatus();
   if (!lease_request_) {
     lease_request_ = last_request_ + 1;
     Ask(entry.index);

@@ -170,6 +170,9 @@ class BuildCheck final {
 
   // build_check_absence.cc
   void NoteAbsences();
+  // Returns the last moment at which it found a voter absent that is connected now.
+  MonoTime NoteLatestReturn();
+  bool RefusesHeldCommand(const BuildReport& report) const;
   bool MayHaveReceived(NodeId absent, raft::Index index) const;
   bool MayHaveApplied(NodeId voter, const HeldEntry& entry, MonoTime since) const;
   bool MustAwaitAbsentVoter(const HeldEntry& entry, MonoTime since);
@@ -211,6 +214,7 @@ class BuildCheck final {
 
   Past past_;
   CutOffs cut_offs_;
+  std::map<NodeId, MonoTime> missed_at_;  // by voter
   std::optional<Condition> awaited_;
   MonoTime awaited_at_;  // the last moment of that wait
   MonoTime next_awaited_report_;

@@ -54,6 +54,18 @@ void BuildCheck::NoteAbsences() {
   cut_offs_ = std::move(absent);
 }
 
+MonoTime BuildCheck::NoteLatestReturn() {
+  MonoTime latest;
+  for (const NodeId voter : OtherVoters()) {
+    if (CanReach(voter)) {
+      latest = std::max(latest, missed_at_[voter]);
+    } else {
+      missed_at_[voter] = now();
+    }
+  }
+  return latest;
+}
+
 uint16_t BuildCheck::Strangers() const {
   const raft::Raft& core = parts_.replica.raft();
   uint16_t strangers = 0;
@@ -77,12 +89,19 @@ bool BuildCheck::MayHaveReceived(NodeId absent, raft::Index index) const {
   });
 }
 
+// A leader decides a whole batch at its first entry. Only a command has a result.
+bool BuildCheck::RefusesHeldCommand(const BuildReport& report) const {
+  return std::ranges::any_of(held_, [&](const HeldEntry& entry) {
+    return entry.outcome.result != 0 && report.applied < entry.index &&
+           report.unverified.Has(entry.index, entry.term);
+  });
+}
+
 bool BuildCheck::MayHaveApplied(NodeId voter, const HeldEntry& entry, MonoTime since) const {
   const auto found = peers_.find(voter);
   const Peer* const peer = found != peers_.end() ? &found->second : nullptr;
-  // Its previous process may have, whichever build it runs now. Only a command has a result.
-  if (peer != nullptr && entry.outcome.result != 0 && peer->last.applied < entry.index &&
-      peer->last.unverified.Has(entry.index, entry.term)) {
+  // Its previous process may have, whichever build it runs now.
+  if (peer != nullptr && RefusesHeldCommand(peer->last)) {
     marks::Reach({"builds.unverified_entry_awaited"});
     return true;
   }

@@ -4,6 +4,7 @@
 #include <array>
 #include <functional>
 #include <string>
+#include <vector>
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/match.h"
@@ -22,6 +23,7 @@ using replica::CrashCause;
 
 constexpr uint64_t kPreviousBankBuild = 1;
 constexpr uint64_t kNextBankBuild = 2;
+constexpr NodeId kUnstartedLearner{50};
 
 absl::StatusOr<std::string> ValueOfAdvisedFlag(const std::string& advice, const std::string& flag) {
   const size_t at = advice.find(flag + " ");
@@ -46,13 +48,14 @@ class RedeployRun final : public BankRun {
   }
 
   static Case DrawCase(uint64_t seed) {
-    const std::array<Case, 8> cases = {
+    const std::array<Case, 9> cases = {
         {{&RedeployRun::SkipByFlag, {"redeploys.entry_skipped"}},
          {&RedeployRun::RaiseStackSize, {"redeploys.stack_raised"}},
          {&RedeployRun::CorrectKeyFunction, {"redeploys.key_function_corrected"}},
          {&RedeployRun::DeleteCrashFile, {"redeploys.crashes_deleted"}},
          {&RedeployRun::GoBackForLostMember, {"redeploys.lost_member_previous_build"}},
          {&RedeployRun::AcceptForLostMember, {"redeploys.lost_member_accepted"}},
+         {&RedeployRun::StartAwaitedMember, {"redeploys.awaited_member_started"}},
          {&RedeployRun::GoBackAfterPowerLoss, {"redeploys.power_loss_previous_build"}},
          {&RedeployRun::AcceptAfterPowerLoss, {"redeploys.power_loss_accepted"}}}};
     return cases[base::KeyedDraw(seed, "redeploys.case", 0, 0) % cases.size()];
@@ -66,7 +69,7 @@ class RedeployRun final : public BankRun {
     RETURN_IF_ERROR(PayAndCheck(fiber));
     for (BankMember& member : members_) member.node.host.Kill();
     RETURN_IF_ERROR(CheckAll(fiber));
-    if (lost_ != NodeId(0)) RETURN_IF_ERROR(RemoveLostMember(fiber));
+    for (const NodeId id : lost_) RETURN_IF_ERROR(RemoveLostMember(fiber, id));
     RETURN_IF_ERROR(AddMember(fiber, /*is_learner=*/false));
     RETURN_IF_ERROR(PayAndCheck(fiber));
     stage_.Count(case_.done);
@@ -121,10 +124,10 @@ class RedeployRun final : public BankRun {
     return absl::OkStatus();
   }
 
-  absl::Status RemoveLostMember(Fiber& fiber) {
+  absl::Status RemoveLostMember(Fiber& fiber, NodeId id) {
     replica::MemberStep step;
     step.kind = replica::MemberStep::Kind::kRemove;
-    step.member.id = lost_;
+    step.member.id = id;
     const std::string request = replica::EncodeMemberChange({{step}});
     return Await(fiber, [&]() -> absl::Status {
       ASSIGN_OR_RETURN(const std::string answer,
@@ -236,9 +239,18 @@ class RedeployRun final : public BankRun {
 
   // ---- Changed programs
 
-  // The last member with the previous build is lost as it applies the payment, so no other member
-  // learns the outcome. Returns doctor's report.
-  absl::StatusOr<std::string> LoseAwaitedMember(Fiber& fiber, const Call& unsure) {
+  // A replica campaigns late while a change of members follows the entry that it holds.
+  void AddUnstartedLearner(Fiber& fiber, const BankMember& at) {
+    fiber.SleepFor(Microseconds(dice_.Between(0, 4000)));
+    const replica::Member learner{kUnstartedLearner, "", {"unstarted:2380"}, {}, true, {}};
+    Send(fiber, at, "/lockstep.Group/ChangeMembers",
+         replica::EncodeMemberChange({{{replica::MemberStep::Kind::kAdd, learner}}}))
+        .IgnoreError();
+  }
+
+  // The last member with the previous build dies as it applies the payment, so no other member
+  // learns the outcome. Only the first member runs afterwards.
+  absl::Status KillLastOfPreviousBuild(Fiber& fiber, const Call& unsure) {
     BankMember& late = members_[1];
     BankMember& last = members_.back();
     Stop(fiber, late);
@@ -251,6 +263,11 @@ class RedeployRun final : public BankRun {
       last.stays_down = true;
       last.node.host.Kill();
     };
+    fiber::Scope others(fiber.scheduler());
+    if (dice_.OneIn(2)) {
+      lost_.push_back(kUnstartedLearner);
+      others.Spawn("operator", [&](Fiber& own) { AddUnstartedLearner(own, last); });
+    }
     RETURN_IF_ERROR(Await(fiber, [&] {
       PayAt(fiber, last, unsure).IgnoreError();
       return Require(last.has_run_it, "the payment reaches no handler");
@@ -258,11 +275,29 @@ class RedeployRun final : public BankRun {
     strike_ = nullptr;
     Disarm();
     Stop(fiber, last);
-    lost_ = last.node.host.id();
-    members_.pop_back();
+    // A new process knows nothing of its peers' builds.
+    if (dice_.OneIn(2)) Restart(fiber, members_.front(), [](BankMember&) {});
     // A long time without a leader must not make the first member decide the entry by itself.
     fiber.SleepFor(Milliseconds(dice_.Between(0, 12'000)));
-    late.stays_down = false;
+    return absl::OkStatus();
+  }
+
+  absl::Status StartAwaitedMember(Fiber& fiber) {
+    const Call unsure = NewCall(dice_.From(kBankAccounts));
+    doubled_by_next_build_ = unsure.payment.amount;
+    RETURN_IF_ERROR(KillLastOfPreviousBuild(fiber, unsure));
+    members_[1].stays_down = dice_.OneIn(2);
+    fiber.SleepFor(Milliseconds(dice_.Pick({0, 0, 4000})));
+    members_.back().stays_down = false;
+    return Settle(fiber, unsure);
+  }
+
+  // Returns doctor's report.
+  absl::StatusOr<std::string> LoseAwaitedMember(Fiber& fiber, const Call& unsure) {
+    RETURN_IF_ERROR(KillLastOfPreviousBuild(fiber, unsure));
+    lost_.insert(lost_.begin(), members_.back().node.host.id());
+    members_.pop_back();
+    members_[1].stays_down = false;
     std::string report;
     RETURN_IF_ERROR(Await(fiber, [&] {
       report = Send(fiber, AnyUp(), replica::kDiagnoseMethod, "").value_or("");
@@ -295,6 +330,8 @@ class RedeployRun final : public BankRun {
   // The power fails as the first member applies the payment, so it is committed and has no outcome.
   // Returns the message with which a member refuses the next build.
   absl::StatusOr<std::string> DeployAfterPowerLoss(Fiber& fiber, const Call& unsure) {
+    // A member that lacks the payments has nothing to refuse.
+    if (dice_.OneIn(2)) Stop(fiber, members_[1]);
     // These are acknowledged, and may lose their outcomes too.
     for (const char* account : kBankAccounts) RETURN_IF_ERROR(Settle(fiber, NewCall(account)));
     Arm(unsure.payment.amount, CrashCause::kNone);
@@ -353,7 +390,7 @@ class RedeployRun final : public BankRun {
 
   const Case case_;
   uint64_t doubled_by_next_build_ = 0;  // 0: both builds apply all payments alike
-  NodeId lost_{0};
+  std::vector<NodeId> lost_;
 };
 
 }  // namespace
