@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "framework/base/check.h"
+#include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 #include "framework/log/log_recovery.h"
@@ -35,6 +36,8 @@ namespace {
 constexpr limits::TunableCap kReceivedSnapshotsCap{"snapshot.received_at_once", 1, 2};
 // How often a store is asked whether a read has failed, and to read that again.
 constexpr Duration kReadAgainPause = Seconds(1);
+// The heir's disk may be full too, and a refused peer dials again at once.
+constexpr Duration kHandoverForPeerPause = Seconds(2);
 // How often peers hear how far this shard's log is, if they hear nothing else; and after how many
 // times what they say is kept.
 constexpr Duration kProgressPause = Seconds(1);
@@ -460,6 +463,12 @@ wire::HelloAnswer Shard::Admit(Fiber& fiber, const wire::Hello& hello) {
   }
   PeerAdmission::Answer admitted = admission_.Admit(fiber, hello);
   if (!admitted.fatal.ok()) Fail(std::move(admitted.fatal));
+  // The log has space in reserve, so a leader with a full disk could keep that member out for long.
+  if (admission_.TakeRecordFailure() && Leads() && fiber.now() >= next_handover_for_peer_) {
+    marks::Reach({"node.leader_cannot_record_member"});
+    next_handover_for_peer_ = fiber.now() + kHandoverForPeerPause;
+    for (auto& [id, replica] : groups_) replica->GiveUpLeadership();
+  }
   if (admitted.is_guest || admitted.has_new_scheme) DialPeers();
   return std::move(admitted.answer);
 }

@@ -85,6 +85,7 @@ PeerAdmission::Answer PeerAdmission::Admit(Fiber& fiber, const wire::Hello& hell
   if (records_.Find(hello.node) == 0) {
     const absl::Status recorded = records_.Record(fiber, hello.node, hello.directory);
     if (!recorded.ok()) {
+      has_shut_out_member_ |= members_.Knows(hello.node);
       return refuse(wire::HelloRefusal::kNotMeant, std::string(recorded.message()));
     }
     // Somebody else may have come under its name meanwhile.

@@ -179,6 +179,26 @@ TEST_F(ShardTest, NodesAnswerForEachOtherAndGoOnWithoutOne) {
   EXPECT_EQ(Propose(other, kFirst, "z").value(), text + "z");
 }
 
+TEST_F(ShardTest, ALeaderThatCannotRecordAMemberHandsOver) {
+  Start(3, {kFirst});
+  Node& late = *nodes_[2];
+  Kill(late);
+  // The others must not have heard of its directory.
+  for (Node* const node : {nodes_[0].get(), nodes_[1].get()}) {
+    Kill(*node);
+    node->disk.SetContents({});
+  }
+  for (Node* const node : {nodes_[0].get(), nodes_[1].get()}) Boot(*node, {kFirst});
+  EXPECT_EQ(Propose(*nodes_[0], kFirst, "a").value(), "a");
+  const bool first_leads = nodes_[0]->shard->group(kFirst)->status().role == raft::Role::kLeader;
+  nodes_[first_leads ? 0 : 1]->disk.hook = [](const std::string&, const std::string& path) {
+    return path.starts_with("shard/PEERS") ? absl::ResourceExhaustedError("no space")
+                                           : absl::OkStatus();
+  };
+  Boot(late, {kFirst});
+  EXPECT_EQ(Propose(late, kFirst, "b").value_or("no answer"), "ab");
+}
+
 // A linearizable read in two steps, from shard 0, while shard 1 opens its store again between them.
 TEST_F(ShardTest, AShardThatStartsAgainShowsNoOlderStateThanBefore) {
   Start(3, {kFirst});
