@@ -67,6 +67,7 @@ class Group final {
   absl::Status AgreeOnProtocol(Fiber& fiber, uint32_t version, MonoTime deadline) const;
   // For ModuleSpec::predates_versions. Raises the state machine version from 1 once the node's
   // first group has agreed on protocol 7. Returns when it is raised, which needs every member.
+  // A typed service with slots is raised only by `lockstep upgrade finish`.
   void RaiseFirstVersion(Fiber& fiber) const;
 
   // The framework's full interface, with membership and storage (framework/node/group_client.h).

@@ -323,7 +323,8 @@ class Replica final : private ApplySink, private EffectListener {
   absl::Status AwaitFounding(Fiber& fiber, MonoTime deadline);
   // Has the members agree that they speak this version, for good. FAILED_PRECONDITION: this replica
   // does not lead, or a member does not speak it, or is not there to say so. Else as Propose.
-  // From wire::kStateReportsVersion on, it includes FinishUpgrade.
+  // From wire::kStateReportsVersion on, it includes FinishUpgrade. That refuses to raise one group
+  // of a service with slots: use GroupClient::AgreeOn.
   absl::Status AgreeOn(Fiber& fiber, uint32_t version, MonoTime deadline);
   // The same from any member, for a command that needs this version, and at once if they have
   // agreed. FAILED_PRECONDITION: a member does not speak it, or is not there to say so.
