@@ -36,8 +36,6 @@ namespace {
 constexpr limits::TunableCap kReceivedSnapshotsCap{"snapshot.received_at_once", 1, 2};
 // How often a store is asked whether a read has failed, and to read that again.
 constexpr Duration kReadAgainPause = Seconds(1);
-// The heir's disk may be full too, and a refused peer dials again at once.
-constexpr Duration kHandoverForPeerPause = Seconds(2);
 // How often peers hear how far this shard's log is, if they hear nothing else; and after how many
 // times what they say is kept.
 constexpr Duration kProgressPause = Seconds(1);
@@ -335,6 +333,14 @@ void Shard::KeepRecords(Fiber& fiber) {
   for (uint64_t round = 1;; ++round) {
     fiber.SleepFor(kProgressPause);
     FollowLeaders();
+    // The log has space in reserve, so a leader with a full disk could keep a member out for long.
+    const bool shuts_out = admission_.ShutsOutMember();
+    marks::Sometimes(shuts_out && Leads(), {"node.leader_cannot_record_member"});
+    for (auto& [id, replica] : groups_) {
+      replica->SetShutsOutMember(shuts_out);
+      // Not in each round, because the heir's disk may be full too.
+      if (shuts_out && round % 2 == 0) replica->GiveUpLeadership();
+    }
     const uint64_t batch = log_->last_batch();
     // Only a write reveals a dead connection. Shard 0 meets rivals by redialing, and carries the
     // calls between nodes, also to peers with which it shares no group.
@@ -463,12 +469,6 @@ wire::HelloAnswer Shard::Admit(Fiber& fiber, const wire::Hello& hello) {
   }
   PeerAdmission::Answer admitted = admission_.Admit(fiber, hello);
   if (!admitted.fatal.ok()) Fail(std::move(admitted.fatal));
-  // The log has space in reserve, so a leader with a full disk could keep that member out for long.
-  if (admission_.TakeRecordFailure() && Leads() && fiber.now() >= next_handover_for_peer_) {
-    marks::Reach({"node.leader_cannot_record_member"});
-    next_handover_for_peer_ = fiber.now() + kHandoverForPeerPause;
-    for (auto& [id, replica] : groups_) replica->GiveUpLeadership();
-  }
   if (admitted.is_guest || admitted.has_new_scheme) DialPeers();
   return std::move(admitted.answer);
 }

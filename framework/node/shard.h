@@ -231,7 +231,6 @@ class Shard final : private PeerHandler, public PeerLink {
   std::unique_ptr<SnapshotExchange> exchange_;
   bool log_failed_ = false;
   uint64_t late_heartbeats_ = 0;
-  MonoTime next_handover_for_peer_;
   std::map<NodeId, std::unique_ptr<ClockReport>> peer_clocks_;  // a peer that is down still counts
   std::map<GroupId, RecoveredGroup> recovered_;
   std::set<NodeId> departing_;

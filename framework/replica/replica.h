@@ -433,6 +433,7 @@ class Replica final : private ApplySink, private EffectListener {
   friend class DivergenceAlarm;
   friend class Dormancy;
   friend class EntryHold;
+  friend class Shard;  // calls SetShutsOutMember
 
   Replica(Parts parts, const ReplicaOptions& options);
 
@@ -459,6 +460,8 @@ class Replica final : private ApplySink, private EffectListener {
   absl::StatusOr<uint64_t> EndOfAccepted(Fiber& fiber, MonoTime deadline);
   void ManageDuty(Fiber& fiber);
   // Only the second steps the core, to tell the leader.
+  // While the node refuses a member's connections, this replica leads only if no other can.
+  void SetShutsOutMember(bool shuts_out);
   void SetPriority();
   void UpdatePriority();
   void NoteLeaderChange();
@@ -531,6 +534,7 @@ class Replica final : private ApplySink, private EffectListener {
   raft::Ticks full_ticks_ = 0;  // for so long the log has been waiting for space
   bool is_asleep_ = false;      // nobody ticks it
   bool is_preferred_ = false;
+  bool shuts_out_member_ = false;
   bool is_stopping_ = false;
   bool lacks_stamps_ = false;
   bool is_sealed_ = false;

@@ -47,8 +47,13 @@ void Replica::SetPreferred(bool is_preferred) {
   UpdatePriority();
 }
 
+void Replica::SetShutsOutMember(bool shuts_out) {
+  if (std::exchange(shuts_out_member_, shuts_out) != shuts_out && !is_dormant()) UpdatePriority();
+}
+
 void Replica::SetPriority() {
-  const bool should_lead = !is_stopping_ && !lacks_stamps_ && alarm_->IsServing() && !hold_->held();
+  const bool should_lead = !is_stopping_ && !lacks_stamps_ && !shuts_out_member_ &&
+                           alarm_->IsServing() && !hold_->held();
   raft_->SetPriority(should_lead ? options_.raft.priority + (is_preferred_ ? 1 : 0) : 0);
 }
 

@@ -10,6 +10,8 @@ namespace lockstep::replica {
 namespace {
 
 constexpr Duration kPeerRecordRetryPause = Milliseconds(500);
+// A refused member that is still up dials again within this time.
+constexpr Duration kRedialWait = Seconds(5);
 constexpr size_t kStrangersMax = 16;
 
 }  // namespace
@@ -85,7 +87,7 @@ PeerAdmission::Answer PeerAdmission::Admit(Fiber& fiber, const wire::Hello& hell
   if (records_.Find(hello.node) == 0) {
     const absl::Status recorded = records_.Record(fiber, hello.node, hello.directory);
     if (!recorded.ok()) {
-      has_shut_out_member_ |= members_.Knows(hello.node);
+      if (members_.Knows(hello.node)) shuts_out_until_ = fiber.now() + kRedialWait;
       return refuse(wire::HelloRefusal::kNotMeant, std::string(recorded.message()));
     }
     // Somebody else may have come under its name meanwhile.

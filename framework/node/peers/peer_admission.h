@@ -6,7 +6,6 @@
 #include <memory>
 #include <set>
 #include <string>
-#include <utility>
 
 #include "absl/status/status.h"
 #include "framework/fiber/scheduler.h"
@@ -74,8 +73,8 @@ class PeerAdmission final {
 
   // A peer has refused this shard. OK, or why this node has to stop.
   absl::Status Heard(NodeId peer, const wire::HelloAnswer& answer);
-  // True once after Admit has refused a member that it could not record.
-  bool TakeRecordFailure() { return std::exchange(has_shut_out_member_, false); }
+  // Admit has just refused a member, because the disk did not take its record.
+  bool ShutsOutMember() const { return environment_.scheduler.now() < shuts_out_until_; }
   // Sets what answers Hello::wants_report. It may suspend.
   void SetReporter(std::function<std::string(Fiber&)> reporter) { reporter_ = std::move(reporter); }
 
@@ -89,7 +88,7 @@ class PeerAdmission final {
   fiber::WaitQueue list_changed_;
   std::set<runtime::Address> strangers_;
   std::function<std::string(Fiber&)> reporter_;
-  bool has_shut_out_member_ = false;  // because the disk did not take its record
+  MonoTime shuts_out_until_;
 };
 
 }  // namespace lockstep::replica
