@@ -70,6 +70,7 @@ absl::Status BuildCheck::Load(Fiber& fiber, const machine::StoreView& view) {
   group_build_ = row && row->size() == sizeof(uint64_t) ? base::ReadBigEndian(*row) : 0;
   held_.clear();
   held_digests_.clear();
+  awaited_.reset();
   decides_in_.reset();
   lease_end_ = {};
   has_replaced_state_ |= own_from_.has_value();
@@ -152,6 +153,7 @@ absl::Status BuildCheck::AwaitOutcomes(Fiber& fiber) {
     if (verdict) {
       RETURN_IF_ERROR(*verdict);
       held_.pop_front();
+      awaited_.reset();
       continue;
     }
     // Under load, an earlier request brings this outcome too.
@@ -271,8 +273,9 @@ std::optional<absl::Status> BuildCheck::JudgeUnreported(const HeldEntry& entry, 
 // This replica has the group's build, but a leader with another one may have passed it over.
 std::optional<absl::Status> BuildCheck::JudgeWithoutLease(const HeldEntry& entry, MonoTime since) {
   if (parts_.replica.is_dormant() || LeaderTakesNoPart()) return absl::OkStatus();
-  // Peers must not confirm an outcome that the snapshot may contradict.
-  if (IsStuck(since))
+  // A voter with another build and a longer log may wait for this outcome before it can campaign.
+  // But peers must not confirm an outcome that a snapshot may contradict.
+  if (LacksLeader(since))
     return AwaitsSnapshot(parts_.replica.raft()) ? Forgotten(Name(entry)) : absl::OkStatus();
   if (!lease_request_) {
     lease_request_ = last_request_ + 1;
@@ -310,13 +313,16 @@ bool BuildCheck::LeaderTakesNoPart() const {
          now() < peer->second.heard_at + kRequestLifetime;
 }
 
+bool BuildCheck::LacksLeader(MonoTime since) const {
+  return parts_.replica.leader() == NodeId(0) && now() - since >= kSilentVoterTimeout &&
+         HasMajority(std::nullopt, now() - kRequestLifetime);
+}
+
 // If a majority must apply before it campaigns, no leader will come. Any other replica waits for
 // the election: the majority may have just returned, and an absent voter may have answered the
 // entry.
 bool BuildCheck::IsStuck(MonoTime since) const {
-  return parts_.replica.leader() == NodeId(0) && now() - since >= kSilentVoterTimeout &&
-         HasMajority(std::nullopt, now() - kRequestLifetime) &&
-         MustApplyToCampaign(parts_.replica.raft());
+  return LacksLeader(since) && MustApplyToCampaign(parts_.replica.raft());
 }
 
 bool BuildCheck::AppliesFreely(const HeldEntry& entry) const {

@@ -146,6 +146,8 @@ class BuildCheck final {
   const BuildReport* LeaderAnswer() const;
   bool LeaderHasOwnBuild() const;
   bool LeaderTakesNoPart() const;
+  // Although a majority has reported.
+  bool LacksLeader(MonoTime since) const;
   bool IsStuck(MonoTime since) const;
   bool AppliesFreely(const HeldEntry& entry) const;
   Survey SurveyOn(const HeldEntry& entry, MonoTime since) const;
@@ -172,7 +174,7 @@ class BuildCheck final {
   void NoteAbsences();
   // Returns the last moment at which it found a voter absent that is connected now.
   MonoTime NoteLatestReturn();
-  bool RefusesHeldCommand(const BuildReport& report) const;
+  bool MayHaveLostOutcome(const BuildReport& report) const;
   bool MayHaveReceived(NodeId absent, raft::Index index) const;
   bool MayHaveApplied(NodeId voter, const HeldEntry& entry, MonoTime since) const;
   bool MustAwaitAbsentVoter(const HeldEntry& entry, MonoTime since);

@@ -19,8 +19,8 @@ namespace {
 
 constexpr size_t kStrangerBits = std::numeric_limits<uint16_t>::digits - 1;
 constexpr Duration kAwaitedVoterReportPause = Seconds(10);
-// A waiting replica looks again ten times in this time.
-constexpr Duration kAwaitedVoterShownFor = Seconds(1);
+// A waiting replica looks again within this time.
+constexpr Duration kAwaitedVoterShownFor = Seconds(11);
 constexpr Duration kSuccessorPollPause = Milliseconds(20);
 // A replica with another build than the group's reports once a second.
 constexpr Duration kSuccessorReportAge = Seconds(2);
@@ -89,10 +89,12 @@ bool BuildCheck::MayHaveReceived(NodeId absent, raft::Index index) const {
   });
 }
 
-// A leader decides a whole batch at its first entry. Only a command has a result.
-bool BuildCheck::RefusesHeldCommand(const BuildReport& report) const {
+// Such a voter either refuses the command, or computes the outcome again, however long its replay
+// takes. A leader decides a whole batch at its first entry. Only a command has a result.
+bool BuildCheck::MayHaveLostOutcome(const BuildReport& report) const {
   return std::ranges::any_of(held_, [&](const HeldEntry& entry) {
     return entry.outcome.result != 0 && report.applied < entry.index &&
+           (report.unverified.is_refused || report.WillApplyWith(entry.group_build)) &&
            report.unverified.Has(entry.index, entry.term);
   });
 }
@@ -100,8 +102,8 @@ bool BuildCheck::RefusesHeldCommand(const BuildReport& report) const {
 bool BuildCheck::MayHaveApplied(NodeId voter, const HeldEntry& entry, MonoTime since) const {
   const auto found = peers_.find(voter);
   const Peer* const peer = found != peers_.end() ? &found->second : nullptr;
-  // Its previous process may have, whichever build it runs now.
-  if (peer != nullptr && RefusesHeldCommand(peer->last)) {
+  // Its previous process may have.
+  if (peer != nullptr && MayHaveLostOutcome(peer->last)) {
     marks::Reach({"builds.unverified_entry_awaited"});
     return true;
   }

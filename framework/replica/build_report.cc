@@ -24,6 +24,7 @@ struct BuildReportHeader final {
   uint64_t cut_offs;  // their number
   uint64_t unverified_index;
   uint64_t unverified_term;
+  uint64_t refuses_unverified;
   uint64_t wanted_from;
   uint64_t request;
   uint64_t answered;
@@ -54,6 +55,7 @@ std::string EncodeBuildReport(const BuildReport& report) {
                                  .cut_offs = report.cut_offs.size(),
                                  .unverified_index = report.unverified.index.value(),
                                  .unverified_term = report.unverified.term.value(),
+                                 .refuses_unverified = report.unverified.is_refused ? 1U : 0U,
                                  .wanted_from = report.wanted_from.value(),
                                  .request = report.request,
                                  .answered = report.answered,
@@ -102,7 +104,8 @@ std::optional<BuildReport> DecodeBuildReport(std::string_view bytes) {
       .own_from = raft::Index(header.own_from),
       .age = Duration(static_cast<int64_t>(header.age_ns)),
       .cut_offs = std::move(cut_offs),
-      .unverified = {raft::Index(header.unverified_index), raft::Term(header.unverified_term)},
+      .unverified = {raft::Index(header.unverified_index), raft::Term(header.unverified_term),
+                     header.refuses_unverified != 0},
       .wanted_from = raft::Index(header.wanted_from),
       .request = header.request,
       .answered = header.answered,

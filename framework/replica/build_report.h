@@ -19,8 +19,8 @@ namespace lockstep::replica {
 // For each voter that is out of contact, the last index of the log when the contact ended.
 using CutOffs = std::map<NodeId, raft::Index>;
 
-// The end of a log that another build has left at an unclean stop. That build may have answered
-// the commands up to there and lost their outcomes, so the replica refuses them (replay_check.h).
+// The end of the log after an unclean stop. The previous process may have answered the commands up
+// to there and lost their outcomes.
 struct UnverifiedLog final {
   bool Has(raft::Index entry_index, raft::Term entry_term) const {
     return entry_index <= index && entry_term <= term;
@@ -28,6 +28,7 @@ struct UnverifiedLog final {
 
   raft::Index index;  // 0: there is no such log
   raft::Term term;
+  bool is_refused = false;  // that process had another build (replay_check.h)
 
   bool operator==(const UnverifiedLog&) const = default;
 };

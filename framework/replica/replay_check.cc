@@ -67,7 +67,8 @@ raft::Index ReplayCheck::Start(raft::Index applied, const std::vector<raft::Entr
   unrecorded_from_ = std::max(known_->end(), applied + 1);
   if (builds_ != nullptr) {
     BuildCheck::Past past = PastOf(parts_, applied, !log.empty());
-    if (RefusesUnverified(known_->run)) past.unverified = {log_end_, log_end_term_};
+    if (known_->run.has_stopped == 0)
+      past.unverified = {log_end_, log_end_term_, RefusesUnverified(known_->run)};
     builds_->Start(past);
   }
   if (applied >= log_end_) BeginRun();

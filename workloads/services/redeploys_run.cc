@@ -288,8 +288,20 @@ class RedeployRun final : public BankRun {
     RETURN_IF_ERROR(KillLastOfPreviousBuild(fiber, unsure));
     members_[1].stays_down = dice_.OneIn(2);
     fiber.SleepFor(Milliseconds(dice_.Pick({0, 0, 4000})));
-    members_.back().stays_down = false;
-    return Settle(fiber, unsure);
+    BankMember& last = members_.back();
+    if (dice_.OneIn(2)) {
+      // Its replay takes longer than the others wait for a silent voter.
+      Arm(unsure.payment.amount, CrashCause::kNone);
+      strike_ = [&last](BankMember& member) {
+        if (&member == &last)
+          last.node.host.environment(ShardId(0)).scheduler.current()->SleepFor(Seconds(9));
+      };
+    }
+    last.stays_down = false;
+    RETURN_IF_ERROR(Settle(fiber, unsure));
+    strike_ = nullptr;
+    Disarm();
+    return absl::OkStatus();
   }
 
   // Returns doctor's report.
