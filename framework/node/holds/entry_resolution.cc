@@ -72,7 +72,7 @@ class EntryResolution final {
       : fiber_(fiber), request_(request), calls_(first, request.entry), deadline_(deadline) {}
 
   absl::StatusOr<std::string> Skip() {
-    ASSIGN_OR_RETURN(const EntryViews views, calls_.Survey(fiber_, deadline_));
+    ASSIGN_OR_RETURN(const EntryViews views, Survey());
     if (FindView(views, &EntryView::has_crashed) == nullptr &&
         FindView(views, [](const EntryView& view) { return view.skipped_at > raft::Index(0); }))
       return absl::StrCat("the entry ", token_, " is skipped already");
@@ -97,7 +97,7 @@ class EntryResolution final {
   }
 
   absl::StatusOr<std::string> Retry(NodeId self) {
-    ASSIGN_OR_RETURN(const EntryViews views, calls_.Survey(fiber_, deadline_));
+    ASSIGN_OR_RETURN(const EntryViews views, Survey());
     const bool is_open =
         FindView(views, [](const EntryView& view) { return view.prepared_at > raft::Index(0); });
     if (is_open) RETURN_IF_ERROR(Decide({EntryDecision::Verb::kAbort}).status());
@@ -119,6 +119,19 @@ class EntryResolution final {
   }
 
  private:
+  // A member that has just started reports a crash until it hears that the skip is committed.
+  absl::StatusOr<EntryViews> Survey() {
+    ASSIGN_OR_RETURN(EntryViews views, calls_.Survey(fiber_, deadline_));
+    raft::Index skipped_at;
+    for (const auto& [node, view] : views) skipped_at = std::max(skipped_at, view.skipped_at);
+    for (auto& [node, view] : views) {
+      if (!view.has_crashed || view.skipped_at == skipped_at) continue;
+      marks::Reach({"hold.crash_is_skipped_elsewhere"});
+      view.has_crashed = false;
+    }
+    return views;
+  }
+
   absl::StatusOr<raft::Index> Decide(const EntryDecision& decision) {
     return calls_.Decide(fiber_, decision, deadline_);
   }
@@ -187,7 +200,7 @@ class EntryResolution final {
   // Returns what the skip is to refuse.
   absl::StatusOr<uint64_t> AwaitPrepared(raft::Index prepared_at) {
     for (;; fiber_.SleepFor(kResolutionPause)) {
-      ASSIGN_OR_RETURN(const EntryViews views, calls_.Survey(fiber_, deadline_));
+      ASSIGN_OR_RETURN(const EntryViews views, Survey());
       RETURN_IF_ERROR(CheckMaySkip(views));
       const auto lagging = std::ranges::find_if(views, [&](const auto& one) {
         const auto& [node, view] = one;
