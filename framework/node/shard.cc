@@ -336,11 +336,7 @@ void Shard::KeepRecords(Fiber& fiber) {
     // The log has space in reserve, so a leader with a full disk could keep a member out for long.
     const bool shuts_out = admission_.ShutsOutMember();
     marks::Sometimes(shuts_out && Leads(), {"node.leader_cannot_record_member"});
-    for (auto& [id, replica] : groups_) {
-      replica->SetShutsOutMember(shuts_out);
-      // Not in each round, because the heir's disk may be full too.
-      if (shuts_out && round % 2 == 0) replica->GiveUpLeadership();
-    }
+    for (auto& [id, replica] : groups_) replica->SetShutsOutMember(shuts_out);
     const uint64_t batch = log_->last_batch();
     // Only a write reveals a dead connection. Shard 0 meets rivals by redialing, and carries the
     // calls between nodes, also to peers with which it shares no group.

@@ -459,9 +459,10 @@ class Replica final : private ApplySink, private EffectListener {
   // At a leader: the last index of its log, once the stamps that it has asked for are in it.
   absl::StatusOr<uint64_t> EndOfAccepted(Fiber& fiber, MonoTime deadline);
   void ManageDuty(Fiber& fiber);
-  // Only the second steps the core, to tell the leader.
   // While the node refuses a member's connections, this replica leads only if no other can.
+  // The shard calls it once a second.
   void SetShutsOutMember(bool shuts_out);
+  // Only the second steps the core, to tell the leader.
   void SetPriority();
   void UpdatePriority();
   void NoteLeaderChange();
@@ -531,8 +532,10 @@ class Replica final : private ApplySink, private EffectListener {
   };
   Waiters waiters_;
   std::function<void(raft::Index, const std::string&)> subscriber_;
-  raft::Ticks full_ticks_ = 0;  // for so long the log has been waiting for space
-  bool is_asleep_ = false;      // nobody ticks it
+  MonoTime next_shut_out_handover_;
+  uint32_t shut_out_handovers_ = 0;  // since the node began to refuse a member
+  raft::Ticks full_ticks_ = 0;       // for so long the log has been waiting for space
+  bool is_asleep_ = false;           // nobody ticks it
   bool is_preferred_ = false;
   bool shuts_out_member_ = false;
   bool is_stopping_ = false;

@@ -1,6 +1,7 @@
 // A replica hands leadership over, when asked or before it stops.
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "framework/raft/configuration.h"
 #include "framework/replica/divergence_alarm.h"
@@ -16,6 +17,21 @@ constexpr Duration kHandOverRetryPause = Milliseconds(300);
 constexpr size_t kFlappingChanges = 6;
 constexpr Duration kFlappingWindow = Seconds(300);
 constexpr Duration kFlappingEndsAfter = Seconds(60);
+// A leader that shuts a member out leads for 1 s, and twice as long each time, up to 64 s.
+constexpr uint32_t kShutOutDoublingsMax = 6;
+
+// The fit voters take turns, beginning with the one that follows `self` by id. 0: there is none.
+NodeId HeirInTurn(const raft::Raft& raft, ReplicaId self, uint32_t turn) {
+  std::vector<ReplicaId> heirs;
+  for (const raft::PeerStatus& peer : raft.Peers()) {
+    if (peer.recently_active && !peer.lags && raft::IsVoter(raft.configuration(), peer.id))
+      heirs.push_back(peer.id);
+  }
+  if (heirs.empty()) return NodeId(0);
+  std::ranges::sort(heirs);
+  std::ranges::rotate(heirs, std::ranges::upper_bound(heirs, self));
+  return heirs[turn % heirs.size()];
+}
 
 }  // namespace
 
@@ -49,6 +65,18 @@ void Replica::SetPreferred(bool is_preferred) {
 
 void Replica::SetShutsOutMember(bool shuts_out) {
   if (std::exchange(shuts_out_member_, shuts_out) != shuts_out && !is_dormant()) UpdatePriority();
+  if (!shuts_out) shut_out_handovers_ = 0;
+  // The heir's disk may be full too. Quick handovers without end would cancel every long transfer.
+  const MonoTime now = environment_.scheduler.now();
+  if (shuts_out && !is_dormant() && raft_->role() == raft::Role::kLeader) {
+    if (now < next_shut_out_handover_) return;
+    const NodeId heir = HeirInTurn(*raft_, id(), shut_out_handovers_);
+    if (heir == NodeId(0)) return;
+    ++shut_out_handovers_;
+    Step(Core().TransferLeadership(heir));
+  }
+  next_shut_out_handover_ =
+      now + Seconds(int64_t{1} << std::min(shut_out_handovers_, kShutOutDoublingsMax));
 }
 
 void Replica::SetPriority() {

@@ -199,6 +199,50 @@ TEST_F(ShardTest, ALeaderThatCannotRecordAMemberHandsOver) {
   EXPECT_EQ(Propose(late, kFirst, "b").value_or("no answer"), "ab");
 }
 
+// Nodes 1 to 3 of five run, and node 1 leads. The first `full` of them cannot record node 5.
+class ShutOutMemberTest : public ShardTest {
+ protected:
+  void StartLateMember(size_t full) {
+    Start(5, {kFirst});
+    for (auto& node : nodes_) {
+      Kill(*node);
+      node->disk.SetContents({});
+    }
+    for (size_t i = 0; i < 3; ++i) Boot(*nodes_[i], {kFirst});
+    ASSERT_EQ(Propose(*nodes_[0], kFirst, "a").value(), "a");
+    const NodeId leader = nodes_[0]->shard->group(kFirst)->leader();
+    Replica& leading = *nodes_[leader.value() - 1]->shard->group(kFirst);
+    ASSERT_TRUE(Run([&](Fiber& fiber) {
+      return leading.TransferLeadership(fiber, NodeId(1), fiber.now() + Seconds(5)).ok();
+    }));
+    for (size_t i = 0; i < full; ++i) {
+      nodes_[i]->disk.hook = [](const std::string&, const std::string& path) {
+        return path.starts_with("shard/PEERS") ? absl::ResourceExhaustedError("no space")
+                                               : absl::OkStatus();
+      };
+    }
+    Boot(*nodes_[4], {kFirst});
+  }
+  uint64_t TermAfter(Duration wait) {
+    return Run([&](Fiber& fiber) {
+      fiber.SleepFor(wait);
+      return nodes_[0]->shard->group(kFirst)->raft().term().value();
+    });
+  }
+};
+
+TEST_F(ShutOutMemberTest, LeadershipPassesASecondFullDisk) {
+  StartLateMember(2);
+  EXPECT_EQ(Propose(*nodes_[4], kFirst, "b").value_or("no answer"), "ab");
+}
+
+TEST_F(ShutOutMemberTest, HandoversBecomeRareIfAllDisksAreFull) {
+  StartLateMember(3);
+  const uint64_t term = TermAfter(Seconds(240));
+  EXPECT_LE(TermAfter(Seconds(120)), term + 2);
+  EXPECT_EQ(Propose(*nodes_[0], kFirst, "b").value_or("no answer"), "ab");
+}
+
 // A linearizable read in two steps, from shard 0, while shard 1 opens its store again between them.
 TEST_F(ShardTest, AShardThatStartsAgainShowsNoOlderStateThanBefore) {
   Start(3, {kFirst});
