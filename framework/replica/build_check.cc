@@ -224,6 +224,12 @@ std::optional<absl::Status> BuildCheck::JudgeDifference(const HeldEntry& entry,
 
 std::optional<absl::Status> BuildCheck::JudgeUnconfirmed(const HeldEntry& entry, MonoTime since) {
   if (entry.group_build != parts_.build) return JudgeUnreported(entry, since);
+  // No other leader will say whether this replica was passed over, so the voters' reports must.
+  if (Leads() || LacksLeader(since)) {
+    const Survey others = SurveyOtherBuilds(entry);
+    if (others.is_promised) return std::nullopt;
+    if (others.is_forgotten) return Forgotten(Name(entry));
+  }
   std::optional<absl::Status> verdict =
       HasLease() ? absl::OkStatus() : JudgeWithoutLease(entry, since);
   return verdict && verdict->ok() && IsOnProbation() ? JudgeOnProbation(entry, since) : verdict;
@@ -274,8 +280,9 @@ std::optional<absl::Status> BuildCheck::JudgeUnreported(const HeldEntry& entry, 
 std::optional<absl::Status> BuildCheck::JudgeWithoutLease(const HeldEntry& entry, MonoTime since) {
   if (parts_.replica.is_dormant() || LeaderTakesNoPart()) return absl::OkStatus();
   // A voter with another build and a longer log may wait for this outcome before it can campaign.
-  // But peers must not confirm an outcome that a snapshot may contradict.
-  if (LacksLeader(since))
+  // Nobody waits for a learner's. Peers must not confirm an outcome that a snapshot may contradict.
+  const MonoTime waits_since = std::max(since, NoteLatestReturn());
+  if (Votes(parts_.environment.node) ? LacksLeader(waits_since) : IsStuck(waits_since))
     return AwaitsSnapshot(parts_.replica.raft()) ? Forgotten(Name(entry)) : absl::OkStatus();
   if (!lease_request_) {
     lease_request_ = last_request_ + 1;
@@ -346,6 +353,19 @@ BuildCheck::Survey BuildCheck::SurveyOn(const HeldEntry& entry, MonoTime since) 
       survey.is_promised |= keeps || (!has_applied && report.WillApplyWith(entry.group_build));
       survey.is_forgotten |= has_applied && !keeps;
     }
+  }
+  return survey;
+}
+
+BuildCheck::Survey BuildCheck::SurveyOtherBuilds(const HeldEntry& entry) const {
+  Survey survey;
+  for (const NodeId node : OtherVoters()) {
+    const auto peer = peers_.find(node);
+    if (peer == peers_.end() || !CanReach(node)) continue;
+    const BuildReport& report = peer->second.last;
+    const bool is_current = report.has_state && now() < peer->second.heard_at + kRequestLifetime;
+    if (!is_current || report.build == parts_.build || report.applied < entry.index) continue;
+    (report.Keeps(entry.index) ? survey.is_promised : survey.is_forgotten) = true;
   }
   return survey;
 }

@@ -50,7 +50,7 @@ class BuildCheck final {
     bool has_log = false;
     uint16_t strangers = 0;                 // what Strangers returned there
     bool has_other_version = false;         // its program had another highest state machine version
-    std::optional<raft::Index> replays_to;  // the last recorded entry, if the store lacks it
+    std::optional<raft::Index> replays_to;  // the last entry that another build may refuse
     std::optional<raft::Index> crashed_at;  // an entry that its program cannot get past
     UnverifiedLog unverified;
   };
@@ -151,6 +151,8 @@ class BuildCheck final {
   bool IsStuck(MonoTime since) const;
   bool AppliesFreely(const HeldEntry& entry) const;
   Survey SurveyOn(const HeldEntry& entry, MonoTime since) const;
+  // Counts only the voters with another build that have applied the entry.
+  Survey SurveyOtherBuilds(const HeldEntry& entry) const;
   // `build` is nothing for any build.
   bool HasMajority(std::optional<uint64_t> build, MonoTime since) const;
   bool IsAlone() const;

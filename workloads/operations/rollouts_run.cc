@@ -3,6 +3,7 @@
 #include <array>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -54,11 +55,13 @@ int64_t AfterSaving(int64_t balance, const Saving& saving, int64_t bonus) {
 
 class SavingsService final : public Service {
  public:
-  SavingsService(int64_t bonus, uint32_t slots) : Service("savings") {
+  SavingsService(int64_t bonus, uint32_t slots, const std::function<void()>& on_large_amount)
+      : Service("savings") {
     const Table<std::string, int64_t> balances{"balances"};
     if (slots > 0) Declare(Slots{slots});
     Declare(balances);
     Handle(kSave, [=](Transaction& tx, const Saving& saving) {
+      if (std::get<1>(saving) > kPlainSavingMax) on_large_amount();
       const std::string account = SaverOf(saving);
       const int64_t balance = AfterSaving(balances.Get(tx, account).value_or(0), saving, bonus);
       balances.Put(tx, account, balance);
@@ -129,12 +132,14 @@ class RolloutOperator final {
     bool has_data = false;
     bool is_stopping = false;
     bool has_refused = false;
+    Member* loses_link_to = nullptr;  // when this member next applies a large amount
   };
 
   // What the shards of one start share.
   struct Process final {
-    Process(int64_t bonus, uint32_t slots, uint32_t shards)
-        : typed(bonus, slots),
+    Process(int64_t bonus, uint32_t slots, uint32_t shards,
+            const std::function<void()>& on_large_amount)
+        : typed(bonus, slots, on_large_amount),
           plain("savings", [=] { return std::make_unique<SavingsMachine>(bonus); }),
           shared(shards) {}
 
@@ -287,7 +292,22 @@ class RolloutOperator final {
     const bool keeps_its_build = absent.has_data && Below(3) == 0;
     RETURN_IF_ERROR(DeployAtOnce(fiber, &absent));
     Pause(fiber, Seconds(2));
+    if (absent.has_data && retained_bytes_ > 0 && Below(2) == 0)
+      return ReturnAndLoseLink(fiber, absent);
     Start(absent, keeps_its_build ? absent.build : newest_);
+    return AwaitServing(fiber, absent);
+  }
+
+  // Only the leader keeps outcomes for a lagging member. If their link breaks, that member must not
+  // apply with its old build what the third one has applied and forgotten.
+  absl::Status ReturnAndLoseLink(Fiber& fiber, Member& absent) {
+    absent.loses_link_to = &members_[Below(2)];
+    fiber.SleepFor(Seconds(10));
+    Start(absent, absent.build);
+    fiber.SleepFor(Seconds(20));
+    if (std::exchange(absent.loses_link_to, nullptr) == nullptr)
+      stage_.Count({"rollouts.link_lost_at_return"});
+    stage_.network().RestoreAll();
     return AwaitServing(fiber, absent);
   }
 
@@ -331,7 +351,10 @@ class RolloutOperator final {
     const bool is_new = !std::exchange(member.has_data, true);
     member.build = build;
     member.is_stopping = member.has_refused = false;
-    const auto process = std::make_shared<Process>(build.bonus, slots_, shards_);
+    const auto process = std::make_shared<Process>(build.bonus, slots_, shards_, [this, &member] {
+      if (const Member* const peer = std::exchange(member.loses_link_to, nullptr))
+        stage_.network().CutBoth(member.host.host(), peer->host.host());
+    });
     process->options = OptionsOf(member);
     process->options.is_new_cluster = is_new;
     process->options.replay.build = build.id;
@@ -409,8 +432,7 @@ class RolloutOperator final {
       is_saving_[saver] = true;
       const CallOptions options{.timeout = kRolloutPatience,
                                 .idempotency_key = absl::StrCat(account, number)};
-      ASSIGN_OR_RETURN(const int64_t balance,
-                       client.Call(fiber, kSave({account, amount}), options));
+      ASSIGN_OR_RETURN(const int64_t balance, Pay(fiber, client, {account, amount}, options));
       const int64_t bonus = balance - balances_[saver] - amount;
       if (bonus < 0 || bonus % 1000 != 0 || bonus > (is_large ? bonus_max_ : 0))
         return absl::DataLossError("a balance does not continue the one before");
@@ -422,6 +444,16 @@ class RolloutOperator final {
     }
     ++ended_savers_;
     return absl::OkStatus();
+  }
+
+  // A member that has just returned refuses commands until it has caught up.
+  static absl::StatusOr<int64_t> Pay(Fiber& fiber, Client& client, const Saving& saving,
+                                     const CallOptions& options) {
+    for (const MonoTime end = fiber.now() + kRolloutPatience;; fiber.SleepFor(Milliseconds(200))) {
+      absl::StatusOr<int64_t> balance = client.Call(fiber, kSave(saving), options);
+      if (!absl::StrContains(balance.status().message(), "too much to apply") || fiber.now() > end)
+        return balance;
+    }
   }
 
   absl::Status CheckBalance(Fiber& fiber, const Member& member, size_t saver) {
@@ -461,7 +493,7 @@ class RolloutOperator final {
   base::SequentialRandom random_{stage_.seed() + 1};
   const uint32_t slots_ = Below(3) == 0 ? 2 : 0;
   // With a short log, the members forget outcomes.
-  const uint64_t retained_bytes_ = Below(3) == 0 ? 4096 : 0;
+  const uint64_t retained_bytes_ = Below(3) == 0 ? 2048 : 0;
   const bool is_plain_ = slots_ == 0 && base::SequentialRandom(stage_.seed() + 2).Below(3) == 0;
   const uint32_t shards_ = base::SequentialRandom(stage_.seed() + 3).Below(4) == 0 ? 2 : 1;
   std::deque<Member> members_;
