@@ -50,6 +50,17 @@ bool MustApplyToCampaign(const raft::Raft& log) {
   return is_committed && changes > 1;
 }
 
+// A learner with the longest log must apply its promotion before anybody can be elected.
+bool VotesOrWill(const raft::Raft& log, ReplicaId self) {
+  for (raft::Index at = std::max(log.applied() + 1, log.first_index()); at <= log.last_index();
+       ++at) {
+    const raft::Entry& entry = log.EntryAt(at);
+    if (entry.kind == raft::EntryKind::kConfiguration && raft::IsVoter(*entry.configuration, self))
+      return true;
+  }
+  return raft::IsVoter(log.configuration(), self);
+}
+
 }  // namespace
 
 BuildCheck::BuildCheck(const Parts& parts) : parts_(parts) {
@@ -61,7 +72,8 @@ void BuildCheck::Start(const Past& past) {
   past_ = past;
   started_at_ = now();
   BeginProbation();
-  Announce({past.replays_to.has_value(), group_build_ == parts_.build});
+  const bool is_unverified = !past.unverified.is_refused && past.unverified.index > raft::Index(0);
+  Announce({past.replays_to.has_value() || is_unverified, group_build_ == parts_.build});
 }
 
 absl::Status BuildCheck::Load(Fiber& fiber, const machine::StoreView& view) {
@@ -282,7 +294,8 @@ std::optional<absl::Status> BuildCheck::JudgeWithoutLease(const HeldEntry& entry
   // A voter with another build and a longer log may wait for this outcome before it can campaign.
   // Nobody waits for a learner's. Peers must not confirm an outcome that a snapshot may contradict.
   const MonoTime waits_since = std::max(since, NoteLatestReturn());
-  if (Votes(parts_.environment.node) ? LacksLeader(waits_since) : IsStuck(waits_since))
+  if (IsStuck(waits_since) ||
+      (LacksLeader(waits_since) && VotesOrWill(parts_.replica.raft(), parts_.replica.id())))
     return AwaitsSnapshot(parts_.replica.raft()) ? Forgotten(Name(entry)) : absl::OkStatus();
   if (!lease_request_) {
     lease_request_ = last_request_ + 1;
@@ -365,7 +378,10 @@ BuildCheck::Survey BuildCheck::SurveyOtherBuilds(const HeldEntry& entry) const {
     const BuildReport& report = peer->second.last;
     const bool is_current = report.has_state && now() < peer->second.heard_at + kRequestLifetime;
     if (!is_current || report.build == parts_.build || report.applied < entry.index) continue;
-    (report.Keeps(entry.index) ? survey.is_promised : survey.is_forgotten) = true;
+    const bool keeps = report.Keeps(entry.index);
+    survey.is_promised |= keeps;
+    // While that voter still needs this build's outcomes, a leader without state would stop it.
+    survey.is_forgotten |= !keeps && (!Leads() || report.group_build != parts_.build);
   }
   return survey;
 }
@@ -408,7 +424,13 @@ void BuildCheck::AnnounceNeed() {
   if (!is_on()) return;
   const Replica& replica = parts_.replica;
   if (replica.is_dormant()) return Announce({});
-  Announce({past_.replays_to > replica.raft().applied(), group_build_ == parts_.build});
+  // Until this build has passed the log of an unclean stop, that of a rollback would refuse it.
+  const raft::Raft& log = replica.raft();
+  const raft::Index next = log.applied() + 1;
+  const bool is_unverified = !past_.unverified.is_refused && next >= log.first_index() &&
+                             next <= log.last_index() &&
+                             past_.unverified.Has(next, log.TermAt(next));
+  Announce({past_.replays_to > log.applied() || is_unverified, group_build_ == parts_.build});
 }
 
 void BuildCheck::Announce(ProgramNeed need) {

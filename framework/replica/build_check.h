@@ -50,7 +50,7 @@ class BuildCheck final {
     bool has_log = false;
     uint16_t strangers = 0;                 // what Strangers returned there
     bool has_other_version = false;         // its program had another highest state machine version
-    std::optional<raft::Index> replays_to;  // the last entry that another build may refuse
+    std::optional<raft::Index> replays_to;  // the last recorded entry, if the store lacks it
     std::optional<raft::Index> crashed_at;  // an entry that its program cannot get past
     UnverifiedLog unverified;
   };

@@ -69,11 +69,6 @@ raft::Index ReplayCheck::Start(raft::Index applied, const std::vector<raft::Entr
     BuildCheck::Past past = PastOf(parts_, applied, !log.empty());
     if (known_->run.has_stopped == 0)
       past.unverified = {log_end_, log_end_term_, RefusesUnverified(known_->run)};
-    // Until this build has passed that log, the build of a rollback would refuse it.
-    if (known_->run.has_stopped == 0 && known_->run.build == parts_.options.build &&
-        applied < log_end_) {
-      past.replays_to = std::max(past.replays_to.value_or(log_end_), log_end_);
-    }
     builds_->Start(past);
   }
   if (applied >= log_end_) BeginRun();
