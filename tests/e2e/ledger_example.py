@@ -23,7 +23,7 @@ from console import Console
 from elastic_cluster import ElasticCluster, metric
 from hub_api import same
 from slot_layout import await_even_slots
-from support import FIXED_MEMORY, check, main, run, wait_until
+from support import FIXED_MEMORY, Failure, check, main, run, wait_until
 
 TRANSIENT_CODES = (4, 8, 10, 14)
 
@@ -439,7 +439,11 @@ def grow_and_migrate(tools, directory, rows, programs=None):
                               stdout=subprocess.PIPE) as listing:
             amounts = [int(json.loads(line)["value"]["amount"]) for line in listing.stdout]
         same((len(amounts), sum(amounts)), (rows + 2 * len(moves), total))
-        wait_until("a healthy cluster", lambda: ledger.call("doctor").returncode == 0, 120)
+        # After the kills, each move of a slot renews `leader_flapping`, for five minutes at most.
+        with contextlib.suppress(Failure):
+            wait_until("a healthy cluster", lambda: ledger.call("doctor").returncode == 0, 300)
+        verdict = ledger.call("doctor")
+        check(verdict.returncode == 0, verdict.stdout)
         ledger.remove(ledger.nodes[3])
         same(read("balance"), total)
         restore_and_add_up(ledger, directory + "/backup", accounts, total)
