@@ -197,6 +197,7 @@ Scheduler::~Scheduler() { CHECK_EQ(fibers_alive_, 0u) << "scopes must go before 
 void Scheduler::AdvanceTo(MonoTime now) {
   CHECK_GE(now, now_);
   now_ = now;
+  stacks_.Trim(now);
   while (Timer* due = timers_.PopDue(now)) static_cast<Fiber*>(due->owner)->MakeReady();
 }
 

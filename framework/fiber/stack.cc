@@ -3,6 +3,7 @@
 #include <sys/mman.h>
 #include <unistd.h>  // lint: allow(file) only for the page size
 
+#include <algorithm>
 #include <atomic>
 
 #include "framework/base/check.h"
@@ -24,6 +25,12 @@ size_t PageBytes() { return static_cast<size_t>(sysconf(_SC_PAGESIZE)); }
 // hundred nodes needs more stacks than that, so those beyond this number have none.
 constexpr size_t kGuardedStacksMax = 24'000;
 std::atomic<size_t> mapped_stacks = 0;
+
+constexpr Duration kStackTrimPause = Seconds(1);
+// Small bursts, and most simulated nodes, then cause no page faults.
+constexpr size_t kUntrimmedStacks = 256;
+// Each takes a system call on the event loop.
+constexpr size_t kStacksPerTrim = 1024;
 }  // namespace
 
 StackPool::StackPool(size_t bytes) : stack_bytes_((bytes + PageBytes() - 1) & ~(PageBytes() - 1)) {}
@@ -44,6 +51,8 @@ Stack StackPool::Acquire() {
   if (!free_.empty()) {
     const Stack stack = free_.back();
     free_.pop_back();
+    unneeded_ = std::min(unneeded_, free_.size());
+    trimmed_ = std::min(trimmed_, free_.size());
     return stack;
   }
   void* memory = mmap(nullptr, stack_bytes_ + PageBytes(), PROT_READ | PROT_WRITE,
@@ -64,6 +73,16 @@ void StackPool::Release(Stack stack) {
   ASAN_UNPOISON_MEMORY_REGION(stack.base, stack_bytes_);
 #endif
   free_.push_back(stack);
+}
+
+void StackPool::Trim(MonoTime now) {
+  if (now < next_trim_) return;
+  next_trim_ = now + kStackTrimPause;
+  const size_t surplus = unneeded_ - std::min(unneeded_, kUntrimmedStacks);
+  // This fails only for locked memory, which is meant to stay.
+  for (const size_t end = std::min(surplus, trimmed_ + kStacksPerTrim); trimmed_ < end; ++trimmed_)
+    madvise(free_[trimmed_].base, stack_bytes_, MADV_DONTNEED);
+  unneeded_ = free_.size();
 }
 
 }  // namespace lockstep::fiber

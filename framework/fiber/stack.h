@@ -5,6 +5,8 @@
 #include <cstddef>
 #include <vector>
 
+#include "framework/base/time.h"
+
 namespace lockstep::fiber {
 
 struct Stack final {
@@ -24,12 +26,17 @@ class StackPool final {
 
   Stack Acquire();
   void Release(Stack stack);
+  // Returns the memory of stacks that were not needed for a second. Call it as time passes.
+  void Trim(MonoTime now);
   size_t stack_bytes() const { return stack_bytes_; }
 
  private:
   size_t stack_bytes_;
   size_t in_use_ = 0;
-  std::vector<Stack> free_;
+  std::vector<Stack> free_;  // Acquire takes the last one
+  size_t unneeded_ = 0;      // the first so many have been free since the last trim
+  size_t trimmed_ = 0;       // the first so many have no memory
+  MonoTime next_trim_;
 };
 
 }  // namespace lockstep::fiber

@@ -3,8 +3,10 @@
 #include <gtest/gtest.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdint>
 #include <cstring>
+#include <vector>
 
 namespace lockstep::fiber {
 namespace {
@@ -18,6 +20,34 @@ TEST(StackPool, UsesWholePagesOfTheSystem) {
   EXPECT_EQ(reinterpret_cast<uintptr_t>(stack.base) % page_bytes, 0U);
   std::memset(stack.base, 1, pool.stack_bytes());
   pool.Release(stack);
+}
+
+TEST(StackPool, ReturnsTheMemoryOfStacksThatStayUnused) {
+  StackPool pool(1);
+  std::vector<Stack> stacks(1000);
+  const auto burst = [&] {
+    for (Stack& stack : stacks) {
+      stack = pool.Acquire();
+      *stack.base = 'x';
+    }
+    for (const Stack& stack : stacks) pool.Release(stack);
+  };
+  // A page that was returned reads as zeros.
+  const auto kept = [&] {
+    return std::ranges::count_if(stacks, [](const Stack& stack) { return *stack.base == 'x'; });
+  };
+  MonoTime now;
+  for (int second = 0; second < 3; ++second) {
+    burst();
+    now = now + Seconds(1);
+    pool.Trim(now);
+    EXPECT_EQ(kept(), 1000);
+  }
+  const Stack used = pool.Acquire();
+  pool.Trim(now + Seconds(1));
+  EXPECT_EQ(kept(), 257);
+  EXPECT_EQ(*used.base, 'x');
+  pool.Release(used);
 }
 
 }  // namespace
