@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "framework/base/check.h"
 #include "framework/raft/configuration.h"
@@ -17,6 +18,8 @@ namespace {
 constexpr Ticks kIdleTimeoutsPerProbe = 4;
 // A disk that stalls for so many election timeouts hangs.
 constexpr Ticks kTimeoutsOfHungDisk = 10;
+// For so many election timeouts, a caretaker waits for a voter that keeps up with applying.
+constexpr Ticks kTimeoutsForFitHeir = 4;
 
 }  // namespace
 
@@ -144,14 +147,24 @@ bool Raft::Core::TakesCare(Leader& leader) {
   }
   bool has_heir = false;
   bool lacks_too_much = false;
+  std::vector<NodeId> lagging;
   for (const auto& [id, progress] : leader.peers) {
-    if (!IsVoter(configuration_, id) || !progress.seen_lately() || progress.lags()) continue;
+    if (!IsVoter(configuration_, id) || !progress.seen_lately()) continue;
+    if (progress.lags()) {
+      if (progress.match() == log_.last_index()) lagging.push_back(id);
+      continue;
+    }
     if (progress.match() == log_.last_index()) {
       TransferLeadership(id);
       return true;
     }
     (progress.match() < log_.snapshot().index ? lacks_too_much : has_heir) = true;
   }
+  // A voter may be unable to apply until it leads. One without a state looks the same and ignores
+  // the request, so they take turns.
+  const Ticks timeouts = leader.yield_elapsed / options_.election_ticks;
+  if (!has_heir && !lacks_too_much && !lagging.empty() && timeouts >= kTimeoutsForFitHeir)
+    TransferLeadership(lagging[timeouts % lagging.size()]);
   if (has_heir || !lacks_too_much) return true;
   // The log of another caretaker may go back further.
   BecomeFollower(hard_.term, NodeId(0));

@@ -254,6 +254,17 @@ TEST(Caretaker, SendsHeartbeatsAndHandsOverAfterOneTimeoutToAFitVoter) {
   EXPECT_TRUE(solo.Take<TimeoutNow>().empty()) << "one hand-over at a time";
 }
 
+TEST(Caretaker, AsksLaggingVotersInTurnIfNoneCatchesUp) {
+  Solo solo(WithLostState(5));
+  solo.Lead();
+  solo.TickWith(390, {2, 3}, {.lags = true});
+  EXPECT_TRUE(solo.Take<TimeoutNow>().empty());
+  solo.TickWith(300, {2, 3}, {.lags = true});
+  EXPECT_FALSE(solo.Take<TimeoutNow>(2).empty());
+  solo.TickWith(300, {2, 3}, {.lags = true});
+  EXPECT_FALSE(solo.Take<TimeoutNow>(3).empty());
+}
+
 TEST(Caretaker, DoesNotHandOverToWhoHasFallenSilent) {
   Solo solo(WithLostState(5));
   solo.Lead();
