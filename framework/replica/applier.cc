@@ -18,6 +18,7 @@
 #include "framework/members/keys.h"
 #include "framework/replica/apply_failure.h"
 #include "framework/replica/build_check.h"
+#include "framework/replica/build_claims.h"
 #include "framework/replica/crash_report.h"
 #include "framework/replica/digesting_transaction.h"
 #include "framework/replica/entry_hold.h"
@@ -479,9 +480,11 @@ absl::Status Applier::BeginEntry(Context& context) {
 bool Applier::BatchEnds(size_t entries, size_t bytes) {
   // A snapshot that arrives while Apply waits empties the queue.
   if (install_ || !HasNextEntry()) return true;
-  // A replica can give up its state only after the log's first entry, which runs no command.
-  if (entries > 0 && applied_.index == raft::Index(0) && BuildCheckOf(parts_) != nullptr)
-    return true;
+  if (const BuildCheck* const builds = BuildCheckOf(parts_); builds != nullptr && entries > 0) {
+    // A replica can give up its state only after the log's first entry, which runs no command.
+    if (applied_.index == raft::Index(0) || builds->ChangesHandsAt(queue_.front().index))
+      return true;
+  }
   if (entries >= kApplyBatchEntries() || bytes >= kApplyBatchBytes()) return true;
   return entries > 0 && parts_.fault_points.Fire("applier.full_batch");
 }
@@ -503,6 +506,7 @@ absl::StatusOr<AppliedRequest> Applier::ApplyCommand(Fiber& fiber, const raft::E
     RETURN_IF_ERROR(skips_->Apply(*decision, entry.index, context.unhashed_store()));
     return request;
   }
+  RecordBuildClaim(entry, context.unhashed_store());
   history_->BeginIfDue(entry, *envelope, agreed_version(), *members_.list(),
                        context.unhashed_store());
   if (envelope->kind == EnvelopeKind::kRegister) {

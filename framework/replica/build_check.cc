@@ -29,12 +29,16 @@ constexpr Duration kBuildLease = kAbsentVoterTimeout / 2;
 // A voter that stays connected and reports nothing must not stop the group.
 constexpr Duration kSilentVoterTimeout = Seconds(5);
 constexpr Duration kBuildNamingTimeout = Seconds(1);
+constexpr Duration kClaimPollPause = Milliseconds(20);
+constexpr Duration kCommitPollPause = Milliseconds(5);
 // A leader keeps the outcomes that a lagging follower will ask for, up to 8 MiB of them.
 constexpr uint64_t kOutcomesKeptForFollowers = uint64_t{1} << 20;
 // A follower that has told nothing is taken to have applied all but so many of its entries.
 constexpr uint64_t kAssumedUnappliedEntries = 4096;
 
 bool AwaitsSnapshot(const raft::Raft& log) { return log.applied() < log.snapshot().index; }
+
+raft::Term LastTermOf(const raft::Raft& log) { return log.TermAt(log.last_index()); }
 
 // With a single unapplied change of members, a replica only campaigns later.
 bool MustApplyToCampaign(const raft::Raft& log) {
@@ -80,10 +84,10 @@ absl::Status BuildCheck::Load(Fiber& fiber, const machine::StoreView& view) {
   if (!is_on()) return absl::OkStatus();
   ASSIGN_OR_RETURN(const auto row, view.Get(fiber, machine::Column::kSystem, kGroupBuildKey));
   group_build_ = row && row->size() == sizeof(uint64_t) ? base::ReadBigEndian(*row) : 0;
+  RETURN_IF_ERROR(claims_.Load(fiber, view));
   held_.clear();
   held_digests_.clear();
   awaited_.reset();
-  decides_in_.reset();
   lease_end_ = {};
   has_replaced_state_ |= own_from_.has_value();
   own_from_.reset();
@@ -96,25 +100,63 @@ void BuildCheck::Note(const raft::Entry& entry, EntryOutcome outcome, bool needs
   if (!own_from_) own_from_ = entry.index;
   if (base::AreCostlyChecksOn())
     CHECK_LE(*own_from_, entry.index) << "entries repeat although no state was loaded";
-  if (needs_peer && !NeedsNoPeer()) {
+  claims_.Follow(parts_.replica.raft());
+  if (needs_peer && !NeedsNoPeer(entry.index)) {
     CHECK(held_.empty() || held_.back().index < entry.index);
     if (base::AreCostlyChecksOn() && !held_.empty())
-      CHECK_EQ(held_.back().group_build, group_build_) << "two builds would wait for each other";
-    held_.push_back({entry.index, entry.term, outcome, group_build_});
+      CHECK_EQ(held_.back().named_build, group_build_) << "two builds would wait for each other";
+    held_.push_back({entry.index, entry.term, outcome, group_build_, group_build_});
   }
   const std::optional<uint64_t> named = BuildNamedBy(agreed);
   if (!named || *named == group_build_) return;
   group_build_ = *named;
-  decides_in_.reset();
   AnnounceClusterBuild();
 }
 
-bool BuildCheck::NeedsNoPeer() const {
-  return group_build_ == parts_.build ? HasLease() && !IsOnProbation()
-                                      : group_build_ == 0 && is_unnamed_;
+bool BuildCheck::NeedsNoPeer(raft::Index index) const {
+  if (group_build_ != parts_.build) return group_build_ == 0 && is_unnamed_;
+  return HasLease() && !IsOnProbation() && index >= std::max(disputed_to_, claims_.last_index());
 }
 
-bool BuildCheck::HasLease() const { return Leads() || now() < lease_end_; }
+// Any claim stops the other builds, but only a committed one entitles this build.
+uint64_t BuildCheck::DecidingBuild(raft::Index index, uint64_t named) const {
+  const raft::Raft& log = parts_.replica.raft();
+  uint64_t build = named;
+  for (const BuildClaim& claim : claims_.unapplied()) {
+    // A snapshot may have replaced the claim with another entry.
+    const bool is_committed = claim.index <= log.commit() && !AwaitsSnapshot(log);
+    if (claim.Covers(index) && (is_committed || claim.build != parts_.build)) build = claim.build;
+  }
+  return build;
+}
+
+bool BuildCheck::ChangesHandsAt(raft::Index index) const {
+  return !held_.empty() && DecidingBuild(index, group_build_) !=
+                               DecidingBuild(held_.back().index, held_.back().named_build);
+}
+
+// The leader of a later term may have passed this replica over, while an earlier one renewed it.
+bool BuildCheck::HasLease() const {
+  return (now() < lease_end_ && lease_term_ == parts_.replica.raft().term()) || KnowsAllClaims();
+}
+
+void BuildCheck::RenewLease() {
+  lease_end_ = now() + kBuildLease;
+  lease_term_ = parts_.replica.raft().term();
+}
+
+// Until a leader has committed in its term, a claim in another log could yet be committed.
+bool BuildCheck::KnowsAllClaims() const {
+  const raft::Raft& log = parts_.replica.raft();
+  return Leads() && log.TermAt(log.commit()) == log.term();
+}
+
+// Such a leader cannot shorten its log either, which bounds what this replica is sent.
+bool BuildCheck::IsStalled() const {
+  if (!waits_since_ || held_.empty() || now() < *waits_since_ + kAbsentVoterTimeout) return false;
+  const auto leader = peers_.find(parts_.replica.leader());
+  return leader != peers_.end() && leader->second.last.applied < held_.front().index;
+}
 
 bool BuildCheck::HoldsBack(const EntryDigest& digest, std::string_view agreed) {
   if (held_.empty()) return false;
@@ -126,7 +168,9 @@ absl::Status BuildCheck::Confirm(Fiber& fiber, HashHistory* hashes) {
   CHECK(!held_.empty() || held_digests_.empty()) << "the history of hashes would have a gap";
   if (held_.empty()) return absl::OkStatus();
   const raft::Index last = held_.back().index;
-  RETURN_IF_ERROR(AwaitOutcomes(fiber));
+  const absl::Status awaited = AwaitOutcomes(fiber);
+  waits_since_.reset();
+  RETURN_IF_ERROR(awaited);
   for (const auto& [digest, agreed] : held_digests_) hashes->Add(digest, agreed);
   held_digests_.clear();
   for (auto& [node, peer] : peers_) peer.outcomes.DropUpTo(last);
@@ -134,7 +178,7 @@ absl::Status BuildCheck::Confirm(Fiber& fiber, HashHistory* hashes) {
 }
 
 absl::Status BuildCheck::AwaitOutcomes(Fiber& fiber) {
-  MonoTime since = now();
+  MonoTime& since = waits_since_.emplace(now());
   decides_batch_ = false;
   lease_request_.reset();
   // If the voters differ among themselves, this replica breaks the tie. By fetching the state of
@@ -148,9 +192,11 @@ absl::Status BuildCheck::AwaitOutcomes(Fiber& fiber) {
     return lead >= 0;
   };
   while (!held_.empty()) {
-    const HeldEntry& entry = held_.front();
+    HeldEntry& entry = held_.front();
+    claims_.Follow(parts_.replica.raft());
+    entry.group_build = DecidingBuild(entry.index, entry.named_build);
     std::optional<absl::Status> verdict;
-    if (LeaderHasOwnBuild()) lease_end_ = now() + kBuildLease;
+    if (LeaderHasOwnBuild()) RenewLease();
     if (!ReportedOutcome(entry.index)) {
       verdict = JudgeUnconfirmed(entry, since);
     } else if (is_confirmed(entry)) {
@@ -168,13 +214,19 @@ absl::Status BuildCheck::AwaitOutcomes(Fiber& fiber) {
       awaited_.reset();
       continue;
     }
+    if (is_claiming_) {
+      Claim(fiber, entry.index);
+      continue;
+    }
     // Under load, an earlier request brings this outcome too.
     const bool is_requested = asked_at_ && entry.index >= asked_from_ &&
                               entry.index < asked_from_ + kRequestedOutcomes() &&
                               now() < *asked_at_ + kRequestLifetime / 2;
     if (!is_requested || now() >= std::max(since, *asked_at_) + kRepeatedRequestPause)
       Ask(entry.index);
-    reported_.Wait(fiber, now() + kRepeatedRequestPause);
+    // No report tells a new leader that its first entry is committed.
+    const bool awaits_commit = Leads() && !KnowsAllClaims();
+    reported_.Wait(fiber, now() + (awaits_commit ? kCommitPollPause : kRepeatedRequestPause));
   }
   return absl::OkStatus();
 }
@@ -235,8 +287,9 @@ std::optional<absl::Status> BuildCheck::JudgeDifference(const HeldEntry& entry,
 }
 
 std::optional<absl::Status> BuildCheck::JudgeUnconfirmed(const HeldEntry& entry, MonoTime since) {
+  if (MayLackClaim(entry)) return JudgeBeforeClaim(entry, since);
   if (entry.group_build != parts_.build) return JudgeUnreported(entry, since);
-  // No other leader will say whether this replica was passed over, so the voters' reports must.
+  // A voter that was stuck without a leader has decided entries without a claim.
   if (Leads() || LacksLeader(since)) {
     const Survey others = SurveyOtherBuilds(entry);
     if (others.is_promised) return std::nullopt;
@@ -283,9 +336,56 @@ std::optional<absl::Status> BuildCheck::JudgeUnreported(const HeldEntry& entry, 
     return std::nullopt;
   }
   marks::Reach({"builds.leader_decides"});
-  decides_batch_ = true;
-  if (entry.group_build == group_build_) decides_in_ = parts_.replica.raft().term();
-  return absl::OkStatus();
+  is_claiming_ = entry.group_build != 0 && parts_.replica.agreed_version() >= kGroupBuildVersion;
+  decides_batch_ = !is_claiming_;
+  return is_claiming_ ? std::nullopt : std::optional(absl::OkStatus());
+}
+
+// A log that is as up to date as the peer's was at its claim has that claim, or has replaced it.
+bool BuildCheck::MayLackClaim(const HeldEntry& entry) const {
+  if (entry.index >= disputed_to_) return false;
+  const raft::Raft& log = parts_.replica.raft();
+  return std::ranges::any_of(peers_, [&](const auto& one) {
+    const auto& [node, peer] = one;
+    const BuildReport& report = peer.last;
+    // The claim of a peer that is gone may be uncommitted. If it is not, a majority has it.
+    const bool counts = report.last_claim <= report.applied || CanReach(node) ||
+                        now() < peer.heard_at + kRequestLifetime;
+    return counts && report.last_claim > entry.index &&
+           (AwaitsSnapshot(log) || std::pair(report.last_term, report.last_claim) >
+                                       std::pair(LastTermOf(log), log.last_index()));
+  });
+}
+
+// The log usually catches up, or a voter reports the outcome.
+std::optional<absl::Status> BuildCheck::JudgeBeforeClaim(const HeldEntry& entry,
+                                                         MonoTime since) const {
+  marks::Reach({"builds.claim_awaited"});
+  const Survey survey = SurveyOn(entry, since);
+  const bool is_in_vain = (survey.is_forgotten && !survey.is_promised) ||
+                          AwaitsSnapshot(parts_.replica.raft()) || parts_.replica.is_dormant();
+  if (!is_in_vain || now() < since + kAbsentVoterTimeout) return std::nullopt;
+  return Forgotten(Name(entry));
+}
+
+void BuildCheck::Claim(Fiber& fiber, raft::Index from) {
+  const raft::Raft& log = parts_.replica.raft();
+  const raft::Term term = log.term();
+  for (; Leads() && log.term() == term; claims_.Follow(log)) {
+    const std::vector<BuildClaim>& claims = claims_.unapplied();
+    const MonoTime next = now() + kClaimPollPause;
+    if (claims.empty() || claims.back().term != term || !claims.back().Covers(from)) {
+      // The applier is here, so the proposal gets no answer. The log tells what became of it.
+      parts_.replica.ProposeAgreement(fiber, BuildClaimCommand(parts_.build, from, term), next)
+          .IgnoreError();
+    } else if (claims.back().index <= log.commit()) {
+      marks::Reach({"builds.claim_committed"});
+      ReportOwnBuildNamed();
+      break;
+    }
+    if (now() < next) fiber.SleepFor(next - now());
+  }
+  is_claiming_ = false;
 }
 
 // This replica has the group's build, but a leader with another one may have passed it over.
@@ -307,7 +407,7 @@ std::optional<absl::Status> BuildCheck::JudgeWithoutLease(const HeldEntry& entry
   // The leader has heard of this replica, and waits for its outcomes if it is a voter.
   if (!Votes(parts_.environment.node)) return std::nullopt;
   marks::Reach({"builds.lease_from_other_build"});
-  lease_end_ = now() + kBuildLease;
+  RenewLease();
   return absl::OkStatus();
 }
 
@@ -315,7 +415,9 @@ const BuildReport* BuildCheck::LeaderAnswer() const {
   const auto leader = peers_.find(parts_.replica.leader());
   if (!lease_request_ || leader == peers_.end()) return nullptr;
   const BuildReport& report = leader->second.last;
-  return report.answered >= *lease_request_ && report.answered <= last_request_ ? &report : nullptr;
+  const bool is_current = report.answered >= *lease_request_ && report.answered <= last_request_ &&
+                          report.last_term == parts_.replica.raft().term();
+  return is_current ? &report : nullptr;
 }
 
 bool BuildCheck::LeaderHasOwnBuild() const {
@@ -348,8 +450,7 @@ bool BuildCheck::IsStuck(MonoTime since) const {
 bool BuildCheck::AppliesFreely(const HeldEntry& entry) const {
   if (!Leads()) return (entry.group_build == 0 && is_unnamed_) || LeaderTakesNoPart();
   // No follower applies a leader's own entry before that leader has reported it.
-  const raft::Term term = parts_.replica.raft().term();
-  return entry.term == term && (entry.group_build == 0 || decides_in_ == term);
+  return entry.group_build == 0 && entry.term == parts_.replica.raft().term();
 }
 
 BuildCheck::Survey BuildCheck::SurveyOn(const HeldEntry& entry, MonoTime since) const {
@@ -380,8 +481,7 @@ BuildCheck::Survey BuildCheck::SurveyOtherBuilds(const HeldEntry& entry) const {
     if (!is_current || report.build == parts_.build || report.applied < entry.index) continue;
     const bool keeps = report.Keeps(entry.index);
     survey.is_promised |= keeps;
-    // While that voter still needs this build's outcomes, a leader without state would stop it.
-    survey.is_forgotten |= !keeps && (!Leads() || report.group_build != parts_.build);
+    survey.is_forgotten |= !keeps;
   }
   return survey;
 }
@@ -500,7 +600,6 @@ void BuildCheck::Receive(NodeId from, BuildReport report) {
     SendOutcomes(from, subscriber);
   }
   if (!is_on()) return;
-  if (report.WillApplyWith(group_build_) && Votes(from)) decides_in_.reset();
   // Such a leader does not wait for a learner.
   if (from == parts_.replica.leader() && report.build != parts_.build &&
       !Votes(parts_.environment.node)) {
@@ -520,6 +619,8 @@ void BuildCheck::Receive(NodeId from, BuildReport report) {
   peer.last = std::move(report);
   peer.heard_at = now();
   peer.differs &= IsSenior(peer);
+  disputed_to_ = std::max(disputed_to_, peer.last.last_claim);
+  if (peer.last.build != parts_.build) disputed_to_ = std::max(disputed_to_, peer.last.applied + 1);
   reported_.WakeAll();
   AnnounceClusterBuild();
 }
@@ -536,7 +637,7 @@ void BuildCheck::OnRecorded() {
 
 void BuildCheck::SendOutcomes(NodeId to, Subscriber& subscriber) {
   BuildReport report = MakeReport();
-  report.answered = subscriber.request;
+  report.answered = KnowsAllClaims() && !is_claiming_ ? subscriber.request : 0;
   report.first = subscriber.next;
   while (subscriber.next < subscriber.end && report.Keeps(subscriber.next)) {
     report.outcomes.push_back(parts_.known->outcomes[subscriber.next - parts_.known->first]);
@@ -545,13 +646,17 @@ void BuildCheck::SendOutcomes(NodeId to, Subscriber& subscriber) {
   Send(to, std::move(report));
 }
 
-BuildReport BuildCheck::MakeReport() const {
+BuildReport BuildCheck::MakeReport() {
   BuildReport report;
   report.build = parts_.build;
   report.age = now() - started_at_;
   report.cut_offs = cut_offs_;
   report.unverified = past_.unverified;
-  report.has_state = is_on() && parts_.replica.CheckReadable().ok();
+  report.last_term = LastTermOf(parts_.replica.raft());
+  if (!is_on()) return report;
+  claims_.Follow(parts_.replica.raft());
+  report.last_claim = claims_.last_index();
+  report.has_state = parts_.replica.CheckReadable().ok();
   if (!report.has_state) return report;
   report.is_held = IsHeld();
   report.group_build = group_build_;
@@ -579,15 +684,14 @@ void BuildCheck::RunRound(Fiber& fiber) {
   if (!is_on()) return;
   NoteAbsences();
   const bool has_leader = Leads() || (replica.leader() != NodeId(0) && CanReach(replica.leader()));
-  if (HasLease() && has_leader && !IsHeld()) lease_end_ = now() + kBuildLease;
+  if (HasLease() && has_leader && !IsHeld()) RenewLease();
   if (Leads() && IsHeld()) return YieldToOtherBuild(fiber);
   AnnounceClusterBuild();
   if (group_build_ == parts_.build || replica.agreed_version() < kGroupBuildVersion ||
       replica.leader() == NodeId(0) || !replica.CheckReadable().ok()) {
     return;
   }
-  const bool decides = Leads() && (group_build_ == 0 || decides_in_ == replica.raft().term());
-  if (decides || HasMajority(parts_.build, asked_at_.value_or(now()))) {
+  if ((Leads() && group_build_ == 0) || HasMajority(parts_.build, asked_at_.value_or(now()))) {
     // After a failure, the next round tries again.
     NameOwnBuild(fiber, fiber.now() + kBuildNamingTimeout).IgnoreError();
   } else if (!asked_at_ || now() >= *asked_at_ + kRequestLifetime / 2) {
@@ -615,13 +719,16 @@ absl::Status BuildCheck::NameOwnBuild(Fiber& fiber, MonoTime deadline) {
   if (!is_on() || before == parts_.build) return absl::OkStatus();
   RETURN_IF_ERROR(
       parts_.replica.ProposeAgreement(fiber, GroupBuildCommand(parts_.build), deadline));
-  if (before == 0) return absl::OkStatus();
+  if (before != 0) ReportOwnBuildNamed();
+  return absl::OkStatus();
+}
+
+void BuildCheck::ReportOwnBuildNamed() {
   marks::Reach({"builds.group_build_changed"});
   parts_.environment.trace.Emit(
       runtime::TraceLevel::kInfo, "replica.build_changed",
       {{"group", parts_.replica.group().value()},
        {"build", absl::StrCat(absl::Hex(parts_.build, absl::kZeroPad16))}});
-  return absl::OkStatus();
 }
 
 absl::Status BuildCheck::AdoptClusterBuild(Fiber& fiber, MonoTime deadline) {

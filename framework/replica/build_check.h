@@ -5,9 +5,9 @@
 // new version neither stores nor answers anything that the group has not. Once a majority of the
 // voters runs another build, that becomes the group's.
 //
-// A leader that finds no voter with the group's build decides by itself, unless an absent one may
-// have applied the entry (build_check_absence.cc). So a follower with that build applies freely
-// only under a lease, which ends before the leader can have passed it over.
+// A leader that finds no voter with the group's build claims the entry (build_claims.h), unless an
+// absent one may have applied it (build_check_absence.cc). So a follower with that build applies
+// freely only under a lease, which ends before the leader can have passed it over.
 //
 // The same build may behave differently after a restart, with other flags, variables or libraries.
 // So a replica that has just started is on probation (build_check_probation.cc).
@@ -23,6 +23,7 @@
 #include <utility>
 #include <vector>
 
+#include "framework/replica/build_claims.h"
 #include "framework/replica/build_report.h"
 #include "framework/replica/entry_digest.h"
 #include "framework/replica/founding.h"
@@ -59,9 +60,15 @@ class BuildCheck final {
 
   bool is_on() const { return parts_.build != 0; }
   // Whether what this replica computes now is final, without a peer's word.
-  bool IsTrusted() const { return held_.empty() && NeedsNoPeer(); }
+  bool IsTrusted() const {
+    return held_.empty() && NeedsNoPeer(parts_.replica.raft().applied() + 1);
+  }
 
-  // The applier makes the next seven calls.
+  // Whether the applier has waited for seconds, and so has the leader's. Only a claim may end that,
+  // so a full log must take more.
+  bool IsStalled() const;
+
+  // The applier makes the next eight calls.
   void Start(const Past& past);
   // Has a bit, in the order of the configuration, for each voter that cannot have got an entry from
   // this replica, or given it one, that it has not applied. The top bit is 0.
@@ -72,6 +79,8 @@ class BuildCheck final {
   // replica has no record of that. `agreed` is as for HashHistory::Add.
   void Note(const raft::Entry& entry, EntryOutcome outcome, bool needs_peer,
             std::string_view agreed);
+  // Whether another build decides this entry than those that wait in the batch.
+  bool ChangesHandsAt(raft::Index index) const;
   // Peers must not see the hash of an outcome that may yet be dropped. True: Confirm will add it.
   bool HoldsBack(const EntryDigest& digest, std::string_view agreed);
   // Waits until the batch may be stored. Otherwise it must be dropped. ABORTED: all other members
@@ -105,7 +114,8 @@ class BuildCheck final {
     raft::Index index;
     raft::Term term;
     EntryOutcome outcome;
-    uint64_t group_build;
+    uint64_t named_build;  // the group's build before this entry
+    uint64_t group_build;  // the one that decides it: the same, or that of a claim
   };
   struct Peer final {
     BuildReport last;  // without its outcomes
@@ -131,8 +141,11 @@ class BuildCheck final {
     bool is_forgotten = false;  // one has applied the entry, and has no outcome of it
   };
 
-  bool NeedsNoPeer() const;
+  bool NeedsNoPeer(raft::Index index) const;
+  uint64_t DecidingBuild(raft::Index index, uint64_t named) const;
   bool HasLease() const;
+  void RenewLease();
+  bool KnowsAllClaims() const;
   absl::Status AwaitOutcomes(Fiber& fiber);
   std::optional<EntryOutcome> ReportedOutcome(raft::Index index) const;
   // Each returns nothing while it must wait for more answers. `since`: when the wait began.
@@ -140,6 +153,12 @@ class BuildCheck final {
   std::optional<absl::Status> JudgeUnreported(const HeldEntry& entry, MonoTime since);
   std::optional<absl::Status> JudgeWithoutLease(const HeldEntry& entry, MonoTime since);
   std::optional<absl::Status> JudgeUnconfirmed(const HeldEntry& entry, MonoTime since);
+  std::optional<absl::Status> JudgeBeforeClaim(const HeldEntry& entry, MonoTime since) const;
+  // Whether a peer knows a claim that may cover the entry, and that this replica's log lacks.
+  bool MayLackClaim(const HeldEntry& entry) const;
+  // Returns when the claim is committed, or this replica no longer leads.
+  void Claim(Fiber& fiber, raft::Index from);
+  void ReportOwnBuildNamed();
   absl::Status Refusal(const HeldEntry& entry) const;
   static absl::Status Forgotten(const std::string& entry);
   // The leader's answer to the wait for a lease; null until it has come.
@@ -169,7 +188,7 @@ class BuildCheck final {
   std::string Name(const HeldEntry& entry) const;
   void Ask(raft::Index from);
   void SendOutcomes(NodeId to, Subscriber& subscriber);
-  BuildReport MakeReport() const;
+  BuildReport MakeReport();
   void Send(NodeId to, BuildReport report);
 
   // build_check_absence.cc
@@ -197,10 +216,12 @@ class BuildCheck final {
   const Parts parts_;
   uint64_t group_build_ = 0;  // after the last entry that was noted
   MonoTime lease_end_;
+  raft::Term lease_term_;
   uint64_t last_request_ = 0;
   // The first request since the wait for a lease began; nothing while there is no such wait.
   std::optional<uint64_t> lease_request_;
   std::deque<HeldEntry> held_;
+  std::optional<MonoTime> waits_since_;  // for an outcome; nothing outside Confirm
   std::vector<std::pair<EntryDigest, std::string>> held_digests_;
   std::map<NodeId, Peer> peers_;
   std::map<NodeId, Subscriber> subscribers_;
@@ -209,9 +230,12 @@ class BuildCheck final {
   raft::Index asked_from_;
   ClusterBuild announced_;
   std::optional<ProgramNeed> announced_need_;
-  // In this term, this replica leads and has found no voter with the group's build and a state.
-  std::optional<raft::Term> decides_in_;
-  // It has decided an entry of this batch. It must not wait again before the journal has that.
+  BuildClaims claims_;
+  // Below this index, peers know of claims, or have applied entries with another build.
+  raft::Index disputed_to_;
+  // This leader has resolved to claim the first held entry. Until then it grants no lease.
+  bool is_claiming_ = false;
+  // It has decided an entry of this batch without a claim, and must not wait before that is stored.
   bool decides_batch_ = false;
   // The leader has said that the group has no build yet, so nobody checks.
   bool is_unnamed_ = false;

@@ -13,6 +13,7 @@
 #include "framework/base/marks.h"
 #include "framework/replica/build_check.h"
 #include "framework/replica/group_build.h"
+#include "framework/replica/replay_check.h"
 
 namespace lockstep::replica {
 namespace {
@@ -90,13 +91,19 @@ bool BuildCheck::MayHaveReceived(NodeId absent, raft::Index index) const {
 }
 
 // Such a voter either refuses the command, or computes the outcome again, however long its replay
-// takes. A leader decides a whole batch at its first entry. Only a command has a result.
+// takes. A claim takes all of the log from the first held entry on.
 bool BuildCheck::MayHaveLostOutcome(const BuildReport& report) const {
-  return std::ranges::any_of(held_, [&](const HeldEntry& entry) {
-    return entry.outcome.result != 0 && report.applied < entry.index &&
-           (report.unverified.is_refused || report.WillApplyWith(entry.group_build)) &&
-           report.unverified.Has(entry.index, entry.term);
-  });
+  const HeldEntry& first = held_.front();
+  if (!report.unverified.is_refused && !report.WillApplyWith(first.group_build)) return false;
+  const raft::Raft& log = parts_.replica.raft();
+  const raft::Index last =
+      std::min(report.unverified.index, Leads() ? log.last_index() : held_.back().index);
+  for (raft::Index at = std::max({first.index, report.applied + 1, log.first_index()}); at <= last;
+       ++at) {
+    const raft::Entry& entry = log.EntryAt(at);
+    if (HasMachineCommand(entry) && report.unverified.Has(at, entry.term)) return true;
+  }
+  return false;
 }
 
 bool BuildCheck::MayHaveApplied(NodeId voter, const HeldEntry& entry, MonoTime since) const {

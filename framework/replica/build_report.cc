@@ -25,6 +25,8 @@ struct BuildReportHeader final {
   uint64_t unverified_index;
   uint64_t unverified_term;
   uint64_t refuses_unverified;
+  uint64_t last_claim;
+  uint64_t last_term;
   uint64_t wanted_from;
   uint64_t request;
   uint64_t answered;
@@ -56,6 +58,8 @@ std::string EncodeBuildReport(const BuildReport& report) {
                                  .unverified_index = report.unverified.index.value(),
                                  .unverified_term = report.unverified.term.value(),
                                  .refuses_unverified = report.unverified.is_refused ? 1U : 0U,
+                                 .last_claim = report.last_claim.value(),
+                                 .last_term = report.last_term.value(),
                                  .wanted_from = report.wanted_from.value(),
                                  .request = report.request,
                                  .answered = report.answered,
@@ -82,7 +86,8 @@ std::optional<BuildReport> DecodeBuildReport(std::string_view bytes) {
   bytes.remove_prefix(sizeof(header));
   if (bytes.size() % sizeof(EntryOutcome) != 0 ||
       header.cut_offs > bytes.size() / sizeof(ReportedCutOff) ||
-      std::max({header.first, header.wanted_from, header.age_ns}) > kReportedNumberMax) {
+      std::max({header.first, header.wanted_from, header.applied, header.age_ns}) >
+          kReportedNumberMax) {
     return std::nullopt;
   }
   CutOffs cut_offs;
@@ -106,6 +111,8 @@ std::optional<BuildReport> DecodeBuildReport(std::string_view bytes) {
       .cut_offs = std::move(cut_offs),
       .unverified = {raft::Index(header.unverified_index), raft::Term(header.unverified_term),
                      header.refuses_unverified != 0},
+      .last_claim = raft::Index(header.last_claim),
+      .last_term = raft::Term(header.last_term),
       .wanted_from = raft::Index(header.wanted_from),
       .request = header.request,
       .answered = header.answered,

@@ -50,9 +50,11 @@ struct BuildReport final {
   Duration age{};        // of that process's replica
   CutOffs cut_offs;
   UnverifiedLog unverified;
+  raft::Index last_claim;   // in the sender's state or log (build_claims.h)
+  raft::Term last_term;     // of its log
   raft::Index wanted_from;  // above 0, the sender asks for a report with outcomes from there on
   uint64_t request = 0;     // numbers that request
-  uint64_t answered = 0;    // the receiver's latest request that the sender has seen
+  uint64_t answered = 0;    // of a leader that grants leases: the receiver's latest request
   raft::Index first;        // of `outcomes`
   std::vector<EntryOutcome> outcomes;
 

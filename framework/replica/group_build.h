@@ -22,10 +22,15 @@ inline constexpr std::string_view kGroupBuildKey = "program";
 // A command of EnvelopeKind::kAgree that makes `build` the group's build from the next entry on.
 inline std::string GroupBuildCommand(uint64_t build) { return "p" + base::BigEndian64(build); }
 
-// Nothing for the other commands of EnvelopeKind::kAgree.
+inline constexpr size_t kBuildNamingBytes = 1 + sizeof(uint64_t);
+inline constexpr size_t kBuildClaimBytes = kBuildNamingBytes + 2 * sizeof(uint64_t);
+
+// Also for a claim (build_claims.h). Nothing for the other commands of EnvelopeKind::kAgree.
 inline std::optional<uint64_t> BuildNamedBy(std::string_view command) {
-  if (!command.starts_with('p') || command.size() != 1 + sizeof(uint64_t)) return std::nullopt;
-  return base::ReadBigEndian(command.substr(1));
+  if (!command.starts_with('p')) return std::nullopt;
+  if (command.size() != kBuildNamingBytes && command.size() != kBuildClaimBytes)
+    return std::nullopt;
+  return base::ReadBigEndian(command.substr(1, sizeof(uint64_t)));
 }
 
 inline void ApplyGroupBuild(std::string_view command, machine::StoreTransaction& store) {

@@ -18,12 +18,6 @@ namespace {
 constexpr char kReplayRefused[] = "replay refused: ";
 constexpr char kReplayManual[] = " (docs/operations/replay.md)";
 
-bool HasMachineCommand(const raft::Entry& entry) {
-  if (entry.kind != raft::EntryKind::kCommand) return false;
-  const std::optional<Envelope> envelope = DecodeEnvelope(*entry.payload);
-  return envelope && MachineCommand(envelope->kind, envelope->command);
-}
-
 BuildCheck::Past PastOf(const ReplayCheck::Parts& parts, raft::Index applied, bool has_entries) {
   const GroupOutcomes& known = parts.journal->Of(parts.group);
   BuildCheck::Past past;
@@ -42,6 +36,12 @@ BuildCheck::Past PastOf(const ReplayCheck::Parts& parts, raft::Index applied, bo
 }
 
 }  // namespace
+
+bool HasMachineCommand(const raft::Entry& entry) {
+  if (entry.kind != raft::EntryKind::kCommand) return false;
+  const std::optional<Envelope> envelope = DecodeEnvelope(*entry.payload);
+  return envelope && MachineCommand(envelope->kind, envelope->command);
+}
 
 bool IsRefusedReplay(const absl::Status& status) {
   return absl::IsAborted(status) && absl::StrContains(status.message(), kReplayRefused);

@@ -21,6 +21,9 @@ namespace lockstep::replica {
 
 class BuildCheck;
 
+// Whether the entry runs a command of the state machine, and so has a result.
+bool HasMachineCommand(const raft::Entry& entry);
+
 // Whether a node or a restore ended because of this check.
 bool IsRefusedReplay(const absl::Status& status);
 

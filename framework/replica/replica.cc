@@ -18,6 +18,7 @@
 #include "framework/members/upkeep_flag.h"
 #include "framework/raft/configuration.h"
 #include "framework/replica/apply_failure.h"
+#include "framework/replica/build_claims.h"
 #include "framework/replica/divergence_alarm.h"
 #include "framework/replica/dormancy.h"
 #include "framework/replica/entry_hold.h"
@@ -573,7 +574,9 @@ raft::ProposeRefusal Replica::AppendRequests(wire::Forward forward, std::optiona
   });
   if (items.empty()) return raft::ProposeRefusal::kNone;
   const bool leads = raft_->role() == raft::Role::kLeader;
-  if (leads && !backlog_->MayAppend(forward.is_upkeep))
+  // The applier waits for a claim, so nothing else would shorten the log.
+  const auto is_claim = [](const auto& item) { return HasBuildClaimCommand(item.payload); };
+  if (leads && !backlog_->MayAppend(forward.is_upkeep) && std::ranges::none_of(items, is_claim))
     return raft::ProposeRefusal::kTooMuchUncommitted;
   if (stamping_ != nullptr && !stamp) {
     return leads ? raft::ProposeRefusal::kTooMuchUncommitted : raft::ProposeRefusal::kNotLeader;
@@ -648,7 +651,7 @@ void Replica::Receive(raft::Message message) {
     return;
   if (observer_ != nullptr) observer_->OnReceive(options_.group, message);
   // As a network that is too slow: the leader's window stays closed until it is sent again.
-  if (backlog_->MustHoldOff(message)) return;
+  if (backlog_->MustHoldOff(message) && !alarm_->builds().IsStalled()) return;
   // Planted bug M143: whoever sends heartbeats is believed to know the newest commit index.
   if (mutant::Enabled(mutant::kM143StalenessFromHeartbeat) &&
       std::holds_alternative<raft::Heartbeat>(message.body)) {

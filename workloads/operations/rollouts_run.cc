@@ -20,6 +20,7 @@
 #include "lockstep/client.h"
 #include "lockstep/service.h"
 #include "sim/cluster/simulated_store.h"
+#include "sim/cluster/trace_fields.h"
 #include "sim/scenario/stage.h"
 #include "workloads/operations/pod.h"
 #include "workloads/operations/runs.h"
@@ -34,9 +35,10 @@ constexpr Duration kSlowOpeningMax = Seconds(6);
 constexpr std::array kSavers = {"ann", "bob"};
 
 using Saving = std::tuple<std::string, int64_t>;  // account, amount
+using Receipt = std::tuple<int64_t, int64_t>;     // the balance before and after
 std::string SaverOf(const Saving& saving) { return std::get<0>(saving); }
 std::string WholeName(const std::string& account) { return account; }
-constexpr Command<Saving, int64_t> kSave{"save", SaverOf};
+constexpr Command<Saving, Receipt> kSave{"save", SaverOf};
 constexpr Query<std::string, int64_t> kSavings{"savings", WholeName};
 
 // All have version 1, so one with another bonus has forgotten to raise it.
@@ -63,9 +65,9 @@ class SavingsService final : public Service {
     Handle(kSave, [=](Transaction& tx, const Saving& saving) {
       if (std::get<1>(saving) > kPlainSavingMax) on_large_amount();
       const std::string account = SaverOf(saving);
-      const int64_t balance = AfterSaving(balances.Get(tx, account).value_or(0), saving, bonus);
-      balances.Put(tx, account, balance);
-      return balance;
+      const int64_t before = balances.Get(tx, account).value_or(0);
+      balances.Put(tx, account, AfterSaving(before, saving, bonus));
+      return Receipt(before, AfterSaving(before, saving, bonus));
     });
     Handle(kSavings, [=](View& view, const std::string& account) {
       return balances.Get(view, account).value_or(0);
@@ -76,15 +78,17 @@ class SavingsService final : public Service {
 // The same as a plain state machine, for the same client.
 class SavingsMachine final : public machine::StateMachine {
  public:
-  explicit SavingsMachine(int64_t bonus) : bonus_(bonus) {}
+  SavingsMachine(int64_t bonus, std::function<void()> on_large_amount)
+      : bonus_(bonus), on_large_amount_(std::move(on_large_amount)) {}
 
   absl::StatusOr<std::string> Apply(Fiber& fiber, std::string_view command,
                                     machine::ApplyContext& entry) override {
     const auto saving = service::Decoded<Saving>(service::SplitRequest(command).message);
+    if (std::get<1>(saving) > kPlainSavingMax) on_large_amount_();
     ASSIGN_OR_RETURN(const int64_t before, BalanceOf(fiber, entry.store(), SaverOf(saving)));
-    const std::string after = service::Encoded(AfterSaving(before, saving, bonus_));
-    entry.store().Put(machine::Column::kPrimary, SaverOf(saving), after);
-    return service::EncodeResult(after);
+    const int64_t after = AfterSaving(before, saving, bonus_);
+    entry.store().Put(machine::Column::kPrimary, SaverOf(saving), service::Encoded(after));
+    return service::EncodeResult(service::Encoded(Receipt(before, after)));
   }
   absl::StatusOr<std::string> Query(Fiber& fiber, std::string_view request,
                                     const machine::StoreView& view) override {
@@ -104,6 +108,7 @@ class SavingsMachine final : public machine::StateMachine {
   }
 
   const int64_t bonus_;
+  const std::function<void()> on_large_amount_;
 };
 
 class RolloutOperator final {
@@ -114,6 +119,10 @@ class RolloutOperator final {
       members_.back().host.trace().set_on_emit([this](const sim::TraceEvent& event) {
         if (event.name == "replica.diverged") stage_.Fail("a deploy made the members diverge");
         is_member_awaited_ |= event.name == "replica.awaits_member";
+        if (event.name == "raft.role" &&
+            sim::NumberOf(event, "role") == static_cast<uint64_t>(raft::Role::kLeader)) {
+          last_elected_ = event.node.value() - 1;
+        }
       });
     }
   }
@@ -140,7 +149,8 @@ class RolloutOperator final {
     Process(int64_t bonus, uint32_t slots, uint32_t shards,
             const std::function<void()>& on_large_amount)
         : typed(bonus, slots, on_large_amount),
-          plain("savings", [=] { return std::make_unique<SavingsMachine>(bonus); }),
+          plain("savings",
+                [=] { return std::make_unique<SavingsMachine>(bonus, on_large_amount); }),
           shared(shards) {}
 
     const SavingsService typed;
@@ -184,6 +194,7 @@ class RolloutOperator final {
     newest_ = {newest_.id + 1, newest_.bonus + (is_harmless ? 0 : 1000)};
     bonus_max_ = std::max(bonus_max_, newest_.bonus);
     const uint64_t manner = last.has_data ? Below(5) : 0;
+    if (manner <= 1 && is_uniform && loses_deciders_) return LoseDecider(fiber, last);
     if (manner == 0) return DeployWithout(fiber, last);
     if (manner == 1) return DeployAtOnce(fiber, nullptr);
     if (manner == 2 && is_uniform) return RollPastCrash(fiber, is_harmless);
@@ -311,6 +322,38 @@ class RolloutOperator final {
     return AwaitServing(fiber, absent);
   }
 
+  // Two members with the new build wait 2 s for the absent one, and then their leader decides.
+  // Around that moment they are parted, and one crashes. The absent one returns with its old build.
+  absl::Status LoseDecider(Fiber& fiber, Member& absent) {
+    for (Member& member : members_) RETURN_IF_ERROR(AwaitServing(fiber, member));
+    Stop(fiber, absent);
+    large_one_in_ = 1;
+    fiber.SleepFor(Seconds(1));
+    for (Member& member : members_) member.is_stopping = true;
+    for (Member& member : members_) Stop(fiber, member);
+    const uint64_t before = large_amounts_;
+    for (const size_t pod : {0, 1}) Start(members_[pod], newest_);
+    for (const MonoTime end = fiber.now() + kRolloutPatience;
+         large_amounts_ == before && fiber.now() < end;) {
+      fiber.SleepFor(Milliseconds(10));
+    }
+    fiber.SleepFor(Milliseconds(1900));
+    Pause(fiber, Milliseconds(200));
+    stage_.network().CutBoth(members_[0].host.host(), members_[1].host.host());
+    fiber.SleepFor(Milliseconds(500));
+    Member& lost = members_[Below(4) == 0 ? Below(2) : last_elected_];
+    lost.host.Kill();
+    AwaitOff(fiber, lost);
+    stage_.network().RestoreAll();
+    Start(absent, absent.build);
+    fiber.SleepFor(Seconds(Below(4) == 0 ? 2 : 12));
+    large_one_in_ = 3;
+    Start(lost, newest_);
+    stage_.Count({"rollouts.decider_lost"});
+    for (Member& member : members_) RETURN_IF_ERROR(AwaitServing(fiber, member));
+    return absl::OkStatus();
+  }
+
   absl::Status Crash(Fiber& fiber, Member& member) {
     for (Member& one : members_) RETURN_IF_ERROR(AwaitServing(fiber, one));
     if (!member.host.running() || member.has_refused) return absl::OkStatus();
@@ -352,6 +395,7 @@ class RolloutOperator final {
     member.build = build;
     member.is_stopping = member.has_refused = false;
     const auto process = std::make_shared<Process>(build.bonus, slots_, shards_, [this, &member] {
+      ++large_amounts_;
       if (const Member* const peer = std::exchange(member.loses_link_to, nullptr))
         stage_.network().CutBoth(member.host.host(), peer->host.host());
     });
@@ -432,10 +476,13 @@ class RolloutOperator final {
       is_saving_[saver] = true;
       const CallOptions options{.timeout = kRolloutPatience,
                                 .idempotency_key = absl::StrCat(account, number)};
-      ASSIGN_OR_RETURN(const int64_t balance, Pay(fiber, client, {account, amount}, options));
-      const int64_t bonus = balance - balances_[saver] - amount;
-      if (bonus < 0 || bonus % 1000 != 0 || bonus > (is_large ? bonus_max_ : 0))
+      ASSIGN_OR_RETURN(const Receipt receipt, Pay(fiber, client, {account, amount}, options));
+      const auto [before, balance] = receipt;
+      const int64_t bonus = balance - before - amount;
+      if (before != balances_[saver] || bonus < 0 || bonus % 1000 != 0 ||
+          bonus > (is_large ? bonus_max_ : 0)) {
         return absl::DataLossError("a balance does not continue the one before");
+      }
       balances_[saver] = balance;
       is_saving_[saver] = false;
       const absl::Status shown = CheckBalance(fiber, members_[random_.Below(3)], saver);
@@ -447,12 +494,12 @@ class RolloutOperator final {
   }
 
   // A member that has just returned refuses commands until it has caught up.
-  static absl::StatusOr<int64_t> Pay(Fiber& fiber, Client& client, const Saving& saving,
+  static absl::StatusOr<Receipt> Pay(Fiber& fiber, Client& client, const Saving& saving,
                                      const CallOptions& options) {
     for (const MonoTime end = fiber.now() + kRolloutPatience;; fiber.SleepFor(Milliseconds(200))) {
-      absl::StatusOr<int64_t> balance = client.Call(fiber, kSave(saving), options);
-      if (!absl::StrContains(balance.status().message(), "too much to apply") || fiber.now() > end)
-        return balance;
+      absl::StatusOr<Receipt> receipt = client.Call(fiber, kSave(saving), options);
+      if (!absl::StrContains(receipt.status().message(), "too much to apply") || fiber.now() > end)
+        return receipt;
     }
   }
 
@@ -496,11 +543,14 @@ class RolloutOperator final {
   const uint64_t retained_bytes_ = Below(3) == 0 ? 2048 : 0;
   const bool is_plain_ = slots_ == 0 && base::SequentialRandom(stage_.seed() + 2).Below(3) == 0;
   const uint32_t shards_ = base::SequentialRandom(stage_.seed() + 3).Below(4) == 0 ? 2 : 1;
+  const bool loses_deciders_ = base::SequentialRandom(stage_.seed() + 4).Below(3) == 0;
   std::deque<Member> members_;
   std::array<SavingsBuild, 3> advised_{};
   SavingsBuild newest_;
   int64_t bonus_max_ = 0;
   uint64_t refusals_ = 0;
+  size_t last_elected_ = 0;
+  uint64_t large_amounts_ = 0;  // counts the runs of their handler
   bool is_member_awaited_ = false;
   uint64_t large_one_in_ = 3;  // 0: never
   std::array<int64_t, kSavers.size()> balances_{};
