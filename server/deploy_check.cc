@@ -169,6 +169,11 @@ class BackupCheck final {
   }
 
   DeployVerdict Conclude() {
+    // Against its own manifest, a program shows the faults that need no earlier build.
+    const auto own = WithProgram(config_.node, [](const machine::ChangingProgram& program) {
+      return program.CheckManifest(program.WriteManifest());
+    });
+    if (own.ok()) verdict_.problems.insert(verdict_.problems.end(), own->begin(), own->end());
     if (!verdict_.problems.empty() || !common_) return verdict_;
     const uint32_t first = common_->first_version;
     verdict_.notes.push_back(first < highest_version_

@@ -177,6 +177,21 @@ absl::StatusOr<std::string> RunStream(
   return Encoded(messages);
 }
 
+std::vector<std::string> DescribeUnmarkedStreams(Handlers handlers) {
+  std::vector<std::string> sentences;
+  for (const auto& [name, versions] : handlers.all(Handlers::Kind::kMethod)) {
+    const Handlers::Handler& newest = versions.rbegin()->second;
+    const bool is_stream = newest.is_query && newest.resume != nullptr;
+    if (!is_stream || newest.edit_request != nullptr || handlers.IgnoresType(name)) continue;
+    sentences.push_back(absl::StrCat(
+        "the cursor of the stream ", Quoted(name),
+        " cannot notice a restore, so its clients could skip messages. Replace it by a stream with "
+        "a new name, whose request and messages both have a string or a 64-bit cursor. To keep "
+        "it, call IgnoreStoredType with its name, which also ends the checks of its key function"));
+  }
+  return sentences;
+}
+
 std::string MarkMessageId(internal::HistoryMark history, uint64_t id) {
   std::string marked = absl::StrCat(id, MarkSuffix(history.own));
   if (base::AreCostlyChecksOn()) CheckReadsBack(ParseMessageId(history, marked), id);

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
@@ -40,6 +41,11 @@ absl::StatusOr<std::string> UnmarkCursor(internal::HistoryMark history, std::str
 absl::StatusOr<std::string> RunStream(
     const Handlers::Handler& handler, internal::HistoryMark history, std::string_view request,
     absl::FunctionRef<absl::StatusOr<std::string>(std::string_view)> run);
+
+// A sentence for each stream whose cursor has no room for a mark, with the way out. After a
+// restore, its clients could skip messages unnoticed. Programs of 0.5.0 have such streams, and must
+// start.
+std::vector<std::string> DescribeUnmarkedStreams(Handlers handlers);
 
 // For operators: "17", or "17@9f3a" after a restore.
 std::string MarkMessageId(internal::HistoryMark history, uint64_t id);

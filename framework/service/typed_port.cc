@@ -25,6 +25,7 @@
 #include "framework/service/event_waits.h"
 #include "framework/service/proto_schema.h"
 #include "framework/service/reflection.h"
+#include "framework/service/restore_marks.h"
 #include "framework/service/service_format.h"
 #include "framework/service/value_check.h"
 
@@ -346,6 +347,10 @@ class TypedPort final {
 
 void AddTypedMethods(ServiceGate& gate, ServiceGroups& groups, RoutingGuard& routing,
                      edge::GrpcRegistry& registry) {
+  for (const std::string& problem : DescribeUnmarkedStreams(groups.handlers())) {
+    groups.environment().trace.Emit(runtime::TraceLevel::kWarning, "stream.cursor_unmarked",
+                                    {{"error", problem}});
+  }
   const auto port = std::make_shared<TypedPort>(gate, groups, routing);
   for (const char* method : {edge::kGroupPropose, edge::kGroupProposeOnce, edge::kGroupQuery}) {
     const auto serve = [port](Fiber& fiber, const edge::GrpcRequest& request, std::string* response,

@@ -11,6 +11,7 @@
 #include "framework/service/function_samples.h"
 #include "framework/service/leader_duties.h"
 #include "framework/service/manifest_file.h"
+#include "framework/service/restore_marks.h"
 #include "framework/service/routing_evidence.h"
 #include "framework/service/service_format.h"
 #include "framework/service/slot_keys.h"
@@ -132,7 +133,10 @@ std::string TypedProgram::WriteManifest() const {
 
 absl::StatusOr<std::vector<std::string>> TypedProgram::CheckManifest(
     std::string_view earlier) const {
-  return service::CheckManifest(context().handlers.service(), earlier);
+  ASSIGN_OR_RETURN(std::vector<std::string> problems,
+                   service::CheckManifest(context().handlers.service(), earlier));
+  std::ranges::move(DescribeUnmarkedStreams(context().handlers), std::back_inserter(problems));
+  return problems;
 }
 
 absl::Status TypedProgram::CheckLoggedCommand(std::string_view command) const {

@@ -47,6 +47,19 @@ def a_renamed_table_is_noticed_without_declarations(tools, directory):
         expect(tools, "renamed", source, 1, "the table 'seats' seems to be renamed to 'chairs'")
 
 
+def a_cursor_must_notice_a_restore(tools, directory):
+    problem = "the cursor of the stream 'rows' cannot notice a restore"
+    manifest = pathlib.Path(directory, "seats.manifest")
+    manifest.write_text(run([*program(tools), "--print-manifest"]).stdout)
+    for source in manifest, make_backup(tools, directory):
+        same(expect(tools, "short-cursor", source, 1, problem).count(problem), 1)
+        expect(tools, "ignored-cursor", source, 0, "safe to deploy")
+    with BoxOffice(tools, directory) as office:
+        start(office.nodes[0], "short-cursor")
+        call(office.nodes[0], "Book", name="even")
+        same(office.nodes[0].log().count(problem), 1)
+
+
 def a_check_names_its_slot_once_and_leaves_no_files(tools, directory):
     backup = make_backup(tools, directory)
     same(expect(tools, "failing-migration", backup, 1, "an odd seat").count("slot"), 1)
@@ -105,4 +118,4 @@ def rows_reveal_a_changed_key_function(tools, directory):
 
 if __name__ == "__main__":
     main([a_manifest_may_come_from_an_editor_or_a_pipe, a_renamed_table_is_noticed_without_declarations,
-          a_check_names_its_slot_once_and_leaves_no_files, rows_reveal_a_changed_key_function])
+          a_check_names_its_slot_once_and_leaves_no_files, rows_reveal_a_changed_key_function, a_cursor_must_notice_a_restore])

@@ -78,6 +78,10 @@ absl::StatusOr<Seat> Archive(View& view, const Seat& request) {
   return news;
 }
 
+struct Row final {
+  uint32_t cursor = 0;
+};
+
 class BoxOffice final : public lockstep::Service {
  public:
   BoxOffice() : Service("seats", HasMigration() ? 2 : 1) {
@@ -92,6 +96,11 @@ class BoxOffice final : public lockstep::Service {
     Handle(Query{"seats.Seats/Archive", KeyOf}, Archive);
     Has("gift") || Has("ignored-gift") ? HandleGifts<SwappedGift>() : HandleGifts<Gift>();
     if (Has("ignored-gift")) IgnoreStoredType("gift");
+    if (Has("short-cursor") || Has("ignored-cursor")) {
+      Handle(lockstep::ServerStream<Row, Row>{"rows"},
+             [](View&, const Row&) { return std::vector<Row>(); });
+    }
+    if (Has("ignored-cursor")) IgnoreStoredType("rows");
     if (Has("crashing-migration")) {
       const auto check = [](Transaction&, const std::string& name, const Seat&) {
         if (name == "odd") std::abort();

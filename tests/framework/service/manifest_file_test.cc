@@ -148,5 +148,17 @@ TEST(BlindSpots, NameAKeyFunctionWithoutSamplesUnlessThereAreSlotKeys) {
   EXPECT_TRUE(absl::StrContains(blind_spots().back(), "the key function of 'trim'"));
 }
 
+TEST(ManifestFile, RefusesACursorThatCannotNoticeARestore) {
+  Service shop = MakeShop();
+  const auto problems = [&] {
+    const auto typed = MakeTypedMachine(Handlers(shop));
+    return dynamic_cast<machine::ChangingProgram&>(*typed).CheckManifest(kShopManifest).value();
+  };
+  ASSERT_EQ(problems().size(), 1u);
+  EXPECT_TRUE(absl::StrContains(problems()[0], "the stream 'follow' cannot notice a restore"));
+  shop.IgnoreStoredType("follow");
+  EXPECT_TRUE(problems().empty());
+}
+
 }  // namespace
 }  // namespace lockstep::service
