@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 
@@ -16,12 +17,16 @@ namespace lockstep::telemetry {
 inline constexpr Duration kSlowRequest = Milliseconds(300);
 inline constexpr uint32_t kSampleAll = 1'000'000;
 
+struct HttpCollector;
+
 struct TracingOptions final {
   runtime::Address collector{};  // accepts OTLP over gRPC, without TLS
   std::string service_name{};
   std::string instance_id{};  // default: the member's id in hex
   // For requests without a valid traceparent header. The others follow its sampled flag.
   uint32_t samples_per_million = 0;
+  // The server sets it for a collector that takes OTLP over HTTP. `collector` then only names it.
+  std::shared_ptr<const HttpCollector> http{};
 };
 
 struct Options final {

@@ -139,7 +139,9 @@ class RequestMonitor::Reporter final {
     TracingOptions tracing = *options.tracing;
     if (tracing.instance_id.empty())
       tracing.instance_id = absl::StrCat(absl::Hex(environment.node.value()));
-    exporter_.emplace(environment.scheduler, network, environment.trace, std::move(tracing));
+    exporter_.emplace(
+        edge::TlsDevices{environment.scheduler, network, environment.clock, environment.trace},
+        std::move(tracing));
   }
 
   bool is_tracing() const { return exporter_.has_value(); }

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
 #include "framework/base/costly_checks.h"
 #include "framework/base/tunable.h"
@@ -15,30 +14,21 @@ constexpr limits::Tunable<size_t> kQueueBytesMax{"tracing.queue_bytes", size_t{4
                                                  16384};
 constexpr limits::Tunable<size_t> kBatchBytes{"tracing.batch_bytes", size_t{256} << 10, 1, 2048};
 constexpr Duration kBatchDelay = Milliseconds(200);
-constexpr Duration kExportTimeout = Seconds(5);
 constexpr Duration kFlushTimeout = Seconds(1);
 constexpr Duration kBackoffMin = Milliseconds(250);
 constexpr Duration kBackoffMax = Seconds(4);
 constexpr Duration kWarningInterval = Seconds(60);
 constexpr size_t kReasonBytesMax = 256;
-constexpr size_t kResponseBytesMax = size_t{64} << 10;
-
-bool IsSafeToRetry(const edge::GrpcResult& result) {
-  return result.outcome == edge::GrpcOutcome::kNeverSent ||
-         (result.outcome == edge::GrpcOutcome::kAnswered &&
-          result.code == edge::GrpcCode::kUnavailable);
-}
 
 }  // namespace
 
-SpanExporter::SpanExporter(fiber::Scheduler& scheduler, runtime::Network& network,
-                           runtime::Trace& trace, TracingOptions options)
-    : scheduler_(scheduler),
-      network_(network),
-      trace_(trace),
+SpanExporter::SpanExporter(const edge::TlsDevices& devices, TracingOptions options)
+    : scheduler_(devices.scheduler),
+      trace_(devices.trace),
       options_(std::move(options)),
-      next_warning_(scheduler.now()),
-      sender_(scheduler) {
+      next_warning_(scheduler_.now()),
+      collector_(devices, options_),
+      sender_(scheduler_) {
   sender_.Spawn("tracing.export", [this](Fiber& fiber) { Run(fiber); });
 }
 
@@ -69,18 +59,17 @@ void SpanExporter::Run(Fiber& fiber) {
   for (Duration backoff = kBackoffMin;;) {
     while (queue_.empty()) work_.Wait(fiber);
     if (queue_.size() == 1 && !is_flushing_) work_.Wait(fiber, fiber.now() + kBatchDelay);
-    if (ExportFirst(fiber)) {
+    const CollectorClient::Result result = ExportFirst(fiber);
+    if (!result.failure) {
       backoff = kBackoffMin;
       continue;
     }
-    // A connection that hangs would keep its unsent bytes.
-    channel_.reset();
-    fiber.SleepFor(backoff);
+    fiber.SleepFor(std::max(backoff, result.retry_after));
     backoff = std::min(2 * backoff, kBackoffMax);
   }
 }
 
-bool SpanExporter::ExportFirst(Fiber& fiber) {
+CollectorClient::Result SpanExporter::ExportFirst(Fiber& fiber) {
   if (base::AreCostlyChecksOn()) {
     size_t queued = 0;
     for (const SpanBatch& one : queue_) queued += one.bytes.size();
@@ -88,30 +77,24 @@ bool SpanExporter::ExportFirst(Fiber& fiber) {
   }
   SpanBatch batch = std::move(queue_.front());
   queue_.pop_front();
-  if (!channel_) {
-    edge::GrpcChannelOptions options;
-    options.limits.message_bytes_max = kResponseBytesMax;
-    channel_.emplace(scheduler_, network_, options_.collector, options);
-  }
-  const std::string request = EncodeExportRequest(
-      {{"service.name", options_.service_name}, {"service.instance.id", options_.instance_id}},
-      batch);
-  const edge::GrpcResult result =
-      channel_->Call(fiber, kExportMethod, request, {fiber.now() + kExportTimeout});
-  if (!result.ok()) OnFailure(absl::StrCat(edge::GrpcCodeName(result.code), ": ", result.message));
-  if (IsSafeToRetry(result)) {
+  CollectorClient::Result result =
+      collector_.Export(fiber, EncodeExportRequest({{"service.name", options_.service_name},
+                                                    {"service.instance.id", options_.instance_id}},
+                                                   batch));
+  if (result.failure) OnFailure(*result.failure);
+  if (result.should_retry) {
     queue_.push_front(std::move(batch));
-    return false;
+    return result;
   }
   const uint64_t lost =
-      result.ok() ? std::min(RejectedSpans(result.response), batch.count) : batch.count;
+      result.failure ? batch.count : std::min(RejectedSpans(result.response), batch.count);
   counts_.exported += batch.count - lost;
   counts_.dropped += lost;
   counts_.queued_bytes -= batch.bytes.size();
   progress_.WakeAll();
-  if (result.ok() && lost > 0) OnFailure("the collector rejected spans; see its log");
+  if (!result.failure && lost > 0) OnFailure("the collector rejected spans; see its log");
   if (lost == 0 && queue_.size() <= 1) OnSuccess();
-  return result.ok();
+  return result;
 }
 
 void SpanExporter::OnFailure(const std::string& reason) {
@@ -123,7 +106,8 @@ void SpanExporter::OnFailure(const std::string& reason) {
                {"reason", reason.substr(0, kReasonBytesMax)},
                {"advice",
                 "requests are served, but spans may be lost: check that "
-                "--distributed-tracing-address accepts OTLP over gRPC without TLS"}});
+                "--distributed-tracing-address is HOST:PORT for OTLP over gRPC without TLS, or a "
+                "URL such as https://HOST:4318/v1/traces for OTLP over HTTP"}});
 }
 
 void SpanExporter::OnSuccess() {

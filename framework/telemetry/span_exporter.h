@@ -4,11 +4,10 @@
 
 #include <cstdint>
 #include <deque>
-#include <optional>
 #include <string>
 
-#include "framework/edge/grpc/grpc_client.h"
 #include "framework/fiber/sync.h"
+#include "framework/telemetry/collector_client.h"
 #include "framework/telemetry/options.h"
 #include "framework/telemetry/otlp.h"
 
@@ -17,7 +16,8 @@ namespace lockstep::telemetry {
 // Invariants:
 //   1. No request waits for the collector. The queue holds at most 4 MiB; further spans are
 //   dropped.
-//   2. A batch is sent again only if the collector cannot have taken it.
+//   2. A batch is sent again only if the collector cannot have taken it, or, over HTTP, if the
+//   connection broke before its answer.
 //   3. An outage is logged once, and outages at most once a minute.
 class SpanExporter final {
  public:
@@ -27,9 +27,8 @@ class SpanExporter final {
     size_t queued_bytes = 0;  // including the batch in flight
   };
 
-  // The references are borrowed.
-  SpanExporter(fiber::Scheduler& scheduler, runtime::Network& network, runtime::Trace& trace,
-               TracingOptions options);
+  // What `devices` refers to is borrowed.
+  SpanExporter(const edge::TlsDevices& devices, TracingOptions options);
 
   // Queues or drops the spans of one request, all together. Does not suspend.
   void Add(const SpanBatch& spans);
@@ -39,13 +38,11 @@ class SpanExporter final {
 
  private:
   void Run(Fiber& fiber);
-  // False: the export failed.
-  bool ExportFirst(Fiber& fiber);
+  CollectorClient::Result ExportFirst(Fiber& fiber);
   void OnFailure(const std::string& reason);
   void OnSuccess();
 
   fiber::Scheduler& scheduler_;
-  runtime::Network& network_;
   runtime::Trace& trace_;
   const TracingOptions options_;
   std::deque<SpanBatch> queue_;
@@ -55,7 +52,7 @@ class SpanExporter final {
   bool is_flushing_ = false;
   fiber::WaitQueue work_;
   fiber::WaitQueue progress_;
-  std::optional<edge::GrpcChannel> channel_;
+  CollectorClient collector_;
   fiber::Scope sender_;
 };
 

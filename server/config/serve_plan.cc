@@ -137,7 +137,9 @@ absl::StatusOr<ServePlan> PlanOf(const ServeSettings& settings, const std::strin
   const HostFacts host{{ReadMachineMemory(), ReadMemoryLimit()},
                        ReadCoreLimit(),
                        ReadIdentityBlocking(DataDirOf(settings, ending)).value_or(std::nullopt)};
-  return PlanOf(settings, ending, host);
+  ASSIGN_OR_RETURN(ServePlan plan, PlanOf(settings, ending, host));
+  RETURN_IF_ERROR(ReadCollectorAccessBlocking(plan.telemetry));
+  return plan;
 }
 
 absl::StatusOr<ServePlan> PlanOf(const ServeSettings& settings, const std::string& ending,

@@ -1,27 +1,51 @@
 #include "server/config/telemetry_settings.h"
 
+#include <cstdlib>
+#include <memory>
+#include <optional>
+#include <utility>
+
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "disk/system_trust.h"
+#include "disk/text_file.h"
 #include "framework/base/status_macros.h"
 #include "framework/node/config/urls.h"
+#include "framework/telemetry/collector_client.h"
 
 namespace lockstep::server {
 namespace {
 
-absl::StatusOr<runtime::Address> ParseCollector(const std::string& text) {
-  if (text.empty()) return "localhost:4317";
+// A path selects OTLP over HTTP. etcd's flag takes none, and means gRPC.
+absl::Status SetCollector(const std::string& text, telemetry::TracingOptions& tracing) {
+  // The query may have a secret, and this goes to the log.
+  const std::string shown = text.substr(0, text.find('?'));
+  if (absl::StrContains(shown, '@') && absl::StartsWith(shown, "http")) {
+    return absl::InvalidArgumentError(
+        "--distributed-tracing-address has a user or a password, but the exporter sends no "
+        "credentials: run a collector that adds them");
+  }
   const auto bad = [&](const char* why) {
     return absl::InvalidArgumentError(
-        absl::StrCat("--distributed-tracing-address '", text, "' ", why));
+        absl::StrCat("--distributed-tracing-address '", shown, "' ", why));
   };
   const std::string url = absl::StrContains(text, "://") ? text : "http://" + text;
-  if (replica::IsHttps(url)) {
-    return bad("needs TLS, which the exporter lacks: run a collector on this host that forwards");
+  const std::optional<edge::HttpUrl> http = edge::ParseHttpUrl(text);
+  if (http && http->target != "/") {
+    tracing.collector = shown;
+    tracing.http = std::make_shared<telemetry::HttpCollector>(telemetry::HttpCollector{*http});
+    return absl::OkStatus();
   }
-  auto address = replica::ParseUrl(url);
-  if (!address.ok())
-    return bad("is not HOST:PORT: name the collector's OTLP/gRPC port, such as localhost:4317");
-  return address;
+  if (replica::IsHttps(url))
+    return bad("needs TLS, which takes OTLP over HTTP: write https://HOST:4318/v1/traces");
+  const auto address = replica::ParseUrl(url);
+  if (!address.ok()) {
+    return bad(
+        "is not HOST:PORT: name the collector's OTLP/gRPC port, such as localhost:4317, or its "
+        "OTLP/HTTP URL, such as http://localhost:4318/v1/traces");
+  }
+  tracing.collector = *address;
+  return absl::OkStatus();
 }
 
 }  // namespace
@@ -37,8 +61,9 @@ std::vector<Setting> TelemetryTable(TelemetrySettings& settings) {
        Setting::NotNegative("use a time such as 300ms"), "300ms"},
       {"enable-distributed-tracing", &settings.enables_tracing,
        "Send OpenTelemetry traces of sampled requests to a collector"},
-      {"distributed-tracing-address", &settings.collector, "The collector's OTLP/gRPC port",
-       nullptr, "localhost:4317"},
+      {"distributed-tracing-address", &settings.collector,
+       "The collector: HOST:PORT for OTLP/gRPC, or a URL with a path for OTLP/HTTP", nullptr,
+       "localhost:4317"},
       {"distributed-tracing-service-name", &settings.service_name, "service.name of the traces",
        nullptr, "lockstep-SERVICE, such as lockstep-kv"},
       {"distributed-tracing-instance-id", &settings.instance_id,
@@ -53,11 +78,23 @@ absl::StatusOr<telemetry::Options> TelemetryOptionsOf(TelemetrySettings settings
   telemetry::Options options;
   if (settings.slow_request > Duration(0)) options.slow_request = settings.slow_request;
   if (!settings.enables_tracing) return options;
-  ASSIGN_OR_RETURN(const runtime::Address collector, ParseCollector(settings.collector));
-  options.tracing =
-      telemetry::TracingOptions{collector, settings.service_name, settings.instance_id,
-                                static_cast<uint32_t>(settings.sampling_rate)};
+  options.tracing = telemetry::TracingOptions{"", settings.service_name, settings.instance_id,
+                                              static_cast<uint32_t>(settings.sampling_rate)};
+  RETURN_IF_ERROR(SetCollector(settings.collector.empty() ? "localhost:4317" : settings.collector,
+                               *options.tracing));
   return options;
+}
+
+absl::Status ReadCollectorAccessBlocking(telemetry::Options& options) {
+  if (!options.tracing || options.tracing->http == nullptr) return absl::OkStatus();
+  telemetry::HttpCollector collector = *options.tracing->http;
+  collector.proxies = edge::ProxySettingsOf([](const char* name) { return std::getenv(name); });
+  RETURN_IF_ERROR(edge::ChooseProxy(collector.proxies, collector.url).status());
+  if (collector.url.is_https) {
+    ASSIGN_OR_RETURN(collector.trusted_pem, disk::ReadTextFileBlocking(disk::SystemTrustFile()));
+  }
+  options.tracing->http = std::make_shared<telemetry::HttpCollector>(std::move(collector));
+  return absl::OkStatus();
 }
 
 }  // namespace lockstep::server

@@ -25,6 +25,8 @@ struct TelemetrySettings final {
 std::vector<Setting> TelemetryTable(TelemetrySettings& settings);
 // INVALID_ARGUMENT names the flag.
 absl::StatusOr<telemetry::Options> TelemetryOptionsOf(TelemetrySettings settings);
+// Gives a collector that takes HTTP the process's proxies, and the system's CA certificates.
+absl::Status ReadCollectorAccessBlocking(telemetry::Options& options);
 
 }  // namespace lockstep::server
 

@@ -21,20 +21,22 @@ WRITE = ["queue", "fsync", "quorum", "apply"]
 class Collector:
     """Runs otel/collector.cjs during the `with`."""
 
-    def __init__(self, tools, directory, mode="accept"):
+    def __init__(self, tools, directory, mode="accept", tls=()):
         installed = run([OTEL.parents[2] / "ci" / "npm_install.sh", OTEL / "package.json", tools.build + "/npm-otel"], timeout=280)
         if installed.returncode != 0:
             print(installed.stderr)
             sys.exit(SKIPPED)
         os.environ["NODE_PATH"] = installed.stdout.strip()
         self.port, self.mode, self.output = free_ports(1)[0], mode, pathlib.Path(directory, "spans")
+        self.tls = tls
 
     def flags(self, prefix="--"):
-        return [prefix + "enable-distributed-tracing", prefix + "distributed-tracing-address=127.0.0.1:%d" % self.port]
+        address = ("https://127.0.0.1:%d/v1/traces" if self.tls else "127.0.0.1:%d") % self.port
+        return [prefix + "enable-distributed-tracing", prefix + "distributed-tracing-address=" + address]
 
     def __enter__(self):
         with self.output.open("w") as output:
-            self.process = subprocess.Popen(["node", OTEL / "collector.cjs", str(self.port), self.mode], stdout=output)
+            self.process = subprocess.Popen(["node", OTEL / "collector.cjs", str(self.port), self.mode, *self.tls], stdout=output)
         wait_until("the collector", self.output.read_text, 60)
         return self
 
@@ -182,6 +184,25 @@ def rejected_spans_are_reported(tools, directory):
         check("rejected" in failure["reason"] and metric(node, "lockstep_tracing_dropped_spans_total") == 1, failure)
 
 
+def traces_go_over_https_to_a_trusted_collector(tools, directory):
+    certificate, key = (os.path.join(directory, name) for name in ("collector.pem", "collector.key"))
+    expect(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=collector", "-days", "1",
+            "-addext", "subjectAltName=IP:127.0.0.1", "-out", certificate, "-keyout", key])
+    with Collector(tools, directory, tls=(certificate, key)) as collector:
+        with Cluster(tools.serve, 1, directory, extra=collector.flags() + ["--client-threads=0"]) as cluster:
+            node, = start(tools, cluster)
+            traced_post(node, "/v3/kv/put", key=b"k")
+            failure, = wait_until("the warning", lambda: events(node, "tracing.export_failed"))
+            check("certificate" in failure["reason"] and not collector.spans(), failure)
+            check(not events(node, "tls.refused"), "each attempt is logged")
+            node.terminate()
+            node.command = ["env", "SSL_CERT_FILE=" + certificate, *node.command]
+            node, = start(tools, cluster)
+            senders = [collector.trace(traced_post(node, "/v3/kv/put", key=b"k"))[0]["sender"] for _ in range(3)]
+            check(senders == senders[:1] * 3 and senders[0]["agent"] == "lockstep", senders)
+
+
 if __name__ == "__main__":
     main([writes_and_reads_show_their_stages, a_transaction_is_followed_across_shards, any_service_is_traced,
-          the_hub_is_traced_and_a_long_poll_is_not_slow, a_bad_collector_costs_bounded_memory_and_one_line, rejected_spans_are_reported])
+          the_hub_is_traced_and_a_long_poll_is_not_slow, a_bad_collector_costs_bounded_memory_and_one_line, rejected_spans_are_reported,
+          traces_go_over_https_to_a_trusted_collector])

@@ -12,6 +12,7 @@
 #include "absl/strings/str_join.h"
 #include "framework/base/varint.h"
 #include "framework/edge/grpc/grpc_client.h"
+#include "framework/telemetry/collector_client.h"
 #include "framework/telemetry/otlp.h"
 #include "framework/telemetry/request_monitor.h"
 #include "sim/scenario/stage.h"
@@ -69,6 +70,7 @@ class TracingTrial final : public Trial {
     monitor_.Observe(GroupId(4), port_.registry);
     port_.registry.AddUnary(telemetry::kExportMethod,
                             std::bind_front(&TracingTrial::Collect, this));
+    port_.pages.answer = std::bind_front(&TracingTrial::CollectOverHttp, this);
     auto pages = std::make_unique<HttpFunction>();
     pages->answer = [this](Fiber& fiber, const edge::HttpRequest&) {
       return edge::HttpResponse{Work(fiber), {}, "abc"};
@@ -114,10 +116,30 @@ class TracingTrial final : public Trial {
     return one_.code;
   }
 
+  edge::HttpResponse CollectOverHttp(Fiber& fiber, const edge::HttpRequest& request) {
+    Equal("an export's request",
+          Text(request.method, request.target, request.headers.Find("Content-Type").value_or("")),
+          "POST/v1/tracesapplication/x-protobuf");
+    Equal("an export before the end of Retry-After", fiber.now() < busy_until_, false);
+    edge::HttpResponse response{200, {}, ""};
+    const edge::GrpcCode code = Take(fiber, request.body, &response.body).code;
+    if (code == edge::GrpcCode::kInternal) response.status = Pick({301, 400, 404, 500});
+    if (code != edge::GrpcCode::kUnavailable) return response;
+    response.status = Pick({429, 502, 503, 504});
+    response.headers.Add("Retry-After", "3");
+    busy_until_ = fiber.now() + Seconds(3);
+    return response;
+  }
+
   edge::GrpcStatus Collect(Fiber& fiber, const edge::GrpcRequest& request, std::string* response) {
+    Equal("an export over gRPC", options_.tracing->http == nullptr, true);
+    return Take(fiber, std::string(request.message), response);
+  }
+
+  edge::GrpcStatus Take(Fiber& fiber, const std::string& request, std::string* response) {
     const Collector mood = std::exchange(collector_, kAccepts);
     if (mood == kIsBusyOnce) return {edge::GrpcCode::kUnavailable, ""};
-    const std::string resource = ProtoField(std::string(request.message), 1);
+    const std::string resource = ProtoField(request, 1);
     Equal("the spans' resource", OtlpAttributes(ProtoField(resource, 1), 1),
           " service.name=shop service.instance.id=65");
     std::ranges::move(ProtoFields(ProtoField(resource, 2), 2), std::back_inserter(spans_));
@@ -270,8 +292,16 @@ class TracingTrial final : public Trial {
     Equal("suppressed lines", trace_.Take("request.slow").at(0)["suppressed"], 3);
   }
 
-  const telemetry::Options options_{.tracing = telemetry::TracingOptions{
-                                        kAddress, "shop", "", Pick({0U, telemetry::kSampleAll})}};
+  telemetry::TracingOptions DrawTracing() {
+    telemetry::TracingOptions tracing{kAddress, "shop", "", Pick({0U, telemetry::kSampleAll})};
+    if (OneIn(2)) {
+      tracing.http = std::make_shared<telemetry::HttpCollector>(
+          telemetry::HttpCollector{edge::ParseHttpUrl("http://server/v1/traces").value()});
+    }
+    return tracing;
+  }
+
+  const telemetry::Options options_{.tracing = DrawTracing()};
   runtime::Environment traced_{environment_.node,
                                environment_.shard,
                                environment_.scheduler,
@@ -285,11 +315,12 @@ class TracingTrial final : public Trial {
                                trace_};
   Request one_;
   Collector collector_ = kAccepts;
+  MonoTime busy_until_;
   std::vector<std::string> spans_;
   std::map<std::string, size_t> metrics_ = {{"tracing_queue_bytes", 0}};
   telemetry::RequestMonitor monitor_{traced_, environment_.network, options_};
   std::unique_ptr<edge::HttpHandler> pages_;
-  GrpcPort port_{environment_, server_network_, {}, false};
+  GrpcPort port_{environment_, server_network_, {}, true};
   edge::GrpcChannel channel_{environment_.scheduler, environment_.network, kAddress};
 };
 
