@@ -131,11 +131,15 @@ bool BuildCheck::MustAwaitAbsentVoter(const HeldEntry& entry, MonoTime since) {
   const auto awaited = std::ranges::find_if(
       voters, [&](NodeId voter) { return MayHaveApplied(voter, entry, since); });
   if (awaited == voters.end()) return false;
-  ReportAwaitedVoter(*awaited, entry,
-                     absl::StrCat("start the previous program here. If this program applies all "
-                                  "commands as that one did, restart each member that runs it with "
-                                  "--accept-replay ",
-                                  BuildToken(parts_.build)));
+  // After a rollback, the claim's program is the newer one.
+  const bool is_claimed = entry.group_build != entry.named_build;
+  ReportAwaitedVoter(
+      *awaited, entry,
+      absl::StrCat(is_claimed ? "start that member's program" : "start the previous program",
+                   " here. If this program applies all "
+                   "commands as that one did, restart each member that runs it with "
+                   "--accept-replay ",
+                   BuildToken(parts_.build)));
   return true;
 }
 
