@@ -2,7 +2,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
-#include "server/bootstrap/srv_records.h"
+#include "server/bootstrap/srv_discovery.h"
 
 namespace lockstep::cli {
 

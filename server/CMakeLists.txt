@@ -24,7 +24,7 @@ lockstep_library(server
     deploy_check.h replay.h serve.h serve_force.h serve_identity.h serve_join.h tls_files.h
     admin/admin_guard.h admin/backup_download.h admin/client.h admin/command_loop.h admin/token_file.h
     bootstrap/auto_bootstrap.h bootstrap/force_check.h bootstrap/peer_access.h bootstrap/srv_discovery.h bootstrap/srv_records.h
-    config/config_file.h config/log_outputs.h config/open_ports.h config/plain_text.h config/serve_flags.h config/serve_plan.h
+    config/config_file.h config/host_inputs.h config/log_outputs.h config/open_ports.h config/plain_text.h config/serve_flags.h config/serve_plan.h
     config/serve_settings.h config/service_plan.h config/telemetry_settings.h
     directory/etcd_fence.h directory/log_place.h directory/node_directory.h directory/restore_target.h directory/self_signed.h
     directory/forced_mark.h directory/service_restore.h process/build_id.h process/cgroups.h process/core_limit.h

@@ -1,6 +1,7 @@
 #include "server/serve_identity.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 #include <vector>
 
@@ -12,6 +13,7 @@
 #include "framework/members/peer_address.h"
 #include "framework/node/directory/identity.h"
 #include "framework/node/peers/join.h"
+#include "net/system_devices.h"
 #include "server/admin/command_loop.h"
 #include "server/bootstrap/auto_bootstrap.h"
 #include "server/bootstrap/peer_access.h"
@@ -21,6 +23,43 @@ namespace lockstep::server {
 namespace {
 
 constexpr Duration kJoinTimeout = Seconds(10);
+
+using ClientWork = std::function<absl::Status(Fiber&, Client&)>;
+
+absl::Status AskCluster(const ClientOptions& cluster, const ClientWork& work) {
+  absl::Status status;
+  RETURN_IF_ERROR(RunWithClient(cluster, Interrupts::kEnd, [&](Fiber& fiber, Client& client) {
+    status = work(fiber, client);
+  }));
+  return status;
+}
+
+absl::Status CheckJoinsOwnCluster(ClientOptions cluster, const replica::Identity& identity,
+                                  const replica::NodeConfig& config) {
+  cluster.dial_timeout = "1s";
+  absl::Status same = AskCluster(cluster, [&](Fiber& fiber, Client& client) {
+    return CheckSameCluster(fiber, client, cluster.endpoints, identity.cluster);
+  });
+  if (same.ok()) return same;
+  // A survivor has to run, because that is how the empty cluster learns of it.
+  CommandLoop loop(runtime::TraceLevel::kError, config.self);
+  const absl::Status supplanted =
+      RunWithPeers(loop, config, [&](Fiber& fiber, runtime::Network& peers) {
+        return IsSupplanted(fiber, peers, identity, config) ? absl::OkStatus() : same;
+      });
+  return supplanted.ok() ? supplanted : same;
+}
+
+// SIGINT and SIGTERM interrupt it.
+absl::Status BootstrapBlocking(const ClientOptions& cluster, runtime::Trace& trace,
+                               replica::NodeConfig& config) {
+  CommandLoop loop(runtime::TraceLevel::kError, config.self, Interrupts::kTell);
+  return RunWithPeers(loop, config, [&](Fiber& fiber, runtime::Network& peers) {
+    net::SystemRandom random;
+    const auto connect = [&](Fiber& own) { return Client::Open(own, loop, cluster); };
+    return Bootstrap(fiber, {peers, random, trace, loop.interrupted(), connect}, config);
+  });
+}
 
 // A copy of a running member's directory would speak in that member's name and lock it out.
 absl::Status CheckIsOwnDirectory(const replica::Identity& identity,
@@ -125,17 +164,17 @@ absl::Status SettleIdentity(const std::string& data_dir, ServePlan& plan, runtim
   if (identity) {
     RETURN_IF_ERROR(CheckIsOwnDirectory(*identity, config));
     replica::AdoptIdentity(*identity, config);
-    if (!join) return absl::OkStatus();
-    const absl::Status same = CheckSameClusterBlocking(*join, identity->cluster);
-    // A survivor has to run, because that is how the empty cluster learns of it.
-    return same.ok() || IsSupplantedBlocking(*identity, config) ? absl::OkStatus() : same;
+    return join ? CheckJoinsOwnCluster(*join, *identity, config) : absl::OkStatus();
   }
   if (config.is_restart) {
     return absl::FailedPreconditionError(absl::StrCat(
         "--data-dir ", data_dir, " was emptied while this member was starting: start it again"));
   }
   if (plan.is_state_auto) return BootstrapBlocking(*join, trace, config);
-  if (join) RETURN_IF_ERROR(AddSelfBlocking(*join, config));
+  const auto add_self = [&](Fiber& fiber, Client& client) {
+    return AddSelf(fiber, client, config);
+  };
+  if (join) RETURN_IF_ERROR(AskCluster(*join, add_self));
   if (config.is_new_cluster) {
     config.node.is_new_cluster = true;
     return absl::OkStatus();

@@ -17,7 +17,7 @@ absl::StatusOr<std::optional<replica::Identity>> ReadIdentityBlocking(const std:
 // Fills in cluster, self and members. A data directory that is claimed has them, whatever the
 // --initial flags say. A node without data that joins (--initial-cluster-state existing) asks the
 // other members of --initial-cluster, which must have added it. With --join the node adds itself to
-// that cluster first. CANCELLED: see BootstrapBlocking. Blocks.
+// that cluster first. CANCELLED: a signal ended the wait. Blocks.
 absl::Status SettleIdentity(const std::string& data_dir, ServePlan& plan, runtime::Trace& trace);
 
 }  // namespace lockstep::server

@@ -115,29 +115,13 @@ Client::Answer AskForChange(Fiber& fiber, client::Connection& client,
   return answer;
 }
 
-Client::Answer AddByEtcdApi(Fiber& fiber, Client& client, const replica::NodeConfig& config) {
+Client::Answer AddByEtcdApi(Fiber& fiber, client::Connection& client,
+                            const replica::NodeConfig& config) {
   adminpb::MemberAddRequest add;
   for (const runtime::Address& address : config.node.peer_advertise)
     add.add_peerurls(replica::UrlOf(config.peer_scheme(), address));
-  return client.Ask(fiber, "/etcdserverpb.Cluster/MemberAdd", add, Client::Retry::kIfUnseen);
-}
-
-absl::Status AddSelf(Fiber& fiber, Client& client, replica::NodeConfig& config) {
-  const bool is_kv = config.node.backup.service == kEtcdApiService;
-  for (const MonoTime until = fiber.now() + kJoinPatience;; fiber.SleepFor(kJoinRetryPause)) {
-    Client::Answer answer = ListMembersForJoin(fiber, client, true);
-    if (answer.ok()) {
-      ASSIGN_OR_RETURN(const ListedMembers listed, ReadMembers(answer.last.response, config));
-      config.node.members = listed.others;
-      if (listed.self) return absl::OkStatus();
-      // It gets its vote when it has caught up.
-      answer = is_kv ? AddByEtcdApi(fiber, client, config)
-                     : AskForChange(fiber, client, StepThatAddsSelf(config));
-      if (answer.ok()) return absl::OkStatus();
-    }
-    if (answer.may_pass() && fiber.now() < until) continue;
-    return absl::FailedPreconditionError(JoinFailure(answer, config).message());
-  }
+  return client.Call(fiber, "/etcdserverpb.Cluster/MemberAdd", add.SerializeAsString(),
+                     Client::Retry::kIfUnseen, fiber.now() + kJoinCallTimeout);
 }
 
 }  // namespace
@@ -193,26 +177,34 @@ absl::Status JoinAsNewMember(Fiber& fiber, client::Connection& client, runtime::
   return absl::OkStatus();
 }
 
-absl::Status AddSelfBlocking(const ClientOptions& cluster, replica::NodeConfig& config) {
-  absl::Status added;
-  RETURN_IF_ERROR(RunWithClient(cluster, Interrupts::kEnd, [&](Fiber& fiber, Client& client) {
-    added = AddSelf(fiber, client, config);
-  }));
+absl::Status AddSelf(Fiber& fiber, client::Connection& client, replica::NodeConfig& config) {
   config.is_new_cluster = false;
-  return added;
+  const bool is_kv = config.node.backup.service == kEtcdApiService;
+  for (const MonoTime until = fiber.now() + kJoinPatience;; fiber.SleepFor(kJoinRetryPause)) {
+    Client::Answer answer = ListMembersForJoin(fiber, client, true);
+    if (answer.ok()) {
+      ASSIGN_OR_RETURN(const ListedMembers listed, ReadMembers(answer.last.response, config));
+      config.node.members = listed.others;
+      if (listed.self) return absl::OkStatus();
+      // It gets its vote when it has caught up.
+      answer = is_kv ? AddByEtcdApi(fiber, client, config)
+                     : AskForChange(fiber, client, StepThatAddsSelf(config));
+      if (answer.ok()) return absl::OkStatus();
+    }
+    if (answer.may_pass() && fiber.now() < until) continue;
+    return absl::FailedPreconditionError(JoinFailure(answer, config).message());
+  }
 }
 
-absl::Status CheckSameClusterBlocking(ClientOptions cluster, ClusterId own) {
-  cluster.dial_timeout = "1s";
+absl::Status CheckSameCluster(Fiber& fiber, client::Connection& client,
+                              const std::vector<std::string>& urls, ClusterId own) {
+  const Client::Answer answer = ListMembersForJoin(fiber, client, false);
   adminpb::MemberListResponse list;
-  RETURN_IF_ERROR(RunWithClient(cluster, Interrupts::kEnd, [&](Fiber& fiber, Client& client) {
-    const Client::Answer answer = ListMembersForJoin(fiber, client, false);
-    if (!answer.ok() || !list.ParseFromString(answer.last.response)) list.Clear();
-  }));
+  if (!answer.ok() || !list.ParseFromString(answer.last.response)) return absl::OkStatus();
   const uint64_t theirs = list.header().cluster_id();
   if (theirs == 0 || replica::IsPublicIdOf(ClusterId(theirs), own)) return absl::OkStatus();
   return absl::FailedPreconditionError(absl::StrCat(
-      "--join ", absl::StrJoin(cluster.endpoints, ","), " leads to cluster ", absl::Hex(theirs),
+      "--join ", absl::StrJoin(urls, ","), " leads to cluster ", absl::Hex(theirs),
       ", but the data directory belongs to cluster ", absl::Hex(own.value()),
       ": check --join and --data-dir. Keep this directory, which may have the last copy of its "
       "cluster's data (docs/operations/membership.md, \"Two clusters\")"));

@@ -4,6 +4,7 @@
 
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "framework/base/ids.h"
@@ -13,8 +14,8 @@
 namespace lockstep::server {
 
 // For a node without data: adds it as a member, unless an earlier try did, and makes `config` that
-// of a node that joins these members. Blocks.
-absl::Status AddSelfBlocking(const ClientOptions& cluster, replica::NodeConfig& config);
+// of a node that joins these members. Suspends.
+absl::Status AddSelf(Fiber& fiber, client::Connection& client, replica::NodeConfig& config);
 
 // Asks for an adminpb::MemberListResponse. Suspends.
 Client::Answer ListMembersForJoin(Fiber& fiber, client::Connection& client, bool is_linearizable);
@@ -29,8 +30,9 @@ absl::Status JoinAsNewMember(Fiber& fiber, client::Connection& client, runtime::
                              runtime::Trace& trace, replica::NodeConfig& config);
 
 // For a node with data of the cluster `own`. FAILED_PRECONDITION: the endpoints belong to another.
-// If they do not answer, all is taken to be well: all members may be starting. Blocks.
-absl::Status CheckSameClusterBlocking(ClientOptions cluster, ClusterId own);
+// If they do not answer, all is taken to be well: all members may be starting. Suspends.
+absl::Status CheckSameCluster(Fiber& fiber, client::Connection& client,
+                              const std::vector<std::string>& urls, ClusterId own);
 
 }  // namespace lockstep::server
 

@@ -11,7 +11,8 @@
 namespace lockstep::server {
 namespace {
 
-absl::Status AddBackupTarget(const std::string& flag, backups::SchedulerOptions& options) {
+absl::Status AddBackupTarget(const std::string& flag, const HostInputs& host,
+                             backups::SchedulerOptions& options) {
   const size_t equals = flag.find('=');
   const bool has_name = equals < flag.find('/');
   const std::string name = has_name ? flag.substr(0, equals) : backups::kDefaultTarget;
@@ -19,7 +20,7 @@ absl::Status AddBackupTarget(const std::string& flag, backups::SchedulerOptions&
   RETURN_IF_ERROR(backups::CheckName(name));
   if (url.empty()) return absl::InvalidArgumentError("'" + name + "' has no directory or URL");
   if (!url.ends_with('/')) url += '/';
-  RETURN_IF_ERROR(CheckLocationBlocking(url));
+  RETURN_IF_ERROR(CheckLocationBlocking(url, host));
   if (options.targets.emplace(name, url).second) return absl::OkStatus();
   return absl::InvalidArgumentError("two targets are called '" + name + "': write NAME=LOCATION");
 }
@@ -35,20 +36,21 @@ absl::Status AddFlagSchedule(const std::string& flag, backups::SchedulerOptions&
 }  // namespace
 
 absl::StatusOr<backups::SchedulerOptions> PlanBackupsBlocking(
-    const Node::Options::Backups& settings, const ServePlan& plan) {
+    const Node::Options::Backups& settings, const ServePlan& plan, const HostInputs& host) {
   backups::SchedulerOptions options;
   const auto bad = [](const char* flag, const absl::Status& why) {
     return absl::InvalidArgumentError(absl::StrCat(flag, ": ", why.message()));
   };
   for (const std::string& flag : settings.targets) {
-    if (const auto added = AddBackupTarget(flag, options); !added.ok())
+    if (const auto added = AddBackupTarget(flag, host, options); !added.ok())
       return bad("--backup-target", added);
   }
   for (const std::string& flag : settings.schedules) {
     if (const auto added = AddFlagSchedule(flag, options); !added.ok())
       return bad("--backup-schedule NAME:every=1h", added);
   }
-  ASSIGN_OR_RETURN(options.key, ReadBackupKeyBlocking("--backup-key-file", settings.key_file));
+  ASSIGN_OR_RETURN(options.key,
+                   ReadBackupKeyBlocking("--backup-key-file", settings.key_file, host));
   // A node cannot tell whether its disk is encrypted, so clear text is never the default.
   if (!options.targets.empty() && options.key.has_value() == settings.unencrypted) {
     return absl::InvalidArgumentError(

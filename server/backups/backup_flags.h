@@ -3,6 +3,7 @@
 #define LOCKSTEP_SERVER_BACKUPS_BACKUP_FLAGS_H_
 
 #include "framework/backups/scheduler.h"
+#include "server/config/host_inputs.h"
 #include "server/serve.h"
 
 namespace lockstep::server {
@@ -10,7 +11,7 @@ namespace lockstep::server {
 // A target that is away is no error, because the node must start without it. INVALID_ARGUMENT names
 // the flag. Blocks.
 absl::StatusOr<backups::SchedulerOptions> PlanBackupsBlocking(
-    const Node::Options::Backups& settings, const ServePlan& plan);
+    const Node::Options::Backups& settings, const ServePlan& plan, const HostInputs& host);
 
 }  // namespace lockstep::server
 

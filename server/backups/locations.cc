@@ -6,10 +6,10 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
-#include "disk/text_file.h"
 #include "framework/backups/sealed_snapshot.h"
 #include "framework/base/status_macros.h"
 #include "server/backups/s3_access.h"
+#include "server/backups/s3_settings.h"
 #include "server/config/plain_text.h"
 
 namespace lockstep::server {
@@ -30,8 +30,8 @@ absl::Status CheckLocationForm(const std::string& location) {
       "names the server");
 }
 
-absl::StatusOr<crypto::SecretKey> ReadKeyFile(const std::string& file) {
-  ASSIGN_OR_RETURN(const std::string content, disk::ReadTextFileBlocking(file));
+absl::StatusOr<crypto::SecretKey> ReadKeyFile(const std::string& file, const HostInputs& host) {
+  ASSIGN_OR_RETURN(const std::string content, host.ReadFile(file));
   absl::StatusOr<crypto::SecretKey> key = backups::ParseSnapshotKey(content);
   if (key.ok()) return key;
   // (PowerShell writes in UTF-16 what `openssl rand -hex` prints.)
@@ -43,9 +43,9 @@ absl::StatusOr<crypto::SecretKey> ReadKeyFile(const std::string& file) {
 
 bool IsS3Url(const std::string& location) { return location.starts_with(kS3Scheme); }
 
-absl::Status CheckLocationBlocking(const std::string& location) {
+absl::Status CheckLocationBlocking(const std::string& location, const HostInputs& host) {
   RETURN_IF_ERROR(CheckLocationForm(location));
-  return IsS3Url(location) ? CheckS3SettingsBlocking(BucketAndKey(location).first)
+  return IsS3Url(location) ? ReadS3SettingsBlocking(BucketAndKey(location).first, host).status()
                            : absl::OkStatus();
 }
 
@@ -79,10 +79,10 @@ absl::Status WithBackup(Fiber& fiber, const BackupDevices& devices, const std::s
   return use(backup);
 }
 
-absl::StatusOr<backups::Key> ReadBackupKeyBlocking(const std::string& flag,
-                                                   const std::string& file) {
+absl::StatusOr<backups::Key> ReadBackupKeyBlocking(const std::string& flag, const std::string& file,
+                                                   const HostInputs& host) {
   if (file.empty()) return backups::Key();
-  const absl::StatusOr<crypto::SecretKey> key = ReadKeyFile(file);
+  const absl::StatusOr<crypto::SecretKey> key = ReadKeyFile(file, host);
   if (key.ok()) return backups::Key(*key);
   return absl::InvalidArgumentError(absl::StrCat(flag, " ", file, ": ", key.status().message()));
 }

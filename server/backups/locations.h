@@ -9,6 +9,7 @@
 #include "framework/edge/tls/tls_network.h"
 #include "framework/runtime/environment.h"
 #include "server/backups/directory_target.h"
+#include "server/config/host_inputs.h"
 
 namespace lockstep::server {
 
@@ -25,7 +26,7 @@ struct BackupDevices final {
 
 bool IsS3Url(const std::string& location);
 // Checks the form of a location, and the settings that S3 needs. Sends nothing. Blocks.
-absl::Status CheckLocationBlocking(const std::string& location);
+absl::Status CheckLocationBlocking(const std::string& location, const HostInputs& host = {});
 // `prefix` is empty or ends with '/'. Suspends.
 absl::StatusOr<std::unique_ptr<backups::Target>> OpenTarget(Fiber& fiber,
                                                             const BackupDevices& devices,
@@ -46,8 +47,8 @@ absl::Status WithBackup(Fiber& fiber, const BackupDevices& devices, const std::s
                         const std::function<absl::Status(replica::BackupReader&)>& use);
 
 // No key if `file` is empty. INVALID_ARGUMENT names the flag. Blocks.
-absl::StatusOr<backups::Key> ReadBackupKeyBlocking(const std::string& flag,
-                                                   const std::string& file);
+absl::StatusOr<backups::Key> ReadBackupKeyBlocking(const std::string& flag, const std::string& file,
+                                                   const HostInputs& host = {});
 
 }  // namespace lockstep::server
 

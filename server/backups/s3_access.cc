@@ -1,6 +1,5 @@
 #include "server/backups/s3_access.h"
 
-#include <cstdlib>
 #include <utility>
 
 #include "disk/text_file.h"
@@ -15,10 +14,6 @@ namespace {
 
 // A credentials file does not say when its keys expire, so it is read again every minute.
 constexpr Duration kFileKeysLifetime = Seconds(120);
-
-absl::StatusOr<S3Settings> ReadProcessS3Settings(const std::string& bucket) {
-  return ReadS3SettingsBlocking(bucket, [](const char* name) { return std::getenv(name); });
-}
 
 absl::StatusOr<std::unique_ptr<edge::OutsideRoute>> OpenAwsRoute(
     Fiber& fiber, const BackupDevices& devices, const S3Settings& settings,
@@ -36,8 +31,8 @@ absl::StatusOr<backups::KeySource> OpenKeySource(Fiber& fiber, const BackupDevic
   using Source = S3Settings::Source;
   runtime::Offload& offload = devices.offload;
   // A file that fails now was good when the target was opened, so it is probably being replaced.
-  const auto reread = [&offload, settings](auto read, Fiber& own) -> decltype(read(settings)) {
-    auto result = Offloaded(own, offload, [&] { return read(settings); });
+  const auto reread = [&offload, settings](auto read, Fiber& own) -> decltype(read(settings, {})) {
+    auto result = Offloaded(own, offload, [&] { return read(settings, {}); });
     if (result.ok()) return result;
     return absl::UnavailableError(result.status().message());
   };
@@ -61,15 +56,11 @@ absl::StatusOr<backups::KeySource> OpenKeySource(Fiber& fiber, const BackupDevic
 
 }  // namespace
 
-absl::Status CheckS3SettingsBlocking(const std::string& bucket) {
-  return ReadProcessS3Settings(bucket).status();
-}
-
 absl::StatusOr<std::unique_ptr<backups::Target>> OpenS3Target(Fiber& fiber,
                                                               const BackupDevices& devices,
                                                               const std::string& bucket,
                                                               const std::string& prefix) {
-  const auto read = [&] { return ReadProcessS3Settings(bucket); };
+  const auto read = [&] { return ReadS3SettingsBlocking(bucket, {}); };
   ASSIGN_OR_RETURN(const S3Settings settings, Offloaded(fiber, devices.offload, read));
   backups::S3Credentials credentials(settings.keys);
   if (settings.source != S3Settings::Source::kKeys) {

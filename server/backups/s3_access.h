@@ -9,8 +9,6 @@
 
 namespace lockstep::server {
 
-// Sends nothing. Blocks.
-absl::Status CheckS3SettingsBlocking(const std::string& bucket);
 // Sends nothing yet. Suspends.
 absl::StatusOr<std::unique_ptr<backups::Target>> OpenS3Target(Fiber& fiber,
                                                               const BackupDevices& devices,

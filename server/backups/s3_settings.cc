@@ -8,8 +8,6 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "disk/system_trust.h"
-#include "disk/text_file.h"
 #include "framework/base/status_macros.h"
 #include "server/config/plain_text.h"
 
@@ -53,15 +51,15 @@ bool IsContainerAgent(const std::string& host) {
 
 class S3SettingsReader final {
  public:
-  explicit S3SettingsReader(const edge::VariableLookup& lookup) : lookup_(lookup) {}
+  explicit S3SettingsReader(const HostInputs& host) : host_(host) {}
 
   absl::StatusOr<S3Settings> Read(const std::string& bucket) {
     settings_.config.bucket = bucket;
     settings_.config.region = Variable("AWS_REGION", Variable("AWS_DEFAULT_REGION", "us-east-1"));
     if (!IsAlphanumericOr(settings_.config.region, "-_"))
       return absl::InvalidArgumentError("AWS_REGION must be a name such as eu-west-1");
-    settings_.proxies = edge::ProxySettingsOf(lookup_);
-    settings_.trusted_file = Variable("AWS_CA_BUNDLE", disk::SystemTrustFile());
+    settings_.proxies = edge::ProxySettingsOf(host_.variable);
+    settings_.trusted_file = Variable("AWS_CA_BUNDLE", host_.trust_file());
     settings_.profile = Variable("AWS_PROFILE", "default");
     RETURN_IF_ERROR(ReadEndpoint());
     RETURN_IF_ERROR(ReadSource());
@@ -71,7 +69,7 @@ class S3SettingsReader final {
  private:
   // A secret that was made with `echo` ends with a newline.
   std::string Variable(const char* name, const std::string& otherwise = "") const {
-    const char* const value = lookup_(name);
+    const char* const value = host_.variable(name);
     return value == nullptr || *value == '\0' ? otherwise
                                               : std::string(absl::StripAsciiWhitespace(value));
   }
@@ -138,7 +136,7 @@ class S3SettingsReader final {
     settings_.file = Variable("AWS_SHARED_CREDENTIALS_FILE");
     if (settings_.file.empty())
       return absl::InvalidArgumentError("AWS_SHARED_CREDENTIALS_FILE is not set");
-    return ReadS3KeysBlocking(settings_).status();
+    return ReadS3KeysBlocking(settings_, host_).status();
   }
 
   absl::Status ReadWebIdentity() {
@@ -151,7 +149,7 @@ class S3SettingsReader final {
           "web identity needs both AWS_WEB_IDENTITY_TOKEN_FILE and AWS_ROLE_ARN");
     }
     ASSIGN_OR_RETURN(settings_.issuer, ServiceEndpoint("AWS_ENDPOINT_URL_STS", "sts"));
-    return ReadS3TokenBlocking(settings_).status();
+    return ReadS3TokenBlocking(settings_, host_).status();
   }
 
   absl::Status ReadContainer() {
@@ -170,7 +168,7 @@ class S3SettingsReader final {
           "of the ECS or EKS agent");
     }
     settings_.issuer = *url;
-    return ReadS3TokenBlocking(settings_).status();
+    return ReadS3TokenBlocking(settings_, host_).status();
   }
 
   absl::Status ReadInstance() {
@@ -191,7 +189,7 @@ class S3SettingsReader final {
     return absl::OkStatus();
   }
 
-  const edge::VariableLookup& lookup_;
+  const HostInputs& host_;
   S3Settings settings_;
 };
 
@@ -215,17 +213,19 @@ backups::S3Keys ParseS3Credentials(const std::string& text, const std::string& p
   return keys;
 }
 
-absl::StatusOr<backups::S3Keys> ReadS3KeysBlocking(const S3Settings& settings) {
-  ASSIGN_OR_RETURN(const std::string bytes, disk::ReadTextFileBlocking(settings.file));
+absl::StatusOr<backups::S3Keys> ReadS3KeysBlocking(const S3Settings& settings,
+                                                   const HostInputs& host) {
+  ASSIGN_OR_RETURN(const std::string bytes, host.ReadFile(settings.file));
   ASSIGN_OR_RETURN(const std::string text, PlainText(bytes, settings.file));
   backups::S3Keys keys = ParseS3Credentials(text, settings.profile);
   RETURN_IF_ERROR(CheckS3Keys(keys, settings.profile));
   return keys;
 }
 
-absl::StatusOr<std::string> ReadS3TokenBlocking(const S3Settings& settings) {
+absl::StatusOr<std::string> ReadS3TokenBlocking(const S3Settings& settings,
+                                                const HostInputs& host) {
   if (settings.file.empty()) return settings.token;
-  const auto text = disk::ReadTextFileBlocking(settings.file, kAwsTokenBytesMax);
+  const auto text = host.read_file(settings.file, kAwsTokenBytesMax);
   std::string token(absl::StripAsciiWhitespace(text.value_or("")));
   if (!token.empty()) return token;
   // The message leaves the path out, because the token itself is easily put in its place.
@@ -238,12 +238,12 @@ absl::StatusOr<std::string> ReadS3TokenBlocking(const S3Settings& settings) {
 }
 
 absl::StatusOr<S3Settings> ReadS3SettingsBlocking(const std::string& bucket,
-                                                  const edge::VariableLookup& lookup) {
+                                                  const HostInputs& host) {
   if (!IsAlphanumericOr(bucket, ".-_")) {
     return absl::InvalidArgumentError(
         "an S3 URL must be s3://BUCKET/PATH, without credentials or a port");
   }
-  return S3SettingsReader(lookup).Read(bucket);
+  return S3SettingsReader(host).Read(bucket);
 }
 
 }  // namespace lockstep::server

@@ -8,6 +8,7 @@
 #include "absl/status/statusor.h"
 #include "framework/backups/s3/s3_client.h"
 #include "framework/edge/http/proxy.h"
+#include "server/config/host_inputs.h"
 
 namespace lockstep::server {
 
@@ -32,11 +33,12 @@ struct S3Settings final {
 
 // Sends nothing. Errors name the variable and never quote a secret. Blocks.
 absl::StatusOr<S3Settings> ReadS3SettingsBlocking(const std::string& bucket,
-                                                  const edge::VariableLookup& lookup);
+                                                  const HostInputs& host);
 
 // These read `settings.file` as it is now.
-absl::StatusOr<backups::S3Keys> ReadS3KeysBlocking(const S3Settings& settings);
-absl::StatusOr<std::string> ReadS3TokenBlocking(const S3Settings& settings);
+absl::StatusOr<backups::S3Keys> ReadS3KeysBlocking(const S3Settings& settings,
+                                                   const HostInputs& host);
+absl::StatusOr<std::string> ReadS3TokenBlocking(const S3Settings& settings, const HostInputs& host);
 
 // The keys that the text of a credentials file has for the profile.
 backups::S3Keys ParseS3Credentials(const std::string& text, const std::string& profile);

@@ -17,8 +17,6 @@
 #include "framework/node/peers/join.h"
 #include "framework/node/peers/peer_transport.h"
 #include "framework/node/safety/rivalry.h"
-#include "net/system_devices.h"
-#include "server/bootstrap/peer_access.h"
 #include "server/serve_join.h"
 
 namespace lockstep::server {
@@ -214,35 +212,22 @@ absl::StatusOr<replica::NodeConfig> ParseAutoConfig(const replica::NodeSettings&
   return config;
 }
 
-bool IsSupplantedBlocking(const replica::Identity& identity, const replica::NodeConfig& config) {
-  bool is_supplanted = false;
-  CommandLoop loop(runtime::TraceLevel::kError, config.self);
-  RunWithPeers(loop, config, [&](Fiber& fiber, runtime::Network& peers) {
-    for (const runtime::Address& address : config.node.bootstrap_peers) {
-      const auto other =
-          replica::AskForJoinInfo(fiber, peers, address, fiber.now() + kPeerQueryTimeout);
-      if (!other.ok() || other->cluster == identity.cluster || !replica::IsAutoCreated(*other))
-        continue;
-      is_supplanted |= std::ranges::count(identity.initial, other->list.initial.front().peers,
-                                          &replica::Member::peers) > 0;
-    }
-    return absl::OkStatus();
-  }).IgnoreError();
-  return is_supplanted;
+bool IsSupplanted(Fiber& fiber, runtime::Network& peers, const replica::Identity& identity,
+                  const replica::NodeConfig& config) {
+  for (const runtime::Address& address : config.node.bootstrap_peers) {
+    const auto other =
+        replica::AskForJoinInfo(fiber, peers, address, fiber.now() + kPeerQueryTimeout);
+    if (!other.ok() || other->cluster == identity.cluster || !replica::IsAutoCreated(*other))
+      continue;
+    const replica::Member& creator = other->list.initial.front();
+    if (std::ranges::count(identity.initial, creator.peers, &replica::Member::peers) > 0)
+      return true;
+  }
+  return false;
 }
 
 absl::Status Bootstrap(Fiber& fiber, const BootstrapDevices& devices, replica::NodeConfig& config) {
   return AutoBootstrap(fiber.scheduler(), devices, config).Run(fiber);
-}
-
-absl::Status BootstrapBlocking(const ClientOptions& cluster, runtime::Trace& trace,
-                               replica::NodeConfig& config) {
-  CommandLoop loop(runtime::TraceLevel::kError, config.self, Interrupts::kTell);
-  return RunWithPeers(loop, config, [&](Fiber& fiber, runtime::Network& peers) {
-    net::SystemRandom random;
-    const auto connect = [&](Fiber& own) { return Client::Open(own, loop, cluster); };
-    return Bootstrap(fiber, {peers, random, trace, loop.interrupted(), connect}, config);
-  });
 }
 
 }  // namespace lockstep::server

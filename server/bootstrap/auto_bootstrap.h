@@ -15,12 +15,13 @@
 namespace lockstep::server {
 
 // ParseNodeConfig for that state: this member need not be in --initial-cluster. The cluster id and
-// the members of the result describe --initial-cluster until BootstrapBlocking replaces them.
+// the members of the result describe --initial-cluster until Bootstrap replaces them.
 absl::StatusOr<replica::NodeConfig> ParseAutoConfig(const replica::NodeSettings& settings);
 
 // Whether another cluster runs that was created without data, at an address where this node's
-// cluster began. Blocks.
-bool IsSupplantedBlocking(const replica::Identity& identity, const replica::NodeConfig& config);
+// cluster began. Suspends.
+bool IsSupplanted(Fiber& fiber, runtime::Network& peers, const replica::Identity& identity,
+                  const replica::NodeConfig& config);
 
 struct BootstrapDevices final {
   runtime::Network& peers;
@@ -34,9 +35,6 @@ struct BootstrapDevices final {
 // For a node without data. Waits until it has been added to the cluster or may create it, and puts
 // its new identity into `config`. CANCELLED: it was interrupted. Suspends.
 absl::Status Bootstrap(Fiber& fiber, const BootstrapDevices& devices, replica::NodeConfig& config);
-// The same on a real machine, where SIGINT and SIGTERM interrupt it. Blocks.
-absl::Status BootstrapBlocking(const ClientOptions& cluster, runtime::Trace& trace,
-                               replica::NodeConfig& config);
 
 }  // namespace lockstep::server
 

@@ -1,9 +1,14 @@
 #include "server/bootstrap/srv_discovery.h"
 
+#include <arpa/nameser.h>
+#include <netdb.h>
+#include <resolv.h>
+
 #include <algorithm>
 #include <set>
 #include <vector>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -72,6 +77,20 @@ absl::StatusOr<std::string> FindOwnTarget(const SrvTargets& targets, const runti
 }
 
 }  // namespace
+
+absl::StatusOr<std::vector<std::string>> LookUpSrvBlocking(const std::string& name) {
+  struct __res_state state {};
+  if (res_ninit(&state) != 0) return absl::UnavailableError("cannot read /etc/resolv.conf");
+  const absl::Cleanup close = [&] { res_nclose(&state); };
+  std::string answer(NS_MAXMSG, '\0');
+  const int size = res_nsearch(&state, name.c_str(), ns_c_in, ns_t_srv,
+                               reinterpret_cast<unsigned char*>(answer.data()), NS_MAXMSG);
+  if (size >= 0) return ParseSrvRecords(answer.substr(0, size));
+  if (state.res_h_errno == HOST_NOT_FOUND || state.res_h_errno == NO_DATA)
+    return std::vector<std::string>();
+  return absl::UnavailableError(
+      absl::StrCat("the DNS lookup of ", name, " failed: check the name and /etc/resolv.conf"));
+}
 
 absl::StatusOr<replica::NodeConfig> DiscoverConfigBlocking(replica::NodeSettings settings,
                                                            const std::string& domain,

@@ -1,7 +1,6 @@
 #include "server/bootstrap/srv_records.h"
 
 #include <arpa/nameser.h>
-#include <netdb.h>
 #include <resolv.h>
 
 #include <algorithm>
@@ -9,7 +8,6 @@
 #include <cstdint>
 #include <tuple>
 
-#include "absl/cleanup/cleanup.h"
 #include "absl/status/status.h"
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
@@ -60,20 +58,6 @@ absl::StatusOr<std::vector<std::string>> ParseSrvRecords(std::string_view answer
   addresses.reserve(records.size());
   for (Record& record : records) addresses.push_back(std::move(record.address));
   return addresses;
-}
-
-absl::StatusOr<std::vector<std::string>> LookUpSrvBlocking(const std::string& name) {
-  struct __res_state state {};
-  if (res_ninit(&state) != 0) return absl::UnavailableError("cannot read /etc/resolv.conf");
-  const absl::Cleanup close = [&] { res_nclose(&state); };
-  std::string answer(NS_MAXMSG, '\0');
-  const int size = res_nsearch(&state, name.c_str(), ns_c_in, ns_t_srv,
-                               reinterpret_cast<unsigned char*>(answer.data()), NS_MAXMSG);
-  if (size >= 0) return ParseSrvRecords(answer.substr(0, size));
-  if (state.res_h_errno == HOST_NOT_FOUND || state.res_h_errno == NO_DATA)
-    return std::vector<std::string>();
-  return absl::UnavailableError(
-      absl::StrCat("the DNS lookup of ", name, " failed: check the name and /etc/resolv.conf"));
 }
 
 }  // namespace lockstep::server

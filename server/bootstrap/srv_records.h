@@ -1,4 +1,4 @@
-// Looks up DNS SRV records with the system resolver.
+// Reads the SRV records in a DNS response.
 #ifndef LOCKSTEP_SERVER_BOOTSTRAP_SRV_RECORDS_H_
 #define LOCKSTEP_SERVER_BOOTSTRAP_SRV_RECORDS_H_
 
@@ -10,11 +10,8 @@
 
 namespace lockstep::server {
 
-// Returns "HOST:PORT" of each record, the preferred ones first, or nothing if the name has none.
-// UNAVAILABLE: no DNS server gave an answer. INVALID_ARGUMENT: the answer is malformed. Blocks.
-absl::StatusOr<std::vector<std::string>> LookUpSrvBlocking(const std::string& name);
-
-// The same for the bytes of a DNS response. Hosts are in lower case.
+// Returns "HOST:PORT" of each record, the preferred ones first. Hosts are in lower case.
+// INVALID_ARGUMENT: the response is malformed.
 absl::StatusOr<std::vector<std::string>> ParseSrvRecords(std::string_view answer);
 
 }  // namespace lockstep::server

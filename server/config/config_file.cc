@@ -13,7 +13,6 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
-#include "disk/text_file.h"
 #include "framework/base/status_macros.h"
 #include "server/config/plain_text.h"
 
@@ -253,8 +252,8 @@ absl::StatusOr<std::vector<FlagValue>> ParseConfig(const std::string& yaml,
   }
 }
 
-absl::StatusOr<std::vector<FlagValue>> ReadConfig(const std::string& path) {
-  const auto text = disk::ReadTextFileBlocking(path);
+absl::StatusOr<std::vector<FlagValue>> ReadConfig(const std::string& path, const HostInputs& host) {
+  const auto text = host.ReadFile(path);
   if (!text.ok()) {
     return absl::InvalidArgumentError(
         absl::StrCat("--config-file cannot be used: ", text.status().message()));

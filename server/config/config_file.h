@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "server/config/host_inputs.h"
 
 namespace lockstep::server {
 
@@ -24,7 +25,8 @@ absl::StatusOr<std::vector<FlagValue>> ParseConfig(const std::string& yaml,
                                                    const std::string& file_name);
 
 // Reads the file. NOT_FOUND, PERMISSION_DENIED, and what ParseConfig says.
-absl::StatusOr<std::vector<FlagValue>> ReadConfig(const std::string& path);
+absl::StatusOr<std::vector<FlagValue>> ReadConfig(const std::string& path,
+                                                  const HostInputs& host = {});
 
 }  // namespace lockstep::server
 

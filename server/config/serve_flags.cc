@@ -171,8 +171,8 @@ absl::Status ServeFlags::ReadEnvironment(const std::vector<std::string>& environ
   return absl::OkStatus();
 }
 
-absl::Status ServeFlags::ReadConfigFile() {
-  ASSIGN_OR_RETURN(const std::vector<FlagValue> values, ReadConfig(settings_.config_file));
+absl::Status ServeFlags::ReadConfigFile(const HostInputs& host) {
+  ASSIGN_OR_RETURN(const std::vector<FlagValue> values, ReadConfig(settings_.config_file, host));
   for (const FlagValue& value : values) {
     Flag* const flag = Find(absl::AsciiStrToLower(value.name));
     if (flag == nullptr || flag->row.name == "config-file") {
@@ -205,7 +205,8 @@ absl::Status ServeFlags::NoteUnknown(const FlagValue& value) {
   return absl::OkStatus();
 }
 
-absl::Status ServeFlags::Resolve(const std::vector<std::string>& environment) {
+absl::Status ServeFlags::Resolve(const std::vector<std::string>& environment,
+                                 const HostInputs& host) {
   Flag* const file = Find("config-file");
   if (file->option->count() > 0) settings_.config_file = file->typed;
   for (const std::string& entry : environment) {
@@ -216,7 +217,7 @@ absl::Status ServeFlags::Resolve(const std::vector<std::string>& environment) {
   }
   const bool has_file = !settings_.config_file.empty();
   const bool is_replaced = has_file && file_rule_ == FileRule::kReplaces;
-  if (has_file) RETURN_IF_ERROR(ReadConfigFile());
+  if (has_file) RETURN_IF_ERROR(ReadConfigFile(host));
   if (!is_replaced) RETURN_IF_ERROR(ReadEnvironment(environment));
   for (Flag& flag : flags_) {
     const std::string variable = VariableOf(flag.row.name);

@@ -54,14 +54,14 @@ class ServeFlags final {
   Flag* Find(std::string_view name);
   void AddTo(CLI::App& app);
   // After parsing: sets the variables and runs the checks. INVALID_ARGUMENT names what is wrong.
-  absl::Status Resolve(const std::vector<std::string>& environment);
+  absl::Status Resolve(const std::vector<std::string>& environment, const HostInputs& host = {});
   ServeSettings& settings() { return settings_; }
 
  private:
   std::string VariableOf(const std::string& flag) const;
   absl::Status Set(Flag& flag, const std::string& value, const std::string& source);
   absl::Status ReadEnvironment(const std::vector<std::string>& environment);
-  absl::Status ReadConfigFile();
+  absl::Status ReadConfigFile(const HostInputs& host);
   absl::Status NoteUnknown(const FlagValue& value);
   void Settle();
 

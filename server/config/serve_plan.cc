@@ -132,14 +132,15 @@ std::string DataDirOf(const ServeSettings& settings, const std::string& ending) 
 
 }  // namespace
 
-absl::StatusOr<ServePlan> PlanOf(const ServeSettings& settings, const std::string& ending) {
+HostFacts ReadHostFactsBlocking(const ServeSettings& settings, const std::string& ending) {
   // Serve reads the identity again under the directory's lock, and reports an unreadable one.
-  const HostFacts host{{ReadMachineMemory(), ReadMemoryLimit()},
-                       ReadCoreLimit(),
-                       ReadIdentityBlocking(DataDirOf(settings, ending)).value_or(std::nullopt)};
-  ASSIGN_OR_RETURN(ServePlan plan, PlanOf(settings, ending, host));
-  RETURN_IF_ERROR(ReadCollectorAccessBlocking(plan.telemetry));
-  return plan;
+  return {{ReadMachineMemory(), ReadMemoryLimit()},
+          ReadCoreLimit(),
+          ReadIdentityBlocking(DataDirOf(settings, ending)).value_or(std::nullopt)};
+}
+
+absl::StatusOr<ServePlan> PlanOf(const ServeSettings& settings, const std::string& ending) {
+  return PlanOf(settings, ending, ReadHostFactsBlocking(settings, ending));
 }
 
 absl::StatusOr<ServePlan> PlanOf(const ServeSettings& settings, const std::string& ending,
@@ -147,7 +148,7 @@ absl::StatusOr<ServePlan> PlanOf(const ServeSettings& settings, const std::strin
   ServePlan plan;
   ASSIGN_OR_RETURN(plan.log_level, ParseLogLevel(settings.log_level));
   ASSIGN_OR_RETURN(plan.log_format, ParseLogFormat(settings.log_format));
-  ASSIGN_OR_RETURN(plan.telemetry, TelemetryOptionsOf(settings.telemetry));
+  ASSIGN_OR_RETURN(plan.telemetry, TelemetryOptionsOf(settings.telemetry, host.inputs));
   ASSIGN_OR_RETURN(plan.log_outputs, ParseLogOutputs(settings.log_outputs));
   plan.data_dir = DataDirOf(settings, ending);
   plan.ignored = settings.ignored;
@@ -158,7 +159,7 @@ absl::StatusOr<ServePlan> PlanOf(const ServeSettings& settings, const std::strin
   RETURN_IF_ERROR(PlanDialingTls(settings, plan));
   ASSIGN_OR_RETURN(plan.client_threads,
                    ParseClientThreads(settings.client_threads, host.cores, plan.config.shards));
-  ASSIGN_OR_RETURN(plan.backup_schedules, PlanBackupsBlocking(settings.backups, plan));
+  ASSIGN_OR_RETURN(plan.backup_schedules, PlanBackupsBlocking(settings.backups, plan, host.inputs));
   plan.backup_key_file = settings.backups.key_file;
   plan.is_state_auto = IsStateAuto(settings);
   if (plan.is_state_auto) plan.config.node.bootstrap_peers = BootstrapPeers(settings, plan.config);

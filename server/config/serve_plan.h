@@ -7,6 +7,7 @@
 #include <string>
 
 #include "absl/status/statusor.h"
+#include "server/config/host_inputs.h"
 #include "server/config/serve_settings.h"
 #include "server/serve.h"
 
@@ -17,11 +18,15 @@ struct HostFacts final {
   MemorySupply memory;
   uint32_t cores = 1;
   std::optional<replica::Identity> identity{};  // of the data directory
+  HostInputs inputs{};
 };
+
+// Those of this machine. Blocks.
+HostFacts ReadHostFactsBlocking(const ServeSettings& settings, const std::string& ending);
 
 // `ending`: of the data directory, if none was named. INVALID_ARGUMENT names the flag.
 absl::StatusOr<ServePlan> PlanOf(const ServeSettings& settings, const std::string& ending);
-// The same for a given host. It reads only the key files, S3 settings and DNS records that the
+// The same for a given host. Beside that, it reads only the master keys and DNS records that the
 // settings name.
 absl::StatusOr<ServePlan> PlanOf(const ServeSettings& settings, const std::string& ending,
                                  const HostFacts& host);

@@ -1,18 +1,19 @@
 #include "server/config/service_plan.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
 #include "framework/node/admin_service.h"
-#include "server/config/serve_plan.h"
 
 namespace lockstep::server {
 namespace {
 
 constexpr size_t kAdminTokenBytesMin = 16;
+constexpr char kServiceDirectoryEnding[] = ".lockstep";
 
 absl::Status AdvertiseByDefault(const std::string& listen, const char* flag, std::string& urls) {
   if (!urls.empty()) return absl::OkStatus();
@@ -52,6 +53,12 @@ absl::Status CheckServiceName(const std::string& service) {
 
 absl::StatusOr<ServePlan> ServicePlanOf(const std::string& service, ServeSettings settings,
                                         const AdminAccess& admin) {
+  const HostFacts host = ReadHostFactsBlocking(settings, kServiceDirectoryEnding);
+  return ServicePlanOf(service, std::move(settings), admin, host);
+}
+
+absl::StatusOr<ServePlan> ServicePlanOf(const std::string& service, ServeSettings settings,
+                                        const AdminAccess& admin, const HostFacts& host) {
   RETURN_IF_ERROR(CheckServiceName(service));
   replica::NodeSettings& node = settings.node;
   if (node.initial_cluster_token.empty()) node.initial_cluster_token = service;
@@ -59,7 +66,7 @@ absl::StatusOr<ServePlan> ServicePlanOf(const std::string& service, ServeSetting
                                      node.advertise_client_urls));
   RETURN_IF_ERROR(AdvertiseByDefault(node.listen_peer_urls, "--initial-advertise-peer-urls",
                                      node.initial_advertise_peer_urls));
-  ASSIGN_OR_RETURN(ServePlan plan, PlanOf(settings, ".lockstep"));
+  ASSIGN_OR_RETURN(ServePlan plan, PlanOf(settings, kServiceDirectoryEnding, host));
   RETURN_IF_ERROR(CheckAdmin(admin, plan.config));
   plan.admin = admin;
   if (plan.join) plan.join->token = admin.token;

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "absl/status/statusor.h"
+#include "server/config/serve_plan.h"
 #include "server/config/serve_settings.h"
 #include "server/serve.h"
 
@@ -17,6 +18,9 @@ absl::Status CheckServiceName(const std::string& service);
 // and an empty cluster token to the service's name.
 absl::StatusOr<ServePlan> ServicePlanOf(const std::string& service, ServeSettings settings,
                                         const AdminAccess& admin);
+// The same for a given host.
+absl::StatusOr<ServePlan> ServicePlanOf(const std::string& service, ServeSettings settings,
+                                        const AdminAccess& admin, const HostFacts& host);
 
 }  // namespace lockstep::server
 

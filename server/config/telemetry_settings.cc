@@ -1,14 +1,11 @@
 #include "server/config/telemetry_settings.h"
 
-#include <cstdlib>
 #include <memory>
 #include <optional>
 #include <utility>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "disk/system_trust.h"
-#include "disk/text_file.h"
 #include "framework/base/status_macros.h"
 #include "framework/node/config/urls.h"
 #include "framework/telemetry/collector_client.h"
@@ -16,8 +13,19 @@
 namespace lockstep::server {
 namespace {
 
+absl::StatusOr<std::shared_ptr<const telemetry::HttpCollector>> HttpCollectorAt(
+    const edge::HttpUrl& url, const HostInputs& host) {
+  telemetry::HttpCollector collector{url, edge::ProxySettingsOf(host.variable)};
+  RETURN_IF_ERROR(edge::ChooseProxy(collector.proxies, url).status());
+  if (url.is_https) {
+    ASSIGN_OR_RETURN(collector.trusted_pem, host.ReadFile(host.trust_file()));
+  }
+  return std::make_shared<const telemetry::HttpCollector>(std::move(collector));
+}
+
 // A path selects OTLP over HTTP. etcd's flag takes none, and means gRPC.
-absl::Status SetCollector(const std::string& text, telemetry::TracingOptions& tracing) {
+absl::Status SetCollector(const std::string& text, const HostInputs& host,
+                          telemetry::TracingOptions& tracing) {
   // The query may have a secret, and this goes to the log.
   const std::string shown = text.substr(0, text.find('?'));
   if (absl::StrContains(shown, '@') && absl::StartsWith(shown, "http")) {
@@ -33,7 +41,7 @@ absl::Status SetCollector(const std::string& text, telemetry::TracingOptions& tr
   const std::optional<edge::HttpUrl> http = edge::ParseHttpUrl(text);
   if (http && http->target != "/") {
     tracing.collector = shown;
-    tracing.http = std::make_shared<telemetry::HttpCollector>(telemetry::HttpCollector{*http});
+    ASSIGN_OR_RETURN(tracing.http, HttpCollectorAt(*http, host));
     return absl::OkStatus();
   }
   if (replica::IsHttps(url))
@@ -73,7 +81,8 @@ std::vector<Setting> TelemetryTable(TelemetrySettings& settings) {
   };
 }
 
-absl::StatusOr<telemetry::Options> TelemetryOptionsOf(TelemetrySettings settings) {
+absl::StatusOr<telemetry::Options> TelemetryOptionsOf(TelemetrySettings settings,
+                                                      const HostInputs& host) {
   RETURN_IF_ERROR(CheckSettings(TelemetryTable(settings)));
   telemetry::Options options;
   if (settings.slow_request > Duration(0)) options.slow_request = settings.slow_request;
@@ -81,20 +90,8 @@ absl::StatusOr<telemetry::Options> TelemetryOptionsOf(TelemetrySettings settings
   options.tracing = telemetry::TracingOptions{"", settings.service_name, settings.instance_id,
                                               static_cast<uint32_t>(settings.sampling_rate)};
   RETURN_IF_ERROR(SetCollector(settings.collector.empty() ? "localhost:4317" : settings.collector,
-                               *options.tracing));
+                               host, *options.tracing));
   return options;
-}
-
-absl::Status ReadCollectorAccessBlocking(telemetry::Options& options) {
-  if (!options.tracing || options.tracing->http == nullptr) return absl::OkStatus();
-  telemetry::HttpCollector collector = *options.tracing->http;
-  collector.proxies = edge::ProxySettingsOf([](const char* name) { return std::getenv(name); });
-  RETURN_IF_ERROR(edge::ChooseProxy(collector.proxies, collector.url).status());
-  if (collector.url.is_https) {
-    ASSIGN_OR_RETURN(collector.trusted_pem, disk::ReadTextFileBlocking(disk::SystemTrustFile()));
-  }
-  options.tracing->http = std::make_shared<telemetry::HttpCollector>(std::move(collector));
-  return absl::OkStatus();
 }
 
 }  // namespace lockstep::server

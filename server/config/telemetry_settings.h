@@ -9,6 +9,7 @@
 #include "absl/status/statusor.h"
 #include "framework/telemetry/options.h"
 #include "lockstep/setting.h"
+#include "server/config/host_inputs.h"
 
 namespace lockstep::server {
 
@@ -24,9 +25,8 @@ struct TelemetrySettings final {
 
 std::vector<Setting> TelemetryTable(TelemetrySettings& settings);
 // INVALID_ARGUMENT names the flag.
-absl::StatusOr<telemetry::Options> TelemetryOptionsOf(TelemetrySettings settings);
-// Gives a collector that takes HTTP the process's proxies, and the system's CA certificates.
-absl::Status ReadCollectorAccessBlocking(telemetry::Options& options);
+absl::StatusOr<telemetry::Options> TelemetryOptionsOf(TelemetrySettings settings,
+                                                      const HostInputs& host);
 
 }  // namespace lockstep::server
 

@@ -12,9 +12,10 @@ namespace {
 
 // The URL that issues the keys, or the error.
 std::string IssuerOf(const std::map<std::string, std::string>& variables) {
-  const auto settings = ReadS3SettingsBlocking("bucket", [&](const char* name) {
-    return variables.contains(name) ? variables.at(name).c_str() : nullptr;
-  });
+  const auto settings = ReadS3SettingsBlocking(
+      "bucket", {.variable = [&](const char* name) {
+        return variables.contains(name) ? variables.at(name).c_str() : nullptr;
+      }});
   return settings.ok() ? settings->issuer.address() + settings->issuer.target
                        : std::string(settings.status().message());
 }

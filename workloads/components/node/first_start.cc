@@ -17,6 +17,7 @@
 #include "server/bootstrap/force_check.h"
 #include "server/bootstrap/srv_records.h"
 #include "server/serve_join.h"
+#include "workloads/components/edge/grpc_port.h"
 #include "workloads/components/node/fleet.h"
 #include "workloads/components/trials.h"
 
@@ -39,6 +40,8 @@ class FirstStartTrial final : public Trial {
     Steps(4, [this] { CallAdmin(); });
     Steps(12, [this] { JoinByMistake(); });
     Steps(3, [this] { InterruptBootstrap(); });
+    Steps(24, {&FirstStartTrial::JoinScriptedCluster, &FirstStartTrial::JoinScriptedCluster,
+               &FirstStartTrial::RestartWithJoin, &FirstStartTrial::ReplaceRemovedMember});
     for (size_t member = 0; member < fleet.size(); ++member) {
       Ok("a stop", fleet.Stop(fiber_, member));
       Steps(8, [&] { Force(fleet.size() - member - 1); });
@@ -128,9 +131,9 @@ class FirstStartTrial final : public Trial {
   }
 
   // It has no admin token, so the fleet refuses every change.
-  std::unique_ptr<client::Connection> Connect(Fiber& fiber) {
+  std::unique_ptr<client::Connection> Connect(Fiber& fiber, const char* address = "n1:2379") {
     client::Settings settings;
-    settings.targets.push_back({"n1", "n1:2379"});
+    settings.targets.push_back({address, address});
     auto connection = std::make_unique<client::Connection>(settings);
     Ok("a client", connection->Prepare(fiber, {environment_.scheduler, environment_.network,
                                                environment_.clock, environment_.trace}));
@@ -139,14 +142,7 @@ class FirstStartTrial final : public Trial {
 
   void JoinByMistake() {
     replica::NodeConfig config = Newcomer();
-    adminpb::MemberListResponse list;
-    list.mutable_header()->set_cluster_id(cluster_.cluster.value());
-    list.mutable_header()->set_service("text");
-    adminpb::Member& other = *list.add_members();
-    other.set_id(1);
-    other.set_name("n1");
-    other.add_peerurls("http://n1:2380");
-    if (OneIn(2)) list.add_members()->add_peerurls("http://client:2380");
+    adminpb::MemberListResponse list = ListOfFleet("text", OneIn(2));
     const std::string advice = PickText(
         {"runs the service 'text'", "set --shards", "choose another --name", "check the network",
          "the list of members is malformed", "the same --admin-token-file"});
@@ -162,6 +158,122 @@ class FirstStartTrial final : public Trial {
     Contains("the way out of a refused join", Text(joined), advice);
     Equal("whether waiting may help", absl::IsUnavailable(joined), advice.ends_with("network"));
     Expect("a refused node has no identity", config.self == NodeId());
+  }
+
+  // A client port that answers as a step has decided, and counts the changes of members.
+  struct ScriptedCluster final {
+    explicit ScriptedCluster(FirstStartTrial& trial)
+        : port(trial.environment_, trial.server_network_, {}, false) {
+      const auto change = [this](Fiber&, const edge::GrpcRequest&, std::string* response) {
+        *response = change_results.at(std::min(changes++, change_results.size() - 1));
+        return edge::GrpcStatus(change_code, "");
+      };
+      port.registry.AddUnary(replica::kChangeMembersMethod, change);
+      port.registry.AddUnary("/etcdserverpb.Cluster/MemberAdd", change);
+      port.registry.AddUnary("/etcdserverpb.Cluster/MemberList",
+                             [this](Fiber&, const edge::GrpcRequest&, std::string* response) {
+                               *response = list;
+                               return edge::GrpcStatus(list_code, "");
+                             });
+    }
+
+    GrpcPort port;
+    std::string list;
+    edge::GrpcCode list_code = edge::GrpcCode::kOk;
+    edge::GrpcCode change_code = edge::GrpcCode::kOk;
+    std::vector<std::string> change_results;  // in order; the last one repeats
+    size_t changes = 0;
+  };
+
+  static std::string ResultOf(replica::MemberRefusal refusal) {
+    return {static_cast<char>(refusal)};
+  }
+
+  adminpb::MemberListResponse ListOfFleet(const std::string& service, bool has_newcomer) const {
+    adminpb::MemberListResponse list;
+    list.mutable_header()->set_cluster_id(cluster_.cluster.value());
+    list.mutable_header()->set_service(service == "kv" ? "" : service);
+    adminpb::Member& other = *list.add_members();
+    other.set_id(1);
+    other.set_name("n1");
+    other.add_peerurls("http://n1:2380");
+    if (has_newcomer) list.add_members()->add_peerurls("http://client:2380");
+    return list;
+  }
+
+  void JoinScriptedCluster() {
+    using enum replica::MemberRefusal;
+    replica::NodeConfig config = Newcomer();
+    const bool is_kv = OneIn(2);
+    config.node.backup.service = is_kv ? "kv" : "text";
+    const std::string event =
+        PickText({"added", "listed", "bad URL", "denied", "down", "unhealthy once", "full"});
+    Given(Text(event, " in ", config.node.backup.service));
+    ScriptedCluster cluster(*this);
+    adminpb::MemberListResponse list = ListOfFleet(config.node.backup.service, event == "listed");
+    if (event == "bad URL") list.add_members()->add_peerurls("n3");
+    cluster.list = list.SerializeAsString();
+    cluster.change_results = {ResultOf(kNone)};
+    if (event == "down") cluster.list_code = edge::GrpcCode::kUnavailable;
+    if (event == "denied") cluster.change_code = edge::GrpcCode::kPermissionDenied;
+    // etcd's method refuses by its status alone.
+    const bool is_unhealthy = event == "unhealthy once" && !is_kv;
+    const bool is_full = event == "full" && !is_kv;
+    if (is_unhealthy) cluster.change_results = {ResultOf(kUnhealthy), ResultOf(kNone)};
+    if (is_full) cluster.change_results = {ResultOf(kTooManyMembers)};
+
+    const MonoTime start = now();
+    const absl::Status joined = server::AddSelf(fiber_, *Connect(fiber_, kAddress), config);
+    const bool asks = event != "listed" && event != "bad URL" && event != "down";
+    Equal("the requests to add a node", cluster.changes, is_unhealthy ? 2 : int{asks});
+    Equal("whether it waits for the cluster", now() - start >= Seconds(10), event == "down");
+    if (event == "bad URL") return Contains("what is wrong", Text(joined), "n3");
+    if (is_full) return Contains("what is wrong", Text(joined), "the cluster is full");
+    if (event == "down" || event == "denied")
+      return Contains("the way out", Text(joined), is_kv ? "--join-user" : "--admin-token-file");
+    Ok("a join", joined);
+    Equal("the members to ask", absl::StrJoin(config.node.members.at(NodeId(1)), ""),
+          "http://n1:2380");
+    Expect("a node that joins founds nothing", !config.is_new_cluster);
+  }
+
+  // The removal of an earlier attempt has timed out, and has then succeeded.
+  void ReplaceRemovedMember() {
+    using enum replica::MemberRefusal;
+    replica::NodeConfig config = Newcomer();
+    const bool is_whole = OneIn(2);
+    ScriptedCluster cluster(*this);
+    cluster.change_results = {ResultOf(kNotFound),
+                              ResultOf(kNone) + (is_whole ? EncodeMemberList(cluster_.list) : "x")};
+    replica::PeerNetwork peers(environment_.network, environment_.network,
+                               replica::PeerNetwork::NoCertificates());
+    const absl::Status joined = server::JoinAsNewMember(
+        fiber_, *Connect(fiber_, kAddress), peers, ListOfFleet("text", true).SerializeAsString(),
+        environment_.random, trace_, config);
+    Equal("a replacement", Text(joined.ok(), config.self != NodeId(), cluster.changes),
+          Text(is_whole, is_whole, 2));
+    Equal("its warnings", trace_.Take("bootstrap.replacing").size(), 1);
+  }
+
+  void RestartWithJoin() {
+    const std::string answer = PickText({"same", "other", "other", "none", "malformed", "empty"});
+    Given(answer);
+    ScriptedCluster cluster(*this);
+    cluster.list = ListOfFleet("text", false).SerializeAsString();
+    if (answer == "none") cluster.list_code = edge::GrpcCode::kUnavailable;
+    if (answer == "malformed" || answer == "empty") cluster.list = answer == "empty" ? "" : "\xff";
+    const ClusterId own = answer == "same" ? cluster_.cluster : ClusterId(77);
+    HasCode("a restart with --join",
+            server::CheckSameCluster(fiber_, *Connect(fiber_, kAddress), {kAddress}, own),
+            answer == "other" ? absl::StatusCode::kFailedPrecondition : absl::StatusCode::kOk);
+
+    // The fleet was founded with its members' names, so it has not taken anybody's place.
+    replica::NodeConfig config = Newcomer();
+    config.node.bootstrap_peers = {"n1:2380", "n1:1"};
+    const replica::Identity identity{
+        .cluster = own, .node = NodeId(1), .initial = cluster_.list.initial};
+    Expect("a founded cluster supplants none",
+           !server::IsSupplanted(fiber_, environment_.network, identity, config));
   }
 
   void InterruptBootstrap() {

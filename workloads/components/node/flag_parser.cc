@@ -11,12 +11,13 @@ namespace {
 
 absl::Status ResolveWith(CLI::App& app, server::ServeFlags& flags,
                          const std::vector<std::string>& words,
-                         const std::vector<std::string>& environment) {
+                         const std::vector<std::string>& environment,
+                         const server::HostInputs& host) {
   flags.AddTo(app);
   std::ostringstream errors;
   if (cli::ParseArguments(app, words, errors, errors))
     return absl::InvalidArgumentError(errors.str());
-  return flags.Resolve(environment);
+  return flags.Resolve(environment, host);
 }
 
 }  // namespace
@@ -28,7 +29,7 @@ absl::StatusOr<ParsedFlags> ParseFlags(const std::vector<std::string>& words,
   server::ServeFlags flags(kFlagVariablePrefix, server::ServeFlags::FileRule::kUnderlies);
   flags.Add("Client limits", server::LimitTable(parsed.limits));
   CLI::App app("", "text");
-  RETURN_IF_ERROR(ResolveWith(app, flags, words, environment));
+  RETURN_IF_ERROR(ResolveWith(app, flags, words, environment, host.inputs));
   for (const CLI::Option* const option : app.get_options()) {
     if (const auto* const flag = flags.Find(option->get_single_name()))
       parsed.variables[flag->row.name] = flag->row.text();
@@ -38,9 +39,10 @@ absl::StatusOr<ParsedFlags> ParseFlags(const std::vector<std::string>& words,
 }
 
 absl::Status ResolveFlags(server::ServeFlags& flags, const std::vector<std::string>& words,
-                          const std::vector<std::string>& environment) {
+                          const std::vector<std::string>& environment,
+                          const server::HostInputs& host) {
   CLI::App app("", "text");
-  return ResolveWith(app, flags, words, environment);
+  return ResolveWith(app, flags, words, environment, host);
 }
 
 }  // namespace lockstep::components

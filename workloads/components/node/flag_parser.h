@@ -26,7 +26,8 @@ absl::StatusOr<ParsedFlags> ParseFlags(const std::vector<std::string>& words,
 
 // Afterwards, only the settings of `flags` may be used.
 absl::Status ResolveFlags(server::ServeFlags& flags, const std::vector<std::string>& words,
-                          const std::vector<std::string>& environment);
+                          const std::vector<std::string>& environment,
+                          const server::HostInputs& host);
 
 }  // namespace lockstep::components
 

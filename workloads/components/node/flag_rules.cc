@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "workloads/components/node/simulated_inputs.h"
 
 namespace lockstep::components {
 namespace {
@@ -140,7 +141,12 @@ void AddLimitEffects(const ClientLimits& limits, FlagEffects& effects) {
 
 std::span<const FlagRule> FlagRules() { return kFlagRules; }
 
-server::HostFacts HostOfFlagRules() { return {{uint64_t{8} << 30, uint64_t{2} << 30}, 4}; }
+server::HostFacts HostOfFlagRules() {
+  return {{uint64_t{8} << 30, uint64_t{2} << 30},
+          4,
+          std::nullopt,
+          SimulatedInputs({{kSimulatedTrustFile, "CA"}})};
+}
 
 FlagEffects EffectsOfFlags(const ParsedFlags& flags, const replica::NodeOptions& node) {
   const server::ServePlan& plan = flags.plan;

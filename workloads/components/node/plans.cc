@@ -5,13 +5,16 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "framework/base/status_macros.h"
+#include "framework/telemetry/collector_client.h"
 #include "server/backups/locations.h"
 #include "server/config/service_plan.h"
 #include "workloads/components/node/flag_rules.h"
+#include "workloads/components/node/simulated_inputs.h"
 #include "workloads/components/trials.h"
 
 namespace lockstep::components {
@@ -81,6 +84,8 @@ class PlansTrial final : public Trial {
     Steps(120, {&Self::NameMembers, &Self::NameMembers, &Self::NameMembers, &Self::MixSources,
                 &Self::LeavePortOpen, &Self::NameService, &Self::DivideMemory, &Self::GuardAdmin,
                 &Self::NameBackup});
+    Steps(60, {&Self::UseConfigFile, &Self::UseConfigFile, &Self::PlanService, &Self::PlanBackups,
+               &Self::PlanCollector});
   }
 
  private:
@@ -95,7 +100,8 @@ class PlansTrial final : public Trial {
   // With additions of the kinds that the key-value store makes.
   static absl::StatusOr<server::ServeSettings> SettingsOf(const Words& words,
                                                           const Words& environment = {},
-                                                          FileRule rule = FileRule::kUnderlies) {
+                                                          FileRule rule = FileRule::kUnderlies,
+                                                          const TextsByName& files = {}) {
     ClientLimits limits;
     server::ServeFlags flags(kFlagVariablePrefix, rule);
     flags.Add("Client limits", server::LimitTable(limits));
@@ -105,7 +111,7 @@ class PlansTrial final : public Trial {
     flags.Accept("zone", false);
     flags.Accept("old-text", false);
     flags.Accept("old-switch", true);
-    RETURN_IF_ERROR(ResolveFlags(flags, words, environment));
+    RETURN_IF_ERROR(ResolveFlags(flags, words, environment, SimulatedInputs(files)));
     return flags.settings();
   }
 
@@ -240,7 +246,6 @@ class PlansTrial final : public Trial {
     }
   }
 
-  // Only refusals, because a service's plan goes on to read the real host.
   void NameService() {
     server::ServeSettings settings;
     const std::string name = PickText({"", "kv", "hub", "shop", "shop", "shop"});
@@ -252,7 +257,128 @@ class PlansTrial final : public Trial {
     if (is_peer) node.advertise_client_urls = PickText({"", "http://n1:1"});
     std::string advice = is_peer ? "-peer-urls is missing" : "-client-urls is missing";
     if (name != "shop") advice = name.empty() ? "name is empty" : "choose another";
-    ExpectRefusal(server::ServicePlanOf(name, settings, {}).status(), advice);
+    ExpectRefusal(server::ServicePlanOf(name, settings, {}, HostOfFlagRules()).status(), advice);
+  }
+
+  void PlanService() {
+    server::ServeSettings settings;
+    settings.node.listen_client_urls = "http://localhost:1";
+    settings.node.advertise_client_urls = settings.node.initial_advertise_peer_urls = "";
+    settings.join = PickText({"", "http://n2:1", "n2"});
+    server::AdminAccess admin{.token = PickText({"", Word(16), Word(15), Word(16) + " x"})};
+    if (OneIn(3)) admin.common_names = {"ops"};
+    Given(Text(settings.join, " ", admin.token, " ", admin.common_names.size()));
+    const auto planned = server::ServicePlanOf("shop", settings, admin, HostOfFlagRules());
+    if (settings.join == "n2") return ExpectRefusal(planned.status(), "--join");
+    if (!admin.token.empty() && admin.token.size() != 16)
+      return ExpectRefusal(planned.status(), "at least 16");
+    if (!admin.common_names.empty()) return ExpectRefusal(planned.status(), "--client-cert-auth");
+    const server::ServePlan plan = Ok("a service's plan", planned);
+    Equal("the admin token", plan.admin->token, admin.token);
+    Equal("the token for --join", plan.join ? plan.join->token : "none",
+          settings.join.empty() ? "none" : admin.token);
+    Equal("the data directory", plan.data_dir, "default.lockstep");
+  }
+
+  void UseConfigFile() {
+    const FileRule rule = Pick({FileRule::kReplaces, FileRule::kUnderlies});
+    const std::string in_file = PickText({"", "f"});
+    const std::string variable = PickText({"", "v"});
+    const std::string word = PickText({"", "w"});
+    struct Line final {
+      const char* text;
+      const char* refusal;
+    };
+    const char* const if_unknown = rule == FileRule::kUnderlies ? "see --help" : "";
+    const auto extra = Pick<Line>({{"name: n", ""},
+                                   {"name: n\nNAME: n", ""},
+                                   {"name: n\nNAME: m", "is set twice"},
+                                   {"shards: x", "is not a number"},
+                                   {"zonee: x", "did you mean 'zone'"},
+                                   {"qqqq: x", if_unknown},
+                                   {"[", "node.yml"}});
+    const TextsByName files = {
+        {"node.yml", Text(in_file.empty() ? "" : "zone: f\n", extra.text, "\n")}};
+    const std::string path = OneIn(8) ? "other.yml" : "node.yml";
+    Words words = {"--check-config"};
+    Words environment = {"TEXT_ZONE=" + variable};
+    OneIn(2) ? words.push_back("--config-file=" + path)
+             : environment.push_back("TEXT_CONFIG_FILE=" + path);
+    if (!word.empty()) words.push_back("--zone=" + word);
+    Given(Text(static_cast<int>(rule), absl::StrJoin(words, " "), absl::StrJoin(environment, " "),
+               files.at("node.yml")));
+    const auto resolved = SettingsOf(words, environment, rule, files);
+    if (path != "node.yml") return ExpectRefusal(resolved.status(), "--config-file cannot be used");
+    if (*extra.refusal != '\0') return ExpectRefusal(resolved.status(), extra.refusal);
+
+    const server::ServeSettings settings = Ok("flags and a file", resolved);
+    const bool is_replaced = rule == FileRule::kReplaces;
+    const std::string outside = word.empty() ? variable : word;
+    Equal("the source that counts", settings.zone,
+          is_replaced || outside.empty() ? in_file : outside);
+    Expect("--check-config counts beside any file", settings.check_config);
+    const std::string ignored = absl::StrJoin(settings.ignored, " ");
+    Equal("what has no effect",
+          Text(absl::StrContains(ignored, "TEXT_ZONE"), absl::StrContains(ignored, "--zone"),
+               absl::StrContains(ignored, "qqqq")),
+          Text(is_replaced && !variable.empty(), is_replaced && !word.empty(),
+               absl::StartsWith(extra.text, "qqqq")));
+  }
+
+  static std::string InUtf16(const std::string& ascii) {
+    std::string wide = "\xff\xfe";
+    for (const char c : ascii) wide += {c, '\0'};
+    return wide;
+  }
+
+  void PlanBackups() {
+    const std::string key = Bytes(32);
+    const std::string hex = absl::BytesToHexString(key);
+    const bool is_key = !OneIn(4);
+    const std::string content =
+        is_key ? PickText({key, hex + "\n", absl::Base64Escape(key), InUtf16(hex + "\r\n")})
+               : PickText({hex.substr(1), "\xff\xfex"});
+    const bool has_credentials = OneIn(2);
+    server::ServeSettings settings;
+    const std::string target = PickText({"/b/", "s3://b/c/"});
+    settings.backups.targets = {target};
+    settings.backups.key_file = OneIn(8) ? "other" : "key";
+    server::HostFacts host = HostOfFlagRules();
+    host.inputs = SimulatedInputs(
+        {{"key", content}},
+        {{"AWS_ACCESS_KEY_ID", has_credentials ? "id" : ""}, {"AWS_SECRET_ACCESS_KEY", "s"}});
+    Given(Text(target, " ", settings.backups.key_file, " ", absl::CHexEscape(content)));
+    const auto planned = server::PlanOf(settings, ".d", host);
+    if (target != "/b/" && !has_credentials)
+      return ExpectRefusal(planned.status(), "credentials are missing");
+    if (settings.backups.key_file != "key")
+      return ExpectRefusal(planned.status(), "other: no such");
+    if (!is_key) return ExpectRefusal(planned.status(), "openssl rand");
+    const backups::SchedulerOptions options = Ok("a plan", planned).backup_schedules;
+    Expect("the key is the file's", options.key->bytes() == key);
+    // Any other location leads to a real directory or bucket.
+    ExpectRefusal(options.open(fiber_, environment_, "ftp://server/").status(), "s3://BUCKET/PATH");
+  }
+
+  void PlanCollector() {
+    server::ServeSettings settings;
+    settings.telemetry.enables_tracing = true;
+    const bool is_https = OneIn(2);
+    settings.telemetry.collector = Text(is_https ? "https" : "http", "://server/v1/traces");
+    const std::string proxy = PickText({"", "http://proxy:1", "ftp://proxy"});
+    const bool has_trust = !OneIn(3);
+    server::HostFacts host = HostOfFlagRules();
+    host.inputs = SimulatedInputs({{has_trust ? kSimulatedTrustFile : "other", "CA"}},
+                                  {{is_https ? "HTTPS_PROXY" : "http_proxy", proxy}});
+    Given(Text(settings.telemetry.collector, " ", proxy, " ", has_trust));
+    const auto planned = server::PlanOf(settings, ".d", host);
+    if (proxy.starts_with("ftp")) return ExpectRefusal(planned.status(), "PROXY");
+    if (is_https && !has_trust)
+      return Contains("the missing file", Text(planned.status()), kSimulatedTrustFile);
+    const telemetry::HttpCollector collector = *Ok("a plan", planned).telemetry.tracing->http;
+    Equal("the collector's access",
+          Text(collector.trusted_pem, collector.proxies.https, "|", collector.proxies.http),
+          is_https ? "CA" + proxy + "|" : "|" + proxy);
   }
 
   // Only refusals, because a location that is in order leads to a real directory or bucket.

@@ -6,6 +6,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_join.h"
+#include "workloads/components/node/simulated_inputs.h"
 #include "workloads/components/trials.h"
 
 namespace lockstep::components {
@@ -42,6 +43,7 @@ class S3SettingsTrial final : public Trial {
   void Run() {
     using Self = S3SettingsTrial;
     Steps(120, {&Self::FindEndpoint, &Self::ChooseSource, &Self::MakeMistake, &Self::ReadProfile});
+    Steps(40, {&Self::ReadKeysFromFile, &Self::ReadTokenFromFile});
   }
 
  private:
@@ -56,10 +58,7 @@ class S3SettingsTrial final : public Trial {
 
   absl::StatusOr<server::S3Settings> Read(const Variables& all, const std::string& bucket = "b") {
     Given(Text(bucket, " ", absl::StrJoin(all, " ", absl::PairFormatter("="))));
-    return server::ReadS3SettingsBlocking(bucket, [&](const char* name) {
-      const auto found = all.find(name);
-      return found == all.end() ? nullptr : found->second.c_str();
-    });
+    return server::ReadS3SettingsBlocking(bucket, SimulatedInputs(files_, all));
   }
 
   void ExpectRefusal(const absl::Status& status, const std::string& advice) {
@@ -143,6 +142,42 @@ class S3SettingsTrial final : public Trial {
     const backups::S3Keys keys = server::ParseS3Credentials(text, chosen);
     Equal("a profile's keys", keys.access_key + keys.secret_key + keys.session_token, wanted);
   }
+
+  void ReadKeysFromFile() {
+    const std::string secret = Word();
+    files_ = {{"good", Text("[default]\r\naws_access_key_id=id\r\naws_secret_access_key=", secret)},
+              {"other", "[other]\naws_access_key_id=id\naws_secret_access_key=hidden"},
+              {"broken", "\xff\xfex"}};
+    const std::string path = PickText({"good", "good", "other", "broken", "missing"});
+    const auto read = Read({{"AWS_SHARED_CREDENTIALS_FILE", path}});
+    if (path == "other") return ExpectRefusal(read.status(), "the profile [default]");
+    if (path != "good") return Contains("the file that fails", Text(read.status()), path);
+    const auto keys = server::ReadS3KeysBlocking(Ok("S3 settings", read), SimulatedInputs(files_));
+    Equal("a file's secret key", Ok("a file's keys", keys).secret_key, secret);
+  }
+
+  void ReadTokenFromFile() {
+    constexpr size_t kTokenBytesMax = size_t{64} << 10;
+    const std::string token(Pick<size_t>({0, 5, 5, kTokenBytesMax - 1, kTokenBytesMax}), 't');
+    files_ = {{"token", token + "\n"}};
+    // Users put the token itself in place of its file.
+    const std::string path = OneIn(5) ? "hidden" : "token";
+    const bool is_web = OneIn(2);
+    const char* const variable =
+        is_web ? "AWS_WEB_IDENTITY_TOKEN_FILE" : "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE";
+    const auto read = Read({{variable, path},
+                            {"AWS_ROLE_ARN", "r"},
+                            {"AWS_ENDPOINT_URL_STS", "https://server:1"},
+                            {"AWS_CONTAINER_CREDENTIALS_FULL_URI", "https://server:2"}});
+    if (path != "token" || token.empty() || token.size() == kTokenBytesMax)
+      return ExpectRefusal(read.status(), variable);
+    const server::S3Settings settings = Ok("S3 settings", read);
+    Equal("the issuer's port", settings.issuer.port, is_web ? "1" : "2");
+    Expect("the token is the file's",
+           Ok("a token", server::ReadS3TokenBlocking(settings, SimulatedInputs(files_))) == token);
+  }
+
+  TextsByName files_;
 };
 
 }  // namespace
