@@ -145,6 +145,13 @@ absl::Status Archive::Add(Fiber& fiber, WallTime now, runtime::Random& random,
       ++last_sequence_, entries_.empty() ? owner_.self : entries_.back().name.series,
       static_cast<uint32_t>(random.Draw("backup.nonce"))};
   const std::string file = name.ToString();
+  if (base::AreCostlyChecksOn()) {
+    CHECK(schedule_.find('_') != std::string::npos || BackupName::Parse(file).has_value())
+        << "Load would not recognize the backup " << file;
+    // A file name in the target can make the sequence number wrap around.
+    CHECK(name.sequence == 0 || entries_.empty() || entries_.back().name.sequence < name.sequence)
+        << "retention would take the new backup for an older one";
+  }
   RETURN_IF_ERROR(Store(fiber, target_, file, key_, random, produce));
   if (const absl::Status read = ReadBack(fiber, file); !read.ok()) {
     // The backup is probably good, but a target that is never readable must not fill up.
@@ -212,6 +219,10 @@ absl::Status Archive::Prune(Fiber& fiber, size_t keep) {
     if (forgotten.ok()) forgotten = receipts_.Set(fiber, ReceiptOf(entry->name), false);
     entries_.erase(entry);
     ++removed;
+  }
+  if (base::AreCostlyChecksOn()) {
+    CHECK(!refused.ok() || CountOthers() > 0 || Verified().size() <= keep)
+        << "retention has left expired backups";
   }
   return refused;
 }

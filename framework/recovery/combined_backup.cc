@@ -6,7 +6,9 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "framework/base/check.h"
 #include "framework/base/checksum.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 #include "framework/members/keys.h"
 #include "framework/members/lineage.h"
@@ -111,6 +113,15 @@ absl::Status CombineBackups(Fiber& fiber, const std::vector<BackupSource>& sourc
     }
   }
   ASSIGN_OR_RETURN(const BackupManifest manifest, CombineManifests(all, newest));
+  if (base::AreCostlyChecksOn()) {
+    CHECK_EQ(manifest.groups.size(), newest.size()) << "a group is missing or listed twice";
+    for (const ScannedBackup& one : all) {
+      for (const auto& [group, end] : one.ends) {
+        CHECK(end <= newest.at(group).backup->ends.at(group))
+            << "a group would be restored from an older copy than the backups have";
+      }
+    }
+  }
   const auto write = [&](Fiber& own, const BackupOutput& output) -> absl::Status {
     BackupWriter writer(output);
     RETURN_IF_ERROR(writer.Begin(own, manifest));

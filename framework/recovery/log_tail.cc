@@ -5,6 +5,8 @@
 #include <string>
 #include <utility>
 
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 #include "framework/fiber/sync.h"
 #include "framework/members/envelope.h"
@@ -61,6 +63,10 @@ raft::Entry WithoutMemberChange(raft::Entry entry) {
     // An empty change is refused. The envelope stays because it also ends earlier requests.
     change->command = "";
     entry.payload = std::make_shared<const std::string>(EncodeEnvelope(*change));
+  }
+  if (base::AreCostlyChecksOn()) {
+    const std::optional<Envelope> left = MemberChangeIn(entry);
+    CHECK(!left || left->command.empty()) << "the restored cluster would repeat a member change";
   }
   return entry;
 }

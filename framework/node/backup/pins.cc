@@ -7,6 +7,8 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 #include "framework/fiber/sync.h"
@@ -244,6 +246,13 @@ absl::Status BackupPins::Pin(Fiber& fiber, const std::vector<PlacedGroup>& group
     });
   }
   for (size_t i = 0; i < groups.size(); ++i) done.Acquire(fiber);
+  if (base::AreCostlyChecksOn()) {
+    for (const PlacedGroup& group : groups) {
+      CHECK(!status.ok() || holders_.contains(group.hosted.group))
+          << "pinning succeeded, but no node holds one of the groups";
+    }
+    CHECK_LE(holders_.size(), groups.size()) << "a pin of an earlier attempt is still listed";
+  }
   return status;
 }
 

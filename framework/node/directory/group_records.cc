@@ -5,6 +5,8 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 #include "framework/members/member_codec.h"
 
@@ -58,6 +60,10 @@ absl::Status GroupRecords::Add(Fiber& fiber, const std::vector<HostedGroup>& gro
   std::string body = EncodeHostedGroups(all);
   if (WithSum(body).size() > kTwinFileBytesMax) {
     return absl::ResourceExhaustedError("this shard has too many groups for the file GROUPS");
+  }
+  if (base::AreCostlyChecksOn()) {
+    const auto decoded = DecodeHostedGroups(body);
+    CHECK(decoded.ok() && *decoded == all) << "a restart would load other hosted groups";
   }
   RETURN_IF_ERROR(file_.Write(fiber, std::move(body)));
   groups_ = std::move(all);

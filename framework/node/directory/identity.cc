@@ -10,6 +10,7 @@
 #include "absl/strings/str_split.h"
 #include "framework/base/check.h"
 #include "framework/base/checksum.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 #include "framework/node/encryption/node_cipher.h"
 #include "framework/wire/frames.h"
@@ -137,7 +138,10 @@ ClusterId RestoredCluster(ClusterId origin, std::string_view content) {
   for (uint64_t seed = origin.value();; ++seed) {
     const ClusterId id(kRestoredBit | (base::Checksum64(content, seed) & ~kOriginBits) |
                        (origin.value() & kOriginBits));
-    if (id != origin) return id;
+    if (id == origin) continue;
+    if (base::AreCostlyChecksOn())
+      CHECK(IsRestoredFrom(id, origin)) << "a node would refuse its restored data directory";
+    return id;
   }
 }
 

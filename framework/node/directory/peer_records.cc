@@ -9,6 +9,7 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_split.h"
 #include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 #include "framework/members/lineage.h"
 #include "framework/node/directory/recorded_history.h"
@@ -103,6 +104,11 @@ absl::Status PeerRecords::Write(Fiber& fiber, NodeId id, uint64_t value) {
   std::swap(records, records_);
   std::string body = Encode();
   std::swap(records, records_);  // known only once it is durable
+  if (base::AreCostlyChecksOn()) {
+    const auto parsed = ParsePeerRecords(body);
+    CHECK(parsed.ok() && *parsed == records) << "a restart would load other peer records";
+    CHECK(!is_peer || !records_.contains(id)) << "a peer is known before its record is durable";
+  }
   RETURN_IF_ERROR(file_.Write(fiber, std::move(body)));
   records_ = std::move(records);
   return absl::OkStatus();

@@ -7,6 +7,7 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_split.h"
 #include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 #include "framework/node/directory/outdated.h"
 #include "framework/node/mutants.h"
@@ -69,6 +70,10 @@ absl::Status StartRecords::Begin(Fiber& fiber, uint64_t id, uint64_t batch) {
   const uint64_t number = own_.empty() ? 1 : own_.back().number + 1;
   own_.push_back({number, id, batch});
   if (own_.size() > kStartsMax) own_.erase(own_.begin());
+  if (base::AreCostlyChecksOn()) {
+    CHECK_LE(own_.size(), kStartsMax) << "a restart would refuse the file STARTS as malformed";
+    CHECK(!own_.empty() && own_.back().id == id) << "peers would not learn of this start";
+  }
   return file_.Write(fiber, Encode());
 }
 

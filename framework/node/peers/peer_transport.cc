@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/limits.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
@@ -159,6 +160,12 @@ void PeerTransport::SetPeers(const std::map<NodeId, runtime::Address>& peers) {
     peer->version = options_.protocol_version_max;
     if (is_running_) StartPeer(*peer);
     peers_[id] = std::move(peer);
+  }
+  if (base::AreCostlyChecksOn()) {
+    CHECK_EQ(peers_.size(), peers.size()) << "a removed peer is still dialed, or a new one is not";
+    CHECK_EQ(counts_.size(), peers.size()) << "the peer metrics cover other nodes than the peers";
+    for (const auto& [id, peer] : peers_)
+      CHECK(&peer->counts == &counts_.at(id)) << "a peer updates metrics that are not its own";
   }
 }
 
@@ -323,6 +330,10 @@ absl::Status PeerTransport::WriteTo(Fiber& fiber, Peer& peer, const Dialed& dial
     peer.counts.sent_bytes += buffer.size();
     CHECK_GE(peer.queued_bytes, taken);
     peer.queued_bytes -= taken;
+    if (base::AreCostlyChecksOn()) {
+      CHECK_EQ(peer.queued_bytes > 0, peer.has_work())
+          << "the byte count of a peer's queue has drifted from its content";
+    }
     // As behind a proxy that rotates connections: what was written still arrives, but what follows
     // on the next connection may overtake it.
     if (environment_.fault_points.Fire("peer.reconnect")) break;

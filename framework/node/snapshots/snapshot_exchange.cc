@@ -5,6 +5,8 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 #include "framework/replica/divergence_alarm.h"
 #include "framework/replica/dormancy.h"
@@ -130,7 +132,13 @@ absl::Status SnapshotExchange::ReceiveInTurn(Fiber& fiber, const wire::SnapshotB
     }
   } turn{*this, begin.group};
   receiving_[begin.group] = &stream;
-  return ReceiveSnapshot(fiber, begin, stream, decoder, parts_.staged, options_.stall_timeout);
+  absl::Status received =
+      ReceiveSnapshot(fiber, begin, stream, decoder, parts_.staged, options_.stall_timeout);
+  if (base::AreCostlyChecksOn()) {
+    CHECK(receiving_.contains(begin.group) && receiving_.at(begin.group) == &stream)
+        << "two streams have staged a snapshot of one group at the same time";
+  }
+  return received;
 }
 
 void SnapshotExchange::Receive(Fiber& fiber, const wire::Hello& from, runtime::Stream& stream,

@@ -1,11 +1,13 @@
 #include "framework/node/snapshots/snapshot_transfer.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 #include <variant>
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 #include "framework/members/keys.h"
 #include "framework/node/mutants.h"
@@ -91,6 +93,16 @@ absl::Status SnapshotSource::SendRows(Fiber& fiber, runtime::Stream& stream, siz
                      ReadSnapshotRows(fiber, parts_.view, parts_.options.chunk_bytes, place));
     if (rows.rows.empty()) break;
     for (const wire::SnapshotRow& row : rows.rows) sums.Add(row);
+    // Planted bug M47 shifts the chunks on purpose, and must reach the receiver.
+    if (base::AreCostlyChecksOn() && !mutant::Enabled(mutant::kM47ResumedChunkSkipped)) {
+      const uint64_t number = rows.sequence;
+      CHECK_LE(number, ends_.size()) << "the end of an earlier chunk was not recorded";
+      CHECK(number == 0 || std::tie(ends_[number - 1].column, ends_[number - 1].key) <
+                               std::tie(place.column, rows.rows.front().key))
+          << "a chunk repeats rows of the previous one";
+      CHECK(number == ends_.size() || ends_[number].sums.checksum == sums.end().checksum)
+          << "a resent chunk differs from the first attempt";
+    }
     RETURN_IF_ERROR(SendChunk(fiber, stream, rows));
     if (rows.sequence < ends_.size()) continue;
     ends_.push_back({place.column, rows.rows.back().key, sums.end()});
