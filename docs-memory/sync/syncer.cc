@@ -22,6 +22,7 @@
 #include "docs-memory/sync/tunables.h"
 #include "docs-memory/sync/withdrawn_changes.h"
 #include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 
@@ -116,6 +117,17 @@ absl::Status CheckPurgesDone(const PushRequest& request, const PushAnswer& answe
         "continue"));
   }
   return absl::OkStatus();
+}
+
+// The hub ignores a missing optional field, so nothing else would report a lost one.
+void CheckPullRoundTrip(const PullRequest& sent) {
+  // Options that are out of range do not decode, and the hub refuses them.
+  const PullRequest got = DecodePullRequest(Encode(sent).view()).value_or(sent);
+  CHECK(got.epoch == sent.epoch && (sent.epoch == 0 || got.since == sent.since) &&
+        got.floor == sent.floor && got.own_from == sent.own_from && got.lineage == sent.lineage &&
+        got.acknowledged == sent.acknowledged && got.collections == sent.collections &&
+        got.is_linear == sent.is_linear && got.wants_versions == sent.wants_versions)
+      << "a pull request changes when it is encoded and decoded";
 }
 
 SyncOptions Sorted(SyncOptions options) {
@@ -391,6 +403,12 @@ absl::StatusOr<bool> Syncer::PushSome(Fiber& fiber) {
     ASSIGN_OR_RETURN(Document merge, ReadMergeRequest(fiber, *read, change));
     request.changes.emplace_back(ChangeOf(*read, std::move(change))).merge = std::move(merge);
   }
+  if (base::AreCostlyChecksOn()) {
+    CHECK(!request.changes.empty() && request.changes.size() <= options_.push_count)
+        << "a push is empty or exceeds its limit";
+    CHECK_LT(request.confirmed, request.changes.front().number)
+        << "the hub would forget the verdict of a change that is still queued";
+  }
   ++status_.requests;
   auto answer = push_client_.Push(fiber, request, fiber.now() + options_.timeout);
   if (answer.ok() && !IsPast(life)) {
@@ -650,6 +668,15 @@ absl::Status Syncer::Settle(Fiber& fiber, uint64_t life) {
   }
   for (auto& [key, document] : dropped) input.documents.push_back(std::move(document));
   const size_t rejected = input.rejections.size();
+  // Planted bugs M100 and M101 test the simulation's oracle, so they must get past this check.
+  if (base::AreCostlyChecksOn() && !mutant::Enabled(mutant::kM100DroppedWhenProcessed) &&
+      !mutant::Enabled(mutant::kM101DroppedAtPageCheckpoint)) {
+    for (const PulledDocument& document : input.documents) {
+      CHECK(std::ranges::all_of(document.dropped, [&](uint64_t number) {
+        return fresh.at(number).sequence <= document.heads.sequence;
+      })) << "a queued change is dropped before a pulled state includes it";
+    }
+  }
   // A rejection can precede the first page. With a seen revision and no lineage, the store would
   // take the hub for restored (see Lineage), and upload documents that the hub has purged.
   if (const SyncState& sync = read->state.sync; rejected > 0 && Lineage() == HubLineage()) {
@@ -733,6 +760,7 @@ absl::StatusOr<bool> Syncer::PullPage(Fiber& fiber, PullWait wait) {
     request.wait_ms = options_.live_wait / Milliseconds(1);
   ASSIGN_OR_RETURN(const uint64_t first, FirstNumber(fiber, *read));
   request.own_from = std::max(FirstWithoutVerdict(first), next_verdict_page_);
+  if (base::AreCostlyChecksOn()) CheckPullRoundTrip(request);
   const auto answer = FetchPage(fiber, request);
   if (!answer.ok()) {
     ++status_.failures;
@@ -791,6 +819,11 @@ absl::StatusOr<bool> Syncer::ApplyPage(Fiber& fiber, uint64_t life, const PullAn
   if (sync.epoch == 0 && !sync.reconciling && sync.queued > 0) return false;
   const bool refills = reconciled_.refill.has_value();
   if (refills) reconciled_.refill->hub_ms = answer.server_ms;
+  if (base::AreCostlyChecksOn()) {
+    CHECK(std::ranges::all_of(answer.changes, [](const PulledChange& change) {
+      return change.omitted_hash.empty();
+    })) << "a page would be applied without a document that the hub has omitted";
+  }
   ASSIGN_OR_RETURN(SyncInput input, InputOf(fiber, *read, answer));
   // (With all verdicts, too: what has none by then comes later.)
   const bool goes_on = sync.reconciling && (answer.more || answer.own.size() >= kPullVerdicts());
