@@ -6,6 +6,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "docs-memory/bson/error.h"
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs::share {
@@ -33,6 +35,11 @@ absl::StatusOr<std::optional<StoredDocument>> ResumingCursor::Next(Fiber& fiber)
     const Sequence version = (*next)->meta.sequence;
     const auto earlier_end = returned.begin() + static_cast<ptrdiff_t>(progress_->returned_earlier);
     if (std::binary_search(returned.begin(), earlier_end, version)) continue;
+    if (base::AreCostlyChecksOn()) {
+      CHECK(std::is_sorted(returned.begin(), earlier_end))
+          << "the versions returned before a takeover are unsorted, so one could be repeated";
+      CHECK(limit <= 0 || std::ssize(returned) < limit) << "a resumed cursor exceeds its limit";
+    }
     returned.push_back(version);
     return next;
   }

@@ -4,8 +4,11 @@
 #include <functional>
 #include <type_traits>
 #include <utility>
+#include <vector>
 
 #include "docs-memory/bson/error.h"
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 
@@ -18,6 +21,18 @@ constexpr size_t kViewsMax = 100'000;
 
 std::string EncodeOutcome(const absl::StatusOr<WriteResult>& outcome) {
   return outcome.ok() ? EncodeReply(*outcome) : EncodeReply(outcome.status());
+}
+
+// A guest searches these rows by bisection, and continues its scan from the last one.
+void CheckScannedRows(const ScanRows& scan, const ScannedRows& scanned) {
+  const std::vector<machine::Row>& rows = scanned.rows;
+  CHECK(rows.empty() ? scanned.at_end : (rows.front().key < scan.key) == scan.is_backward)
+      << "a scan starts on the wrong side of its key, or is empty before the end";
+  const auto is_misordered = [&](const machine::Row& a, const machine::Row& b) {
+    return scan.is_backward ? a.key <= b.key : a.key >= b.key;
+  };
+  CHECK(std::adjacent_find(rows.begin(), rows.end(), is_misordered) == rows.end())
+      << "the rows of a scan are out of order";
 }
 
 }  // namespace
@@ -102,6 +117,7 @@ absl::StatusOr<Reply> Session::Run(Fiber& fiber, const ScanRows& scan) {
   // Damage behind the first row is reported only if the guest reads that far.
   if (scanned.rows.empty()) RETURN_IF_ERROR(row->status());
   scanned.at_end = !row->Valid() && row->status().ok();
+  if (base::AreCostlyChecksOn()) CheckScannedRows(scan, scanned);
   return Reply(std::move(scanned));
 }
 
