@@ -9,6 +9,8 @@
 #include "docs-memory/hub/mutants.h"
 #include "docs-memory/query/shape.h"
 #include "docs-memory/sync/lists.h"
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
@@ -44,10 +46,19 @@ class FindPage final {
     return entries_.rbegin()->first;
   }
   Value ToArray() const {
+    if (base::AreCostlyChecksOn()) CheckEntries();
     return EnvelopeArray(entries_, [](const auto& entry) { return entry.second.ref(); });
   }
 
  private:
+  void CheckEntries() const {
+    size_t recounted = 0;
+    for (const auto& [key, entry] : entries_) recounted += key.size() + entry.bytes().size();
+    CHECK_EQ(bytes_, recounted) << "the page's byte count differs from its entries";
+    CHECK(!first_dropped_ || (!entries_.empty() && entries_.rbegin()->first < *first_dropped_))
+        << "the next page would skip a dropped document";
+  }
+
   const size_t limit_;
   size_t bytes_ = 0;
   std::map<std::string, Document> entries_;

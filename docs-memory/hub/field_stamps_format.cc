@@ -1,9 +1,12 @@
 // The bytes of FieldStamps (docs/formats.md). Most numbers of an unedited document are zero, so
 // each has its length before it.
+#include <algorithm>
 #include <bit>
 
 #include "docs-memory/hub/field_stamps.h"
 #include "docs-memory/store/record.h"
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 
 namespace lockstep::docs {
 namespace {
@@ -61,6 +64,18 @@ class StampDecoder final {
   bool ok_ = true;
 };
 
+void CheckStampsRoundTrip(const FieldStamps& stamps, std::string_view bytes) {
+  const absl::StatusOr<FieldStamps> decoded = DecodeFieldStamps(bytes);
+  CHECK(decoded.ok()) << "encoded field stamps do not decode";
+  const auto is_same = [](const FieldWrite& a, const FieldWrite& b) {
+    return a.merged == b.merged && a.time_ms == b.time_ms && a.arrived_ms == b.arrived_ms &&
+           a.is_opaque == b.is_opaque && a.values == b.values;
+  };
+  CHECK(std::ranges::equal(decoded->writes, stamps.writes, is_same) &&
+        decoded->branches.size() == stamps.branches.size())
+      << "field stamps change when they are encoded and decoded";
+}
+
 }  // namespace
 
 std::string EncodeFieldStamps(const FieldStamps& stamps) {
@@ -75,6 +90,7 @@ std::string EncodeFieldStamps(const FieldStamps& stamps) {
   out.Put(stamps.branches.size());
   for (const StoreBranch& branch : stamps.branches)
     out.Put(branch.base, branch.first, branch.last, branch.trunk, branch.doubt);
+  if (base::AreCostlyChecksOn()) CheckStampsRoundTrip(stamps, out.bytes());
   return out.bytes();
 }
 

@@ -16,6 +16,8 @@
 #include "docs-memory/query/filter.h"
 #include "docs-memory/store/portable.h"
 #include "docs-memory/sync/tunables.h"
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 
@@ -171,6 +173,15 @@ absl::StatusOr<PullOutcome> Pull(Fiber& fiber, const machine::StoreView& view, u
   }
   RETURN_IF_ERROR(iterator->status());
   if (!answer.more) answer.checkpoint = last;
+  if (base::AreCostlyChecksOn()) {
+    CHECK(answer.changes.empty() || std::ssize(answer.changes) <= request.count_max)
+        << "a page has more changes than its limit";
+    CHECK(!answer.more || request.count_max < 1 || answer.checkpoint > request.since)
+        << "the checkpoint did not advance, so the store would pull this page forever";
+    CHECK(std::ranges::all_of(answer.changes, [](const PulledChange& change) {
+      return change.kind == PulledChange::Kind::kState || change.heads.all.empty();
+    })) << "a page holds a document that its filter excludes";
+  }
   // Planted bug M66: everything was looked at, says the page.
   if (mutant::Enabled(mutant::kM66CheckpointAfterFilter)) answer.checkpoint = last;
   RETURN_IF_ERROR(ReadOwn(fiber, view, scope, request, answer));

@@ -2,10 +2,13 @@
 
 #include <algorithm>
 #include <string>
+#include <utility>
 
 #include "docs-memory/hub/hub_keys.h"
 #include "docs-memory/store/record.h"
 #include "docs-memory/store/revision.h"
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
@@ -66,6 +69,10 @@ void RevisionClock::Note(int64_t revision_ms) {
   if (store_ == nullptr || (!is_ahead && revision_ms <= newest_ms_)) return;
   newest_ms_ = revision_ms;
   if (is_ahead) lead_ms_ = newest_ms_ - entry_ms_;
+  if (base::AreCostlyChecksOn()) {
+    CHECK(std::cmp_less_equal(revision_ms, RevisionMsLimit(now_ms())))
+        << "the hub would refuse the successors of an existing revision";
+  }
   store_->Put(machine::Column::kPrimary, kRevisionClockKey,
               BigEndian64(static_cast<uint64_t>(lead_ms_)) +
                   BigEndian64(static_cast<uint64_t>(newest_ms_)));

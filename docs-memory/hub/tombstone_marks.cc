@@ -4,6 +4,8 @@
 
 #include "docs-memory/hub/field_stamps.h"
 #include "docs-memory/hub/hub_keys.h"
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/tls/digest.h"
 
@@ -41,6 +43,9 @@ class MarkBucket final {
     while (row_.size() / kMarkBytes > most)
       row_.replace(0, kTickBytes + kMarkBytes,
                    BigEndian64(std::max(TickAt(0), TickAt(kTickBytes))));
+    if (base::AreCostlyChecksOn()) {
+      CHECK_GE(Mark(), tick) << "the new mark is missing, so a deleted document could return";
+    }
     store.Put(Column::kIndex, key_, row_);
   }
 
