@@ -9,6 +9,8 @@
 
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/memory/segment_cache.h"
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 
@@ -210,6 +212,11 @@ class IndexCache final {
 
   // Looks at all indexes, so it waits until they have grown by a part of the limit.
   void Evict() {
+    if (base::AreCostlyChecksOn()) {
+      CHECK(std::all_of(holders_.begin(), holders_.end(), [this](const auto& holder) {
+        return by_number_.contains(holder.second);
+      })) << "an id still points to a dropped index";
+    }
     if (grown_bytes_ <= bytes_max_ / 16) return;
     grown_bytes_ = 0;
     std::vector<CachedIndexRef> all = All();

@@ -10,6 +10,8 @@
 #include "docs-memory/memory/shortlist.h"
 #include "docs-memory/memory/statement.h"
 #include "docs-memory/memory/wording.h"
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs::memory {
@@ -221,7 +223,20 @@ std::vector<Ranked*> Ranking::Order() {
   }
   std::sort(listed.begin(), listed.end(),
             [this](const Node* a, const Node* b) { return RanksBefore(a, b); });
-  return FoldRepeats(listed);
+  std::vector<Ranked*> kept = FoldRepeats(listed);
+  if (base::AreCostlyChecksOn()) {
+    CHECK(std::ranges::is_sorted(kept, [](const Ranked* a, const Ranked* b) {
+      return a->score.total > b->score.total;
+    })) << "the ranking is not sorted by score";
+    int64_t represented = 0;
+    for (const Ranked* const one : kept) represented += 1 + one->repeats;
+    CHECK_EQ(represented, std::ssize(listed)) << "folding lost a memory or counted one twice";
+    CHECK(std::ranges::all_of(listed, [](const Node* node) {
+      const Node* const next = node->successor;
+      return next == nullptr || (next->is_listed && next->ranked.score.total >= node->own->total);
+    })) << "an outdated memory's own score exceeds that of its successor";
+  }
+  return kept;
 }
 
 }  // namespace lockstep::docs::memory

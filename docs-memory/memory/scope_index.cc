@@ -13,6 +13,8 @@
 #include "docs-memory/memory/wording.h"
 #include "docs-memory/query/text.h"
 #include "docs-memory/store/walk.h"
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/tunable.h"
 
 namespace lockstep::docs::memory {
@@ -109,6 +111,16 @@ void ScopeIndex::Add(std::string id, const Memory& memory, Sequence sequence) {
   if (entries_.back().has_thread) JoinThread(memory);
   ++memories_;
   words_ += entries_.back().words;
+  if (base::AreCostlyChecksOn()) {
+    const Slot previous = entries_[slot].previous;
+    const Slot next = entries_[slot].next;
+    CHECK(previous == kNoSlot ||
+          (entries_[previous].next == slot && identities_[previous].moment <= identity.moment))
+        << "the previous turn of the thread is later or does not link back";
+    CHECK(next == kNoSlot ||
+          (entries_[next].previous == slot && identity.moment <= identities_[next].moment))
+        << "the next turn of the thread is earlier or does not link back";
+  }
 }
 
 void ScopeIndex::Remove(std::string_view id, Sequence sequence) {
@@ -117,6 +129,17 @@ void ScopeIndex::Remove(std::string_view id, Sequence sequence) {
   entries_[slot].removed = sequence;
   --memories_;
   words_ -= entries_[slot].words;
+  if (base::AreCostlyChecksOn()) {
+    uint64_t current_memories = 0;
+    uint64_t current_words = 0;
+    for (const Entry& one : entries_) {
+      if (one.removed != UINT64_MAX) continue;
+      ++current_memories;
+      current_words += one.words;
+    }
+    CHECK(memories_ == current_memories && words_ == current_words)
+        << "the index's totals differ from its current versions";
+  }
 }
 
 void ScopeIndex::FinishLoad() {
