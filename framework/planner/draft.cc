@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 
 namespace lockstep::planner {
 namespace {
@@ -108,6 +110,24 @@ void CountPart(size_t index, Draft& draft) {
   draft.Charge(part.hosts, part.weight, 1);
 }
 
+// Holds whichever rule has chosen the move.
+void CheckMoveIsSafe(const Draft& draft, const Part& part, const HostSet& to) {
+  const auto has_copy = [&](size_t at) {
+    const Host& host = draft.hosts[at];
+    return !host.is_removed && std::ranges::count(part.given->joining, host.id) == 0;
+  };
+  const auto copies = static_cast<size_t>(std::ranges::count_if(part.hosts, has_copy));
+  CHECK_GE(to.size(), std::min(copies, draft.policy.replication_factor))
+      << "a move drops a replica without a replacement";
+  CHECK_GT(draft.CountLive(to), to.size() / 2) << "a move leaves no live quorum";
+  for (const size_t at : to) {
+    const Host& host = draft.hosts[at];
+    CHECK(Contains(part.hosts, at) ||
+          (host.IsTarget() && !host.IsBusy() && host.HasRoom(part.bytes)))
+        << "a copy goes to a node that cannot take it";
+  }
+}
+
 }  // namespace
 
 HostSet Without(HostSet set, size_t host) {
@@ -199,6 +219,7 @@ NodeId Draft::AssignLeader(const HostSet& set, int64_t weight) {
 }
 
 void Draft::Move(Part& part, const HostSet& to, std::string reason) {
+  if (base::AreCostlyChecksOn()) CheckMoveIsSafe(*this, part, to);
   if (Host* leader = LeaderOf(part)) leader->led -= part.LeaderWeight();
   for (const size_t at : to) {
     if (Contains(part.hosts, at)) continue;

@@ -1,8 +1,14 @@
 #include "framework/planner/planner.h"
 
+#include <algorithm>
+#include <functional>
+#include <set>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/planner/draft.h"
 #include "framework/planner/rules.h"
 
@@ -28,6 +34,36 @@ void ReportClusterProblems(Draft& draft) {
   }
 }
 
+// REQUIRES: no split or merge is planned yet, since those shift weight between partitions.
+void CheckHostWeights(const Draft& draft) {
+  std::vector<Weight> sums(draft.hosts.size());
+  for (const Part& part : draft.parts) {
+    for (const size_t at : part.hosts) {
+      sums[at].size += part.weight.size;
+      sums[at].load += part.weight.load;
+    }
+  }
+  for (size_t at = 0; at < sums.size(); ++at) {
+    const Weight& cached = draft.hosts[at].weight;
+    CHECK(cached.size == sums[at].size && cached.load == sums[at].load)
+        << "a node's weight differs from the sum of its replicas";
+  }
+}
+
+void CheckPlannedSteps(const Plan& plan) {
+  std::set<GroupId> named;
+  for (const Step& step : plan.steps) {
+    CHECK(named.insert(step.group).second &&
+          (step.kind != Step::Kind::kMerge || named.insert(step.into).second))
+        << "a plan names a partition twice";
+    CHECK(std::ranges::adjacent_find(step.replicas, std::greater_equal<>()) == step.replicas.end())
+        << "a step's replicas are unsorted, or two are on one node";
+    CHECK(step.leader == NodeId() || step.replicas.empty() ||
+          std::ranges::count(step.replicas, step.leader) == 1)
+        << "the preferred leader is not a replica";
+  }
+}
+
 }  // namespace
 
 Plan MakePlan(const Cluster& cluster, const Policy& policy) {
@@ -38,9 +74,11 @@ Plan MakePlan(const Cluster& cluster, const Policy& policy) {
     PlanRelief(draft);
     PlanZones(draft);
   }
+  if (base::AreCostlyChecksOn()) CheckHostWeights(draft);
   PlanResizes(draft);
   if (policy.rebalances && !draft.IsFullyReplicated()) PlanBalance(draft);
   PlanLeaders(draft);
+  if (base::AreCostlyChecksOn()) CheckPlannedSteps(draft.plan);
   return std::move(draft).Finish();
 }
 
