@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 #include "framework/encryption/conversion.h"
 #include "framework/encryption/key_file.h"
@@ -62,6 +64,7 @@ class DirectoryKeys final {
       UnwrapWithAny(file_.keys.back());
     }
     file_.is_converting = true;
+    if (base::AreCostlyChecksOn()) CheckKeysSurviveRestart();
     RETURN_IF_ERROR(disk_.CreateDirectory(fiber, kKeysDirectory));
     RETURN_IF_ERROR(disk_.SyncDirectory(fiber, ""));
     RETURN_IF_ERROR(twin_.Write(fiber, EncodeKeyFile(file_)));
@@ -130,10 +133,22 @@ class DirectoryKeys final {
                      "nothing was changed"));
   }
 
+  // Data under a key that the next start cannot recover from the file is lost.
+  void CheckKeysSurviveRestart() const {
+    const absl::StatusOr<KeyFile> decoded = DecodeKeyFile(EncodeKeyFile(file_));
+    CHECK(decoded.ok() && *decoded == file_) << "a restart would load other data keys";
+    CHECK_EQ(keys_.size(), file_.keys.size()) << "the keys in use differ from those in the file";
+    if (!masters_.current) return;
+    const auto wrapped = std::ranges::find(file_.keys, target_, &WrappedKey::id);
+    CHECK(wrapped != file_.keys.end() && Unwrap(*wrapped, *masters_.current).has_value())
+        << "the current master key would not unlock the current data key";
+  }
+
   absl::Status RetireOldKeys(Fiber& fiber) {
     std::erase_if(file_.keys, [this](const WrappedKey& key) { return key.id != target_; });
     std::erase_if(keys_, [this](const auto& key) { return key.first != target_; });
     file_.is_converting = false;
+    if (base::AreCostlyChecksOn()) CheckKeysSurviveRestart();
     return twin_.Write(fiber, EncodeKeyFile(file_));
   }
 

@@ -6,6 +6,8 @@
 #include <string_view>
 
 #include "absl/strings/str_cat.h"
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 #include "framework/log/flipped_bit.h"
 #include "framework/log/log_read.h"
@@ -124,6 +126,15 @@ absl::Status ConvertSegment(Fiber& fiber, const FileRewriter& rewriter, const st
     } else {
       RETURN_IF_ERROR(builder.Add(*batch));
     }
+  }
+  if (base::AreCostlyChecksOn()) {
+    const absl::StatusOr<replica::SegmentParts> copied =
+        replica::ScanParts(identity, sequence, builder.bytes());
+    CHECK(copied.ok() && copied->batches.size() + copied->damaged.size() ==
+                             parts.batches.size() + parts.damaged.size())
+        << "the converted segment has another number of batches";
+    for (const ScannedBatch& batch : copied->batches)
+      CHECK_EQ(KeyOfBatch(batch), rewriter.keys().current_key()) << "a batch keeps its old key";
   }
   return rewriter.Replace(fiber, path, [&](std::unique_ptr<runtime::File> copy) {
     return copy->WriteAndSync(fiber, 0, builder.bytes());
