@@ -4,6 +4,7 @@
 
 #include "absl/strings/escaping.h"
 #include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/edge/tls/digest.h"
 
 namespace lockstep::access {
@@ -69,6 +70,12 @@ std::optional<AuditEnd> FindAuditEnd(std::string_view tail, bool is_whole, size_
   } else {
     end.at = lines_end;
     end.chain = AuditChain(HashOfLineBefore(tail, lines_end));
+  }
+  if (base::AreCostlyChecksOn()) {
+    CHECK(end.at == 0 || (end.at <= tail.size() && tail[end.at - 1] == '\n'))
+        << "the audit log would continue in the middle of a line";
+    CHECK(tail.find('\n', end.at + std::min(end.torn_bytes, write_bytes_max)) == tail.npos)
+        << "audit lines would be cut off that are not reported as a torn write";
   }
   return end;
 }

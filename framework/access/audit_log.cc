@@ -8,6 +8,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
 #include "framework/access/mutants.h"
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/json_text.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
@@ -84,6 +86,10 @@ void AuditLog::Run(Fiber& fiber) {
   while (true) {
     while (waiting_.empty()) work_.Wait(fiber);
     const absl::Status written = Write(fiber);
+    if (base::AreCostlyChecksOn()) {
+      CHECK_EQ(written_ + lost_ + waiting_.size(), noted_)
+          << "an audit line is neither written, waiting nor counted as lost";
+    }
     if (written.ok() == is_failing_) {
       const std::string text = written.ToString();
       environment_.trace.Emit(

@@ -4,6 +4,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::access {
@@ -99,6 +101,8 @@ void Quota::Run(Fiber& fiber) {
     const MonoTime began = fiber.now();
     const int64_t allowance = account.allowance;
     ++account.started;
+    if (base::AreCostlyChecksOn())
+      CHECK_EQ(account.started, account.requested) << "an owner is not queued once per count";
     const absl::StatusOr<int64_t> used = count_(fiber, queue_.front());
     ++account.ended;
     counted_.WakeAll();
