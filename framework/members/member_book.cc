@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 #include "framework/members/keys.h"
 #include "framework/members/member_change.h"
@@ -34,6 +36,10 @@ std::string MemberBook::Apply(std::string_view change, const raft::Configuration
 
 void MemberBook::FinishBatch(machine::StoreTransaction& store) {
   if (is_stored_) return;
+  if (base::AreCostlyChecksOn()) {
+    const absl::StatusOr<MemberList> decoded = DecodeMemberList(EncodeMemberList(*list_));
+    CHECK(decoded.ok() && *decoded == *list_) << "a restart would load another member list";
+  }
   store.Put(machine::Column::kSystem, kMembersKey, EncodeMemberList(*list_));
   is_stored_ = true;
 }

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
 #include "framework/members/member_codec.h"
 #include "framework/members/peer_address.h"
 #include "framework/raft/configuration.h"
@@ -276,6 +278,22 @@ class Granting final {
   bool takes_votes_ = false;     // from who is wanted as a voter
 };
 
+void CheckGrantedList(const MemberList& before, const MemberList& after) {
+  for (const RemovedMember& removed : before.removed) {
+    const NodeId id = removed.member.id;
+    CHECK(after.Find(id) == nullptr || before.Find(id) != nullptr) << "a removed id comes back";
+  }
+  for (const Member& member : before.members) {
+    const Member* const kept = after.Find(member.id);
+    CHECK(kept != nullptr || after.FindRemoved(member.id) != nullptr)
+        << "a member vanishes without being recorded as removed";
+    for (ShardId shard; kept != nullptr && shard.value() < member.peers.size(); ++shard) {
+      CHECK(member.directory(shard) == 0 || kept->directory(shard) == member.directory(shard))
+          << "a member's registered data directory changes";
+    }
+  }
+}
+
 }  // namespace
 
 std::string EncodeMemberChange(const MemberChange& change) { return Encode({change, {}}); }
@@ -304,6 +322,7 @@ MemberRefusal Grant(std::string_view change, const raft::Configuration& configur
   if (refusal != MemberRefusal::kNone) return refusal;
   MemberList granted = std::move(granting).list();
   if (granted == list) return MemberRefusal::kNone;
+  if (base::AreCostlyChecksOn()) CheckGrantedList(list, granted);
   ++granted.version;
   list = std::move(granted);
   return MemberRefusal::kNone;
@@ -359,6 +378,13 @@ raft::Configuration Wanted(const MemberList& list, const raft::Configuration& cu
     std::erase_if(wanted.learners, [&](NodeId id) { return Contains(current.voters, id); });
   }
   std::sort(wanted.voters.begin(), wanted.voters.end());
+  if (base::AreCostlyChecksOn()) {
+    for (const Member& member : list.members) {
+      CHECK(std::ranges::binary_search(wanted.voters, member.id) !=
+            Contains(wanted.learners, member.id))
+          << "a member is both voter and learner, or neither";
+    }
+  }
   return wanted;
 }
 
