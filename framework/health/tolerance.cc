@@ -3,7 +3,39 @@
 #include <algorithm>
 #include <climits>
 
+#include "framework/base/check.h"
+#include "framework/base/costly_checks.h"
+
 namespace lockstep::health {
+namespace {
+
+// An operator stops nodes on the strength of this figure.
+void CheckQuorumOutlivesLoss(const std::vector<std::string>& voters,
+                             const std::set<std::string>& current, int lost_nodes) {
+  int margin = 0;
+  for (const std::string& id : voters) margin += current.contains(id) ? 1 : -1;
+  CHECK(voters.empty() || margin > 2 * lost_nodes)
+      << "the loss of the tolerated number of nodes would cost a quorum";
+}
+
+void CheckMeasuredTolerance(const Survey& survey, const std::vector<Report::Group>& groups,
+                            const Tolerance& tolerance) {
+  for (const Report::Group& group : groups) {
+    CheckQuorumOutlivesLoss(group.voters, group.current, tolerance.nodes);
+    CheckQuorumOutlivesLoss(group.outgoing, group.current, tolerance.nodes);
+  }
+  for (const std::string& zone : tolerance.vital_zones) {
+    const auto is_inside = [&](const std::string& id) { return survey.ZoneOf(id) == zone; };
+    const auto exceeds_tolerance = [&](const Report::Group& group) {
+      return std::max(std::ranges::count_if(group.voters, is_inside),
+                      std::ranges::count_if(group.outgoing, is_inside)) > tolerance.nodes;
+    };
+    CHECK(std::ranges::any_of(groups, exceeds_tolerance))
+        << "a zone is called vital although the cluster can lose as many nodes as it has";
+  }
+}
+
+}  // namespace
 
 int SpareVoters(const Report::Group& group, const std::set<std::string>& members) {
   const auto spare = [&](const std::vector<std::string>& voters) {
@@ -46,6 +78,7 @@ std::optional<Tolerance> MeasureTolerance(const Survey& survey) {
     (std::ranges::all_of(groups, survives) ? tolerance.zones : tolerance.vital_zones)
         .push_back(zone);
   }
+  if (base::AreCostlyChecksOn()) CheckMeasuredTolerance(survey, groups, tolerance);
   return tolerance;
 }
 
