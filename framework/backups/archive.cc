@@ -39,6 +39,8 @@ std::optional<BackupName> BackupName::Parse(const std::string& name) {
       !absl::SimpleHexAtoi(parts[4], &parsed.nonce)) {
     return std::nullopt;
   }
+  // No schedule counts so far. Its successors could wrap around, and be pruned as the oldest.
+  if (parsed.sequence > UINT64_MAX / 2) return std::nullopt;
   parsed.schedule = parts[0];
   parsed.time = WallTime{absl::ToUnixNanos(created)};
   if (parsed.ToString() != name) return std::nullopt;
@@ -146,10 +148,8 @@ absl::Status Archive::Add(Fiber& fiber, WallTime now, runtime::Random& random,
       static_cast<uint32_t>(random.Draw("backup.nonce"))};
   const std::string file = name.ToString();
   if (base::AreCostlyChecksOn()) {
-    CHECK(schedule_.find('_') != std::string::npos || BackupName::Parse(file).has_value())
-        << "Load would not recognize the backup " << file;
-    // A file name in the target can make the sequence number wrap around.
-    CHECK(name.sequence == 0 || entries_.empty() || entries_.back().name.sequence < name.sequence)
+    CHECK(BackupName::Parse(file).has_value()) << "Load would not recognize the backup " << file;
+    CHECK(entries_.empty() || entries_.back().name.sequence < name.sequence)
         << "retention would take the new backup for an older one";
   }
   RETURN_IF_ERROR(Store(fiber, target_, file, key_, random, produce));

@@ -110,7 +110,8 @@ absl::StatusOr<boost::json::object> ReportMember(Fiber& fiber, replica::GroupCli
       replica::HistoryOf(fiber, group, deadline).value_or(machine::History());
   const auto space = environment.disk.FreeSpace(fiber);
   replica::GroupModules& modules = replica::GroupModules::OfNode(group);
-  const std::vector<std::string> alarms = modules.Alarms(fiber);
+  boost::json::array alarms;
+  for (const std::string& alarm : modules.Alarms(fiber)) alarms.emplace_back(AsUtf8(alarm));
   const replica::RivalWatch* const rivals = group.local().rivals;
   const replica::Rivalry rivalry = rivals != nullptr ? rivals->finding() : replica::Rivalry();
   boost::json::array choices;
@@ -142,7 +143,7 @@ absl::StatusOr<boost::json::object> ReportMember(Fiber& fiber, replica::GroupCli
        status.no_space || (space.ok() && space->free_bytes < options.disk_reserve_bytes)},
       {"disk_free_bytes", space.ok() ? space->free_bytes : 0},
       {"disk_reserve_bytes", options.disk_reserve_bytes},
-      {"alarms", boost::json::array(alarms.begin(), alarms.end())},
+      {"alarms", std::move(alarms)},
       {"members", MembersAsJson(*list, status, counts, environment.node)},
       {"divergences", DivergencesAsJson(counts)}};
   for (const Condition& one : modules.Conditions(fiber)) health::AddCondition(one, report);
