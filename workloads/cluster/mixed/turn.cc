@@ -138,9 +138,17 @@ bool ExplainsOwnRefusal(const Turn& turn, const Reply& reply) {
 bool MayFollowFromFault(const Turn& turn, const Reply& reply) {
   const auto says = [&](const char* words) { return absl::StrContains(reply.answer.body, words); };
   const Referee& referee = turn.stage.referee;
-  constexpr std::array kTransient = {
-      "does not lead",   "did not report its", "does not answer", "must be up", "term has ended",
-      "pin has expired", " is moving",         "upgrade",         "version",    "too old"};
+  constexpr std::array kTransient = {"does not lead",
+                                     "did not report its",
+                                     "does not answer",
+                                     "must be up",
+                                     "term has ended",
+                                     "pin has expired",
+                                     " is moving",
+                                     "upgrade",
+                                     "version",
+                                     "too old",
+                                     "session was superseded"};
   const bool is_transient =
       reply.answer.code == static_cast<int>(edge::GrpcCode::kResourceExhausted) ||
       std::ranges::any_of(kTransient, says);
