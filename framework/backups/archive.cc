@@ -39,8 +39,6 @@ std::optional<BackupName> BackupName::Parse(const std::string& name) {
       !absl::SimpleHexAtoi(parts[4], &parsed.nonce)) {
     return std::nullopt;
   }
-  // No schedule counts so far. Its successors could wrap around, and be pruned as the oldest.
-  if (parsed.sequence > UINT64_MAX / 2) return std::nullopt;
   parsed.schedule = parts[0];
   parsed.time = WallTime{absl::ToUnixNanos(created)};
   if (parsed.ToString() != name) return std::nullopt;
@@ -142,6 +140,12 @@ absl::Status Archive::ReadBack(Fiber& fiber, const std::string& name) {
 
 absl::Status Archive::Add(Fiber& fiber, WallTime now, runtime::Random& random,
                           const Producer& produce) {
+  // The number would wrap around, and retention would take new backups for the oldest.
+  if (last_sequence_ == UINT64_MAX) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("a file in the target has the highest sequence number, ", last_sequence_,
+                     "; move it away"));
+  }
   const BackupName name{
       schedule_, WallTime() + Seconds(std::max<int64_t>(0, (now - WallTime()) / Seconds(1))),
       ++last_sequence_, entries_.empty() ? owner_.self : entries_.back().name.series,

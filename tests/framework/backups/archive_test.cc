@@ -91,6 +91,15 @@ TEST_F(ArchiveTest, KeepsTheLastWrittenWhateverTheClockSaid) {
   EXPECT_EQ(bucket_.files.size(), 4u);
 }
 
+TEST_F(ArchiveTest, RefusesToCountPastAStrayFile) {
+  RotateAt(1, {1, {1}}, {1, 2});
+  bucket_.files[BackupName{"hourly", AtHour(0), UINT64_MAX, 7, 7}.ToString()];
+  RunInFiber([&](Fiber& fiber) {
+    EXPECT_TRUE(absl::IsFailedPrecondition(Rotate(fiber, 1, {1, {1}}, 3)));
+  });
+  EXPECT_EQ(Hours(), (std::vector<int64_t>{0, 1, 2}));
+}
+
 TEST_F(ArchiveTest, ASeriesOutlivesAllOfItsFirstMembers) {
   receipts_[1].is_writable = false;
   RotateAt(1, {1, {1, 2}}, {1, 2});
