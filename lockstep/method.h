@@ -17,6 +17,7 @@
 
 #include "absl/status/statusor.h"
 #include "lockstep/codec.h"
+#include "lockstep/stream_cursor.h"
 
 namespace lockstep {
 namespace internal {
@@ -26,63 +27,6 @@ std::string EncodeRequest(std::string_view method, std::string_view message);
 absl::StatusOr<std::string_view> DecodeResult(std::string_view result);
 // A command of the log as its client sent it.
 std::string_view WithoutPrincipal(std::string_view command);
-
-template <typename Input, typename Message>
-concept HasCursor = requires(Input request, const Message message) {
-  request.set_cursor(message.cursor());
-}
-|| requires(Input request, const Message message) { request.cursor = message.cursor; };
-
-template <typename Input, typename Message>
-void ResumeAfter(const Message& message, Input& request) {
-  if constexpr (Protobuf<Input>) {
-    request.set_cursor(message.cursor());
-  } else {
-    request.cursor = message.cursor;
-  }
-}
-
-template <typename T>
-auto CursorOf(const T& message) {
-  if constexpr (Protobuf<T>) {
-    return message.cursor();
-  } else {
-    return message.cursor;
-  }
-}
-
-// Changes cursors on their way between a stream's handler and its client.
-class CursorEditor {
- public:
-  virtual ~CursorEditor() = default;
-  virtual uint64_t Edit(uint64_t cursor) = 0;
-  virtual std::string Edit(std::string cursor) = 0;
-};
-
-template <typename Cursor>
-concept EditableCursor = std::same_as<Cursor, std::string> ||
-    (std::integral<Cursor> && sizeof(Cursor) == sizeof(uint64_t));
-
-// Returns the bytes as they are if they are malformed or the cursor stays, because setting a field
-// makes it present and clears the rest of its oneof.
-template <typename T>
-std::string EditCursor(std::string_view bytes, CursorEditor& editor) {
-  std::optional<T> message = Codec<T>::Decode(bytes);
-  if (!message) return std::string(bytes);
-  auto cursor = CursorOf(*message);
-  if constexpr (std::integral<decltype(cursor)>) {
-    cursor = static_cast<decltype(cursor)>(editor.Edit(static_cast<uint64_t>(cursor)));
-  } else {
-    cursor = editor.Edit(std::move(cursor));
-  }
-  if (cursor == CursorOf(*message)) return std::string(bytes);
-  if constexpr (Protobuf<T>) {
-    message->set_cursor(std::move(cursor));
-  } else {
-    message->cursor = std::move(cursor);
-  }
-  return Codec<T>::Encode(*message);
-}
 
 }  // namespace internal
 
@@ -139,9 +83,10 @@ using Query = Method<Input, Response, true>;
 // any member by sending the last cursor that it has seen.
 //
 // A restore discards messages, and later ones get their cursors. So a restored cluster marks the
-// cursors that are strings or 64-bit integers, and refuses any other but an empty one or 0 with
-// OUT_OF_RANGE. The handler never sees the mark. Other methods that share these cursors use
-// View::StreamCursor and View::PlainCursor.
+// strings and integers in a cursor, and refuses those without its mark, unless they are empty or 0,
+// with OUT_OF_RANGE. The handler never sees the mark. Other methods that share these cursors use
+// View::StreamCursor and View::PlainCursor. Use strings or 64 bits: where a mark has no room, the
+// stream fails with FAILED_PRECONDITION after a restore.
 template <typename Input, typename Message>
 using ServerStream = Query<Input, std::vector<Message>>;
 

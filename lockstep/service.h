@@ -301,9 +301,10 @@ class Service : public NodeService {
     bool is_unique = false;
     // Of an outbox's answer or a stream's cursor.
     internal::RowType second_type{};
-    // Of a stream whose cursors can be marked: for its request, and for one message.
+    // Of a stream: for its request, and for one message.
     std::string (*edit_request)(std::string_view, internal::CursorEditor&) = nullptr;
     std::string (*edit_message)(std::string_view, internal::CursorEditor&) = nullptr;
+    internal::MarkRoom mark_room = internal::MarkRoom::kNone;
     // Register sets these two.
     Kind kind = Kind::kMethod;
     std::string name{};
@@ -369,15 +370,12 @@ class Service : public NodeService {
       internal::ResumeAfter(Codec<Message>::Decode(message).value_or(Message()), next);
       return Codec<Input>::Encode(next);
     };
-    using Cursor = decltype(internal::CursorOf(std::declval<Message>()));
-    if constexpr (internal::EditableCursor<Cursor> &&
-                  std::same_as<Cursor, decltype(internal::CursorOf(std::declval<Input>()))>) {
-      handler.edit_request = internal::EditCursor<Input>;
-      handler.edit_message = internal::EditCursor<Message>;
-    }
-    // A type with a codec of its own may have a cursor that has none.
-    if constexpr (std::is_arithmetic_v<Cursor> || std::same_as<Cursor, std::string> ||
-                  (internal::HasBuiltInCodec<Message> && !internal::Protobuf<Message>))
+    constexpr internal::MarkRoom kRoom = internal::MarkRoomOfStream<Input, Message>();
+    handler.mark_room = kRoom;
+    handler.edit_request = internal::EditCursor<Input, kRoom>;
+    handler.edit_message = internal::EditCursor<Message, kRoom>;
+    using Cursor = internal::CursorType<Message>;
+    if constexpr (internal::HasKnownCursor<Message>)
       handler.second_type = {&internal::kTypeOf<Empty>, &internal::kTypeOf<Cursor>};
   }
   template <typename Message, typename Function>

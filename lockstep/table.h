@@ -12,6 +12,7 @@
 #include <string>
 #include <string_view>
 #include <tuple>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -21,6 +22,7 @@
 #include "framework/runtime/trace.h"
 #include "lockstep/codec.h"
 #include "lockstep/row_cursor.h"
+#include "lockstep/stream_cursor.h"
 #include "lockstep/type_info.h"
 
 namespace lockstep {
@@ -50,12 +52,27 @@ class View {
   virtual bool IsSlotOf(std::string_view /*key*/) const { return true; }
   // A cursor as a ServerStream hands it out. Use it where another method tells a client from where
   // to follow a stream of the same slot. It differs from `cursor` only after a restore.
-  virtual uint64_t StreamCursor(uint64_t cursor) { return cursor; }
-  virtual std::string StreamCursor(std::string cursor) { return cursor; }
+  // Name the stream's type of cursor unless it is a string or 64 bits: StreamCursor<Position>(at).
+  template <typename Cursor = uint64_t>
+  Cursor StreamCursor(std::type_identity_t<Cursor> cursor) {
+    MarkCursor([&](internal::CursorEditor& marker) { internal::EditParts(cursor, marker); });
+    return cursor;
+  }
+  std::string StreamCursor(std::string cursor) {
+    return StreamCursor<std::string>(std::move(cursor));
+  }
   // The reverse, for another method that takes such a cursor. A stream's own handler calls neither.
   // OUT_OF_RANGE: the cursor is from before a restore.
-  virtual absl::StatusOr<uint64_t> PlainCursor(uint64_t cursor) { return cursor; }
-  virtual absl::StatusOr<std::string> PlainCursor(std::string cursor) { return cursor; }
+  template <typename Cursor = uint64_t>
+  absl::StatusOr<Cursor> PlainCursor(std::type_identity_t<Cursor> cursor) {
+    const absl::Status status = UnmarkCursor(
+        [&](internal::CursorEditor& unmarker) { internal::EditParts(cursor, unmarker); });
+    if (!status.ok()) return status;
+    return cursor;
+  }
+  absl::StatusOr<std::string> PlainCursor(std::string cursor) {
+    return PlainCursor<std::string>(std::move(cursor));
+  }
   // Writes a line to the node's log: Log("payout.sent", {{"id", id}}). A query logs where it runs.
   // A command logs once, on the leader that accepted it, and not at all if that leader is replaced
   // first. A run that waits logs nothing. A group logs up to 1,000 lines a second.
@@ -71,6 +88,8 @@ class View {
   friend struct Timer;
   friend struct CounterMetric;
 
+  virtual void MarkCursor(internal::CursorEdit /*edit*/) {}
+  virtual absl::Status UnmarkCursor(internal::CursorEdit /*edit*/) { return absl::OkStatus(); }
   virtual std::optional<std::string> GetRow(std::string_view table, std::string_view key) = 0;
   virtual std::vector<machine::Row> ScanRows(std::string_view table,
                                              const internal::RowRange& range) = 0;

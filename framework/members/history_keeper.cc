@@ -7,6 +7,12 @@
 #include "framework/base/status_macros.h"
 
 namespace lockstep::replica {
+namespace {
+
+// Covers 3.6 billion entries and 3.6 million elections that the backup lacks.
+constexpr Duration kEarlierHistorySpan = Seconds(3600);
+
+}  // namespace
 
 absl::Status HistoryKeeper::Load(Fiber& fiber, const machine::StoreView& view) {
   ASSIGN_OR_RETURN(history_, machine::ReadHistory(fiber, view));
@@ -26,7 +32,13 @@ void HistoryKeeper::BeginIfDue(const raft::Entry& entry, const Envelope& envelop
   const std::string time = base::BigEndian64(static_cast<uint64_t>(entry.timestamp_ns));
   history_.id = std::max<uint64_t>(1, base::Checksum64(time, envelope.session.value()));
   history_.first_index = entry.index.value();
-  history_.first_time = {entry.timestamp_ns};
+  // Ids and fencing tokens count on from this time. The earlier history's clock may have been
+  // ahead.
+  const bool goes_back =
+      history_.earlier_restored_index > 0 && entry.timestamp_ns < history_.first_time.ns;
+  history_.first_time = goes_back && agreed_version >= kLineageVersion
+                            ? history_.first_time + kEarlierHistorySpan
+                            : WallTime{entry.timestamp_ns};
   machine::WriteHistory(history_, store);
   if (agreed_version < kLineageVersion) return;
   // A cluster that has served before it came to this version keeps its id.

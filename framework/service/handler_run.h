@@ -122,21 +122,18 @@ class HandlerRun final : public Transaction {
   std::string_view principal() const override { return principal_; }
   uint32_t slot() const override { return context_.slot; }
   bool IsSlotOf(std::string_view key) const override;
-  uint64_t StreamCursor(uint64_t cursor) override { return MarkCursor(GetHistoryMark(), cursor); }
-  std::string StreamCursor(std::string cursor) override {
-    return MarkCursor(GetHistoryMark(), std::move(cursor));
-  }
-  absl::StatusOr<uint64_t> PlainCursor(uint64_t cursor) override {
-    return UnmarkCursor(GetHistoryMark(), cursor);
-  }
-  absl::StatusOr<std::string> PlainCursor(std::string cursor) override {
-    return UnmarkCursor(GetHistoryMark(), std::move(cursor));
-  }
   void Log(std::string_view event, std::initializer_list<runtime::TraceField> fields) override {
     if (position_.keeps_notes) notes_.Log(event, fields);
   }
 
  private:
+  // The stream refuses a cursor that has no room for the mark.
+  void MarkCursor(internal::CursorEdit edit) override {
+    MarkCursors(GetHistoryMark(), edit).IgnoreError();
+  }
+  absl::Status UnmarkCursor(internal::CursorEdit edit) override {
+    return UnmarkCursors(GetHistoryMark(), edit);
+  }
   void CheckType(const internal::Stored& stored, bool writes);
   // Records that something of this handler is stored.
   void NoteUse(internal::Storage storage, const Handlers::Handler& handler, internal::RowType type);

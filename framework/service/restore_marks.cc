@@ -17,15 +17,25 @@
 namespace lockstep::service {
 namespace {
 
-// A marked number has this byte, then the short mark, then the cursor. It is positive as an int64.
+// A marked number has this byte, then the cursor, then the short mark. It is positive as an int64.
+// A client that keeps it in a double damages the mark first, and is refused.
 constexpr uint64_t kMarkedCursorByte = 0x7a;
 constexpr int kPlainCursorBits = 40;
 constexpr uint64_t kPlainCursorEnd = uint64_t{1} << kPlainCursorBits;
+constexpr int kShortMarkBits = 16;
 
-uint64_t ShortMark(uint64_t mark) { return mark & UINT16_MAX; }
+uint64_t MarkedNumber(uint64_t mark, uint64_t plain) {
+  // A double of this size is a multiple of 1024.
+  const uint64_t short_mark = (mark & UINT16_MAX) | (mark % 1024 == 0 ? 1 : 0);
+  return kMarkedCursorByte << 56 | plain << kShortMarkBits | short_mark;
+}
 
-uint64_t HighBitsOfCursor(uint64_t mark) {
-  return kMarkedCursorByte << 56 | ShortMark(mark) << kPlainCursorBits;
+// In 32 bits, the marked numbers lie between the plain ones and the times.
+constexpr uint32_t kSmallCursorEnd = uint32_t{1} << 24;
+
+uint32_t HighBitsOfSmallCursor(uint64_t mark) {
+  constexpr uint32_t kMarks = internal::kFirstSmallTime / kSmallCursorEnd - 1;
+  return (1 + static_cast<uint32_t>(mark % kMarks)) * kSmallCursorEnd;
 }
 
 std::string MarkSuffix(uint64_t mark) {
@@ -76,34 +86,37 @@ absl::StatusOr<RestoreMarks> ReadRestoreMarks(Fiber& fiber, const machine::Store
   return marks;
 }
 
-class CursorMarker final : public internal::CursorEditor {
- public:
-  explicit CursorMarker(internal::HistoryMark history) : history_(history) {}
-
-  uint64_t Edit(uint64_t cursor) override { return MarkCursor(history_, cursor); }
-  std::string Edit(std::string cursor) override { return MarkCursor(history_, std::move(cursor)); }
-
- private:
-  const internal::HistoryMark history_;
-};
+constexpr char kWayOutForCursor[] =
+    "Replace it by a stream with a new name, whose request and messages both have a cursor with a "
+    "string or a 64-bit integer. To keep it, call IgnoreStoredType with its name: its clients can "
+    "then skip messages after a restore, and its key function is not checked";
 
 class CursorUnmarker final : public internal::CursorEditor {
  public:
   explicit CursorUnmarker(internal::HistoryMark history) : history_(history) {}
 
-  uint64_t Edit(uint64_t cursor) override {
-    const uint64_t plain = cursor % kPlainCursorEnd;
-    if (cursor - plain == HighBitsOfCursor(history_.own) ||
-        cursor - plain == HighBitsOfCursor(history_.of_backup))
+  uint64_t Edit(uint64_t part) override {
+    const uint64_t plain = (part >> kShortMarkBits) % kPlainCursorEnd;
+    if (part == MarkedNumber(history_.own, plain) ||
+        part == MarkedNumber(history_.of_backup, plain))
       return plain;
-    is_foreign_ = (cursor > 0 && cursor < kPlainCursorEnd) || cursor >> 56 == kMarkedCursorByte;
-    return cursor;
+    is_foreign_ |= (part > 0 && part < kPlainCursorEnd) || part >> 56 == kMarkedCursorByte;
+    return part;
   }
-  std::string Edit(std::string cursor) override {
-    std::string_view plain = cursor;
-    is_foreign_ = !cursor.empty() && !TakeMarkSuffix(history_, plain);
+  uint32_t Edit(uint32_t part) override {
+    const uint32_t plain = part % kSmallCursorEnd;
+    if (part - plain == HighBitsOfSmallCursor(history_.own) ||
+        part - plain == HighBitsOfSmallCursor(history_.of_backup))
+      return plain;
+    is_foreign_ |= part > 0 && part < internal::kFirstSmallTime;
+    return part;
+  }
+  std::string Edit(std::string part) override {
+    std::string_view plain = part;
+    is_foreign_ |= !part.empty() && !TakeMarkSuffix(history_, plain);
     return std::string(plain);
   }
+  void OnUnmarkable() override { is_foreign_ = true; }
   bool is_foreign() const { return is_foreign_; }
 
  private:
@@ -111,27 +124,41 @@ class CursorUnmarker final : public internal::CursorEditor {
   bool is_foreign_ = false;
 };
 
-absl::Status ForeignCursorError() {
-  return absl::OutOfRangeError(
-      "the cursor is from before a restore, which may have discarded messages that you have seen; "
-      "read again from the start, without a cursor. If another method has just returned this "
-      "cursor, its handler must pass it through View::StreamCursor");
-}
+class CursorMarker final : public internal::CursorEditor {
+ public:
+  explicit CursorMarker(internal::HistoryMark history) : history_(history) {}
 
-template <typename Cursor>
-absl::StatusOr<Cursor> WithoutMark(internal::HistoryMark history, Cursor cursor) {
-  if (history.own == 0) return cursor;
-  CursorUnmarker unmarker(history);
-  Cursor plain = unmarker.Edit(std::move(cursor));
-  if (unmarker.is_foreign()) return ForeignCursorError();
-  return plain;
-}
+  uint64_t Edit(uint64_t part) override {
+    if (part == 0 || part >= kPlainCursorEnd) return part;
+    return Checked(MarkedNumber(history_.own, part), part);
+  }
+  uint32_t Edit(uint32_t part) override {
+    if (part == 0 || part >= internal::kFirstSmallTime) return part;
+    if (part < kSmallCursorEnd) return Checked(HighBitsOfSmallCursor(history_.own) | part, part);
+    OnUnmarkable();
+    // The number itself could look like a marked one, and this one cannot.
+    return kSmallCursorEnd - 1;
+  }
+  std::string Edit(std::string part) override {
+    return part.empty() ? part : Checked(part + MarkSuffix(history_.own), part);
+  }
+  void OnUnmarkable() override { lacks_room_ = true; }
+  bool lacks_room() const { return lacks_room_; }
 
-template <typename Value>
-void CheckReadsBack(const absl::StatusOr<Value>& read, const Value& plain) {
-  CHECK(read.ok()) << "a history refuses its own mark";
-  CHECK_EQ(*read, plain);
-}
+ private:
+  template <typename Part>
+  Part Checked(Part marked, const Part& plain) const {
+    if (base::AreCostlyChecksOn()) {
+      CursorUnmarker unmarker(history_);
+      CHECK(unmarker.Edit(marked) == plain && !unmarker.is_foreign())
+          << "a history refuses its own mark";
+    }
+    return marked;
+  }
+
+  const internal::HistoryMark history_;
+  bool lacks_room_ = false;
+};
 
 }  // namespace
 
@@ -141,39 +168,42 @@ RestoreMarks RestoreMarks::Read(Fiber& fiber, const machine::StoreView& view, ui
   return *marks;
 }
 
-uint64_t MarkCursor(internal::HistoryMark history, uint64_t cursor) {
-  if (history.own == 0 || cursor == 0 || cursor >= kPlainCursorEnd) return cursor;
-  const uint64_t marked = HighBitsOfCursor(history.own) | cursor;
-  if (base::AreCostlyChecksOn()) CheckReadsBack(UnmarkCursor(history, marked), cursor);
-  return marked;
+absl::Status MarkCursors(internal::HistoryMark history, internal::CursorEdit edit) {
+  if (history.own == 0) return absl::OkStatus();
+  CursorMarker marker(history);
+  edit(marker);
+  if (!marker.lacks_room()) return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat(
+      "the cluster was restored, and the stream's cursor has no room for the mark that tells it "
+      "from an earlier one. ",
+      kWayOutForCursor));
 }
 
-std::string MarkCursor(internal::HistoryMark history, std::string cursor) {
-  if (cursor.empty()) return cursor;
-  const std::string suffix = MarkSuffix(history.own);
-  if (base::AreCostlyChecksOn()) CheckReadsBack(UnmarkCursor(history, cursor + suffix), cursor);
-  return std::move(cursor) + suffix;
-}
-
-absl::StatusOr<uint64_t> UnmarkCursor(internal::HistoryMark history, uint64_t cursor) {
-  return WithoutMark(history, cursor);
-}
-
-absl::StatusOr<std::string> UnmarkCursor(internal::HistoryMark history, std::string cursor) {
-  return WithoutMark(history, std::move(cursor));
+absl::Status UnmarkCursors(internal::HistoryMark history, internal::CursorEdit edit) {
+  if (history.own == 0) return absl::OkStatus();
+  CursorUnmarker unmarker(history);
+  edit(unmarker);
+  if (!unmarker.is_foreign()) return absl::OkStatus();
+  return absl::OutOfRangeError(
+      "the cursor is from before a restore, which may have discarded messages that you have seen; "
+      "read again from the start, without a cursor. If another method has just returned this "
+      "cursor, its handler must pass it through View::StreamCursor. A client must keep all 64 bits "
+      "of a number, which a double does not");
 }
 
 absl::StatusOr<std::string> RunStream(
     const Handlers::Handler& handler, internal::HistoryMark history, std::string_view request,
     absl::FunctionRef<absl::StatusOr<std::string>(std::string_view)> run) {
   if (history.own == 0) return run(request);
-  CursorUnmarker unmarker(history);
-  const std::string plain = handler.edit_request(request, unmarker);
-  if (unmarker.is_foreign()) return ForeignCursorError();
+  std::string plain;
+  RETURN_IF_ERROR(UnmarkCursors(history, [&](internal::CursorEditor& unmarker) {
+    plain = handler.edit_request(request, unmarker);
+  }));
   ASSIGN_OR_RETURN(const std::string list, run(plain));
   auto messages = Decoded<std::vector<std::string>>(list);
-  CursorMarker marker(history);
-  for (std::string& message : messages) message = handler.edit_message(message, marker);
+  RETURN_IF_ERROR(MarkCursors(history, [&](internal::CursorEditor& marker) {
+    for (std::string& message : messages) message = handler.edit_message(message, marker);
+  }));
   return Encoded(messages);
 }
 
@@ -182,19 +212,19 @@ std::vector<std::string> DescribeUnmarkedStreams(Handlers handlers) {
   for (const auto& [name, versions] : handlers.all(Handlers::Kind::kMethod)) {
     const Handlers::Handler& newest = versions.rbegin()->second;
     const bool is_stream = newest.is_query && newest.resume != nullptr;
-    if (!is_stream || newest.edit_request != nullptr || handlers.IgnoresType(name)) continue;
+    if (!is_stream || newest.mark_room == internal::MarkRoom::kAmple || handlers.IgnoresType(name))
+      continue;
     sentences.push_back(absl::StrCat(
-        "the cursor of the stream ", Quoted(name),
-        " cannot notice a restore, so its clients could skip messages. Replace it by a stream with "
-        "a new name, whose request and messages both have a string or a 64-bit cursor. To keep "
-        "it, call IgnoreStoredType with its name, which also ends the checks of its key function"));
+        "the stream ", Quoted(name), " will fail after a restore",
+        newest.mark_room == internal::MarkRoom::kSmall ? " once its cursor reaches 2^24" : "",
+        ", because its cursor has no room for a mark. ", kWayOutForCursor));
   }
   return sentences;
 }
 
 std::string MarkMessageId(internal::HistoryMark history, uint64_t id) {
   std::string marked = absl::StrCat(id, MarkSuffix(history.own));
-  if (base::AreCostlyChecksOn()) CheckReadsBack(ParseMessageId(history, marked), id);
+  if (base::AreCostlyChecksOn()) CHECK_EQ(ParseMessageId(history, marked).value(), id);
   return marked;
 }
 

@@ -28,23 +28,21 @@ struct RestoreMarks final {
   bool is_final = true;       // no later entry changes any of this
 };
 
-// 0 and "" are the start of any history, and stay. So does a number from 2^40 on: it is a time or
-// an index, which no later history uses again.
-uint64_t MarkCursor(internal::HistoryMark history, uint64_t cursor);
-std::string MarkCursor(internal::HistoryMark history, std::string cursor);
-// The reverse. OUT_OF_RANGE: the cursor is from another history.
-absl::StatusOr<uint64_t> UnmarkCursor(internal::HistoryMark history, uint64_t cursor);
-absl::StatusOr<std::string> UnmarkCursor(internal::HistoryMark history, std::string cursor);
+// 0 and "" are the start of any history, and stay. So does a number from 2^40 on, or from 2^30 on
+// in 32 bits: it is a time or an index, which no later history uses again.
+// FAILED_PRECONDITION: a cursor has no room for the mark.
+absl::Status MarkCursors(internal::HistoryMark history, internal::CursorEdit edit);
+// The reverse. OUT_OF_RANGE: a cursor is from another history.
+absl::Status UnmarkCursors(internal::HistoryMark history, internal::CursorEdit edit);
 
 // Calls `run` with the request's plain cursor, and marks those of the messages that it returns.
-// OUT_OF_RANGE: the cursor is from another history. REQUIRES: the handler has `edit_request`.
+// Errors as above. REQUIRES: the handler has `edit_request`.
 absl::StatusOr<std::string> RunStream(
     const Handlers::Handler& handler, internal::HistoryMark history, std::string_view request,
     absl::FunctionRef<absl::StatusOr<std::string>(std::string_view)> run);
 
-// A sentence for each stream whose cursor has no room for a mark, with the way out. After a
-// restore, its clients could skip messages unnoticed. Programs of 0.5.0 have such streams, and must
-// start.
+// A sentence for each stream whose cursor may have no room for a mark, with the way out. Programs
+// of 0.5.0 have such streams, and must start.
 std::vector<std::string> DescribeUnmarkedStreams(Handlers handlers);
 
 // For operators: "17", or "17@9f3a" after a restore.

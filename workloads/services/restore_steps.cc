@@ -1,5 +1,7 @@
 // MakeRestoreSteps of steps.h: a journal is backed up and restored again and again. A reader that
 // resumes with what any history has handed out gets the very next line, or an error.
+#include <optional>
+#include <tuple>
 #include <vector>
 
 #include "framework/base/marks.h"
@@ -17,6 +19,13 @@ struct JournalLine final {
   Cursor cursor{};
   uint64_t id = 0;
 };
+// Only `line` changes. The other parts are a time, or have no room for a mark.
+struct JournalPlace final {
+  int64_t time = 0;
+  std::optional<std::tuple<std::string, uint64_t>> line{};
+  uint8_t kind = 0;
+  int32_t nanos = 0;
+};
 struct JournalPage final {
   std::string token{};
   uint64_t id = 0;
@@ -26,6 +35,12 @@ namespace {
 
 using NumberedLine = JournalLine<uint64_t>;
 using NamedLine = JournalLine<std::string>;
+using PlacedLine = JournalLine<JournalPlace>;
+using ShortLine = JournalLine<int32_t>;
+using TinyLine = JournalLine<uint16_t>;
+
+constexpr int64_t kPlaceTime = int64_t{1} << 60;
+constexpr int32_t kLargeShortCursor = 1 << 24;
 
 constexpr Table<uint64_t, uint64_t> kJournal{"journal"};  // from a number to an id
 constexpr Command<Empty, uint64_t> kAddLine{"add"};
@@ -35,10 +50,23 @@ constexpr Command<Empty, uint64_t> kReadIndex{"index"};
 constexpr Command<uint64_t, Empty> kKeepLines{"keep"};
 constexpr ServerStream<NumberedLine, NumberedLine> kByNumber{"by-number"};
 constexpr ServerStream<NamedLine, NamedLine> kByName{"by-name"};
+constexpr ServerStream<PlacedLine, PlacedLine> kByPlace{"by-place"};
+// Its request has a wider cursor than its messages.
+constexpr ServerStream<NumberedLine, ShortLine> kByShortNumber{"by-short-number"};
+constexpr ServerStream<ShortLine, ShortLine> kByLargeNumber{"by-large-number"};
+constexpr ServerStream<TinyLine, TinyLine> kByTinyNumber{"by-tiny-number"};
 constexpr Query<std::string, JournalPage> kByPage{"by-page"};
-constexpr Query<uint64_t, std::tuple<uint64_t, std::string>> kCursorsAt{"cursors"};
+constexpr Query<uint64_t, std::tuple<uint64_t, std::string, int32_t>> kCursorsAt{"cursors"};
 constexpr Query<uint64_t, uint64_t> kPlainNumber{"plain-number"};
 constexpr Query<std::string, std::string> kPlainName{"plain-name"};
+
+// `cursor_of` turns a line's number into its cursor.
+template <typename CursorOf>
+auto LineAfter(View& view, uint64_t number, CursorOf cursor_of) {
+  std::vector<JournalLine<decltype(cursor_of(number))>> lines;
+  if (const auto id = kJournal.Get(view, number + 1)) lines.push_back({cursor_of(number + 1), *id});
+  return lines;
+}
 
 std::shared_ptr<Service> MakeJournal() {
   auto journal = std::make_shared<Service>("journal");
@@ -54,19 +82,34 @@ std::shared_ptr<Service> MakeJournal() {
     return Empty();
   });
   journal->Handle(kByNumber, [](View& view, const NumberedLine& after) {
-    const auto id = kJournal.Get(view, after.cursor + 1);
-    return id ? std::vector<NumberedLine>{{after.cursor + 1, *id}} : std::vector<NumberedLine>();
+    return LineAfter(view, after.cursor, [](uint64_t number) { return number; });
   });
   journal->Handle(kByName, [](View& view, const NamedLine& after) {
-    const auto id = kJournal.Get(view, after.cursor.size() + 1);
-    return id ? std::vector<NamedLine>{{after.cursor + "i", *id}} : std::vector<NamedLine>();
+    return LineAfter(view, after.cursor.size(),
+                     [](uint64_t number) { return std::string(number, 'i'); });
+  });
+  journal->Handle(kByPlace, [](View& view, const PlacedLine& after) {
+    const auto& line = after.cursor.line;
+    return LineAfter(view, line ? std::get<1>(*line) : 0, [](uint64_t number) {
+      return JournalPlace{kPlaceTime, std::tuple("", number), 1, kLargeShortCursor};
+    });
+  });
+  journal->Handle(kByShortNumber, [](View& view, const NumberedLine& after) {
+    return LineAfter(view, after.cursor, [](uint64_t at) { return static_cast<int32_t>(at); });
+  });
+  journal->Handle(kByLargeNumber, [](View& view, const ShortLine& /*after*/) {
+    return LineAfter(view, 0, [](uint64_t /*number*/) { return kLargeShortCursor; });
+  });
+  journal->Handle(kByTinyNumber, [](View& view, const TinyLine& after) {
+    return LineAfter(view, after.cursor, [](uint64_t at) { return static_cast<uint16_t>(at); });
   });
   journal->Handle(kByPage, [](View& view, const std::string& token) -> absl::StatusOr<JournalPage> {
     ASSIGN_OR_RETURN(const auto page, kJournal.ReadPage(view, {}, 1, token));
     return JournalPage{page.next_token, page.rows.at(0).value};
   });
   journal->Handle(kCursorsAt, [](View& view, uint64_t number) {
-    return std::tuple(view.StreamCursor(number), view.StreamCursor(std::string(number, 'i')));
+    return std::tuple(view.StreamCursor(number), view.StreamCursor(std::string(number, 'i')),
+                      view.StreamCursor<int32_t>(static_cast<int32_t>(number)));
   });
   journal->Handle(kPlainNumber,
                   [](View& view, uint64_t cursor) { return view.PlainCursor(cursor); });
@@ -96,6 +139,8 @@ class RestoreSteps final : public Steps {
     std::vector<uint64_t> seen{};
     uint64_t number = 0;
     std::string name{};
+    JournalPlace place{};
+    int32_t short_number = 0;
     std::string token{};
     std::string message_id{};
   };
@@ -111,14 +156,19 @@ class RestoreSteps final : public Steps {
   void BeginHistory() {
     if (std::exchange(has_begun_, true)) return;
     lone_.Edit([&](machine::StoreTransaction& rows) {
+      // Now and then the clock is a day ahead.
+      const int64_t seconds =
+          1'800'000'000 + static_cast<int64_t>(history_) + (history_ % 3 == 1 ? 86'400 : 0);
+      raft::Entry entry;
+      entry.index = raft::Index(lone_.position().index + 1);
+      entry.timestamp_ns = Seconds(seconds).count();
+      replica::HistoryKeeper keeper;
+      CHECK_OK(keeper.Load(fiber_, rows));
+      keeper.BeginIfDue(entry, {}, replica::kLineageVersion, {}, rows);
+      // Random ids would sometimes have the same short mark.
       machine::History history = machine::ReadHistory(fiber_, rows).value();
       history.id = 1 + history_;
-      history.first_index = lone_.position().index + 1;
-      history.first_time = WallTime() + Seconds(1'800'000'000 + static_cast<int64_t>(history_));
       machine::WriteHistory(history, rows);
-      replica::Lineage lineage;
-      lineage.names_cluster = true;
-      replica::WriteLineage(lineage, rows);
     });
   }
 
@@ -159,14 +209,16 @@ class RestoreSteps final : public Steps {
     if (!is_foreign && reader.seen.size() + 1 >= ids_.size()) return Add();
     const auto by_number = Call(kByNumber({reader.number}));
     const auto by_name = Call(kByName({reader.name}));
+    const auto by_place = Call(kByPlace({reader.place}));
     const auto by_page = Call(kByPage(reader.token));
     const auto number = Call(kPlainNumber(reader.number));
     const auto name = Call(kPlainName(reader.name));
-    for (const absl::Status& status :
-         {by_number.status(), by_name.status(), by_page.status(), number.status(), name.status()}) {
+    for (const absl::Status& status : {by_number.status(), by_name.status(), by_place.status(),
+                                       by_page.status(), number.status(), name.status()}) {
       RETURN_IF_ERROR(HasCode("answer to a resumption", status,
                               is_foreign ? absl::StatusCode::kOutOfRange : absl::StatusCode::kOk));
     }
+    RETURN_IF_ERROR(ResumeWithLittleRoom(reader, is_foreign));
     ASSIGN_OR_RETURN(const std::string mark,
                      lone_.Query(internal::EncodeRequest(service::kHistoryMarkQuery, "")));
     const auto history = service::Decoded<internal::HistoryMark>(mark);
@@ -178,21 +230,46 @@ class RestoreSteps final : public Steps {
     marks::Sometimes(is_foreign, {"service.cursor_of_lost_history"});
     if (is_foreign) return absl::OkStatus();
     RETURN_IF_ERROR(Same("plain number", *number, reader.seen.size()));
+    const auto rounded = static_cast<uint64_t>(static_cast<double>(reader.number));
+    RETURN_IF_ERROR(Require(rounded == reader.number || !Call(kByNumber({rounded})).ok(),
+                            "a cursor that a double has rounded is accepted"));
     RETURN_IF_ERROR(Same("plain name", *name, std::string(reader.seen.size(), 'i')));
     const uint64_t next = ids_[reader.seen.size()];
-    for (const uint64_t id : {by_number->at(0).id, by_name->at(0).id, by_page->id})
+    for (const uint64_t id :
+         {by_number->at(0).id, by_name->at(0).id, by_place->at(0).id, by_page->id})
       RETURN_IF_ERROR(Same("line after a cursor", id, next));
     reader.history = history_;
     reader.seen.push_back(next);
     reader.number = by_number->at(0).cursor;
     reader.name = by_name->at(0).cursor;
+    reader.place = by_place->at(0).cursor;
     reader.token = by_page->token;
     reader.message_id = service::MarkMessageId(history, reader.seen.size());
     ASSIGN_OR_RETURN(const auto cursors, Call(kCursorsAt(reader.seen.size())));
-    RETURN_IF_ERROR(Require(cursors == std::tuple(reader.number, reader.name),
+    RETURN_IF_ERROR(Require(cursors == std::tuple(reader.number, reader.name, reader.short_number),
                             "another method hands out other cursors than the stream"));
     return Require(history_ > 0 || reader.number == reader.seen.size(),
                    "a cluster that was never restored changes a cursor");
+  }
+
+  absl::Status ResumeWithLittleRoom(Reader& reader, bool is_foreign) {
+    using enum absl::StatusCode;
+    const bool is_restored = history_ > 0;
+    RETURN_IF_ERROR(HasCode("a large 32-bit cursor", Call(kByLargeNumber()).status(),
+                            is_restored ? kFailedPrecondition : kOk));
+    if (!is_foreign) {
+      const auto seen = static_cast<uint16_t>(reader.seen.size());
+      const absl::StatusCode refusal = seen > 0 ? kOutOfRange : kFailedPrecondition;
+      RETURN_IF_ERROR(HasCode("a 16-bit cursor", Call(kByTinyNumber({seen})).status(),
+                              is_restored ? refusal : kOk));
+    }
+    const auto lines = Call(kByShortNumber({static_cast<uint64_t>(reader.short_number)}));
+    // Two restored histories can have the same short mark.
+    if (is_foreign && reader.history > 0 && lines.ok()) return absl::OkStatus();
+    RETURN_IF_ERROR(HasCode("a 32-bit cursor", lines.status(), is_foreign ? kOutOfRange : kOk));
+    if (is_foreign) return absl::OkStatus();
+    reader.short_number = lines->at(0).cursor;
+    return Same("line after a 32-bit cursor", lines->at(0).id, ids_[reader.seen.size()]);
   }
 
   const std::shared_ptr<const Service> journal_ = MakeJournal();
