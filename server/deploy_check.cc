@@ -100,7 +100,16 @@ class BackupCheck final {
                                   replica::BackupReader& backup,
                                   const replica::RecoveryReport& report) {
     replica::NodeOptions options = config_.node;
-    RETURN_IF_ERROR(replica::CheckCanRestore(environment, options, backup.manifest()));
+    if (absl::Status fit = replica::CheckCanRestore(environment, options, backup.manifest());
+        !fit.ok()) {
+      if (backup.manifest().service != options.backup.service) return fit;
+      verdict_.problems.emplace_back(
+          options.describe_hosted
+              ? fit.message()
+              : "the backup has slots, or groups that were opened at run time, and this program "
+                "has none; declare them as before");
+      return absl::OkStatus();
+    }
     std::optional<absl::Status> rehearsed;
     options.backup.finish_restore = [&](Fiber& own, replica::RestoredGroups& groups) {
       const auto& finish = config_.node.backup.finish_restore;

@@ -87,8 +87,8 @@ class ServiceCommand final {
     const absl::StatusOr<server::ServePlan> plan = Plan();
     if (plan.ok() && !plan->only_checks && is_restore()) return Restore(*plan);
     if (plan.ok() && !plan->only_checks && is_replay()) return Replay(*plan);
-    if (plan.ok() && !plan->only_checks && checks_deploy()) return CheckDeploy(*plan);
-    if (plan.ok() && !plan->only_checks && prints_manifest_) return PrintManifest(*plan);
+    if (plan.ok() && checks_deploy()) return CheckDeploy(*plan);
+    if (plan.ok() && prints_manifest_) return PrintManifest(*plan);
     return server::ServeProcess(plan, service_, [this](const std::string& text) { Report(text); });
   }
 

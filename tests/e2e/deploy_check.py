@@ -15,8 +15,8 @@ def program(tools, change=""):
     return ["env", "CHANGE=" + change, tools.build + "/tests/seats-server"]
 
 
-def expect(tools, change, source, code, text):
-    done = run([*program(tools, change), "--check-deploy", str(source)], timeout=300)
+def expect(tools, change, source, code, text, flags=()):
+    done = run([*program(tools, change), "--check-deploy", str(source), *flags], timeout=300)
     check(done.returncode == code and text in done.stdout + done.stderr, (done.returncode, done.stdout, done.stderr))
     return done.stdout
 
@@ -48,12 +48,13 @@ def a_renamed_table_is_noticed_without_declarations(tools, directory):
 
 
 def a_cursor_must_notice_a_restore(tools, directory):
-    problem = "the cursor of the stream 'rows' cannot notice a restore"
+    problem = "the stream 'rows' will fail after a restore once its cursor reaches 2^24"
     manifest = pathlib.Path(directory, "seats.manifest")
     manifest.write_text(run([*program(tools), "--print-manifest"]).stdout)
     for source in manifest, make_backup(tools, directory):
         same(expect(tools, "short-cursor", source, 1, problem).count(problem), 1)
         expect(tools, "ignored-cursor", source, 0, "safe to deploy")
+        expect(tools, "short-cursor", source, 1, problem, flags=["--check-config"])
     with BoxOffice(tools, directory) as office:
         start(office.nodes[0], "short-cursor")
         call(office.nodes[0], "Book", name="even")
