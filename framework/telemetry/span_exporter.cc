@@ -4,8 +4,10 @@
 #include <utility>
 
 #include "framework/base/check.h"
+#include "framework/base/checksum.h"
 #include "framework/base/costly_checks.h"
 #include "framework/base/tunable.h"
+#include "framework/edge/http/retry_policy.h"
 
 namespace lockstep::telemetry {
 namespace {
@@ -15,7 +17,6 @@ constexpr limits::Tunable<size_t> kQueueBytesMax{"tracing.queue_bytes", size_t{4
 constexpr limits::Tunable<size_t> kBatchBytes{"tracing.batch_bytes", size_t{256} << 10, 1, 2048};
 constexpr Duration kBatchDelay = Milliseconds(200);
 constexpr Duration kFlushTimeout = Seconds(1);
-constexpr Duration kBackoffMin = Milliseconds(250);
 constexpr Duration kBackoffMax = Seconds(4);
 constexpr Duration kWarningInterval = Seconds(60);
 constexpr size_t kReasonBytesMax = 256;
@@ -56,16 +57,16 @@ void SpanExporter::Flush(Fiber& fiber, MonoTime deadline) {
 }
 
 void SpanExporter::Run(Fiber& fiber) {
-  for (Duration backoff = kBackoffMin;;) {
+  for (edge::Backoff backoff(kBackoffMax, base::Checksum64(options_.instance_id));;) {
     while (queue_.empty()) work_.Wait(fiber);
     if (queue_.size() == 1 && !is_flushing_) work_.Wait(fiber, fiber.now() + kBatchDelay);
     const CollectorClient::Result result = ExportFirst(fiber);
     if (!result.failure) {
-      backoff = kBackoffMin;
+      backoff.Reset();
       continue;
     }
-    fiber.SleepFor(std::max(backoff, result.retry_after));
-    backoff = std::min(2 * backoff, kBackoffMax);
+    fiber.SleepFor(
+        std::max(backoff.After(absl::UnavailableError(*result.failure)), result.retry_after));
   }
 }
 

@@ -98,6 +98,8 @@ absl::Status StatusOfS3(const S3Request& request, const edge::HttpResponse& resp
                                        " (check the credentials, their permissions and the clock)");
   if (response.status == 404 || code == "NoSuchUpload") return absl::NotFoundError(text);
   if (response.status == 416) return absl::OutOfRangeError(text);
+  if (response.status == 413)
+    return absl::FailedPreconditionError(text + " (raise the proxy's limit on request bodies)");
   if (is_success || response.status >= 500) return absl::UnknownError(text);
   return absl::FailedPreconditionError(text + " (check AWS_REGION and AWS_ENDPOINT_URL)");
 }
