@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <utility>
 
@@ -236,6 +237,16 @@ absl::StatusOr<bool> PosixDisk::Exists(Fiber& fiber, const std::string& path) {
   if (error == ENOENT || error == ENOTDIR) return false;
   RETURN_IF_ERROR(StatusOf(error, "stat", path));
   return true;
+}
+
+// The kernel draws this UUID once; see random(4). Reading it waits for no device.
+uint64_t PosixDisk::BootId() const {
+  const int fd = open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
+  if (fd < 0) return 0;
+  std::array<char, 64> text{};
+  const ssize_t size = read(fd, text.data(), text.size());
+  close(fd);
+  return size > 0 ? base::Checksum64({text.data(), static_cast<size_t>(size)}) : 0;
 }
 
 absl::StatusOr<runtime::Space> PosixDisk::FreeSpace(Fiber& fiber) {

@@ -39,6 +39,7 @@ class PosixDisk final : public runtime::Disk {
   absl::StatusOr<std::vector<std::string>> List(Fiber& fiber, const std::string& path) override;
   absl::StatusOr<bool> Exists(Fiber& fiber, const std::string& path) override;
   absl::StatusOr<runtime::Space> FreeSpace(Fiber& fiber) override;
+  uint64_t BootId() const override;
 
  private:
   PosixDisk(runtime::Offload& offload, std::unique_ptr<PinnedPaths> paths, std::string root,

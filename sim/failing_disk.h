@@ -73,6 +73,7 @@ class FailingDisk final : public runtime::Disk {
     RETURN_IF_ERROR(Count("FreeSpace", "."));
     return disk_.FreeSpace(fiber);
   }
+  uint64_t BootId() const override { return disk_.BootId(); }
 
  private:
   class CountedFile final : public runtime::File {

@@ -28,6 +28,7 @@ class SimDisk final : public runtime::Disk {
   absl::StatusOr<std::vector<std::string>> List(Fiber& fiber, const std::string& path) override;
   absl::StatusOr<bool> Exists(Fiber& fiber, const std::string& path) override;
   absl::StatusOr<runtime::Space> FreeSpace(Fiber& fiber) override;
+  uint64_t BootId() const override { return core_.boots(); }
 
  private:
   void Wait(Fiber& fiber, Duration latency);

@@ -399,6 +399,7 @@ void ForgetLinks(const InodeRef& directory) {
 
 void SimDiskCore::LosePower() {
   Note("power_loss", 0, 0);
+  ++boots_;
   LoseNames();
   ForgetLinks(root_);
   used_bytes_ = 0;

@@ -95,6 +95,7 @@ class SimDiskCore final {
   // --- Faults ---
   // The power fails now; what is left is decided here.
   void LosePower();
+  uint64_t boots() const { return boots_; }
   void set_capacity(uint64_t bytes);
   // (nemesis) Whatever changes something fails with this errno, until 0 is set: a file system that
   // was made read-only, a quota of files, a process out of descriptors.
@@ -194,6 +195,7 @@ class SimDiskCore final {
   std::vector<NameChange> pending_names_;  // in order of `sequence`
   uint64_t sequence_ = 0;                  // of changes, of data and names
   uint64_t used_bytes_ = 0;
+  uint64_t boots_ = 1;
   uint64_t capacity_bytes_;
   int refusal_ = 0;
   uint64_t slow_factor_ = 1;

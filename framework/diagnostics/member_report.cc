@@ -83,11 +83,18 @@ Condition DescribeFlapping(const replica::ShardCounts& counts,
           /*is_of_cluster=*/true};
 }
 
-Condition DescribeAwaited(const replica::ShardCounts& counts) {
-  Condition first = counts.awaited.begin()->second;
-  if (const size_t others = counts.awaited.size() - 1; others > 0)
-    absl::StrAppend(&first.problem, "; so do ", others, " more groups");
-  return first;
+// One of each kind.
+std::vector<Condition> DescribeDeployTroubles(const replica::ShardCounts& counts) {
+  std::map<std::string, std::vector<const Condition*>> kinds;
+  for (const auto& [group, trouble] : counts.deploy_troubles)
+    kinds[trouble.check].push_back(&trouble);
+  std::vector<Condition> conditions;
+  for (const auto& [check, troubles] : kinds) {
+    conditions.push_back(*troubles.front());
+    if (troubles.size() > 1)
+      absl::StrAppend(&conditions.back().problem, "; so do ", troubles.size() - 1, " more groups");
+  }
+  return conditions;
 }
 
 }  // namespace
@@ -150,7 +157,8 @@ absl::StatusOr<boost::json::object> ReportMember(Fiber& fiber, replica::GroupCli
   for (const replica::HeldEntry& held : replica::HeldEntriesOf(group))
     health::AddCondition(replica::DescribeHold(held), report);
   for (const Condition& one : malformed) health::AddCondition(one, report);
-  if (!counts.awaited.empty()) health::AddCondition(DescribeAwaited(counts), report);
+  for (const Condition& trouble : DescribeDeployTroubles(counts))
+    health::AddCondition(trouble, report);
   if (!counts.flapping.empty()) health::AddCondition(DescribeFlapping(counts, options), report);
   if (counts.lacks_vote) {
     health::AddCondition(

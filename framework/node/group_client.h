@@ -68,6 +68,8 @@ class ShardDirectory final {
     std::optional<std::vector<std::pair<MonoTime, std::function<void(Fiber&)>>>> early{
         std::in_place};
     std::shared_ptr<MainGroupNews> news = MakeNews();  // never null
+    // The shard's. It stays after `shard` is reset, for the calls that are still in flight.
+    NodeCalls* calls = nullptr;
 
     // A shard that opens its store again starts from an older state, while requests on other shards
     // go on and rely on what they have caught up with. UNAVAILABLE until it is that far again.
@@ -139,7 +141,7 @@ class GroupClient {
   // What runs on this client's shard.
   const ShardDirectory::Slot& local() const { return directory_.slot(environment_.shard); }
   // Those of this client's shard. REQUIRES: it is up, as it is for every fiber of a service.
-  NodeCalls& node_calls() const { return directory_.slot(environment_.shard).shard->calls(); }
+  NodeCalls& node_calls() const { return *directory_.slot(environment_.shard).calls; }
 
   // Calls `question(Fiber&, Replica&)` on the group's shard and returns its answer (AnswerTo): for
   // whatever has no method here. It may suspend. On another shard it may go on after the deadline

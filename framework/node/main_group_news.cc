@@ -37,7 +37,7 @@ std::shared_ptr<FoundingOptions> CommonFounding(runtime::Environment& environmen
     ProgramNeed all{.must_replay = slot.news->opened.size() < directory.shard_count()};
     for (const auto& [group, need] : slot.news->needs) {
       all.must_replay |= need.must_replay;
-      all.is_group_build |= need.is_group_build;
+      all.is_needed |= need.is_needed;
     }
     return all;
   };

@@ -120,6 +120,7 @@ class NodeShard final {
       }
     } published{slot_};
     slot_.shard = shard_.get();
+    slot_.calls = &shard_->calls();
     slot_.requests = &requests;
     slot_.has_peer_tls = options_.peer_tls.has_value();
     if (environment_.shard == ShardId(0)) shard_->SetDeparting(slot_.news->departing);

@@ -508,8 +508,8 @@ ShardCounts Shard::counts() const {
   counts.peers = transport_.counts();
   for (const auto& [id, replica] : groups_) {
     if (const auto& divergence = replica->divergence()) counts.diverged[id] = *divergence;
-    if (auto awaited = DivergenceAlarm::Of(*replica).builds().FindAwaitedMember())
-      counts.awaited[id] = *std::move(awaited);
+    if (auto trouble = DivergenceAlarm::Of(*replica).builds().FindTrouble())
+      counts.deploy_troubles[id] = *std::move(trouble);
     if (replica->IsFlapping()) counts.flapping.insert(id);
     counts.lacks_vote |= replica->raft().hard_state().abstains && !replica->is_dormant() &&
                          replica->leader() == NodeId(0);

@@ -377,6 +377,8 @@ absl::Status Applier::ApplyBatch(Fiber& fiber) {
     const absl::Status replayed = HashEntry(context, is_retry ? std::string_view() : result);
     if (parts_.observer != nullptr) parts_.observer->OnApplied(parts_.group, entry, result);
     RETURN_IF_ERROR(replayed);
+    // A later entry may wait for a leader, whose election may need this change of members.
+    if (entry.kind == raft::EntryKind::kConfiguration && BuildCheckOf(parts_) != nullptr) break;
     if (entry.kind != raft::EntryKind::kCommand) continue;
     if (auto answer = context.TakeAnswer()) requests.back().result = *std::move(answer);
     // Results stay in memory until the batch ends.

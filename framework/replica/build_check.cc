@@ -40,29 +40,39 @@ bool AwaitsSnapshot(const raft::Raft& log) { return log.applied() < log.snapshot
 
 raft::Term LastTermOf(const raft::Raft& log) { return log.TermAt(log.last_index()); }
 
+std::vector<raft::Index> UnappliedConfigurations(const raft::Raft& log) {
+  std::vector<raft::Index> found;
+  for (raft::Index at = std::max(log.applied() + 1, log.first_index()); at <= log.last_index();
+       ++at) {
+    if (log.EntryAt(at).kind == raft::EntryKind::kConfiguration) found.push_back(at);
+  }
+  return found;
+}
+
 // With a single unapplied change of members, a replica only campaigns later.
 bool MustApplyToCampaign(const raft::Raft& log) {
   if (AwaitsSnapshot(log)) return true;
-  int changes = 0;
-  bool is_committed = false;
-  for (raft::Index at = std::max(log.applied() + 1, log.first_index()); at <= log.last_index();
-       ++at) {
-    if (log.EntryAt(at).kind != raft::EntryKind::kConfiguration) continue;
-    ++changes;
-    is_committed |= at <= log.commit();
-  }
-  return is_committed && changes > 1;
+  const std::vector<raft::Index> changes = UnappliedConfigurations(log);
+  return changes.size() > 1 && changes.front() <= log.commit();
+}
+
+bool IsCommitted(const BuildClaim& claim, const raft::Raft& log) {
+  // A snapshot may have replaced the claim with another entry.
+  if (AwaitsSnapshot(log)) return false;
+  if (claim.index <= log.commit()) return true;
+  // The leader that proposed the second change had applied the first. So it had committed the
+  // claims of earlier leaders, and its own for the entries before that change.
+  const std::vector<raft::Index> changes = UnappliedConfigurations(log);
+  return changes.size() > 1 && claim.from <= changes[0] && claim.index < changes[1];
 }
 
 // A learner with the longest log must apply its promotion before anybody can be elected.
 bool VotesOrWill(const raft::Raft& log, ReplicaId self) {
-  for (raft::Index at = std::max(log.applied() + 1, log.first_index()); at <= log.last_index();
-       ++at) {
-    const raft::Entry& entry = log.EntryAt(at);
-    if (entry.kind == raft::EntryKind::kConfiguration && raft::IsVoter(*entry.configuration, self))
-      return true;
-  }
-  return raft::IsVoter(log.configuration(), self);
+  const auto promotes = [&](raft::Index at) {
+    return raft::IsVoter(*log.EntryAt(at).configuration, self);
+  };
+  return raft::IsVoter(log.configuration(), self) ||
+         std::ranges::any_of(UnappliedConfigurations(log), promotes);
 }
 
 }  // namespace
@@ -77,7 +87,8 @@ void BuildCheck::Start(const Past& past) {
   started_at_ = now();
   BeginProbation();
   const bool is_unverified = !past.unverified.is_refused && past.unverified.index > raft::Index(0);
-  Announce({past.replays_to.has_value() || is_unverified, group_build_ == parts_.build});
+  // The voters are not known yet.
+  Announce({past.replays_to.has_value() || is_unverified, /*is_needed=*/true});
 }
 
 absl::Status BuildCheck::Load(Fiber& fiber, const machine::StoreView& view) {
@@ -123,9 +134,8 @@ uint64_t BuildCheck::DecidingBuild(raft::Index index, uint64_t named) const {
   const raft::Raft& log = parts_.replica.raft();
   uint64_t build = named;
   for (const BuildClaim& claim : claims_.unapplied()) {
-    // A snapshot may have replaced the claim with another entry.
-    const bool is_committed = claim.index <= log.commit() && !AwaitsSnapshot(log);
-    if (claim.Covers(index) && (is_committed || claim.build != parts_.build)) build = claim.build;
+    if (claim.Covers(index) && (claim.build != parts_.build || IsCommitted(claim, log)))
+      build = claim.build;
   }
   return build;
 }
@@ -206,7 +216,7 @@ absl::Status BuildCheck::AwaitOutcomes(Fiber& fiber) {
     } else {
       NoteDifferingPeers(entry);
       verdict = JudgeDifference(entry, since);
-      if (verdict && entry.group_build == parts_.build) ++own_differences_;
+      if (verdict) NoteDifference(entry);
     }
     if (verdict) {
       RETURN_IF_ERROR(*verdict);
@@ -271,7 +281,7 @@ std::optional<absl::Status> BuildCheck::JudgeDifference(const HeldEntry& entry,
                           [&](const auto& one) { return one.second.last.applied > commit; });
   const bool has_node = parts_.founding != nullptr && parts_.founding->node_need;
   const ProgramNeed need = has_node ? parts_.founding->node_need() : ProgramNeed();
-  const bool is_spare = is_outvoted && IsAlone() && !need.is_group_build;
+  const bool is_spare = is_outvoted && IsAlone() && !need.is_needed && !IsNeeded();
   if (!may_precede_skip && !need.must_replay && (is_spare || is_misconfigured.value_or(false))) {
     marks::Reach({"builds.difference_refused"});
     return Refusal(entry);
@@ -289,7 +299,7 @@ std::optional<absl::Status> BuildCheck::JudgeDifference(const HeldEntry& entry,
 std::optional<absl::Status> BuildCheck::JudgeUnconfirmed(const HeldEntry& entry, MonoTime since) {
   if (MayLackClaim(entry)) return JudgeBeforeClaim(entry, since);
   if (entry.group_build != parts_.build) return JudgeUnreported(entry, since);
-  // A voter that was stuck without a leader has decided entries without a claim.
+  // A voter without a leader decides without a claim where MayDecideAlone allows it.
   if (Leads() || LacksLeader(since)) {
     const Survey others = SurveyOtherBuilds(entry);
     if (others.is_promised) return std::nullopt;
@@ -321,7 +331,7 @@ std::optional<absl::Status> BuildCheck::JudgeUnreported(const HeldEntry& entry, 
     // A voter with the group's build may be stuck too, and must go first.
     if (!IsStuck(survey.is_promised ? patience_end : since)) return std::nullopt;
     if (AwaitsSnapshot(parts_.replica.raft())) return Forgotten(Name(entry));
-    return MustAwaitAbsentVoter(entry, since) ? std::nullopt : std::optional(absl::OkStatus());
+    return MustAwaitWithoutLeader(entry, since) ? std::nullopt : std::optional(absl::OkStatus());
   }
   // An absent voter may still have its lease.
   if (survey.lacks_voter && entry.group_build != 0 && waited < kAbsentVoterTimeout)
@@ -514,6 +524,11 @@ bool BuildCheck::IsAlone() const {
   });
 }
 
+// With one other voter, an exit would take the quorum. A learner may be promoted at any moment.
+bool BuildCheck::IsNeeded() const {
+  return group_build_ == parts_.build || OtherVoters().size() < 2;
+}
+
 void BuildCheck::AnnounceClusterBuild() {
   if (parts_.founding == nullptr || !parts_.founding->on_build) return;
   const ClusterBuild news{group_build_, group_build_ != parts_.build && IsAlone()};
@@ -530,7 +545,7 @@ void BuildCheck::AnnounceNeed() {
   const bool is_unverified = !past_.unverified.is_refused && next >= log.first_index() &&
                              next <= log.last_index() &&
                              past_.unverified.Has(next, log.TermAt(next));
-  Announce({past_.replays_to > log.applied() || is_unverified, group_build_ == parts_.build});
+  Announce({past_.replays_to > log.applied() || is_unverified, IsNeeded()});
 }
 
 void BuildCheck::Announce(ProgramNeed need) {
@@ -725,10 +740,10 @@ absl::Status BuildCheck::NameOwnBuild(Fiber& fiber, MonoTime deadline) {
 
 void BuildCheck::ReportOwnBuildNamed() {
   marks::Reach({"builds.group_build_changed"});
-  parts_.environment.trace.Emit(
-      runtime::TraceLevel::kInfo, "replica.build_changed",
-      {{"group", parts_.replica.group().value()},
-       {"build", absl::StrCat(absl::Hex(parts_.build, absl::kZeroPad16))}});
+  parts_.environment.trace.Emit(runtime::TraceLevel::kInfo, "replica.build_changed",
+                                {{"group", parts_.replica.group().value()},
+                                 {"build", absl::StrCat(absl::Hex(parts_.build, absl::kZeroPad16))},
+                                 {"is_claim", is_claiming_}});
 }
 
 absl::Status BuildCheck::AdoptClusterBuild(Fiber& fiber, MonoTime deadline) {

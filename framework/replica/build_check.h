@@ -50,15 +50,15 @@ class BuildCheck final {
   struct Past final {
     bool has_log = false;
     uint16_t strangers = 0;                 // what Strangers returned there
-    bool has_other_version = false;         // its program had another highest state machine version
     std::optional<raft::Index> replays_to;  // the last recorded entry, if the store lacks it
-    std::optional<raft::Index> crashed_at;  // an entry that its program cannot get past
     UnverifiedLog unverified;
   };
 
   explicit BuildCheck(const Parts& parts);
 
   bool is_on() const { return parts_.build != 0; }
+  // As of the last entry that was noted.
+  bool has_group_build() const { return is_on() && group_build_ != 0; }
   // Whether what this replica computes now is final, without a peer's word.
   bool IsTrusted() const {
     return held_.empty() && NeedsNoPeer(parts_.replica.raft().applied() + 1);
@@ -106,8 +106,8 @@ class BuildCheck final {
   void AwaitSuccessor(Fiber& fiber, MonoTime deadline);
   // The journal may drop the outcomes up to this index.
   raft::Index UnneededUpTo() const;
-  // Nothing unless this replica waits for an absent voter now.
-  std::optional<Condition> FindAwaitedMember() const;
+  // Nothing unless this replica waits for an absent voter now, or keeps giving up its state.
+  std::optional<Condition> FindTrouble() const;
 
  private:
   struct HeldEntry final {
@@ -150,6 +150,7 @@ class BuildCheck final {
   std::optional<EntryOutcome> ReportedOutcome(raft::Index index) const;
   // Each returns nothing while it must wait for more answers. `since`: when the wait began.
   std::optional<absl::Status> JudgeDifference(const HeldEntry& entry, MonoTime since) const;
+  void NoteDifference(const HeldEntry& entry);
   std::optional<absl::Status> JudgeUnreported(const HeldEntry& entry, MonoTime since);
   std::optional<absl::Status> JudgeWithoutLease(const HeldEntry& entry, MonoTime since);
   std::optional<absl::Status> JudgeUnconfirmed(const HeldEntry& entry, MonoTime since);
@@ -175,6 +176,7 @@ class BuildCheck final {
   // `build` is nothing for any build.
   bool HasMajority(std::optional<uint64_t> build, MonoTime since) const;
   bool IsAlone() const;
+  bool IsNeeded() const;
   void AnnounceClusterBuild();
   void Announce(ProgramNeed need);
   bool is_main() const { return parts_.founding == nullptr || !parts_.founding->cluster_build; }
@@ -198,7 +200,11 @@ class BuildCheck final {
   bool MayHaveLostOutcome(const BuildReport& report) const;
   bool MayHaveReceived(NodeId absent, raft::Index index) const;
   bool MayHaveApplied(NodeId voter, const HeldEntry& entry, MonoTime since) const;
+  bool MayDecideAlone(const HeldEntry& entry) const;
   bool MustAwaitAbsentVoter(const HeldEntry& entry, MonoTime since);
+  bool MustAwaitWithoutLeader(const HeldEntry& entry, MonoTime since);
+  void ReportAwaitedBuild(NodeId voter, const HeldEntry& entry);
+  // `voter` is 0 if it is not known.
   void ReportAwaitedVoter(NodeId voter, const HeldEntry& entry, std::string_view other_way);
 
   // build_check_probation.cc
@@ -246,6 +252,9 @@ class BuildCheck final {
   std::optional<Condition> awaited_;
   MonoTime awaited_at_;  // the last moment of that wait
   MonoTime next_awaited_report_;
+  // About the last entry for which this replica gave up its state, because of another build.
+  std::optional<Condition> difference_;
+  MonoTime differed_at_;
 
   MonoTime started_at_;
   MonoTime probation_end_;

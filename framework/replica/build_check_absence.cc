@@ -22,6 +22,7 @@ constexpr size_t kStrangerBits = std::numeric_limits<uint16_t>::digits - 1;
 constexpr Duration kAwaitedVoterReportPause = Seconds(10);
 // A waiting replica looks again within this time.
 constexpr Duration kAwaitedVoterShownFor = Seconds(11);
+constexpr Duration kDifferenceShownFor = Seconds(60);
 constexpr Duration kSuccessorPollPause = Milliseconds(20);
 // A replica with another build than the group's reports once a second.
 constexpr Duration kSuccessorReportAge = Seconds(2);
@@ -123,32 +124,49 @@ bool BuildCheck::MayHaveApplied(NodeId voter, const HeldEntry& entry, MonoTime s
   return MayHaveReceived(voter, entry.index);
 }
 
+// A new version is no reason, because its author may have changed an old handler too. Nor is a
+// crash here: the absent voter may have got past it, by a skip or with another program.
+bool BuildCheck::MayDecideAlone(const HeldEntry& entry) const {
+  return entry.group_build == 0 || parts_.is_accepted;
+}
+
 bool BuildCheck::MustAwaitAbsentVoter(const HeldEntry& entry, MonoTime since) {
-  // A program with a new version has declared how it differs.
-  if (entry.group_build == 0 || parts_.is_accepted || past_.has_other_version) return false;
-  if (past_.crashed_at && entry.index >= *past_.crashed_at) return false;
+  if (MayDecideAlone(entry)) return false;
   const std::vector<NodeId> voters = OtherVoters();
   const auto awaited = std::ranges::find_if(
       voters, [&](NodeId voter) { return MayHaveApplied(voter, entry, since); });
-  if (awaited == voters.end()) return false;
+  if (awaited != voters.end()) ReportAwaitedBuild(*awaited, entry);
+  return awaited != voters.end();
+}
+
+// Nobody can commit a claim now, and none would be right. Two changes of members follow the entry,
+// and the leader that proposed the second had applied the first. This replica may not know it yet.
+bool BuildCheck::MustAwaitWithoutLeader(const HeldEntry& entry, MonoTime since) {
+  if (MayDecideAlone(entry)) return false;
+  if (!MustAwaitAbsentVoter(entry, since)) ReportAwaitedBuild(NodeId(0), entry);
+  return true;
+}
+
+void BuildCheck::ReportAwaitedBuild(NodeId voter, const HeldEntry& entry) {
   // After a rollback, the claim's program is the newer one.
   const bool is_claimed = entry.group_build != entry.named_build;
   ReportAwaitedVoter(
-      *awaited, entry,
+      voter, entry,
       absl::StrCat(is_claimed ? "start that member's program" : "start the previous program",
                    " here. If this program applies all "
                    "commands as that one did, restart each member that runs it with "
                    "--accept-replay ",
                    BuildToken(parts_.build)));
-  return true;
 }
 
 void BuildCheck::ReportAwaitedVoter(NodeId voter, const HeldEntry& entry,
                                     std::string_view other_way) {
   marks::Reach({"builds.absent_voter_awaited"});
+  const std::string member = voter == NodeId(0) ? "the member that was its last leader"
+                                                : absl::StrCat("member ", absl::Hex(voter.value()));
   const std::string problem =
-      absl::StrCat("the group waits for member ", absl::Hex(voter.value()),
-                   ", which may have applied ", Name(entry), " with another program");
+      absl::StrCat("the group waits for ", member, ", which may have applied ", Name(entry),
+                   " with another program");
   const std::string way_out = std::string(other_way) + " (docs/operations/replay.md)";
   awaited_ = {
       Condition::Severity::kCritical,
@@ -165,8 +183,27 @@ void BuildCheck::ReportAwaitedVoter(NodeId voter, const HeldEntry& entry,
                                  {"advice", "start that member, or " + way_out}});
 }
 
-std::optional<Condition> BuildCheck::FindAwaitedMember() const {
-  return !held_.empty() && now() < awaited_at_ + kAwaitedVoterShownFor ? awaited_ : std::nullopt;
+void BuildCheck::NoteDifference(const HeldEntry& entry) {
+  if (entry.group_build == parts_.build) {
+    ++own_differences_;
+    return;
+  }
+  differed_at_ = now();
+  difference_ = {
+      Condition::Severity::kWarning,
+      "build_differs",
+      absl::StrCat("this member's program applies ", Name(entry),
+                   " differently than the group's, so it fetches a peer's state each time"),
+      {{"Start the other members' program here, and put the change under a new version."},
+       {"Or finish the rollout: the change takes effect once a majority runs it "
+        "(docs/operations/replay.md)."}}};
+}
+
+std::optional<Condition> BuildCheck::FindTrouble() const {
+  if (awaited_ && !held_.empty() && now() < awaited_at_ + kAwaitedVoterShownFor) return awaited_;
+  const bool may_repeat =
+      group_build_ != parts_.build && now() < differed_at_ + kDifferenceShownFor;
+  return may_repeat ? difference_ : std::nullopt;
 }
 
 // Otherwise the others would wait for this member until it has started again.

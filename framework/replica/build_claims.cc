@@ -7,7 +7,7 @@
 #include "framework/base/bytes.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
-#include "framework/members/envelope.h"
+#include "framework/replica/entry_decision.h"
 #include "framework/replica/group_build.h"
 
 namespace lockstep::replica {
@@ -18,9 +18,7 @@ constexpr std::string_view kBuildClaimKey = "program_claim";
 
 // Without its index.
 std::optional<BuildClaim> BuildClaimIn(const raft::Payload& payload) {
-  if (payload == nullptr || !payload->starts_with(static_cast<char>(EnvelopeKind::kAgree)))
-    return std::nullopt;
-  const std::string_view command = DecodeEnvelope(*payload).value_or(Envelope()).command;
+  const std::string_view command = AgreementIn(payload);
   const std::optional<uint64_t> build = BuildNamedBy(command);
   if (!build || command.size() != kBuildClaimBytes) return std::nullopt;
   const std::string_view rest = command.substr(kBuildNamingBytes);

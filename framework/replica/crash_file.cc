@@ -118,7 +118,8 @@ void CrashFile::Add(CrashRecord record) {
   if (base::AreCostlyChecksOn())
     CHECK(!IsFreeSlot(record)) << "a crash without a cause would read as a free slot";
   auto slot = std::ranges::find_if(slots_, [&](const CrashRecord& known) {
-    return !IsFreeSlot(known) && known.group == record.group && known.index == record.index &&
+    return !IsFreeSlot(known) && known.program == record.program && known.group == record.group &&
+           known.index == record.index &&
            (record.index > 0 || known.culprit.call == record.culprit.call);
   });
   // A slow call that then crashes has crashed once.

@@ -74,7 +74,7 @@ class CrashFile final {
   // In how many calls outside Apply that handler has crashed earlier processes, in all groups of
   // the shard.
   size_t CountCallsOf(uint64_t program, uint64_t handler) const;
-  // Replaces the record of the same entry, or of the same query. Sets the count. A suspected loop
+  // Replaces the program's record of the same entry or query. Sets the count. A suspected loop
   // replaces no crash. Unless the write fails, it allocates no memory and takes no lock.
   void Add(CrashRecord record);
   // Sets CrashRecord::is_described of the record that was added last.

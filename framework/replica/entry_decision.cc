@@ -67,11 +67,14 @@ std::optional<EntryDecision> DecodeEntryDecision(std::string_view command) {
   return in.done() && is_known ? std::optional(decision) : std::nullopt;
 }
 
-std::optional<EntryDecision> DecisionIn(const raft::Payload& payload) {
+std::string_view AgreementIn(const raft::Payload& payload) {
   if (payload == nullptr || !payload->starts_with(static_cast<char>(EnvelopeKind::kAgree)))
-    return std::nullopt;
-  const std::optional<Envelope> envelope = DecodeEnvelope(*payload);
-  return envelope ? DecodeEntryDecision(envelope->command) : std::nullopt;
+    return {};
+  return DecodeEnvelope(*payload).value_or(Envelope()).command;
+}
+
+std::optional<EntryDecision> DecisionIn(const raft::Payload& payload) {
+  return DecodeEntryDecision(AgreementIn(payload));
 }
 
 }  // namespace lockstep::replica

@@ -50,6 +50,8 @@ struct EntryDecision final {
 // The command of an envelope of kind kAgree, which belongs to no session.
 std::string EncodeEntryDecision(const EntryDecision& decision);
 std::optional<EntryDecision> DecodeEntryDecision(std::string_view command);
+// That command of any such envelope, or "". The payload may be null, and owns the result.
+std::string_view AgreementIn(const raft::Payload& payload);
 // Nothing if the payload, which may be null, holds no decision.
 std::optional<EntryDecision> DecisionIn(const raft::Payload& payload);
 

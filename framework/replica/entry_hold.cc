@@ -77,8 +77,12 @@ void EntryHold::Open(Fiber& fiber) {
   if (journal_ != nullptr) {
     CrashFile& file = journal_->crashes();
     const auto is_obsolete = [this](const CrashRecord& record) {
-      if (record.program != program_) return true;
       const EntryToken entry = TokenOf(record);
+      // If this program is refused, the one that crashed may come back, and must hold the entry.
+      if (record.program != program_) {
+        return record.index == 0 || record.cause == CrashCause::kEndlessLoop || !HasInLog(entry) ||
+               entry.index < journal_->Of(replica_.group()).end();
+      }
       return record.index > 0 &&
              (!HasInLog(entry) ||
               std::ranges::count(replica_.options_.skip_entries, entry.ToString()) > 0);
@@ -88,7 +92,8 @@ void EntryHold::Open(Fiber& fiber) {
     for (const CrashRecord& record : file.Of(replica_.group())) {
       // Other requests may have taken the memory.
       const bool gets_second_try = record.cause == CrashCause::kOutOfMemory && record.count == 1;
-      if (record.index > 0 && !gets_second_try) crashes_.push_back(record);
+      if (record.index > 0 && record.program == program_ && !gets_second_try)
+        crashes_.push_back(record);
     }
   }
   queries_.Load(fiber.now(), replica_.environment_.trace);

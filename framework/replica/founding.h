@@ -32,8 +32,8 @@ struct ClusterBuild final {
 
 // Why a replica needs this member to go on with its present program.
 struct ProgramNeed final {
-  bool must_replay = false;     // its store lacks entries that another build may refuse
-  bool is_group_build = false;  // the others may need its outcomes, or its state
+  bool must_replay = false;  // its store lacks entries that another build may refuse
+  bool is_needed = false;    // the others may need its outcomes, its state or its vote
 
   bool operator==(const ProgramNeed&) const = default;
 };

@@ -18,15 +18,18 @@ constexpr uint64_t kJournalGrowthBytes = uint64_t{4} << 20;
 // Further facts about a group are stored as the run of this id, which older programs carry along.
 GroupId NotesIdOf(GroupId group) { return GroupId(group.value() ^ (uint64_t{1} << 63)); }
 
+// In the notes' place for the build.
+constexpr uint64_t kRunIsCut = 1;
+
 LastRun NotesOn(const ShardOutcomes& groups, GroupId group) {
   const auto notes = groups.find(NotesIdOf(group));
   return notes == groups.end() ? LastRun() : notes->second.run;
 }
 
 absl::Status ReadJournalFile(Fiber& fiber, runtime::Disk& disk, const std::string& path,
-                             ShardOutcomes& groups) {
+                             ShardOutcomes& groups, uint64_t& size) {
   ASSIGN_OR_RETURN(const auto file, disk.Open(fiber, path, runtime::OpenMode::kRead));
-  ASSIGN_OR_RETURN(const uint64_t size, file->Size(fiber));
+  ASSIGN_OR_RETURN(size, file->Size(fiber));
   std::string bytes(size, '\0');
   RETURN_IF_ERROR(file->Read(fiber, 0, absl::MakeSpan(bytes)).status());
   ReadOutcomeRecords(bytes, groups);
@@ -34,14 +37,14 @@ absl::Status ReadJournalFile(Fiber& fiber, runtime::Disk& disk, const std::strin
 }
 
 absl::Status ReadJournalFiles(Fiber& fiber, runtime::Disk& disk, const std::string& directory,
-                              ShardOutcomes& groups, uint64_t& newest) {
+                              ShardOutcomes& groups, JournalEnd::Position& end) {
   ASSIGN_OR_RETURN(const std::vector<std::string> names, disk.List(fiber, directory));
   absl::Status status;
   for (const std::string& name : names) {
     uint64_t sequence = 0;
     if (!absl::SimpleAtoi(name, &sequence)) continue;
-    newest = std::max(newest, sequence);
-    status.Update(ReadJournalFile(fiber, disk, PathIn(directory, name), groups));
+    end.sequence = std::max(end.sequence, sequence);
+    status.Update(ReadJournalFile(fiber, disk, PathIn(directory, name), groups, end.bytes));
   }
   return status;
 }
@@ -50,8 +53,8 @@ absl::Status ReadJournalFiles(Fiber& fiber, runtime::Disk& disk, const std::stri
 
 absl::Status ReadOutcomeJournal(Fiber& fiber, runtime::Disk& disk,
                                 const std::string& shard_directory, ShardOutcomes& groups) {
-  uint64_t newest = 0;
-  return ReadJournalFiles(fiber, disk, PathIn(shard_directory, "outcomes"), groups, newest);
+  JournalEnd::Position end;
+  return ReadJournalFiles(fiber, disk, PathIn(shard_directory, "outcomes"), groups, end);
 }
 
 raft::Index LastApplied(const ShardOutcomes& groups, GroupId group) {
@@ -68,9 +71,31 @@ OutcomeJournal::OutcomeJournal(runtime::Environment& environment, std::string sh
 
 void OutcomeJournal::Load(Fiber& fiber) {
   crashes_.Load(fiber);
-  const absl::Status status =
-      ReadJournalFiles(fiber, environment_.disk, directory_, groups_, sequence_);
+  JournalEnd::Position end;
+  const absl::Status status = ReadJournalFiles(fiber, environment_.disk, directory_, groups_, end);
+  sequence_ = end.sequence;
   if (!absl::IsNotFound(status)) Note(status);
+  if (!status.ok() || !end_.IsReachedBy(fiber, end)) MarkRunsAsCut();
+}
+
+// The mark must last until a later process has applied the log, however many are refused before.
+void OutcomeJournal::MarkRunsAsCut() {
+  std::vector<GroupId> cut;
+  for (const auto& [id, group] : groups_) {
+    if (group.run.machine_version != 0 && group.run.has_stopped == 0) cut.push_back(id);
+  }
+  for (const GroupId id : cut) groups_[NotesIdOf(id)].run.build = kRunIsCut;
+}
+
+void OutcomeJournal::NoteRunIsWhole(GroupId group) {
+  LastRun notes = NotesOn(groups_, group);
+  if (std::exchange(notes.build, 0) == kRunIsCut) SetRun(NotesIdOf(group), notes);
+}
+
+bool OutcomeJournal::HasWholeRun(GroupId group) const {
+  const auto known = groups_.find(group);
+  if (known == groups_.end() || known->second.run.machine_version == 0) return false;
+  return known->second.run.has_stopped != 0 || NotesOn(groups_, group).build != kRunIsCut;
 }
 
 void OutcomeJournal::Maintain(Fiber& fiber) {
@@ -83,6 +108,7 @@ void OutcomeJournal::Maintain(Fiber& fiber) {
 
 absl::Status OutcomeJournal::BeginFile(Fiber& fiber) {
   runtime::Disk& disk = environment_.disk;
+  end_.Open(fiber);
   RETURN_IF_ERROR(disk.CreateDirectory(fiber, directory_));
   ASSIGN_OR_RETURN(const std::vector<std::string> older, disk.List(fiber, directory_));
   const std::string path = absl::StrCat(directory_, "/", absl::Dec(++sequence_, absl::kZeroPad16));
@@ -99,6 +125,7 @@ absl::Status OutcomeJournal::BeginFile(Fiber& fiber) {
   file_ = std::move(file);
   offset_ = head_bytes_ = head.size();
   is_complete_ = true;
+  end_.Set({sequence_, offset_});
   absl::Status status =
       older.empty() ? disk.SyncDirectory(fiber, shard_directory_) : file_->DataSync(fiber);
   status.Update(disk.SyncDirectory(fiber, directory_));
@@ -114,6 +141,7 @@ void OutcomeJournal::Record(GroupId group, raft::Index from, std::span<const Ent
   buffer_.clear();
   AppendOutcomeRecord(group, known.run, from, added, buffer_);
   Note(file_->WriteToCache(std::exchange(offset_, offset_ + buffer_.size()), buffer_));
+  if (is_complete_ && tracks_length_) end_.Set({sequence_, offset_});
 }
 
 void OutcomeJournal::DropUpTo(GroupId group, raft::Index index) {
@@ -153,6 +181,7 @@ LogConflict OutcomeJournal::ConflictOf(GroupId group) const {
 void OutcomeJournal::Note(const absl::Status& status) {
   if (status.ok()) return;
   is_complete_ = false;
+  end_.Set({});
   if (std::exchange(has_warned_, true)) return;
   environment_.trace.Emit(runtime::TraceLevel::kWarning, "replay.journal_failed",
                           {{"error", status.ToString()},

@@ -13,6 +13,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "framework/replica/crash_file.h"
+#include "framework/replica/journal_end.h"
 #include "framework/replica/outcome_records.h"
 #include "framework/runtime/environment.h"
 
@@ -50,6 +51,13 @@ class OutcomeJournal final {
   // See GroupOutcomes::ReplaceFrom.
   void Record(GroupId group, raft::Index from, std::span<const EntryOutcome> added);
   void SetRun(GroupId group, const LastRun& run);
+  // Whether the process of the group's run has recorded all that it applied, also if it was killed.
+  bool HasWholeRun(GroupId group) const;
+  // This process has recorded again what an earlier one may have lost.
+  void NoteRunIsWhole(GroupId group);
+  // Lets the next process notice a journal that was cut without a power loss, as in a copy of a
+  // running member's volume. That costs a second write for each record.
+  void TrackLength() { tracks_length_ = true; }
   // The outcomes up to `index` may be a peer's, of entries that this log does not have.
   void NoteLearned(GroupId group, raft::Index index);
   const ShardOutcomes& groups() const { return groups_; }
@@ -65,11 +73,13 @@ class OutcomeJournal final {
  private:
   absl::Status BeginFile(Fiber& fiber);
   void Note(const absl::Status& status);
+  void MarkRunsAsCut();
 
   runtime::Environment& environment_;
   const std::string shard_directory_;
   const std::string directory_;
   CrashFile crashes_{environment_.disk, shard_directory_};
+  JournalEnd end_{environment_.disk, shard_directory_};
   ShardOutcomes groups_;
   std::unique_ptr<runtime::File> file_;
   uint64_t sequence_ = 0;  // of the newest file
@@ -80,6 +90,7 @@ class OutcomeJournal final {
   bool wants_sync_ = false;
   bool records_outcomes_ = true;
   bool is_written_ = true;
+  bool tracks_length_ = false;
   std::string buffer_;
 };
 

@@ -25,13 +25,6 @@ BuildCheck::Past PastOf(const ReplayCheck::Parts& parts, raft::Index applied, bo
   // The bits follow the configuration that was applied at the stop.
   if (applied + 1 >= known.end()) past.strangers = known.run.has_stopped >> 1U;
   if (!known.outcomes.empty() && known.end() > applied + 1) past.replays_to = known.end() - 1;
-  past.has_other_version = known.run.machine_version != 0 &&
-                           known.run.machine_version != parts.machine.HighestMachineVersion();
-  for (const CrashRecord& crash : parts.journal->crashes().Of(parts.group)) {
-    const bool is_certain =
-        crash.cause != CrashCause::kOutOfMemory && crash.cause != CrashCause::kEndlessLoop;
-    if (crash.index > applied.value() && is_certain) past.crashed_at = raft::Index(crash.index);
-  }
   return past;
 }
 
@@ -67,8 +60,9 @@ raft::Index ReplayCheck::Start(raft::Index applied, const std::vector<raft::Entr
   unrecorded_from_ = std::max(known_->end(), applied + 1);
   if (builds_ != nullptr) {
     BuildCheck::Past past = PastOf(parts_, applied, !log.empty());
-    if (known_->run.has_stopped == 0)
-      past.unverified = {log_end_, log_end_term_, RefusesUnverified(known_->run)};
+    if (builds_->is_on()) parts_.journal->TrackLength();
+    if (!parts_.journal->HasWholeRun(parts_.group))
+      past.unverified = {log_end_, log_end_term_, IsUnacceptedChange(known_->run)};
     builds_->Start(past);
   }
   if (applied >= log_end_) BeginRun();
@@ -144,18 +138,20 @@ absl::Status ReplayCheck::OnDifference(const raft::Entry& entry, bool writes_dif
   return absl::OkStatus();
 }
 
-bool ReplayCheck::RefusesUnverified(const LastRun& run) const {
+bool ReplayCheck::IsUnacceptedChange(const LastRun& run) const {
   const uint64_t build = parts_.options.build;
-  const bool is_changed = run.build != build && run.build != 0 && build != 0;
-  // Programs of different versions have declared how they differ.
-  return run.has_stopped == 0 && is_changed &&
-         run.machine_version == parts_.machine.HighestMachineVersion() &&
-         !Accepts(BuildToken(build));
+  return run.build != build && run.build != 0 && build != 0 && !Accepts(BuildToken(build));
 }
 
 absl::Status ReplayCheck::OnUnverified(const raft::Entry& entry, const LastRun& run) {
   if (run.has_stopped != 0) return absl::OkStatus();
-  if (RefusesUnverified(run)) {
+  // The BuildCheck covers what other members have answered, so only a lost outcome matters then.
+  const bool compares_builds = builds_ != nullptr && builds_->has_group_build() && !tail_;
+  if (compares_builds && parts_.journal->HasWholeRun(parts_.group)) return absl::OkStatus();
+  // Otherwise a new version must be enough, as it was for programs of 0.5.0.
+  const bool trusts_version =
+      !compares_builds && run.machine_version != parts_.machine.HighestMachineVersion();
+  if (IsUnacceptedChange(run) && !trusts_version) {
     return Refuse(absl::StrCat(
         "the program has changed since an unclean stop, and ", Name(entry),
         " may have been acknowledged but has no recorded outcome. Nothing of it was stored. Run "
@@ -217,7 +213,14 @@ void ReplayCheck::FinishBatch(raft::Index last, machine::StoreTransaction& store
     parts_.journal->Record(parts_.group, last + 1 - added_.size(), added_);
   }
   added_.clear();
+  NoteRunIsWhole();
   if (builds_ != nullptr) builds_->OnRecorded();
+}
+
+// Not before the outcomes of the recovered log are recorded again, which may wait for peers.
+void ReplayCheck::NoteRunIsWhole() {
+  if (has_begun_run_ && is_serving_ && !std::exchange(is_run_whole_, true))
+    parts_.journal->NoteRunIsWhole(parts_.group);
 }
 
 void ReplayCheck::BeginRun() {
@@ -227,6 +230,7 @@ void ReplayCheck::BeginRun() {
   run.machine_version = parts_.machine.HighestMachineVersion();
   run.has_stopped = 0;
   if (is_serving_) parts_.journal->SetRun(parts_.group, run);
+  if (added_.empty()) NoteRunIsWhole();
 }
 
 void ReplayCheck::SetVerdict(bool is_serving, raft::Index confirmed, bool upholds,

@@ -90,12 +90,13 @@ class ReplayCheck final {
   absl::StatusOr<bool> Compare(const raft::Entry& entry, EntryOutcome outcome,
                                const GroupOutcomes& known, bool is_old);
   absl::Status OnDifference(const raft::Entry& entry, bool writes_differ);
-  bool RefusesUnverified(const LastRun& run) const;
+  bool IsUnacceptedChange(const LastRun& run) const;
   absl::Status OnUnverified(const raft::Entry& entry, const LastRun& run);
   absl::Status Refuse(const std::string& message);
   bool Accepts(const std::string& token) const;
   std::string Name(const raft::Entry& entry) const;
   void BeginRun();
+  void NoteRunIsWhole();
 
   const Parts parts_;
   const GroupOutcomes* const known_;  // the journal's
@@ -109,6 +110,7 @@ class ReplayCheck final {
   absl::Status refusal_;
   std::function<void()> on_refusal_;
   bool has_begun_run_ = false;
+  bool is_run_whole_ = false;
   bool is_serving_ = true;
   bool has_accepted_ = false;
   bool has_warned_ = false;

@@ -70,6 +70,8 @@ class Disk {
   virtual absl::StatusOr<std::vector<std::string>> List(Fiber& fiber, const std::string& path) = 0;
   virtual absl::StatusOr<bool> Exists(Fiber& fiber, const std::string& path) = 0;
   virtual absl::StatusOr<Space> FreeSpace(Fiber& fiber) = 0;  // UNIMPLEMENTED: no size is reported
+  // Changes when the system starts again, and so has lost its page cache. 0: unknown.
+  virtual uint64_t BootId() const { return 0; }
 };
 
 }  // namespace lockstep::runtime

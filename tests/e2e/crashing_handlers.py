@@ -206,6 +206,40 @@ def a_corrected_program_applies_the_entry(tools, directory):
         bank.restart_and_grow(directory)
 
 
+def a_corrected_program_starts_right_after_the_crash(tools, directory):
+    bank = Bank(tools, directory)
+    with bank.cluster:
+        bank.open()
+        fatal = {"to": 1, "amount": 1000, "memo": "check"}
+        call(bank.nodes[0], "Transfer", "once", **fatal)
+        wait_until("a crash", lambda: sum(bank.crashes()) > 0, 60)
+        bank.program[1:3] = "TEST_VARIANT=corrected", another_build(bank.program[2], directory)
+        for node in bank.nodes:
+            node.kill()
+            node.command[1:3] = bank.program[1:3]
+        bank.cluster.start()
+        wait_until("the entry is applied", lambda: call(bank.nodes[0], "Transfer", "once", **fatal) == {"balance": "1001"}, 90)
+        bank.balances[1] += 1000
+        bank.check_balances()
+
+
+def a_joiner_with_another_handler_leaves_the_quorum_alone(tools, directory):
+    bank = Bank(tools, directory, count=1)
+    with bank.cluster:
+        bank.open()
+        program = ["env", "TEST_VARIANT=generous", another_build(bank.program[2], directory), *bank.program[3:]]
+        bank.nodes.append(joiner(program, directory, "n2", bank.nodes[0]))
+        bank.nodes[1].start()
+
+        def is_reported():
+            for account in ACCOUNTS:
+                bank.deposit(account)
+            check(bank.nodes[1].alive(), "the joiner has ended: " + bank.nodes[1].log()[-1000:])
+            return "build_differs" in bank.admin("doctor")[1]
+        wait_until("doctor names the build", is_reported, 120)
+        bank.check_balances()
+
+
 def a_restore_replays_the_skip(tools, directory):
     bank = Bank(tools, directory, count=1)
     with bank.cluster:
@@ -378,6 +412,7 @@ def an_endless_loop_is_held_after_a_kill(tools, directory):
 
 if __name__ == "__main__":
     main([a_crashing_command_is_skipped_online, the_main_group_and_a_timer_crash_in_an_encrypted_directory,
+          a_corrected_program_starts_right_after_the_crash, a_joiner_with_another_handler_leaves_the_quorum_alone,
           a_corrected_program_applies_the_entry, a_restore_replays_the_skip,
           a_restore_from_before_the_decision_loses_nothing_else, a_held_slot_pins_no_log,
           a_crashing_query_is_refused_after_the_restart, a_crashing_outbox_ends_each_member_at_most_twice,

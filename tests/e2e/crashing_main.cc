@@ -46,6 +46,7 @@ Account Deposit(Transaction& tx, const Move& move) {
   Account account;
   account.set_balance(kAccounts.Get(tx, move.to()).value_or(0) + move.amount());
   kAccounts.Put(tx, move.to(), account.balance());
+  if (IsVariant("generous")) kAccounts.Put(tx, move.to(), account.balance() + 1);
   CrashAsTold(move.memo());
   return account;
 }

@@ -159,6 +159,33 @@ def doctor_names_an_awaited_member_and_the_way_out(tools, directory):
         check(not any("replica.diverged" in one.log() for one in cluster.nodes), "a member has diverged")
 
 
+def a_claim_binds_a_member_that_returns_with_the_previous_build(tools, directory):
+    with ledger.cluster(tools, directory) as cluster:
+        ledger.start(cluster.nodes)
+        leader = wait_until("a leader", lambda: tools.leader(cluster.nodes))
+        transfer(leader, 1)
+        expect_transfers(cluster.nodes, 1)
+        absent = next(node for node in cluster.nodes if node is not leader)
+        present = [node for node in cluster.nodes if node is not absent]
+        check(absent.terminate() == 0, "the stop failed")
+        ledger.must(leader, "Transfer", source=1, to=2, amount=100)
+        program = another_build(leader.command[2], directory)
+        for node in present:
+            node.terminate()
+            node.command[2] = program
+        # Unlike the previous build, this one refuses the next transfer.
+        ledger.start(present, "limit")
+        check("limit" in ledger.call(present[0], "Transfer", source=1, to=2, amount=100).get("message", ""), "the limit is missing")
+        decider = wait_until("a leader", lambda: tools.leader(present))
+        check(any('"is_claim":true' in node.log() for node in present), "no leader has claimed the entries")
+        decider.kill()
+        ledger.start([absent])
+        expect_transfers([node for node in cluster.nodes if node is not decider], 2)
+        ledger.start([decider], "limit")
+        expect_transfers(cluster.nodes, 2)
+        check(not any("replica.diverged" in one.log() for one in cluster.nodes), "a member has diverged")
+
+
 def a_kill_right_after_the_answer_is_covered_in_backups_too(tools, directory):
     with ledger.cluster(tools, directory, 1) as cluster:
         node, backup = cluster.nodes[0], os.path.join(directory, "backup")
@@ -222,4 +249,4 @@ if __name__ == "__main__":
     main([rolling_restarts_keep_the_history, a_kill_right_after_the_answer_is_covered_in_backups_too,
           another_build_asks_before_it_replays_unrecorded_entries, a_broken_journal_stops_nothing_and_is_reported,
           a_diverged_member_is_copied_only_on_request, a_changed_setting_is_refused_on_the_first_member,
-          doctor_names_an_awaited_member_and_the_way_out])
+          doctor_names_an_awaited_member_and_the_way_out, a_claim_binds_a_member_that_returns_with_the_previous_build])

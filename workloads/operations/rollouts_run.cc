@@ -14,6 +14,9 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
 #include "framework/calls/call_format.h"
+#include "framework/edge/grpc/grpc_client.h"
+#include "framework/members/member_change.h"
+#include "framework/node/admin_service.h"
 #include "framework/node/node.h"
 #include "framework/replica/group_build.h"
 #include "framework/service/rows.h"
@@ -41,13 +44,14 @@ std::string WholeName(const std::string& account) { return account; }
 constexpr Command<Saving, Receipt> kSave{"save", SaverOf};
 constexpr Query<std::string, int64_t> kSavings{"savings", WholeName};
 
-// All have version 1, so one with another bonus has forgotten to raise it.
+// One with another bonus has forgotten to raise its version, or to ask for the agreed one.
 // The id stays if only a setting changes.
 struct SavingsBuild final {
   bool operator==(const SavingsBuild&) const = default;
 
   uint64_t id = 1;
   int64_t bonus = 0;  // for a large amount
+  uint32_t version = 1;
 };
 
 int64_t AfterSaving(int64_t balance, const Saving& saving, int64_t bonus) {
@@ -57,8 +61,9 @@ int64_t AfterSaving(int64_t balance, const Saving& saving, int64_t bonus) {
 
 class SavingsService final : public Service {
  public:
-  SavingsService(int64_t bonus, uint32_t slots, const std::function<void()>& on_large_amount)
-      : Service("savings") {
+  SavingsService(SavingsBuild build, uint32_t slots, const std::function<void()>& on_large_amount)
+      : Service("savings", build.version) {
+    const int64_t bonus = build.bonus;
     const Table<std::string, int64_t> balances{"balances"};
     if (slots > 0) Declare(Slots{slots});
     Declare(balances);
@@ -78,13 +83,14 @@ class SavingsService final : public Service {
 // The same as a plain state machine, for the same client.
 class SavingsMachine final : public machine::StateMachine {
  public:
-  SavingsMachine(int64_t bonus, std::function<void()> on_large_amount)
-      : bonus_(bonus), on_large_amount_(std::move(on_large_amount)) {}
+  SavingsMachine(int64_t bonus, std::function<void()> on_large_amount, const bool& is_slow)
+      : bonus_(bonus), on_large_amount_(std::move(on_large_amount)), is_slow_(is_slow) {}
 
   absl::StatusOr<std::string> Apply(Fiber& fiber, std::string_view command,
                                     machine::ApplyContext& entry) override {
     const auto saving = service::Decoded<Saving>(service::SplitRequest(command).message);
     if (std::get<1>(saving) > kPlainSavingMax) on_large_amount_();
+    while (is_slow_) fiber.SleepFor(Milliseconds(100));
     ASSIGN_OR_RETURN(const int64_t before, BalanceOf(fiber, entry.store(), SaverOf(saving)));
     const int64_t after = AfterSaving(before, saving, bonus_);
     entry.store().Put(machine::Column::kPrimary, SaverOf(saving), service::Encoded(after));
@@ -109,6 +115,7 @@ class SavingsMachine final : public machine::StateMachine {
 
   const int64_t bonus_;
   const std::function<void()> on_large_amount_;
+  const bool& is_slow_;
 };
 
 class RolloutOperator final {
@@ -141,16 +148,19 @@ class RolloutOperator final {
     bool has_data = false;
     bool is_stopping = false;
     bool has_refused = false;
+    bool is_slow = false;             // the plain machine's Apply does not return
     Member* loses_link_to = nullptr;  // when this member next applies a large amount
   };
 
   // What the shards of one start share.
   struct Process final {
-    Process(int64_t bonus, uint32_t slots, uint32_t shards,
-            const std::function<void()>& on_large_amount)
-        : typed(bonus, slots, on_large_amount),
+    Process(SavingsBuild build, uint32_t slots, uint32_t shards,
+            const std::function<void()>& on_large_amount, const bool& is_slow)
+        : typed(build, slots, on_large_amount),
           plain("savings",
-                [=] { return std::make_unique<SavingsMachine>(bonus, on_large_amount); }),
+                [=, &is_slow] {
+                  return std::make_unique<SavingsMachine>(build.bonus, on_large_amount, is_slow);
+                }),
           shared(shards) {}
 
     const SavingsService typed;
@@ -191,10 +201,12 @@ class RolloutOperator final {
         members_, [this](const Member& one) { return one.has_data && one.build == newest_; });
     if (is_uniform && Below(3) == 0) return RollSetting(fiber);
     const bool is_harmless = Below(3) == 0;
-    newest_ = {newest_.id + 1, newest_.bonus + (is_harmless ? 0 : 1000)};
+    newest_ = {newest_.id + 1, newest_.bonus + (is_harmless ? 0 : 1000),
+               newest_.version + (raises_version_ ? 1 : 0)};
     bonus_max_ = std::max(bonus_max_, newest_.bonus);
     const uint64_t manner = last.has_data ? Below(5) : 0;
     if (manner <= 1 && is_uniform && loses_deciders_) return LoseDecider(fiber, last);
+    if (manner <= 2 && is_uniform && strands_followers_) return StrandFollowers(fiber, is_harmless);
     if (manner == 0) return DeployWithout(fiber, last);
     if (manner == 1) return DeployAtOnce(fiber, nullptr);
     if (manner == 2 && is_uniform) return RollPastCrash(fiber, is_harmless);
@@ -251,15 +263,68 @@ class RolloutOperator final {
     is_member_awaited_ = false;
     Start(second, newest_);
     fiber.SleepFor(Seconds(8));
-    if (is_member_awaited_ && is_harmless) {
-      for (Member* const member : {&early, &second}) Stop(fiber, *member);
-      for (Member* const member : {&early, &second}) Start(*member, newest_, /*accepts=*/true);
-      RETURN_IF_ERROR(AwaitServing(fiber, second));
-      stage_.Count({"rollouts.build_accepted"});
-    }
+    if (is_member_awaited_ && is_harmless) RETURN_IF_ERROR(AcceptBuild(fiber, early, second));
     Start(last, last.build);
     for (Member& member : members_) RETURN_IF_ERROR(AwaitServing(fiber, member));
     return absl::OkStatus();
+  }
+
+  // What `member_awaited` advises if the third member is lost.
+  absl::Status AcceptBuild(Fiber& fiber, Member& one, Member& other) {
+    for (Member* const member : {&one, &other}) Stop(fiber, *member);
+    for (Member* const member : {&one, &other}) Start(*member, newest_, /*accepts=*/true);
+    stage_.Count({"rollouts.build_accepted"});
+    return AwaitServing(fiber, other);
+  }
+
+  // The followers apply nothing while the leader answers commands, changes the members twice and
+  // crashes. They cannot campaign before they have applied all that.
+  absl::Status StrandFollowers(Fiber& fiber, bool is_harmless) {
+    for (Member& member : members_) RETURN_IF_ERROR(AwaitServing(fiber, member));
+    Member& leader = members_[last_elected_];
+    Member& one = members_[(last_elected_ + 1) % members_.size()];
+    Member& other = members_[(last_elected_ + 2) % members_.size()];
+    const uint64_t updated = std::min<uint64_t>(Below(4), 2);
+    for (Member* const follower : {&one, &other}) {
+      const bool is_updated = updated > (follower == &one ? 0 : 1);
+      if (is_updated) Stop(fiber, *follower);
+      fiber.SleepFor(Seconds(1));
+      if (is_updated) Start(*follower, newest_);
+      follower->is_slow = true;
+      fiber.SleepFor(Seconds(2));
+    }
+    using enum replica::MemberStep::Kind;
+    const NodeId learner(++last_learner_);
+    const bool is_staged = ChangeMembers(fiber, leader, kAdd, learner) &&
+                           ChangeMembers(fiber, leader, kRemove, learner);
+    leader.host.Kill();
+    AwaitOff(fiber, leader);
+    is_member_awaited_ = one.is_slow = other.is_slow = false;
+    fiber.SleepFor(Seconds(15));
+    if (is_staged) stage_.Count({"rollouts.followers_stranded"});
+    if (updated < 2) {
+      RETURN_IF_ERROR(AwaitServing(fiber, other));
+    } else if (is_member_awaited_ && is_harmless) {
+      RETURN_IF_ERROR(AcceptBuild(fiber, one, other));
+    }
+    Start(leader, leader.build);
+    for (Member& member : members_) RETURN_IF_ERROR(AwaitServing(fiber, member));
+    return absl::OkStatus();
+  }
+
+  bool ChangeMembers(Fiber& fiber, const Member& at, replica::MemberStep::Kind kind,
+                     NodeId learner) {
+    replica::MemberStep step{kind, {}};
+    step.member.id = learner;
+    step.member.is_learner = true;
+    for (uint32_t shard = 0; shard < shards_; ++shard)
+      step.member.peers.push_back(absl::StrCat("learner", learner.value(), ":", 2380 + shard));
+    edge::GrpcChannel channel(fiber.scheduler(), environment().network, at.address());
+    const edge::GrpcResult result =
+        channel.Call(fiber, replica::kChangeMembersMethod, replica::EncodeMemberChange({{step}}),
+                     {fiber.now() + Seconds(3)});
+    fiber.SleepFor(Milliseconds(300));
+    return result.response.starts_with(replica::EncodeRefusal(replica::MemberRefusal::kNone));
   }
 
   absl::Status Roll(Fiber& fiber) {
@@ -394,11 +459,13 @@ class RolloutOperator final {
     const bool is_new = !std::exchange(member.has_data, true);
     member.build = build;
     member.is_stopping = member.has_refused = false;
-    const auto process = std::make_shared<Process>(build.bonus, slots_, shards_, [this, &member] {
+    const auto on_large_amount = [this, &member] {
       ++large_amounts_;
       if (const Member* const peer = std::exchange(member.loses_link_to, nullptr))
         stage_.network().CutBoth(member.host.host(), peer->host.host());
-    });
+    };
+    const auto process =
+        std::make_shared<Process>(build, slots_, shards_, on_large_amount, member.is_slow);
     process->options = OptionsOf(member);
     process->options.is_new_cluster = is_new;
     process->options.replay.build = build.id;
@@ -544,6 +611,9 @@ class RolloutOperator final {
   const bool is_plain_ = slots_ == 0 && base::SequentialRandom(stage_.seed() + 2).Below(3) == 0;
   const uint32_t shards_ = base::SequentialRandom(stage_.seed() + 3).Below(4) == 0 ? 2 : 1;
   const bool loses_deciders_ = base::SequentialRandom(stage_.seed() + 4).Below(3) == 0;
+  const bool strands_followers_ = is_plain_ && !loses_deciders_;
+  const bool raises_version_ = base::SequentialRandom(stage_.seed() + 5).Below(3) == 0;
+  uint64_t last_learner_ = 10;
   std::deque<Member> members_;
   std::array<SavingsBuild, 3> advised_{};
   SavingsBuild newest_;

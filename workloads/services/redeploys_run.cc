@@ -48,11 +48,13 @@ class RedeployRun final : public BankRun {
   }
 
   static Case DrawCase(uint64_t seed) {
-    const std::array<Case, 9> cases = {
+    const std::array<Case, 11> cases = {
         {{&RedeployRun::SkipByFlag, {"redeploys.entry_skipped"}},
          {&RedeployRun::RaiseStackSize, {"redeploys.stack_raised"}},
          {&RedeployRun::CorrectKeyFunction, {"redeploys.key_function_corrected"}},
          {&RedeployRun::DeleteCrashFile, {"redeploys.crashes_deleted"}},
+         {&RedeployRun::CorrectRightAfterCrash, {"redeploys.corrected_after_crash"}},
+         {&RedeployRun::CorrectTwice, {"redeploys.corrected_twice"}},
          {&RedeployRun::GoBackForLostMember, {"redeploys.lost_member_previous_build"}},
          {&RedeployRun::AcceptForLostMember, {"redeploys.lost_member_accepted"}},
          {&RedeployRun::StartAwaitedMember, {"redeploys.awaited_member_started"}},
@@ -172,6 +174,51 @@ class RedeployRun final : public BankRun {
       member.is_faulty = false;
     });
     return Settle(fiber, fatal);
+  }
+
+  // No process of the crashing build holds the entry, and none stops by itself.
+  absl::Status CorrectRightAfterCrash(Fiber& fiber) {
+    const Call fatal = NewCall(dice_.From(kBankAccounts));
+    const Call other = NewCall(dice_.From(kBankAccounts));
+    Arm(fatal.payment.amount, CrashCause::kNone);
+    strike_ = [this](BankMember& member) {
+      if (member.node.options.replay.build == kNextBankBuild) return;
+      replica::RecordCrashOfRunningCall(CrashCause::kArithmeticError);
+      InstallNextBuild(member);
+      member.node.host.Kill();
+    };
+    RETURN_IF_ERROR(SendTogether(fiber, fatal, {other}));
+    RETURN_IF_ERROR(Settle(fiber, fatal));
+    RETURN_IF_ERROR(Settle(fiber, other));
+    RETURN_IF_ERROR(CheckAll(fiber));
+    strike_ = nullptr;
+    Disarm();
+    return absl::OkStatus();
+  }
+
+  // One member answers the held payment with its correction, and is killed. The others get another.
+  absl::Status CorrectTwice(Fiber& fiber) {
+    const Call fatal = NewCall(dice_.From(kBankAccounts));
+    Arm(fatal.payment.amount, CrashCause::kArithmeticError);
+    RETURN_IF_ERROR(SendTogether(fiber, fatal, {}));
+    RETURN_IF_ERROR(AwaitHold(fiber, HandlerOf(fatal.payment)).status());
+    Disarm();
+    BankMember& first = members_.back();
+    doubled_by_next_build_ = fatal.payment.amount;
+    Restart(fiber, first, [this](BankMember& member) { InstallNextBuild(member); });
+    for (const MonoTime end = fiber.now() + Seconds(40); !PayAt(fiber, first, fatal).ok();) {
+      RETURN_IF_ERROR(Require(fiber.now() < end, "a corrected member does not apply the entry"));
+      fiber.SleepFor(Milliseconds(20));
+    }
+    balances_[fatal.payment.account] += 2 * fatal.payment.amount;
+    first.stays_down = true;
+    first.node.host.Kill();
+    for (BankMember* const member : {&members_[0], &members_[1]}) {
+      Restart(fiber, *member,
+              [](BankMember& held) { held.node.options.replay.build = kNextBankBuild + 1; });
+    }
+    fiber.SleepFor(Seconds(10));
+    return CheckAll(fiber);
   }
 
   absl::Status CorrectKeyFunction(Fiber& fiber) {

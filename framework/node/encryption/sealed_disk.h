@@ -51,6 +51,7 @@ class SealedDisk final : public runtime::Disk {
     return base_.Exists(fiber, path);
   }
   absl::StatusOr<runtime::Space> FreeSpace(Fiber& fiber) override { return base_.FreeSpace(fiber); }
+  uint64_t BootId() const override { return base_.BootId(); }
 
  private:
   runtime::Disk& base_;

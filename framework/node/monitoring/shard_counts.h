@@ -28,10 +28,10 @@ struct ShardCounts final {
   // clocks.
   Duration time_lead{0};
   Duration stamp_lead{0};
-  bool lacks_outcomes = false;             // the outcome journal cannot be written now
-  std::set<GroupId> flapping{};            // Replica::IsFlapping
-  bool lacks_vote = false;                 // in a group without a leader, after a repair of the log
-  std::map<GroupId, Condition> awaited{};  // the groups that wait for an absent voter
+  bool lacks_outcomes = false;   // the outcome journal cannot be written now
+  std::set<GroupId> flapping{};  // Replica::IsFlapping
+  bool lacks_vote = false;       // in a group without a leader, after a repair of the log
+  std::map<GroupId, Condition> deploy_troubles{};  // BuildCheck::FindTrouble
 
   // What another shard of the node has counted, besides.
   void Add(const ShardCounts& other) {
@@ -44,7 +44,7 @@ struct ShardCounts final {
     lacks_outcomes |= other.lacks_outcomes;
     lacks_vote |= other.lacks_vote;
     flapping.insert(other.flapping.begin(), other.flapping.end());
-    awaited.insert(other.awaited.begin(), other.awaited.end());
+    deploy_troubles.insert(other.deploy_troubles.begin(), other.deploy_troubles.end());
     diverged.insert(other.diverged.begin(), other.diverged.end());
     for (const auto& [id, counts] : other.peers) {
       const auto [known, is_new] = peers.try_emplace(id, counts);

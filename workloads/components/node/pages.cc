@@ -127,7 +127,8 @@ class PagesTrial final : public ServedNodeTrial {
     for (const GroupId group : {GroupId(1), GroupId(2)}) {
       if (OneIn(2)) facts.counts.flapping.insert(group);
       if (OneIn(2))
-        facts.counts.awaited[group] = {Condition::Severity::kCritical, "awaited", "it waits", {}};
+        facts.counts.deploy_troubles[group] = {
+            Condition::Severity::kCritical, "awaited", "it waits", {}};
     }
     facts.counts.diverged[GroupId(1)] = {raft::Index(1), "it differs", OneIn(2), true, OneIn(2)};
     return facts;
@@ -167,8 +168,8 @@ class PagesTrial final : public ServedNodeTrial {
         {R"("disk_free_bytes":0,)", facts.has_failing_disk},
         {R"("connected":false)", fleet_.size() > 1},
         {"it differs", !divergence.is_conflict || !divergence.is_in_majority},
-        {"it waits", !counts.awaited.empty()},
-        {"it waits; so do 1 more groups", counts.awaited.size() == 2},
+        {"it waits", !counts.deploy_troubles.empty()},
+        {"it waits; so do 1 more groups", counts.deploy_troubles.size() == 2},
         {"pauses writes: the main group", counts.flapping.contains(GroupId(1))},
         {"pauses writes: the main group and 1 more", counts.flapping.size() == 2},
         {"pauses writes: group 2", counts.flapping == std::set{GroupId(2)}}};
