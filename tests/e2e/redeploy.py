@@ -8,6 +8,7 @@ import re
 import shutil
 import signal
 import threading
+import time
 
 import ledger
 from support import check, main, run, wait_until
@@ -168,6 +169,8 @@ def a_claim_binds_a_member_that_returns_with_the_previous_build(tools, directory
         absent = next(node for node in cluster.nodes if node is not leader)
         present = [node for node in cluster.nodes if node is not absent]
         check(absent.terminate() == 0, "the stop failed")
+        # The others note the absence in their next round. Before that, they would wait for this member.
+        time.sleep(3)
         ledger.must(leader, "Transfer", source=1, to=2, amount=100)
         program = another_build(leader.command[2], directory)
         for node in present:
