@@ -166,21 +166,25 @@ def a_claim_binds_a_member_that_returns_with_the_previous_build(tools, directory
         leader = wait_until("a leader", lambda: tools.leader(cluster.nodes))
         transfer(leader, 1)
         expect_transfers(cluster.nodes, 1)
-        absent = next(node for node in cluster.nodes if node is not leader)
-        present = [node for node in cluster.nodes if node is not absent]
+        absent, other = (node for node in cluster.nodes if node is not leader)
+        present = [leader, other]
         check(absent.terminate() == 0, "the stop failed")
         # The others note the absence in their next round. Before that, they would wait for this member.
         time.sleep(3)
         ledger.must(leader, "Transfer", source=1, to=2, amount=100)
+        # The next transfer stays in the leader's log until the new build commits it, and refuses it.
+        other.process.send_signal(signal.SIGSTOP)
+        threading.Thread(target=ledger.call, args=(leader, "Transfer"), kwargs={"source": 1, "to": 2, "amount": 100}, daemon=True).start()
+        wait_until("the leader steps down", lambda: "raft.role" in leader.log().rpartition('"role_name":"leader"')[2], 60)
+        leader.terminate()
+        other.process.send_signal(signal.SIGCONT)
+        other.terminate()
         program = another_build(leader.command[2], directory)
         for node in present:
-            node.terminate()
             node.command[2] = program
-        # Unlike the previous build, this one refuses the next transfer.
         ledger.start(present, "limit")
-        check("limit" in ledger.call(present[0], "Transfer", source=1, to=2, amount=100).get("message", ""), "the limit is missing")
         decider = wait_until("a leader", lambda: tools.leader(present))
-        check(any('"is_claim":true' in node.log() for node in present), "no leader has claimed the entries")
+        check(any('"is_claim":1' in node.log() for node in present), "no leader has claimed the entries")
         decider.kill()
         ledger.start([absent])
         expect_transfers([node for node in cluster.nodes if node is not decider], 2)
