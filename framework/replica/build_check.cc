@@ -28,6 +28,7 @@ constexpr Duration kAbsentVoterTimeout = Seconds(2);
 constexpr Duration kBuildLease = kAbsentVoterTimeout / 2;
 // A voter that stays connected and reports nothing must not stop the group.
 constexpr Duration kSilentVoterTimeout = Seconds(5);
+constexpr Duration kRepeatedSnapshotPause = Seconds(2);
 constexpr Duration kBuildNamingTimeout = Seconds(1);
 constexpr Duration kClaimPollPause = Milliseconds(20);
 constexpr Duration kCommitPollPause = Milliseconds(5);
@@ -290,6 +291,8 @@ std::optional<absl::Status> BuildCheck::JudgeDifference(const HeldEntry& entry,
   const bool may_learn_more =
       is_outvoted || is_misconfigured.value_or(true) || !survey.is_complete || survey.lacks_voter;
   if (may_learn_more && now() < since + kAbsentVoterTimeout) return std::nullopt;
+  // Otherwise a busy group would send one snapshot after the other.
+  if (is_other && difference_ && now() < differed_at_ + kRepeatedSnapshotPause) return std::nullopt;
   marks::Reach({"builds.difference_takes_snapshot"});
   return NeedsOtherStateError(
       absl::StrCat("another program has applied ", Name(entry),

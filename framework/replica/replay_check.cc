@@ -156,7 +156,8 @@ absl::Status ReplayCheck::OnUnverified(const raft::Entry& entry, const LastRun& 
         "the program has changed since an unclean stop, and ", Name(entry),
         " may have been acknowledged but has no recorded outcome. Nothing of it was stored. Run "
         "the previous program until `lockstep member check` passes, and stop it with SIGTERM. "
-        "Or, if this program applies all commands as that one did, add --accept-replay ",
+        "Or, if this program applies all commands as that one did or only corrects its crash, add "
+        "--accept-replay ",
         BuildToken(parts_.options.build)));
   }
   if (std::exchange(has_warned_, true)) return absl::OkStatus();
