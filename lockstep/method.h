@@ -85,8 +85,8 @@ using Query = Method<Input, Response, true>;
 // A restore discards messages, and later ones get their cursors. So a restored cluster marks the
 // strings and integers in a cursor, and refuses those without its mark, unless they are empty or 0,
 // with OUT_OF_RANGE. The handler never sees the mark. Other methods that share these cursors use
-// View::StreamCursor and View::PlainCursor. Use strings or 64 bits: where a mark has no room, the
-// stream fails with FAILED_PRECONDITION after a restore.
+// View::StreamCursor and View::PlainCursor. Use only strings and 64 bits: where a mark has no room,
+// the stream fails with FAILED_PRECONDITION after a restore.
 template <typename Input, typename Message>
 using ServerStream = Query<Input, std::vector<Message>>;
 

@@ -370,10 +370,10 @@ class Service : public NodeService {
       internal::ResumeAfter(Codec<Message>::Decode(message).value_or(Message()), next);
       return Codec<Input>::Encode(next);
     };
-    constexpr internal::MarkRoom kRoom = internal::MarkRoomOfStream<Input, Message>();
-    handler.mark_room = kRoom;
-    handler.edit_request = internal::EditCursor<Input, kRoom>;
-    handler.edit_message = internal::EditCursor<Message, kRoom>;
+    using Cursors = internal::StreamCursors<Input, Message>;
+    handler.mark_room = Cursors::Room();
+    handler.edit_request = Cursors::template EditBytes<Input>;
+    handler.edit_message = Cursors::template EditBytes<Message>;
     using Cursor = internal::CursorType<Message>;
     if constexpr (internal::HasKnownCursor<Message>)
       handler.second_type = {&internal::kTypeOf<Empty>, &internal::kTypeOf<Cursor>};

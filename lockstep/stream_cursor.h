@@ -14,6 +14,7 @@
 #include <tuple>
 #include <type_traits>
 #include <utility>
+#include <vector>
 
 #include "absl/functional/function_ref.h"
 #include "lockstep/codec.h"
@@ -28,11 +29,11 @@ class CursorEditor {
   virtual uint64_t Edit(uint64_t part) = 0;
   virtual uint32_t Edit(uint32_t part) = 0;
   virtual std::string Edit(std::string part) = 0;
-  // The cursor is not the start of its stream, and has no part for a mark.
+  // The cursor has no mark, and its position may be in a part without room for one.
   virtual void OnUnmarkable() = 0;
 };
 
-// Passes the parts of some cursors to the editor.
+// Passes the parts of one cursor to the editor.
 using CursorEdit = absl::FunctionRef<void(CursorEditor&)>;
 
 enum class MarkRoom : uint8_t {
@@ -46,37 +47,52 @@ inline constexpr uint32_t kFirstSmallTime = uint32_t{1} << 30;
 
 // A type with a codec of its own is not entered, because that codec might lose the mark.
 template <typename T>
-concept HasCursorParts = !std::is_scalar_v<T> && !std::same_as<T, std::string> && !Protobuf<T> &&
-                         HasBuiltInCodec<T> && !requires {
+concept HasCursorParts =
+    !std::is_scalar_v<T> && !std::same_as<T, std::string> && !std::same_as<T, std::vector<bool>> &&
+    !Protobuf<T> && HasBuiltInCodec<T> && !requires {
   &Codec<T>::AddTo;
 };
 
 // Ends the search in a type that contains itself.
 inline constexpr int kCursorDepthMax = 8;
 
+// That of its worst part, because the position may be there while all others are 0.
 template <typename T, int kDepth = 0>
 constexpr MarkRoom MarkRoomOf();
 
 template <int kDepth, typename... Part>
-constexpr MarkRoom MostMarkRoomOf(std::type_identity<std::tuple<Part...>> /*parts*/) {
-  return std::max({MarkRoom::kNone, MarkRoomOf<Part, kDepth + 1>()...});
+constexpr MarkRoom LeastMarkRoomOf(std::type_identity<std::tuple<Part...>> /*parts*/) {
+  return std::min({MarkRoom::kAmple, MarkRoomOf<Part, kDepth + 1>()...});
 }
 
 template <typename T, int kDepth>
 constexpr MarkRoom MarkRoomOf() {
-  if constexpr (std::same_as<T, std::string> || (std::integral<T> && sizeof(T) == 8)) {
+  if constexpr (std::same_as<T, std::string> || (std::integral<T> && sizeof(T) == 8) ||
+                kDepth == kCursorDepthMax) {
     return MarkRoom::kAmple;
   } else if constexpr (std::integral<T> && sizeof(T) == 4) {
     return MarkRoom::kSmall;
-  } else if constexpr (kDepth == kCursorDepthMax || !HasCursorParts<T>) {
+  } else if constexpr (!HasCursorParts<T>) {
     return MarkRoom::kNone;
   } else if constexpr (requires { typename Codec<T>::Element; }) {
     return MarkRoomOf<typename Codec<T>::Element, kDepth + 1>();
   } else if constexpr (std::is_aggregate_v<T>) {
     using Fields = decltype(boost::pfr::structure_to_tuple(std::declval<const T&>()));
-    return MostMarkRoomOf<kDepth>(std::type_identity<Fields>());
+    return LeastMarkRoomOf<kDepth>(std::type_identity<Fields>());
   } else {
-    return MostMarkRoomOf<kDepth>(std::type_identity<T>());
+    return LeastMarkRoomOf<kDepth>(std::type_identity<T>());
+  }
+}
+
+template <typename T>
+bool IsStartOrTime(const T& part) {
+  if constexpr (std::is_arithmetic_v<T> || std::is_enum_v<T>) {
+    const auto number = static_cast<double>(part);
+    return number <= 0 || number >= kFirstSmallTime;
+  } else if constexpr (std::default_initializable<T>) {
+    return Codec<T>::Encode(part) == Codec<T>::Encode(T());
+  } else {
+    return false;
   }
 }
 
@@ -88,14 +104,16 @@ bool EditPartsWith(MarkRoom room, T& value, CursorEditor& editor) {
   [[maybe_unused]] const auto edit = [&](auto& part) {
     has_changed |= EditPartsWith(room, part, editor);
   };
-  if constexpr (MarkRoomOf<T>() == MarkRoom::kNone) {
-    return false;
-  } else if constexpr (std::same_as<T, std::string> || std::integral<T>) {
-    using Number = std::conditional_t<sizeof(T) == 8, uint64_t, uint32_t>;
-    using Part = std::conditional_t<std::integral<T>, Number, std::string>;
+  if constexpr (!HasCursorParts<T>) {
     if (room != MarkRoomOf<T>()) return false;
-    const T before = std::exchange(value, static_cast<T>(editor.Edit(static_cast<Part>(value))));
-    has_changed = value != before;
+    if constexpr (MarkRoomOf<T>() == MarkRoom::kNone) {
+      if (!IsStartOrTime(value)) editor.OnUnmarkable();
+    } else {
+      using Number = std::conditional_t<sizeof(T) == 8, uint64_t, uint32_t>;
+      using Part = std::conditional_t<std::integral<T>, Number, std::string>;
+      const T before = std::exchange(value, static_cast<T>(editor.Edit(static_cast<Part>(value))));
+      has_changed = value != before;
+    }
   } else if constexpr (std::is_aggregate_v<T>) {
     boost::pfr::for_each_field(value, edit);
   } else if constexpr (requires { value.has_value(); }) {
@@ -106,13 +124,6 @@ bool EditPartsWith(MarkRoom room, T& value, CursorEditor& editor) {
     std::apply([&](auto&... part) { (edit(part), ...); }, value);
   }
   return has_changed;
-}
-
-// A 32-bit part may be too large for the mark, so it gets one only if no other part does.
-template <typename T>
-void EditParts(T& cursor, CursorEditor& editor) {
-  if (!EditPartsWith(MarkRoom::kAmple, cursor, editor))
-    EditPartsWith(MarkRoom::kSmall, cursor, editor);
 }
 
 template <typename Input, typename Message>
@@ -147,61 +158,75 @@ template <typename T>
 concept HasKnownCursor = std::is_arithmetic_v<CursorType<T>> ||
     std::same_as<CursorType<T>, std::string> ||(HasBuiltInCodec<T> && !Protobuf<T>);
 
-// A mark must survive the way from a message into the next request.
+// How the cursors of one stream are edited. A mark must survive the way from a message into the
+// next request, whose cursor may have another type.
 template <typename Input, typename Message>
-constexpr MarkRoom MarkRoomOfStream() {
-  if constexpr (HasKnownCursor<Input> && HasKnownCursor<Message>) {
-    constexpr MarkRoom kOfRequest = MarkRoomOf<CursorType<Input>>();
-    constexpr MarkRoom kOfMessage = MarkRoomOf<CursorType<Message>>();
-    if (std::integral<CursorType<Input>> && std::integral<CursorType<Message>>)
-      return std::min(kOfRequest, kOfMessage);
-    return kOfRequest == kOfMessage ? kOfRequest : MarkRoom::kNone;
-  } else {
-    return MarkRoom::kNone;
-  }
-}
-
-template <typename T>
-bool IsStartOrTime(T message) {
-  if constexpr (std::is_arithmetic_v<CursorType<T>> || std::is_enum_v<CursorType<T>>) {
-    const auto number = static_cast<double>(CursorOf(message));
-    return number <= 0 || number >= kFirstSmallTime;
-  } else {
-    // The cursor's type may have neither an operator== nor a codec.
-    const std::string bytes = Codec<T>::Encode(message);
-    ResumeAfter(T(), message);
-    return Codec<T>::Encode(message) == bytes;
-  }
-}
-
-// For a request or a message of a stream with that room. Returns the bytes as they are if they are
-// malformed or the cursor stays, because setting a field makes it present and clears the rest of
-// its oneof.
-template <typename T, MarkRoom kRoom>
-std::string EditCursor(std::string_view bytes, CursorEditor& editor) {
-  std::optional<T> message = Codec<T>::Decode(bytes);
-  if (!message) return std::string(bytes);
-  if constexpr (kRoom == MarkRoom::kNone) {
-    if (!IsStartOrTime(*std::move(message))) editor.OnUnmarkable();
-    return std::string(bytes);
-  } else {
-    auto cursor = CursorOf(*message);
-    if constexpr (kRoom == MarkRoom::kSmall && std::integral<decltype(cursor)>) {
-      // The other side of the stream may have the shorter type.
-      if (static_cast<uint64_t>(cursor) <= UINT32_MAX)
-        cursor = static_cast<decltype(cursor)>(editor.Edit(static_cast<uint32_t>(cursor)));
+class StreamCursors final {
+ public:
+  static constexpr MarkRoom Room() {
+    if constexpr (IsOpaque()) {
+      return MarkRoom::kNone;
     } else {
-      EditParts(cursor, editor);
+      return std::min(MarkRoomOf<OfRequest>(), MarkRoomOf<OfMessage>());
     }
+  }
+
+  template <typename Cursor>
+  static void EditValue(Cursor& cursor, CursorEditor& editor) {
+    if constexpr (IsOpaque()) {
+      // The cursor's type may have neither an operator== nor a codec.
+      if constexpr (std::is_arithmetic_v<Cursor> || std::is_enum_v<Cursor>) {
+        if (IsStartOrTime(cursor)) return;
+      } else if constexpr (!Protobuf<Input>) {
+        Input request = Input();
+        request.cursor = cursor;
+        if (Codec<Input>::Encode(request) == Codec<Input>::Encode(Input())) return;
+      }
+      editor.OnUnmarkable();
+    } else if constexpr (std::integral<Cursor> && Room() == MarkRoom::kSmall) {
+      if (static_cast<uint64_t>(cursor) <= UINT32_MAX)
+        cursor = static_cast<Cursor>(editor.Edit(static_cast<uint32_t>(cursor)));
+    } else {
+      // A part with less room matters only if no other part has the mark.
+      for (const MarkRoom room : {MarkRoom::kAmple, MarkRoom::kSmall, MarkRoom::kNone}) {
+        if (EditPartsWith(room, cursor, editor)) return;
+      }
+    }
+  }
+
+  // `T` is Input or Message. Returns the bytes as they are if they are malformed or the cursor
+  // stays, because setting a field makes it present and clears the rest of its oneof.
+  template <typename T>
+  static std::string EditBytes(std::string_view bytes, CursorEditor& editor) {
+    std::optional<T> message = Codec<T>::Decode(bytes);
+    if (!message) return std::string(bytes);
     if constexpr (Protobuf<T>) {
-      if (cursor == CursorOf(*message)) return std::string(bytes);
+      auto cursor = message->cursor();
+      EditValue(cursor, editor);
+      if (cursor == message->cursor()) return std::string(bytes);
       message->set_cursor(std::move(cursor));
     } else {
-      message->cursor = std::move(cursor);
+      auto cursor = message->cursor;  // it may be a bit field
+      EditValue(cursor, editor);
+      if constexpr (!IsOpaque()) message->cursor = std::move(cursor);
     }
     return Codec<T>::Encode(*message);
   }
-}
+
+ private:
+  using OfRequest = CursorType<Input>;
+  using OfMessage = CursorType<Message>;
+
+  static constexpr bool IsOpaque() {
+    if constexpr (!HasKnownCursor<Input> || !HasKnownCursor<Message>) {
+      return true;
+    } else if constexpr (std::integral<OfRequest> && std::integral<OfMessage>) {
+      return std::min(MarkRoomOf<OfRequest>(), MarkRoomOf<OfMessage>()) == MarkRoom::kNone;
+    } else {
+      return MarkRoomOf<OfRequest>() != MarkRoomOf<OfMessage>();
+    }
+  }
+};
 
 }  // namespace lockstep::internal
 

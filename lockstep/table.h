@@ -12,7 +12,6 @@
 #include <string>
 #include <string_view>
 #include <tuple>
-#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -29,6 +28,8 @@ namespace lockstep {
 
 template <typename Key, typename Value, typename KeyOf>
 class SecondaryIndex;
+template <typename Input, typename Response, bool kIsQuery>
+struct Method;
 struct CounterMetric;
 struct TimerOptions;
 
@@ -50,28 +51,27 @@ class View {
   virtual uint32_t slot() const { return 0; }
   // Whether this is the slot of that key. For handlers that run in every group.
   virtual bool IsSlotOf(std::string_view /*key*/) const { return true; }
-  // A cursor as a ServerStream hands it out. Use it where another method tells a client from where
-  // to follow a stream of the same slot. It differs from `cursor` only after a restore.
-  // Name the stream's type of cursor unless it is a string or 64 bits: StreamCursor<Position>(at).
-  template <typename Cursor = uint64_t>
-  Cursor StreamCursor(std::type_identity_t<Cursor> cursor) {
-    MarkCursor([&](internal::CursorEditor& marker) { internal::EditParts(cursor, marker); });
+  // A cursor as that ServerStream hands it out. Use it where another method tells a client from
+  // where to follow the stream in the same slot. It differs from `cursor` only after a restore.
+  template <typename Input, typename Message>
+  internal::CursorType<Message> StreamCursor(
+      const Method<Input, std::vector<Message>, true>& stream,
+      internal::CursorType<Message> cursor) {
+    MarkCursor(stream.name, [&](internal::CursorEditor& marker) {
+      internal::StreamCursors<Input, Message>::EditValue(cursor, marker);
+    });
     return cursor;
-  }
-  std::string StreamCursor(std::string cursor) {
-    return StreamCursor<std::string>(std::move(cursor));
   }
   // The reverse, for another method that takes such a cursor. A stream's own handler calls neither.
   // OUT_OF_RANGE: the cursor is from before a restore.
-  template <typename Cursor = uint64_t>
-  absl::StatusOr<Cursor> PlainCursor(std::type_identity_t<Cursor> cursor) {
-    const absl::Status status = UnmarkCursor(
-        [&](internal::CursorEditor& unmarker) { internal::EditParts(cursor, unmarker); });
+  template <typename Input, typename Message>
+  absl::StatusOr<internal::CursorType<Input>> PlainCursor(
+      const Method<Input, std::vector<Message>, true>& stream, internal::CursorType<Input> cursor) {
+    const absl::Status status = UnmarkCursor(stream.name, [&](internal::CursorEditor& unmarker) {
+      internal::StreamCursors<Input, Message>::EditValue(cursor, unmarker);
+    });
     if (!status.ok()) return status;
     return cursor;
-  }
-  absl::StatusOr<std::string> PlainCursor(std::string cursor) {
-    return PlainCursor<std::string>(std::move(cursor));
   }
   // Writes a line to the node's log: Log("payout.sent", {{"id", id}}). A query logs where it runs.
   // A command logs once, on the leader that accepted it, and not at all if that leader is replaced
@@ -88,8 +88,10 @@ class View {
   friend struct Timer;
   friend struct CounterMetric;
 
-  virtual void MarkCursor(internal::CursorEdit /*edit*/) {}
-  virtual absl::Status UnmarkCursor(internal::CursorEdit /*edit*/) { return absl::OkStatus(); }
+  virtual void MarkCursor(std::string_view /*stream*/, internal::CursorEdit /*edit*/) {}
+  virtual absl::Status UnmarkCursor(std::string_view /*stream*/, internal::CursorEdit /*edit*/) {
+    return absl::OkStatus();
+  }
   virtual std::optional<std::string> GetRow(std::string_view table, std::string_view key) = 0;
   virtual std::vector<machine::Row> ScanRows(std::string_view table,
                                              const internal::RowRange& range) = 0;

@@ -184,12 +184,13 @@ void Settle(Transaction& tx, const Order& order, const StatusOr<bool>& is_paid) 
 // It shares its cursors with Feed. After a restore those have a mark, which the framework adds and
 // removes only for a stream.
 StatusOr<Page> Statement(View& view, Page request) {
-  const StatusOr<uint64_t> after = view.PlainCursor(request.cursor());
+  const StatusOr<uint64_t> after = view.PlainCursor(kFeed, request.cursor());
   if (!after.ok()) return after.status();
   request.set_cursor(*after);
   StatusOr<Page> page = ReadStatement(view, request);
   if (!page.ok()) return page;
-  for (Entry& entry : *page->mutable_entries()) entry.set_cursor(view.StreamCursor(entry.cursor()));
+  for (Entry& entry : *page->mutable_entries())
+    entry.set_cursor(view.StreamCursor(kFeed, entry.cursor()));
   return page;
 }
 

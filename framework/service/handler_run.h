@@ -128,11 +128,12 @@ class HandlerRun final : public Transaction {
 
  private:
   // The stream refuses a cursor that has no room for the mark.
-  void MarkCursor(internal::CursorEdit edit) override {
-    MarkCursors(GetHistoryMark(), edit).IgnoreError();
+  void MarkCursor(std::string_view stream, internal::CursorEdit edit) override {
+    if (!handlers_.IgnoresType(stream)) service::MarkCursor(GetHistoryMark(), edit).IgnoreError();
   }
-  absl::Status UnmarkCursor(internal::CursorEdit edit) override {
-    return UnmarkCursors(GetHistoryMark(), edit);
+  absl::Status UnmarkCursor(std::string_view stream, internal::CursorEdit edit) override {
+    if (handlers_.IgnoresType(stream)) return absl::OkStatus();
+    return service::UnmarkCursor(GetHistoryMark(), edit);
   }
   void CheckType(const internal::Stored& stored, bool writes);
   // Records that something of this handler is stored.

@@ -23,10 +23,10 @@ constexpr uint64_t kMarkedCursorByte = 0x7a;
 constexpr int kPlainCursorBits = 40;
 constexpr uint64_t kPlainCursorEnd = uint64_t{1} << kPlainCursorBits;
 constexpr int kShortMarkBits = 16;
+constexpr uint64_t kRoundedBy = 1024;  // a double of that size is a multiple of this
 
 uint64_t MarkedNumber(uint64_t mark, uint64_t plain) {
-  // A double of this size is a multiple of 1024.
-  const uint64_t short_mark = (mark & UINT16_MAX) | (mark % 1024 == 0 ? 1 : 0);
+  const uint64_t short_mark = (mark & UINT16_MAX) | (mark % kRoundedBy == 0 ? 1 : 0);
   return kMarkedCursorByte << 56 | plain << kShortMarkBits | short_mark;
 }
 
@@ -87,10 +87,11 @@ absl::StatusOr<RestoreMarks> ReadRestoreMarks(Fiber& fiber, const machine::Store
 }
 
 constexpr char kWayOutForCursor[] =
-    "Replace it by a stream with a new name, whose request and messages both have a cursor with a "
-    "string or a 64-bit integer. To keep it, call IgnoreStoredType with its name: its clients can "
-    "then skip messages after a restore, and its key function is not checked";
+    "Replace it by a stream with a new name, whose cursor has only strings and 64-bit counters or "
+    "times. To keep it, call IgnoreStoredType with its name: its clients can then skip messages "
+    "after a restore, and its key function is not checked";
 
+// For one cursor.
 class CursorUnmarker final : public internal::CursorEditor {
  public:
   explicit CursorUnmarker(internal::HistoryMark history) : history_(history) {}
@@ -99,8 +100,10 @@ class CursorUnmarker final : public internal::CursorEditor {
     const uint64_t plain = (part >> kShortMarkBits) % kPlainCursorEnd;
     if (part == MarkedNumber(history_.own, plain) ||
         part == MarkedNumber(history_.of_backup, plain))
-      return plain;
-    is_foreign_ |= (part > 0 && part < kPlainCursorEnd) || part >> 56 == kMarkedCursorByte;
+      return Unmarked(plain);
+    const bool looks_marked = part >> 56 == kMarkedCursorByte;
+    has_other_mark_ |= looks_marked;
+    is_foreign_ |= (part > 0 && part < kPlainCursorEnd) || (looks_marked && part % kRoundedBy == 0);
     return part;
   }
   uint32_t Edit(uint32_t part) override {
@@ -113,51 +116,60 @@ class CursorUnmarker final : public internal::CursorEditor {
   }
   std::string Edit(std::string part) override {
     std::string_view plain = part;
-    is_foreign_ |= !part.empty() && !TakeMarkSuffix(history_, plain);
-    return std::string(plain);
+    if (TakeMarkSuffix(history_, plain)) return Unmarked(std::string(plain));
+    is_foreign_ |= !part.empty();
+    return part;
   }
   void OnUnmarkable() override { is_foreign_ = true; }
-  bool is_foreign() const { return is_foreign_; }
-
- private:
-  const internal::HistoryMark history_;
-  bool is_foreign_ = false;
-};
-
-class CursorMarker final : public internal::CursorEditor {
- public:
-  explicit CursorMarker(internal::HistoryMark history) : history_(history) {}
-
-  uint64_t Edit(uint64_t part) override {
-    if (part == 0 || part >= kPlainCursorEnd) return part;
-    return Checked(MarkedNumber(history_.own, part), part);
-  }
-  uint32_t Edit(uint32_t part) override {
-    if (part == 0 || part >= internal::kFirstSmallTime) return part;
-    if (part < kSmallCursorEnd) return Checked(HighBitsOfSmallCursor(history_.own) | part, part);
-    OnUnmarkable();
-    // The number itself could look like a marked one, and this one cannot.
-    return kSmallCursorEnd - 1;
-  }
-  std::string Edit(std::string part) override {
-    return part.empty() ? part : Checked(part + MarkSuffix(history_.own), part);
-  }
-  void OnUnmarkable() override { lacks_room_ = true; }
-  bool lacks_room() const { return lacks_room_; }
+  // Beside this history's mark, what looks like another one is a random id. A mark in 32 bits is
+  // too weak to show that.
+  bool is_foreign() const { return is_foreign_ || (has_other_mark_ && !has_own_mark_); }
 
  private:
   template <typename Part>
-  Part Checked(Part marked, const Part& plain) const {
-    if (base::AreCostlyChecksOn()) {
-      CursorUnmarker unmarker(history_);
-      CHECK(unmarker.Edit(marked) == plain && !unmarker.is_foreign())
-          << "a history refuses its own mark";
-    }
+  Part Unmarked(Part plain) {
+    has_own_mark_ = true;
+    return plain;
+  }
+
+  const internal::HistoryMark history_;
+  bool is_foreign_ = false;
+  bool has_own_mark_ = false;
+  bool has_other_mark_ = false;
+};
+
+// For one cursor. It reads its marks back, so that no client gets a cursor that would be refused or
+// misread.
+class CursorMarker final : public internal::CursorEditor {
+ public:
+  explicit CursorMarker(internal::HistoryMark history) : history_(history), reader_(history) {}
+
+  uint64_t Edit(uint64_t part) override {
+    const bool stays = part == 0 || part >= kPlainCursorEnd;
+    return ReadBack(stays ? part : MarkedNumber(history_.own, part), part);
+  }
+  uint32_t Edit(uint32_t part) override {
+    if (part == 0 || part >= internal::kFirstSmallTime) return part;
+    // A larger number could look like a marked one, and this one cannot.
+    const uint32_t refused = kSmallCursorEnd - 1;
+    return ReadBack(part < kSmallCursorEnd ? HighBitsOfSmallCursor(history_.own) | part : refused,
+                    part);
+  }
+  std::string Edit(std::string part) override {
+    return part.empty() ? part : ReadBack(part + MarkSuffix(history_.own), part);
+  }
+  void OnUnmarkable() override { reader_.OnUnmarkable(); }
+  bool lacks_room() const { return reader_.is_foreign(); }
+
+ private:
+  template <typename Part>
+  Part ReadBack(Part marked, const Part& plain) {
+    if (reader_.Edit(marked) != plain) OnUnmarkable();
     return marked;
   }
 
   const internal::HistoryMark history_;
-  bool lacks_room_ = false;
+  CursorUnmarker reader_;
 };
 
 }  // namespace
@@ -168,7 +180,7 @@ RestoreMarks RestoreMarks::Read(Fiber& fiber, const machine::StoreView& view, ui
   return *marks;
 }
 
-absl::Status MarkCursors(internal::HistoryMark history, internal::CursorEdit edit) {
+absl::Status MarkCursor(internal::HistoryMark history, internal::CursorEdit edit) {
   if (history.own == 0) return absl::OkStatus();
   CursorMarker marker(history);
   edit(marker);
@@ -179,7 +191,7 @@ absl::Status MarkCursors(internal::HistoryMark history, internal::CursorEdit edi
       kWayOutForCursor));
 }
 
-absl::Status UnmarkCursors(internal::HistoryMark history, internal::CursorEdit edit) {
+absl::Status UnmarkCursor(internal::HistoryMark history, internal::CursorEdit edit) {
   if (history.own == 0) return absl::OkStatus();
   CursorUnmarker unmarker(history);
   edit(unmarker);
@@ -196,14 +208,16 @@ absl::StatusOr<std::string> RunStream(
     absl::FunctionRef<absl::StatusOr<std::string>(std::string_view)> run) {
   if (history.own == 0) return run(request);
   std::string plain;
-  RETURN_IF_ERROR(UnmarkCursors(history, [&](internal::CursorEditor& unmarker) {
+  RETURN_IF_ERROR(UnmarkCursor(history, [&](internal::CursorEditor& unmarker) {
     plain = handler.edit_request(request, unmarker);
   }));
   ASSIGN_OR_RETURN(const std::string list, run(plain));
   auto messages = Decoded<std::vector<std::string>>(list);
-  RETURN_IF_ERROR(MarkCursors(history, [&](internal::CursorEditor& marker) {
-    for (std::string& message : messages) message = handler.edit_message(message, marker);
-  }));
+  for (std::string& message : messages) {
+    RETURN_IF_ERROR(MarkCursor(history, [&](internal::CursorEditor& marker) {
+      message = handler.edit_message(message, marker);
+    }));
+  }
   return Encoded(messages);
 }
 
@@ -214,10 +228,11 @@ std::vector<std::string> DescribeUnmarkedStreams(Handlers handlers) {
     const bool is_stream = newest.is_query && newest.resume != nullptr;
     if (!is_stream || newest.mark_room == internal::MarkRoom::kAmple || handlers.IgnoresType(name))
       continue;
-    sentences.push_back(absl::StrCat(
-        "the stream ", Quoted(name), " will fail after a restore",
-        newest.mark_room == internal::MarkRoom::kSmall ? " once its cursor reaches 2^24" : "",
-        ", because its cursor has no room for a mark. ", kWayOutForCursor));
+    sentences.push_back(
+        absl::StrCat("the stream ", Quoted(name),
+                     " can fail after a restore, because its cursor has a part with ",
+                     newest.mark_room == internal::MarkRoom::kSmall ? "little" : "no",
+                     " room for a mark. ", kWayOutForCursor));
   }
   return sentences;
 }

@@ -30,10 +30,10 @@ struct RestoreMarks final {
 
 // 0 and "" are the start of any history, and stay. So does a number from 2^40 on, or from 2^30 on
 // in 32 bits: it is a time or an index, which no later history uses again.
-// FAILED_PRECONDITION: a cursor has no room for the mark.
-absl::Status MarkCursors(internal::HistoryMark history, internal::CursorEdit edit);
-// The reverse. OUT_OF_RANGE: a cursor is from another history.
-absl::Status UnmarkCursors(internal::HistoryMark history, internal::CursorEdit edit);
+// FAILED_PRECONDITION: the cursor has no room for the mark.
+absl::Status MarkCursor(internal::HistoryMark history, internal::CursorEdit edit);
+// The reverse. OUT_OF_RANGE: the cursor is from another history.
+absl::Status UnmarkCursor(internal::HistoryMark history, internal::CursorEdit edit);
 
 // Calls `run` with the request's plain cursor, and marks those of the messages that it returns.
 // Errors as above. REQUIRES: the handler has `edit_request`.

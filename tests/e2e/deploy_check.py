@@ -48,7 +48,7 @@ def a_renamed_table_is_noticed_without_declarations(tools, directory):
 
 
 def a_cursor_must_notice_a_restore(tools, directory):
-    problem = "the stream 'rows' will fail after a restore once its cursor reaches 2^24"
+    problem = "the stream 'rows' can fail after a restore, because its cursor has a part with little room"
     manifest = pathlib.Path(directory, "seats.manifest")
     manifest.write_text(run([*program(tools), "--print-manifest"]).stdout)
     for source in manifest, make_backup(tools, directory):

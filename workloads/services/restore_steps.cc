@@ -25,6 +25,7 @@ struct JournalPlace final {
   std::optional<std::tuple<std::string, uint64_t>> line{};
   uint8_t kind = 0;
   int32_t nanos = 0;
+  uint64_t random_id = 0;
 };
 struct JournalPage final {
   std::string token{};
@@ -37,9 +38,10 @@ using NumberedLine = JournalLine<uint64_t>;
 using NamedLine = JournalLine<std::string>;
 using PlacedLine = JournalLine<JournalPlace>;
 using ShortLine = JournalLine<int32_t>;
-using TinyLine = JournalLine<uint16_t>;
+using TinyLine = JournalLine<std::tuple<uint64_t, uint16_t>>;  // its first part stays 0
 
 constexpr int64_t kPlaceTime = int64_t{1} << 60;
+constexpr uint64_t kIdLikeMark = 0x7a12'3456'789a'bcde;
 constexpr int32_t kLargeShortCursor = 1 << 24;
 
 constexpr Table<uint64_t, uint64_t> kJournal{"journal"};  // from a number to an id
@@ -55,6 +57,8 @@ constexpr ServerStream<PlacedLine, PlacedLine> kByPlace{"by-place"};
 constexpr ServerStream<NumberedLine, ShortLine> kByShortNumber{"by-short-number"};
 constexpr ServerStream<ShortLine, ShortLine> kByLargeNumber{"by-large-number"};
 constexpr ServerStream<TinyLine, TinyLine> kByTinyNumber{"by-tiny-number"};
+constexpr ServerStream<NumberedLine, NumberedLine> kIgnored{"ignored"};
+constexpr Query<uint64_t, uint64_t> kIgnoredCursor{"ignored-cursor"};
 constexpr Query<std::string, JournalPage> kByPage{"by-page"};
 constexpr Query<uint64_t, std::tuple<uint64_t, std::string, int32_t>> kCursorsAt{"cursors"};
 constexpr Query<uint64_t, uint64_t> kPlainNumber{"plain-number"};
@@ -91,7 +95,7 @@ std::shared_ptr<Service> MakeJournal() {
   journal->Handle(kByPlace, [](View& view, const PlacedLine& after) {
     const auto& line = after.cursor.line;
     return LineAfter(view, line ? std::get<1>(*line) : 0, [](uint64_t number) {
-      return JournalPlace{kPlaceTime, std::tuple("", number), 1, kLargeShortCursor};
+      return JournalPlace{kPlaceTime, std::tuple("", number), 1, kLargeShortCursor, kIdLikeMark};
     });
   });
   journal->Handle(kByShortNumber, [](View& view, const NumberedLine& after) {
@@ -101,20 +105,32 @@ std::shared_ptr<Service> MakeJournal() {
     return LineAfter(view, 0, [](uint64_t /*number*/) { return kLargeShortCursor; });
   });
   journal->Handle(kByTinyNumber, [](View& view, const TinyLine& after) {
-    return LineAfter(view, after.cursor, [](uint64_t at) { return static_cast<uint16_t>(at); });
+    return LineAfter(view, std::get<1>(after.cursor), [](uint64_t at) {
+      return std::tuple(uint64_t{0}, static_cast<uint16_t>(at));
+    });
+  });
+  journal->Handle(kIgnored, [](View& view, const NumberedLine& after) {
+    return LineAfter(view, after.cursor, [](uint64_t number) { return number; });
+  });
+  journal->IgnoreStoredType("ignored");
+  journal->Handle(kIgnoredCursor, [](View& view, uint64_t cursor) -> absl::StatusOr<uint64_t> {
+    ASSIGN_OR_RETURN(const uint64_t plain, view.PlainCursor(kIgnored, cursor));
+    return view.StreamCursor(kIgnored, plain);
   });
   journal->Handle(kByPage, [](View& view, const std::string& token) -> absl::StatusOr<JournalPage> {
     ASSIGN_OR_RETURN(const auto page, kJournal.ReadPage(view, {}, 1, token));
     return JournalPage{page.next_token, page.rows.at(0).value};
   });
   journal->Handle(kCursorsAt, [](View& view, uint64_t number) {
-    return std::tuple(view.StreamCursor(number), view.StreamCursor(std::string(number, 'i')),
-                      view.StreamCursor<int32_t>(static_cast<int32_t>(number)));
+    return std::tuple(view.StreamCursor(kByNumber, number),
+                      view.StreamCursor(kByName, std::string(number, 'i')),
+                      view.StreamCursor(kByShortNumber, static_cast<int32_t>(number)));
   });
   journal->Handle(kPlainNumber,
-                  [](View& view, uint64_t cursor) { return view.PlainCursor(cursor); });
-  journal->Handle(kPlainName,
-                  [](View& view, const std::string& cursor) { return view.PlainCursor(cursor); });
+                  [](View& view, uint64_t cursor) { return view.PlainCursor(kByNumber, cursor); });
+  journal->Handle(kPlainName, [](View& view, const std::string& cursor) {
+    return view.PlainCursor(kByName, cursor);
+  });
   return journal;
 }
 
@@ -219,6 +235,10 @@ class RestoreSteps final : public Steps {
                               is_foreign ? absl::StatusCode::kOutOfRange : absl::StatusCode::kOk));
     }
     RETURN_IF_ERROR(ResumeWithLittleRoom(reader, is_foreign));
+    ASSIGN_OR_RETURN(const uint64_t ignored, Call(kIgnoredCursor(1)));
+    ASSIGN_OR_RETURN(const auto second, Call(kIgnored({ignored})));
+    RETURN_IF_ERROR(Require(second.size() == 1 && second[0].cursor == 2,
+                            "a cursor of an ignored stream is marked"));
     ASSIGN_OR_RETURN(const std::string mark,
                      lone_.Query(internal::EncodeRequest(service::kHistoryMarkQuery, "")));
     const auto history = service::Decoded<internal::HistoryMark>(mark);
@@ -260,7 +280,7 @@ class RestoreSteps final : public Steps {
     if (!is_foreign) {
       const auto seen = static_cast<uint16_t>(reader.seen.size());
       const absl::StatusCode refusal = seen > 0 ? kOutOfRange : kFailedPrecondition;
-      RETURN_IF_ERROR(HasCode("a 16-bit cursor", Call(kByTinyNumber({seen})).status(),
+      RETURN_IF_ERROR(HasCode("a 16-bit cursor", Call(kByTinyNumber({{0, seen}})).status(),
                               is_restored ? refusal : kOk));
     }
     const auto lines = Call(kByShortNumber({static_cast<uint64_t>(reader.short_number)}));
