@@ -67,7 +67,7 @@ class View {
   template <typename Input, typename Message>
   absl::StatusOr<internal::CursorType<Input>> PlainCursor(
       const Method<Input, std::vector<Message>, true>& stream, internal::CursorType<Input> cursor) {
-    const absl::Status status = UnmarkCursor(stream.name, [&](internal::CursorEditor& unmarker) {
+    absl::Status status = UnmarkCursor(stream.name, [&](internal::CursorEditor& unmarker) {
       internal::StreamCursors<Input, Message>::EditValue(cursor, unmarker);
     });
     if (!status.ok()) return status;

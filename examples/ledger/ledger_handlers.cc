@@ -7,6 +7,8 @@
 #include <string>
 #include <utility>
 
+#include "ledger_methods.h"
+
 namespace ledger {
 
 using absl::StatusOr;
