@@ -20,22 +20,24 @@ using JournalEndBytes = std::array<char, sizeof(StoredJournalEnd)>;
 JournalEnd::JournalEnd(runtime::Disk& disk, const std::string& shard_directory)
     : disk_(disk), path_(PathIn(shard_directory, "OUTCOMES_END")), boot_(disk.BootId()) {}
 
-bool JournalEnd::IsReachedBy(Fiber& fiber, Position found) const {
-  const auto file = disk_.Open(fiber, path_, runtime::OpenMode::kRead);
+bool JournalEnd::Load(Fiber& fiber, Position found) {
+  auto file = disk_.Open(fiber, path_, runtime::OpenMode::kReadWrite);
+  if (!file.ok()) return false;
+  file_ = *std::move(file);
   JournalEndBytes bytes{};
-  if (!file.ok() || (*file)->Read(fiber, 0, absl::MakeSpan(bytes)).value_or(0) != bytes.size())
-    return false;
+  if (file_->Read(fiber, 0, absl::MakeSpan(bytes)).value_or(0) != bytes.size()) return false;
   const auto stored = std::bit_cast<StoredJournalEnd>(bytes);
   // The process may have died between a record and its call of Set.
   return boot_ != 0 && stored.boot == boot_ && found.sequence != 0 &&
          stored.end.sequence == found.sequence && stored.end.bytes <= found.bytes;
 }
 
-void JournalEnd::Open(Fiber& fiber) {
-  if (file_ != nullptr || boot_ == 0) return;
+bool JournalEnd::Create(Fiber& fiber) {
+  if (file_ != nullptr || boot_ == 0) return false;
   auto file = disk_.Open(fiber, path_, runtime::OpenMode::kReadWrite);
   if (absl::IsNotFound(file.status())) file = disk_.Open(fiber, path_, runtime::OpenMode::kCreate);
   if (file.ok()) file_ = *std::move(file);
+  return file.ok();
 }
 
 void JournalEnd::Set(Position end) {

@@ -26,9 +26,9 @@ class JournalEnd final {
   JournalEnd(runtime::Disk& disk, const std::string& shard_directory);
 
   // Whether a journal that ends at `found` has lost nothing. Changes no file.
-  bool IsReachedBy(Fiber& fiber, Position found) const;
-  // Creates the file. Until then, Set does nothing.
-  void Open(Fiber& fiber);
+  bool Load(Fiber& fiber, Position found);
+  // Unless Load has found the file, Set does nothing before this call. Returns whether it is new.
+  bool Create(Fiber& fiber);
   void Set(Position end);
 
  private:

@@ -75,7 +75,9 @@ void OutcomeJournal::Load(Fiber& fiber) {
   const absl::Status status = ReadJournalFiles(fiber, environment_.disk, directory_, groups_, end);
   sequence_ = end.sequence;
   if (!absl::IsNotFound(status)) Note(status);
-  if (!status.ok() || !end_.IsReachedBy(fiber, end)) MarkRunsAsCut();
+  const auto has_build = [](const auto& group) { return group.second.run.build != 0; };
+  if (std::ranges::none_of(groups_, has_build)) return;
+  if (!end_.Load(fiber, end) || !status.ok()) MarkRunsAsCut();
 }
 
 // The mark must last until a later process has applied the log, however many are refused before.
@@ -94,21 +96,22 @@ void OutcomeJournal::NoteRunIsWhole(GroupId group) {
 
 bool OutcomeJournal::HasWholeRun(GroupId group) const {
   const auto known = groups_.find(group);
-  if (known == groups_.end() || known->second.run.machine_version == 0) return false;
-  return known->second.run.has_stopped != 0 || NotesOn(groups_, group).build != kRunIsCut;
+  if (known == groups_.end()) return false;
+  const LastRun& run = known->second.run;
+  return run.has_stopped != 0 || (run.build != 0 && NotesOn(groups_, group).build != kRunIsCut);
 }
 
 void OutcomeJournal::Maintain(Fiber& fiber) {
   crashes_.Maintain(fiber);
   if (!is_written_) return;
   if (!is_complete_ || offset_ > 2 * head_bytes_ + kJournalGrowthBytes) Note(BeginFile(fiber));
+  if (tracks_length_ && end_.Create(fiber) && is_complete_) end_.Set({sequence_, offset_});
   if (is_complete_ && std::exchange(wants_sync_, false)) Note(file_->DataSync(fiber));
   if (is_complete_) has_warned_ = false;
 }
 
 absl::Status OutcomeJournal::BeginFile(Fiber& fiber) {
   runtime::Disk& disk = environment_.disk;
-  end_.Open(fiber);
   RETURN_IF_ERROR(disk.CreateDirectory(fiber, directory_));
   ASSIGN_OR_RETURN(const std::vector<std::string> older, disk.List(fiber, directory_));
   const std::string path = absl::StrCat(directory_, "/", absl::Dec(++sequence_, absl::kZeroPad16));
@@ -141,7 +144,7 @@ void OutcomeJournal::Record(GroupId group, raft::Index from, std::span<const Ent
   buffer_.clear();
   AppendOutcomeRecord(group, known.run, from, added, buffer_);
   Note(file_->WriteToCache(std::exchange(offset_, offset_ + buffer_.size()), buffer_));
-  if (is_complete_ && tracks_length_) end_.Set({sequence_, offset_});
+  if (is_complete_) end_.Set({sequence_, offset_});
 }
 
 void OutcomeJournal::DropUpTo(GroupId group, raft::Index index) {

@@ -55,8 +55,8 @@ class OutcomeJournal final {
   bool HasWholeRun(GroupId group) const;
   // This process has recorded again what an earlier one may have lost.
   void NoteRunIsWhole(GroupId group);
-  // Lets the next process notice a journal that was cut without a power loss, as in a copy of a
-  // running member's volume. That costs a second write for each record.
+  // From the next Maintain on, a killed process leaves whole runs. That costs a second write for
+  // each record, which also reveals a journal that was cut in a copy of the volume.
   void TrackLength() { tracks_length_ = true; }
   // The outcomes up to `index` may be a peer's, of entries that this log does not have.
   void NoteLearned(GroupId group, raft::Index index);
