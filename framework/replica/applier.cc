@@ -312,7 +312,9 @@ absl::Status Applier::Run(Fiber& fiber) {
       if (mutant::Enabled(mutant::kM39SnapshotNotLoaded)) {
         applied_ = meta;
       } else if (absl::Status installed = InstallSnapshot(fiber, meta); !installed.ok()) {
-        if (!IsMalformedState(installed, parts_)) return installed;
+        BuildCheck* const builds = BuildCheckOf(parts_);
+        const bool stays = builds != nullptr && builds->StaysWithoutState(installed);
+        if (!stays && !IsMalformedState(installed, parts_)) return installed;
         RETURN_IF_ERROR(Forget(fiber));
         RETURN_IF_ERROR(FlushRejection(fiber, parts_));
         // Recover needs the newest file. The next snapshot removes what is left of older ones.

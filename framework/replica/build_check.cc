@@ -181,6 +181,7 @@ absl::Status BuildCheck::Confirm(Fiber& fiber, HashHistory* hashes) {
   const raft::Index last = held_.back().index;
   const absl::Status awaited = AwaitOutcomes(fiber);
   waits_since_.reset();
+  has_given_up_state_ |= NeedsOtherState(awaited);
   RETURN_IF_ERROR(awaited);
   for (const auto& [digest, agreed] : held_digests_) hashes->Add(digest, agreed);
   held_digests_.clear();

@@ -68,7 +68,7 @@ class BuildCheck final {
   // so a full log must take more.
   bool IsStalled() const;
 
-  // The applier makes the next eight calls.
+  // The applier makes the next nine calls.
   void Start(const Past& past);
   // Has a bit, in the order of the configuration, for each voter that cannot have got an entry from
   // this replica, or given it one, that it has not applied. The top bit is 0.
@@ -89,6 +89,9 @@ class BuildCheck final {
   absl::Status Confirm(Fiber& fiber, HashHistory* hashes);
   // The journal has the batch's outcomes.
   void OnRecorded();
+  // Whether the replica rejects a snapshot whose installation has failed so, and keeps its vote.
+  // Otherwise the process ends.
+  bool StaysWithoutState(const absl::Status& failure);
 
   void Receive(NodeId from, BuildReport report);
   // A message of Raft has arrived.
@@ -255,6 +258,7 @@ class BuildCheck final {
   // About the last entry for which this replica gave up its state, because of another build.
   std::optional<Condition> difference_;
   MonoTime differed_at_;
+  bool has_given_up_state_ = false;
 
   MonoTime started_at_;
   MonoTime probation_end_;

@@ -199,6 +199,20 @@ void BuildCheck::NoteDifference(const HeldEntry& entry) {
         "(docs/operations/replay.md)."}}};
 }
 
+// The other build may have stored what this program refuses, such as work for a handler that it
+// lacks. This replica has asked for that state because an exit might have taken the quorum.
+bool BuildCheck::StaysWithoutState(const absl::Status& failure) {
+  if (!has_given_up_state_ || !absl::IsFailedPrecondition(failure)) return false;
+  marks::Reach({"builds.refused_state_keeps_vote"});
+  differed_at_ = now();
+  difference_ = {Condition::Severity::kCritical,
+                 "build_differs",
+                 absl::StrCat("this member only votes in group ", parts_.replica.group().value(),
+                              ", because ", failure.message()),
+                 {{"Stop the rollout, and start the previous program on this member."}}};
+  return true;
+}
+
 std::optional<Condition> BuildCheck::FindTrouble() const {
   if (awaited_ && !held_.empty() && now() < awaited_at_ + kAwaitedVoterShownFor) return awaited_;
   const bool may_repeat =

@@ -958,17 +958,20 @@ void Replica::OnBatchApplied(raft::Index index, std::vector<AppliedRequest> requ
 }
 
 void Replica::OnSnapshotRejected(const raft::SnapshotMeta& meta, const absl::Status& cause) {
+  const bool is_malformed = absl::IsDataLoss(cause);
+  const char* const advice =
+      is_malformed ? "this member asks for another snapshot; if this repeats, transfer the "
+                     "leadership, and replace that leader once this member has caught up"
+                   : "this member only votes; start the previous program here";
   environment_.trace.Emit(runtime::TraceLevel::kError, "replica.snapshot_rejected",
                           {{"group", options_.group.value()},
                            {"index", meta.index.value()},
                            {"leader", leader().value()},
                            {"cause", cause.ToString()},
-                           {"advice",
-                            "this member asks for another snapshot; if this repeats, transfer the "
-                            "leadership, and replace that leader once this member has caught up"}});
+                           {"advice", advice}});
   // A newer snapshot is on its way to the applier.
   if (raft_->snapshot().index > meta.index) return;
-  alarm_->OnSnapshotRejected(cause);
+  if (is_malformed) alarm_->OnSnapshotRejected(cause);
   StartFlushIfThereIsSpace(store_).IgnoreError();
   raft_->ForgetState(meta);
   if (observer_ != nullptr) observer_->OnDiscarded(options_.group, *raft_);

@@ -39,10 +39,12 @@ constexpr std::array kSavers = {"ann", "bob"};
 
 using Saving = std::tuple<std::string, int64_t>;  // account, amount
 using Receipt = std::tuple<int64_t, int64_t>;     // the balance before and after
+constexpr Timer<std::string> kReminder{"reminder"};
 std::string SaverOf(const Saving& saving) { return std::get<0>(saving); }
 std::string WholeName(const std::string& account) { return account; }
 constexpr Command<Saving, Receipt> kSave{"save", SaverOf};
 constexpr Query<std::string, int64_t> kSavings{"savings", WholeName};
+constexpr Command<std::string, Empty> kRemind{"remind", WholeName};
 
 // One with another bonus has forgotten to raise its version, or to ask for the agreed one.
 // The id stays if only a setting changes.
@@ -52,6 +54,7 @@ struct SavingsBuild final {
   uint64_t id = 1;
   int64_t bonus = 0;  // for a large amount
   uint32_t version = 1;
+  bool has_reminders = false;  // a timer, and the method that sets it
 };
 
 int64_t AfterSaving(int64_t balance, const Saving& saving, int64_t bonus) {
@@ -74,6 +77,13 @@ class SavingsService final : public Service {
       balances.Put(tx, account, AfterSaving(before, saving, bonus));
       return Receipt(before, AfterSaving(before, saving, bonus));
     });
+    if (build.has_reminders) {
+      Handle(kReminder, [](Transaction&, const std::string&) {});
+      Handle(kRemind, [](Transaction& tx, const std::string& account) {
+        kReminder.Set(tx, account, Seconds(86'400));
+        return Empty();
+      });
+    }
     Handle(kSavings, [=](View& view, const std::string& account) {
       return balances.Get(view, account).value_or(0);
     });
@@ -183,6 +193,7 @@ class RolloutOperator final {
     for (size_t saver = 0; saver < kSavers.size(); ++saver)
       work.Spawn("saver", [this, saver](Fiber& own) { stage_.Judge(desk_, Save(own, saver)); });
     RETURN_IF_ERROR(AwaitServing(fiber, members_.front()));
+    if (newest_.has_reminders && !is_last_late) RETURN_IF_ERROR(RemoveUsedTimer(fiber));
     for (int rollout = 0; rollout < kRollouts; ++rollout) {
       Pause(fiber, Seconds(2));
       RETURN_IF_ERROR(Deploy(fiber));
@@ -202,7 +213,7 @@ class RolloutOperator final {
     if (is_uniform && Below(3) == 0) return RollSetting(fiber);
     const bool is_harmless = Below(3) == 0;
     newest_ = {newest_.id + 1, newest_.bonus + (is_harmless ? 0 : 1000),
-               newest_.version + (raises_version_ ? 1 : 0)};
+               newest_.version + (raises_version_ ? 1 : 0), newest_.has_reminders};
     bonus_max_ = std::max(bonus_max_, newest_.bonus);
     const uint64_t manner = last.has_data ? Below(5) : 0;
     if (manner <= 1 && is_uniform && loses_deciders_) return LoseDecider(fiber, last);
@@ -211,6 +222,31 @@ class RolloutOperator final {
     if (manner == 1) return DeployAtOnce(fiber, nullptr);
     if (manner == 2 && is_uniform) return RollPastCrash(fiber, is_harmless);
     return Roll(fiber);
+  }
+
+  // The last old member sets a timer that the new build lacks, while the second member is down.
+  absl::Status RemoveUsedTimer(Fiber& fiber) {
+    for (Member& member : members_) RETURN_IF_ERROR(AwaitServing(fiber, member));
+    fiber.SleepFor(Seconds(3));
+    const SavingsBuild without{.id = 1000};
+    Stop(fiber, members_[0]);
+    Start(members_[0], without);
+    RETURN_IF_ERROR(AwaitServing(fiber, members_[0]));
+    Stop(fiber, members_[1]);
+    Client client(environment(),
+                  {.endpoints = {members_[2].address()}, .discovers_members = false});
+    RETURN_IF_ERROR(
+        client.Call(fiber, kRemind(kSavers[0]), {.timeout = kRolloutPatience}).status());
+    fiber.SleepFor(Seconds(3));
+    Start(members_[1], without);
+    fiber.SleepFor(Seconds(8));
+    RETURN_IF_ERROR(AwaitServing(fiber, members_[2]));
+    for (const size_t pod : {0, 1}) {
+      Stop(fiber, members_[pod]);
+      Start(members_[pod], newest_);
+      RETURN_IF_ERROR(AwaitServing(fiber, members_[pod]));
+    }
+    return absl::OkStatus();
   }
 
   // Members with one build id tell their settings apart only by outcomes that they have exchanged.
@@ -494,6 +530,11 @@ class RolloutOperator final {
     });
     absl::Status ended =
         replica::RunNode(fiber, environment, process.options, process.shared, stop);
+    // RemoveUsedTimer demands that the service stays up.
+    if (absl::StrContains(ended.message(), "has pending work, but no handler")) {
+      member.is_stopping = true;
+      return absl::OkStatus();
+    }
     if (!absl::StrContains(ended.message(), "than the program that the other members run"))
       return ended;
     // That shard may have entries that only this build can replay.
@@ -616,7 +657,8 @@ class RolloutOperator final {
   uint64_t last_learner_ = 10;
   std::deque<Member> members_;
   std::array<SavingsBuild, 3> advised_{};
-  SavingsBuild newest_;
+  SavingsBuild newest_{.has_reminders =
+                           !is_plain_ && base::SequentialRandom(stage_.seed() + 6).Below(6) == 0};
   int64_t bonus_max_ = 0;
   uint64_t refusals_ = 0;
   size_t last_elected_ = 0;
