@@ -85,11 +85,11 @@ Condition DescribeFlapping(const replica::ShardCounts& counts,
 
 // One of each kind.
 std::vector<Condition> DescribeDeployTroubles(const replica::ShardCounts& counts) {
-  std::map<std::string, std::vector<const Condition*>> kinds;
+  std::map<std::pair<std::string, Condition::Severity>, std::vector<const Condition*>> kinds;
   for (const auto& [group, trouble] : counts.deploy_troubles)
-    kinds[trouble.check].push_back(&trouble);
+    kinds[{trouble.check, trouble.severity}].push_back(&trouble);
   std::vector<Condition> conditions;
-  for (const auto& [check, troubles] : kinds) {
+  for (const auto& [kind, troubles] : kinds) {
     conditions.push_back(*troubles.front());
     if (troubles.size() > 1)
       absl::StrAppend(&conditions.back().problem, "; so do ", troubles.size() - 1, " more groups");

@@ -155,7 +155,7 @@ TEST(ManifestFile, RefusesACursorThatCannotNoticeARestore) {
     return dynamic_cast<machine::ChangingProgram&>(*typed).CheckManifest(kShopManifest).value();
   };
   ASSERT_EQ(problems().size(), 1u);
-  EXPECT_TRUE(absl::StrContains(problems()[0], "the stream 'follow' cannot notice a restore"));
+  EXPECT_TRUE(absl::StrContains(problems()[0], "the stream 'follow' can fail after a restore"));
   shop.IgnoreStoredType("follow");
   EXPECT_TRUE(problems().empty());
 }
