@@ -84,11 +84,12 @@ constexpr MarkRoom MarkRoomOf() {
   }
 }
 
+// -1 is a common way to say "before the first".
 template <typename T>
 bool IsStartOrTime(const T& part) {
   if constexpr (std::is_arithmetic_v<T> || std::is_enum_v<T>) {
     const auto number = static_cast<double>(part);
-    return number <= 0 || number >= kFirstSmallTime;
+    return number == 0 || number == -1 || number >= kFirstSmallTime;
   } else if constexpr (std::default_initializable<T>) {
     return Codec<T>::Encode(part) == Codec<T>::Encode(T());
   } else {
@@ -132,17 +133,14 @@ concept HasCursor = requires(Input request, const Message message) {
 }
 || requires(Input request, const Message message) { request.cursor = message.cursor; };
 
+// Both are only for decltype.
+template <Protobuf T>
+auto CursorOf(const T& message) -> decltype(message.cursor());
 template <typename T>
-auto CursorOf(const T& message) {
-  if constexpr (Protobuf<T>) {
-    return message.cursor();
-  } else {
-    return message.cursor;
-  }
-}
+auto CursorOf(const T& message) -> decltype(message.cursor) requires(!Protobuf<T>);
 
 template <typename T>
-using CursorType = decltype(CursorOf(std::declval<T>()));
+using CursorType = std::remove_cvref_t<decltype(CursorOf(std::declval<T>()))>;
 
 template <typename Input, typename Message>
 void ResumeAfter(const Message& message, Input& request) {
@@ -217,7 +215,7 @@ class StreamCursors final {
   using OfRequest = CursorType<Input>;
   using OfMessage = CursorType<Message>;
 
-  static constexpr bool IsOpaque() {
+  static consteval bool IsOpaque() {
     if constexpr (!HasKnownCursor<Input> || !HasKnownCursor<Message>) {
       return true;
     } else if constexpr (std::integral<OfRequest> && std::integral<OfMessage>) {

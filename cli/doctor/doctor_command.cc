@@ -1,5 +1,6 @@
 // `lockstep doctor`.
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <map>
 #include <memory>
 #include <set>
@@ -68,8 +69,11 @@ std::string AssessmentAsText(const health::Survey& survey, const health::Assessm
   if (survey.examined.empty()) return text + "No member was examined.\n";
   if (!findings.empty() && findings.front().check == "second_cluster")
     return text + "Nothing else is examined while there is more than one cluster.\n";
+  // A node that answers may have been removed, or be newer than the list.
+  const auto examined = std::ranges::count_if(
+      survey.members, [&](const auto& member) { return survey.Find(member.id) != nullptr; });
   absl::StrAppend(
-      &text, "Examined ", survey.examined.size(), " of ", survey.members.size(),
+      &text, "Examined ", examined, " of ", survey.members.size(),
       " members: ", findings.empty() ? "no problems" : absl::StrCat(findings.size(), " finding(s)"),
       ".\n", OneLine(DescribeReleases(survey)), "\n");
   if (assessment.tolerance) text += OneLine(DescribeTolerance(*assessment.tolerance)) + "\n";

@@ -8,6 +8,7 @@
 #include "framework/log/log_names.h"
 #include "framework/log/log_read.h"
 #include "framework/runtime/file_origin.h"
+#include "framework/runtime/open_or_create.h"
 
 namespace lockstep::replica {
 namespace {
@@ -135,10 +136,7 @@ void SyncMarkWriter::Open(Fiber& fiber, uint64_t last_batch) {
 }
 
 absl::Status SyncMarkWriter::OpenCopy(Fiber& fiber, Copy& copy) {
-  auto file = environment_.disk.Open(fiber, copy.path, runtime::OpenMode::kReadWrite);
-  if (absl::IsNotFound(file.status()))
-    file = environment_.disk.Open(fiber, copy.path, runtime::OpenMode::kCreate);
-  ASSIGN_OR_RETURN(copy.file, std::move(file));
+  ASSIGN_OR_RETURN(copy.file, runtime::OpenOrCreate(fiber, environment_.disk, copy.path));
   copy.origin = runtime::OriginOf(fiber, *copy.file);
   return absl::OkStatus();
 }

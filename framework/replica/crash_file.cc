@@ -10,6 +10,7 @@
 #include "framework/base/checksum.h"
 #include "framework/base/costly_checks.h"
 #include "framework/log/log_names.h"
+#include "framework/runtime/open_or_create.h"
 
 namespace lockstep::replica {
 namespace {
@@ -86,9 +87,7 @@ void CrashFile::Load(Fiber& fiber) {
 
 void CrashFile::Maintain(Fiber& fiber) {
   if (file_ == nullptr) {
-    auto file = disk_.Open(fiber, path_, runtime::OpenMode::kReadWrite);
-    if (absl::IsNotFound(file.status()))
-      file = disk_.Open(fiber, path_, runtime::OpenMode::kCreate);
+    auto file = runtime::OpenOrCreate(fiber, disk_, path_);
     if (!file.ok()) return;
     file_ = *std::move(file);
   }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "framework/log/log_names.h"
+#include "framework/runtime/open_or_create.h"
 
 namespace lockstep::replica {
 namespace {
@@ -34,10 +35,10 @@ bool JournalEnd::Load(Fiber& fiber, Position found) {
 
 bool JournalEnd::Create(Fiber& fiber) {
   if (file_ != nullptr || boot_ == 0) return false;
-  auto file = disk_.Open(fiber, path_, runtime::OpenMode::kReadWrite);
-  if (absl::IsNotFound(file.status())) file = disk_.Open(fiber, path_, runtime::OpenMode::kCreate);
-  if (file.ok()) file_ = *std::move(file);
-  return file.ok();
+  auto file = runtime::OpenOrCreate(fiber, disk_, path_);
+  if (!file.ok()) return false;
+  file_ = *std::move(file);
+  return true;
 }
 
 void JournalEnd::Set(Position end) {

@@ -165,8 +165,8 @@ std::vector<std::string> TypedProgram::DescribeBlindSpots(uint32_t protocol) con
   }
   if (context().slot > 0 && protocol < machine::kManifestVersion) {
     sentences.emplace_back(
-        "data from before Lockstep 0.6.0 has no samples of key functions, so a changed one can go "
-        "unnoticed; change none in this deploy");
+        "a slot has no samples of key functions, because it is new or from before Lockstep 0.6.0. "
+        "So a changed one can go unnoticed; change none in this deploy");
   }
   return sentences;
 }

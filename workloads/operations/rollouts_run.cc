@@ -7,19 +7,16 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <tuple>
 #include <utility>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
-#include "framework/calls/call_format.h"
 #include "framework/edge/grpc/grpc_client.h"
 #include "framework/members/member_change.h"
 #include "framework/node/admin_service.h"
 #include "framework/node/node.h"
 #include "framework/replica/group_build.h"
-#include "framework/service/rows.h"
 #include "lockstep/client.h"
 #include "lockstep/service.h"
 #include "sim/cluster/simulated_store.h"
@@ -27,106 +24,15 @@
 #include "sim/scenario/stage.h"
 #include "workloads/operations/pod.h"
 #include "workloads/operations/runs.h"
+#include "workloads/operations/savings.h"
 
 namespace lockstep::operations {
 namespace {
 
 constexpr int kRollouts = 4;
-constexpr int64_t kPlainSavingMax = 50;
 constexpr Duration kRolloutPatience = Seconds(60);
 constexpr Duration kSlowOpeningMax = Seconds(6);
 constexpr std::array kSavers = {"ann", "bob"};
-
-using Saving = std::tuple<std::string, int64_t>;  // account, amount
-using Receipt = std::tuple<int64_t, int64_t>;     // the balance before and after
-constexpr Timer<std::string> kReminder{"reminder"};
-std::string SaverOf(const Saving& saving) { return std::get<0>(saving); }
-std::string WholeName(const std::string& account) { return account; }
-constexpr Command<Saving, Receipt> kSave{"save", SaverOf};
-constexpr Query<std::string, int64_t> kSavings{"savings", WholeName};
-constexpr Command<std::string, Empty> kRemind{"remind", WholeName};
-
-// One with another bonus has forgotten to raise its version, or to ask for the agreed one.
-// The id stays if only a setting changes.
-struct SavingsBuild final {
-  bool operator==(const SavingsBuild&) const = default;
-
-  uint64_t id = 1;
-  int64_t bonus = 0;  // for a large amount
-  uint32_t version = 1;
-  bool has_reminders = false;  // a timer, and the method that sets it
-};
-
-int64_t AfterSaving(int64_t balance, const Saving& saving, int64_t bonus) {
-  const int64_t amount = std::get<1>(saving);
-  return balance + amount + (amount > kPlainSavingMax ? bonus : 0);
-}
-
-class SavingsService final : public Service {
- public:
-  SavingsService(SavingsBuild build, uint32_t slots, const std::function<void()>& on_large_amount)
-      : Service("savings", build.version) {
-    const int64_t bonus = build.bonus;
-    const Table<std::string, int64_t> balances{"balances"};
-    if (slots > 0) Declare(Slots{slots});
-    Declare(balances);
-    Handle(kSave, [=](Transaction& tx, const Saving& saving) {
-      if (std::get<1>(saving) > kPlainSavingMax) on_large_amount();
-      const std::string account = SaverOf(saving);
-      const int64_t before = balances.Get(tx, account).value_or(0);
-      balances.Put(tx, account, AfterSaving(before, saving, bonus));
-      return Receipt(before, AfterSaving(before, saving, bonus));
-    });
-    if (build.has_reminders) {
-      Handle(kReminder, [](Transaction&, const std::string&) {});
-      Handle(kRemind, [](Transaction& tx, const std::string& account) {
-        kReminder.Set(tx, account, Seconds(86'400));
-        return Empty();
-      });
-    }
-    Handle(kSavings, [=](View& view, const std::string& account) {
-      return balances.Get(view, account).value_or(0);
-    });
-  }
-};
-
-// The same as a plain state machine, for the same client.
-class SavingsMachine final : public machine::StateMachine {
- public:
-  SavingsMachine(int64_t bonus, std::function<void()> on_large_amount, const bool& is_slow)
-      : bonus_(bonus), on_large_amount_(std::move(on_large_amount)), is_slow_(is_slow) {}
-
-  absl::StatusOr<std::string> Apply(Fiber& fiber, std::string_view command,
-                                    machine::ApplyContext& entry) override {
-    const auto saving = service::Decoded<Saving>(service::SplitRequest(command).message);
-    if (std::get<1>(saving) > kPlainSavingMax) on_large_amount_();
-    while (is_slow_) fiber.SleepFor(Milliseconds(100));
-    ASSIGN_OR_RETURN(const int64_t before, BalanceOf(fiber, entry.store(), SaverOf(saving)));
-    const int64_t after = AfterSaving(before, saving, bonus_);
-    entry.store().Put(machine::Column::kPrimary, SaverOf(saving), service::Encoded(after));
-    return service::EncodeResult(service::Encoded(Receipt(before, after)));
-  }
-  absl::StatusOr<std::string> Query(Fiber& fiber, std::string_view request,
-                                    const machine::StoreView& view) override {
-    const auto account = service::Decoded<std::string>(service::SplitRequest(request).message);
-    ASSIGN_OR_RETURN(const int64_t balance, BalanceOf(fiber, view, account));
-    return service::EncodeResult(service::Encoded(balance));
-  }
-  absl::Status Load(Fiber& /*fiber*/, const machine::StoreView& /*view*/) override {
-    return absl::OkStatus();
-  }
-
- private:
-  static absl::StatusOr<int64_t> BalanceOf(Fiber& fiber, const machine::StoreView& view,
-                                           const std::string& account) {
-    ASSIGN_OR_RETURN(const auto row, view.Get(fiber, machine::Column::kPrimary, account));
-    return row ? service::Decoded<int64_t>(*row) : 0;
-  }
-
-  const int64_t bonus_;
-  const std::function<void()> on_large_amount_;
-  const bool& is_slow_;
-};
 
 class RolloutOperator final {
  public:
@@ -167,10 +73,9 @@ class RolloutOperator final {
     Process(SavingsBuild build, uint32_t slots, uint32_t shards,
             const std::function<void()>& on_large_amount, const bool& is_slow)
         : typed(build, slots, on_large_amount),
-          plain("savings",
-                [=, &is_slow] {
-                  return std::make_unique<SavingsMachine>(build.bonus, on_large_amount, is_slow);
-                }),
+          plain(
+              "savings",
+              [=, &is_slow] { return MakeSavingsMachine(build.bonus, on_large_amount, is_slow); }),
           shared(shards) {}
 
     const SavingsService typed;

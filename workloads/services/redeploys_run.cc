@@ -12,6 +12,7 @@
 #include "framework/edge/group_protocol.h"
 #include "framework/members/member_change.h"
 #include "framework/node/admin_service.h"
+#include "framework/replica/crash_report.h"
 #include "framework/replica/entry_decision.h"
 #include "workloads/services/bank_run.h"
 #include "workloads/services/runs.h"

@@ -10,6 +10,7 @@
 #include "framework/service/restore_marks.h"
 #include "framework/service/rows.h"
 #include "framework/service/service_format.h"
+#include "samples.pb.h"
 #include "workloads/services/lone_machine.h"
 
 namespace lockstep::services {
@@ -53,6 +54,7 @@ constexpr Command<uint64_t, Empty> kKeepLines{"keep"};
 constexpr ServerStream<NumberedLine, NumberedLine> kByNumber{"by-number"};
 constexpr ServerStream<NamedLine, NamedLine> kByName{"by-name"};
 constexpr ServerStream<PlacedLine, PlacedLine> kByPlace{"by-place"};
+constexpr ServerStream<samples::Note, samples::Note> kByNote{"by-note"};
 // Its request has a wider cursor than its messages.
 constexpr ServerStream<NumberedLine, ShortLine> kByShortNumber{"by-short-number"};
 constexpr ServerStream<ShortLine, ShortLine> kByLargeNumber{"by-large-number"};
@@ -70,6 +72,12 @@ auto LineAfter(View& view, uint64_t number, CursorOf cursor_of) {
   std::vector<JournalLine<decltype(cursor_of(number))>> lines;
   if (const auto id = kJournal.Get(view, number + 1)) lines.push_back({cursor_of(number + 1), *id});
   return lines;
+}
+
+samples::Note NoteAt(uint64_t cursor) {
+  samples::Note note;
+  note.set_cursor(cursor);
+  return note;
 }
 
 std::shared_ptr<Service> MakeJournal() {
@@ -97,6 +105,9 @@ std::shared_ptr<Service> MakeJournal() {
     return LineAfter(view, line ? std::get<1>(*line) : 0, [](uint64_t number) {
       return JournalPlace{kPlaceTime, std::tuple("", number), 1, kLargeShortCursor, kIdLikeMark};
     });
+  });
+  journal->Handle(kByNote, [](View& /*view*/, const samples::Note& after) {
+    return std::vector{NoteAt(after.cursor() + 1)};
   });
   journal->Handle(kByShortNumber, [](View& view, const NumberedLine& after) {
     return LineAfter(view, after.cursor, [](uint64_t at) { return static_cast<int32_t>(at); });
@@ -226,11 +237,13 @@ class RestoreSteps final : public Steps {
     const auto by_number = Call(kByNumber({reader.number}));
     const auto by_name = Call(kByName({reader.name}));
     const auto by_place = Call(kByPlace({reader.place}));
+    const auto by_note = Call(kByNote(NoteAt(reader.number)));
     const auto by_page = Call(kByPage(reader.token));
     const auto number = Call(kPlainNumber(reader.number));
     const auto name = Call(kPlainName(reader.name));
-    for (const absl::Status& status : {by_number.status(), by_name.status(), by_place.status(),
-                                       by_page.status(), number.status(), name.status()}) {
+    for (const absl::Status& status :
+         {by_number.status(), by_name.status(), by_place.status(), by_note.status(),
+          by_page.status(), number.status(), name.status()}) {
       RETURN_IF_ERROR(HasCode("answer to a resumption", status,
                               is_foreign ? absl::StatusCode::kOutOfRange : absl::StatusCode::kOk));
     }
@@ -261,6 +274,7 @@ class RestoreSteps final : public Steps {
     reader.history = history_;
     reader.seen.push_back(next);
     reader.number = by_number->at(0).cursor;
+    RETURN_IF_ERROR(Same("cursor of a protobuf message", by_note->at(0).cursor(), reader.number));
     reader.name = by_name->at(0).cursor;
     reader.place = by_place->at(0).cursor;
     reader.token = by_page->token;
