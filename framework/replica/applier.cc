@@ -221,7 +221,8 @@ absl::Status Applier::Recover(Fiber& fiber, const raft::SnapshotMeta& log_start)
   }
   absl::Status loaded = LoadState(fiber);
   // The rows of a rejected snapshot may have been flushed, and their deletion not.
-  if (IsMalformedState(loaded, parts_) && IsCoveredByStaged(fiber, parts_, log_start.index)) {
+  if (!loaded.ok() && IsCoveredByStaged(fiber, parts_, log_start.index) &&
+      RejectsState(loaded, log_start)) {
     RETURN_IF_ERROR(Forget(fiber));
     loaded = FlushRejection(fiber, parts_);
   }
@@ -232,9 +233,18 @@ absl::Status Applier::Recover(Fiber& fiber, const raft::SnapshotMeta& log_start)
   // The log starts behind a snapshot that the store does not hold yet: the crash came between.
   const absl::Status installed = InstallSnapshot(fiber, log_start);
   if (absl::IsNotFound(installed)) return Forget(fiber);
-  if (!absl::IsDataLoss(installed)) return installed;
+  if (!absl::IsDataLoss(installed) && !RejectsState(installed, log_start)) return installed;
   RETURN_IF_ERROR(Forget(fiber));
   return FlushRejection(fiber, parts_);
+}
+
+// Whether the replica goes on without the snapshot that has failed to load so.
+bool Applier::RejectsState(const absl::Status& loaded, const raft::SnapshotMeta& meta) {
+  if (IsMalformedState(loaded, parts_)) return true;
+  // A program that is too old for the group must exit, as it does at a start.
+  return absl::IsFailedPrecondition(loaded) && parts_.replay != nullptr &&
+         machine_version_ <= parts_.machine.HighestMachineVersion() &&
+         parts_.replay->StaysWithoutState(loaded, meta);
 }
 
 // Neither the store nor a staged snapshot has what the log continues.
@@ -312,9 +322,7 @@ absl::Status Applier::Run(Fiber& fiber) {
       if (mutant::Enabled(mutant::kM39SnapshotNotLoaded)) {
         applied_ = meta;
       } else if (absl::Status installed = InstallSnapshot(fiber, meta); !installed.ok()) {
-        BuildCheck* const builds = BuildCheckOf(parts_);
-        const bool stays = builds != nullptr && builds->StaysWithoutState(installed);
-        if (!stays && !IsMalformedState(installed, parts_)) return installed;
+        if (!RejectsState(installed, meta)) return installed;
         RETURN_IF_ERROR(Forget(fiber));
         RETURN_IF_ERROR(FlushRejection(fiber, parts_));
         // Recover needs the newest file. The next snapshot removes what is left of older ones.

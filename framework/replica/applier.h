@@ -191,6 +191,7 @@ class Applier final {
   // It is opened again when there is space; until then this replica reads what it has.
   bool StoreLacksSpace() const;
   absl::Status LoadState(Fiber& fiber);
+  bool RejectsState(const absl::Status& loaded, const raft::SnapshotMeta& meta);
   absl::Status Forget(Fiber& fiber);
   absl::Status WriteRows(Fiber& fiber, SnapshotReader& reader, const raft::SnapshotMeta& meta);
 

@@ -100,6 +100,7 @@ absl::Status BuildCheck::Load(Fiber& fiber, const machine::StoreView& view) {
   held_.clear();
   held_digests_.clear();
   awaited_.reset();
+  wanted_state_.reset();
   lease_end_ = {};
   has_replaced_state_ |= own_from_.has_value();
   own_from_.reset();
@@ -110,6 +111,7 @@ void BuildCheck::Note(const raft::Entry& entry, EntryOutcome outcome, bool needs
                       std::string_view agreed) {
   if (!is_on()) return;
   if (!own_from_) own_from_ = entry.index;
+  refuses_state_ = false;
   if (base::AreCostlyChecksOn())
     CHECK_LE(*own_from_, entry.index) << "entries repeat although no state was loaded";
   claims_.Follow(parts_.replica.raft());
@@ -181,6 +183,7 @@ absl::Status BuildCheck::Confirm(Fiber& fiber, HashHistory* hashes) {
   const raft::Index last = held_.back().index;
   const absl::Status awaited = AwaitOutcomes(fiber);
   waits_since_.reset();
+  if (NeedsOtherState(awaited)) wanted_state_ = held_.front().index;
   has_given_up_state_ |= NeedsOtherState(awaited);
   RETURN_IF_ERROR(awaited);
   for (const auto& [digest, agreed] : held_digests_) hashes->Add(digest, agreed);
@@ -322,9 +325,10 @@ std::optional<absl::Status> BuildCheck::JudgeUnreported(const HeldEntry& entry, 
   }
   const Survey survey = SurveyOn(entry, since);
   const Duration waited = now() - since;
-  // A voter that has just returned needs its time to report too.
+  // A voter that has just returned, or got its state, needs its time to report too.
   const MonoTime patience_end =
-      std::max({since, awaited_at_, NoteLatestReturn()}) + kSilentVoterTimeout;
+      std::max({since, awaited_at_, fetch_awaited_at_, NoteLatestReturn()}) + kSilentVoterTimeout;
+  if (MustAwaitFetchingMajority(entry, since)) return std::nullopt;
   if ((!survey.is_complete || survey.is_promised) && now() < patience_end) return std::nullopt;
   if (survey.is_forgotten) return Forgotten(Name(entry));
   if (parts_.replica.is_dormant() && waited >= kAbsentVoterTimeout) {
@@ -350,6 +354,8 @@ std::optional<absl::Status> BuildCheck::JudgeUnreported(const HeldEntry& entry, 
     return std::nullopt;
   }
   marks::Reach({"builds.leader_decides"});
+  // Otherwise a large state would never arrive in time.
+  if (waited >= fetch_patience_) fetch_patience_ *= 2;
   is_claiming_ = entry.group_build != 0 && parts_.replica.agreed_version() >= kGroupBuildVersion;
   decides_batch_ = !is_claiming_;
   return is_claiming_ ? std::nullopt : std::optional(absl::OkStatus());
@@ -676,6 +682,8 @@ BuildReport BuildCheck::MakeReport() {
   claims_.Follow(parts_.replica.raft());
   report.last_claim = claims_.last_index();
   report.has_state = parts_.replica.CheckReadable().ok();
+  report.fetches_state = !report.has_state && !refuses_state_ && !parts_.replica.is_dormant() &&
+                         AwaitsSnapshot(parts_.replica.raft());
   if (!report.has_state) return report;
   report.is_held = IsHeld();
   report.group_build = group_build_;

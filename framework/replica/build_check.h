@@ -68,6 +68,9 @@ class BuildCheck final {
   // so a full log must take more.
   bool IsStalled() const;
 
+  // After Confirm has asked for a peer's state, and until Load: the entry that it must include.
+  std::optional<raft::Index> wanted_state() const { return wanted_state_; }
+
   // The applier makes the next nine calls.
   void Start(const Past& past);
   // Has a bit, in the order of the configuration, for each voter that cannot have got an entry from
@@ -89,9 +92,9 @@ class BuildCheck final {
   absl::Status Confirm(Fiber& fiber, HashHistory* hashes);
   // The journal has the batch's outcomes.
   void OnRecorded();
-  // Whether the replica rejects a snapshot whose installation has failed so, and keeps its vote.
-  // Otherwise the process ends.
-  bool StaysWithoutState(const absl::Status& failure);
+  // The program has refused a peer's snapshot. Returns whether the replica goes on without a state.
+  // Otherwise the process ends. It may be called before Start.
+  bool StaysWithoutState(const absl::Status& refusal, const raft::SnapshotMeta& meta);
 
   void Receive(NodeId from, BuildReport report);
   // A message of Raft has arrived.
@@ -203,6 +206,7 @@ class BuildCheck final {
   bool MayHaveLostOutcome(const BuildReport& report) const;
   bool MayHaveReceived(NodeId absent, raft::Index index) const;
   bool MayHaveApplied(NodeId voter, const HeldEntry& entry, MonoTime since) const;
+  bool MustAwaitFetchingMajority(const HeldEntry& entry, MonoTime since);
   bool MayDecideAlone(const HeldEntry& entry) const;
   bool MustAwaitAbsentVoter(const HeldEntry& entry, MonoTime since);
   bool MustAwaitWithoutLeader(const HeldEntry& entry, MonoTime since);
@@ -258,7 +262,12 @@ class BuildCheck final {
   // About the last entry for which this replica gave up its state, because of another build.
   std::optional<Condition> difference_;
   MonoTime differed_at_;
+  std::optional<raft::Index> wanted_state_;
   bool has_given_up_state_ = false;
+  bool refuses_state_ = false;
+  // How long this leader waits for a majority that fetches its state, and when it last did.
+  Duration fetch_patience_ = Seconds(30);
+  MonoTime fetch_awaited_at_;
 
   MonoTime started_at_;
   MonoTime probation_end_;

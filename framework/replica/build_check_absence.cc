@@ -11,6 +11,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/marks.h"
+#include "framework/raft/configuration.h"
+#include "framework/raft/quorum.h"
 #include "framework/replica/build_check.h"
 #include "framework/replica/group_build.h"
 #include "framework/replica/replay_check.h"
@@ -124,6 +126,28 @@ bool BuildCheck::MayHaveApplied(NodeId voter, const HeldEntry& entry, MonoTime s
   return MayHaveReceived(voter, entry.index);
 }
 
+// A majority that differs from this leader names its build, and then needs a snapshot for the last
+// entries of the previous one. A claim would take the group back, and that would repeat forever.
+bool BuildCheck::MustAwaitFetchingMajority(const HeldEntry& entry, MonoTime since) {
+  if (!Leads() || now() >= since + fetch_patience_) return false;
+  bool is_fetched = false;
+  const auto will_apply = [&](ReplicaId voter) -> std::optional<bool> {
+    const NodeId node = parts_.replica.ids().NodeOf(voter);
+    const auto peer = peers_.find(node);
+    if (peer == peers_.end() || !CanReach(node)) return false;
+    const BuildReport& report = peer->second.last;
+    const bool fetches = report.fetches_state && report.build == entry.group_build;
+    is_fetched |= fetches;
+    return fetches || report.WillApplyWith(entry.group_build);
+  };
+  const raft::Configuration& configuration = parts_.replica.raft().configuration();
+  if (raft::Outcome(configuration, will_apply) != raft::VoteOutcome::kWon || !is_fetched)
+    return false;
+  marks::Reach({"builds.fetching_majority_awaited"});
+  fetch_awaited_at_ = now();
+  return true;
+}
+
 // A new version is no reason, because its author may have changed an old handler too. Nor is a
 // crash here: the absent voter may have got past it, by a skip or with another program.
 bool BuildCheck::MayDecideAlone(const HeldEntry& entry) const {
@@ -199,22 +223,26 @@ void BuildCheck::NoteDifference(const HeldEntry& entry) {
         "(docs/operations/replay.md)."}}};
 }
 
-// The other build may have stored what this program refuses, such as work for a handler that it
-// lacks. This replica has asked for that state because an exit might have taken the quorum.
-bool BuildCheck::StaysWithoutState(const absl::Status& failure) {
-  if (!has_given_up_state_ || !absl::IsFailedPrecondition(failure)) return false;
+// Another build may have stored what this program refuses, such as work for a handler that it
+// lacks. The exit of a voter might take the quorum. A learner that has given up its state may be
+// one by now.
+bool BuildCheck::StaysWithoutState(const absl::Status& refusal, const raft::SnapshotMeta& meta) {
+  const bool votes = meta.configuration.voters.size() > 1 &&
+                     raft::IsVoter(meta.configuration, parts_.replica.id());
+  if (!votes && !has_given_up_state_) return false;
   marks::Reach({"builds.refused_state_keeps_vote"});
-  differed_at_ = now();
+  refuses_state_ = true;
   difference_ = {Condition::Severity::kCritical,
                  "build_differs",
                  absl::StrCat("this member only votes in group ", parts_.replica.group().value(),
-                              ", because ", failure.message()),
-                 {{"Stop the rollout, and start the previous program on this member."}}};
+                              ", because ", refusal.message()),
+                 {{"On this member, start the program of the members that serve the group."}}};
   return true;
 }
 
 std::optional<Condition> BuildCheck::FindTrouble() const {
   if (awaited_ && !held_.empty() && now() < awaited_at_ + kAwaitedVoterShownFor) return awaited_;
+  if (refuses_state_) return parts_.replica.CheckReadable().ok() ? std::nullopt : difference_;
   const bool may_repeat =
       group_build_ != parts_.build && now() < differed_at_ + kDifferenceShownFor;
   return may_repeat ? difference_ : std::nullopt;

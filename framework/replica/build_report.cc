@@ -14,6 +14,7 @@ struct BuildReportHeader final {
   uint64_t build;
   uint64_t group_build;
   uint64_t has_state;
+  uint64_t fetches_state;
   uint64_t is_held;
   uint64_t differs;
   uint64_t applied;
@@ -47,6 +48,7 @@ std::string EncodeBuildReport(const BuildReport& report) {
   const BuildReportHeader header{.build = report.build,
                                  .group_build = report.group_build,
                                  .has_state = report.has_state ? 1U : 0U,
+                                 .fetches_state = report.fetches_state ? 1U : 0U,
                                  .is_held = report.is_held ? 1U : 0U,
                                  .differs = report.differs ? 1U : 0U,
                                  .applied = report.applied.value(),
@@ -101,6 +103,7 @@ std::optional<BuildReport> DecodeBuildReport(std::string_view bytes) {
       .build = header.build,
       .group_build = header.group_build,
       .has_state = header.has_state != 0,
+      .fetches_state = header.fetches_state != 0,
       .is_held = header.is_held != 0,
       .differs = header.differs != 0,
       .applied = raft::Index(header.applied),

@@ -37,11 +37,12 @@ struct BuildReport final {
   bool Keeps(raft::Index index) const { return kept_from <= index && index < kept_end; }
   bool WillApplyWith(uint64_t wanted) const { return has_state && !is_held && build == wanted; }
 
-  uint64_t build = 0;        // of the sender; 0: it takes no part in the check
-  uint64_t group_build = 0;  // as the sender has applied it
-  bool has_state = false;    // the sender's state is current and has not diverged
-  bool is_held = false;      // it applies nothing for now (entry_hold.h)
-  bool differs = false;      // it has the receiver's build, and has computed another outcome
+  uint64_t build = 0;          // of the sender; 0: it takes no part in the check
+  uint64_t group_build = 0;    // as the sender has applied it
+  bool has_state = false;      // the sender's state is current and has not diverged
+  bool fetches_state = false;  // it has given up its state, and is likely to take a snapshot
+  bool is_held = false;        // it applies nothing for now (entry_hold.h)
+  bool differs = false;        // it has the receiver's build, and has computed another outcome
   raft::Index applied;
   // The sender has the outcomes of the entries in [kept_from, kept_end).
   raft::Index kept_from;

@@ -52,7 +52,8 @@ bool DivergenceAlarm::GiveUpState(const absl::Status& failure) {
   ReportGivenUpState(replica_.environment_.trace, replica_.group(), failure);
   malformed_rows_ =
       MalformedRows{std::string(failure.message()), NodeId(), IsMalformedRow(failure)};
-  snapshot_index_min_ = core.commit();
+  // The only member with a state may wait for this one, at an entry below the commit index.
+  snapshot_index_min_ = builds_.wanted_state().value_or(core.commit());
   raft::Effects effects = core.role() == raft::Role::kFollower ? core.Wake() : core.Withdraw();
   effects.committed.clear();
   core.ForgetState(EarliestLogStart(core));

@@ -103,6 +103,17 @@ absl::Status ReplayCheck::ConfirmBatch(Fiber& fiber, HashHistory* hashes) {
   return confirmed;
 }
 
+bool ReplayCheck::StaysWithoutState(const absl::Status& refusal, const raft::SnapshotMeta& meta) {
+  if (builds_ == nullptr || !builds_->StaysWithoutState(refusal, meta)) return false;
+  // This process applies nothing for now. After a power loss, the right program must still start.
+  if (std::exchange(has_begun_run_, false)) {
+    LastRun run = known_->run;
+    run.has_stopped = 1;
+    parts_.journal->SetRun(parts_.group, run);
+  }
+  return true;
+}
+
 absl::StatusOr<bool> ReplayCheck::Compare(const raft::Entry& entry, EntryOutcome outcome,
                                           const GroupOutcomes& known, bool is_old) {
   if (has_accepted_) return false;
@@ -220,8 +231,7 @@ void ReplayCheck::FinishBatch(raft::Index last, machine::StoreTransaction& store
 
 // Not before the outcomes of the recovered log are recorded again, which may wait for peers.
 void ReplayCheck::NoteRunIsWhole() {
-  if (has_begun_run_ && is_serving_ && !std::exchange(is_run_whole_, true))
-    parts_.journal->NoteRunIsWhole(parts_.group);
+  if (has_begun_run_ && is_serving_) parts_.journal->NoteRunIsWhole(parts_.group);
 }
 
 void ReplayCheck::BeginRun() {

@@ -56,6 +56,9 @@ class ReplayCheck final {
   absl::Status ConfirmBatch(Fiber& fiber, HashHistory* hashes);
   void FinishBatch(raft::Index last, machine::StoreTransaction& store);
 
+  // As BuildCheck::StaysWithoutState.
+  bool StaysWithoutState(const absl::Status& refusal, const raft::SnapshotMeta& meta);
+
   // Null, or the check against the outcomes of peers.
   BuildCheck* builds() const { return builds_; }
   void set_builds(BuildCheck* builds) { builds_ = builds; }
@@ -110,7 +113,6 @@ class ReplayCheck final {
   absl::Status refusal_;
   std::function<void()> on_refusal_;
   bool has_begun_run_ = false;
-  bool is_run_whole_ = false;
   bool is_serving_ = true;
   bool has_accepted_ = false;
   bool has_warned_ = false;

@@ -23,6 +23,7 @@
 #include "framework/replica/dormancy.h"
 #include "framework/replica/entry_hold.h"
 #include "framework/replica/founding.h"
+#include "framework/replica/group_build.h"
 #include "framework/replica/keyed_results.h"
 #include "framework/replica/logged_commands.h"
 #include "framework/replica/majority_clock.h"
@@ -369,7 +370,9 @@ absl::Status Replica::Run(Fiber& fiber) {
   }
   failed.Wait(fiber);
   if (replay_->refusal().ok()) return failure;
-  SendRefusalNotices(fiber, *this, replay_->outcomes(), peers_);
+  // The others go on after a refused build. A notice would end those of them that lag and have it.
+  if (!IsRefusalOfBuild(std::string(replay_->refusal().message())))
+    SendRefusalNotices(fiber, *this, replay_->outcomes(), peers_);
   return replay_->refusal();
 }
 
@@ -962,7 +965,7 @@ void Replica::OnSnapshotRejected(const raft::SnapshotMeta& meta, const absl::Sta
   const char* const advice =
       is_malformed ? "this member asks for another snapshot; if this repeats, transfer the "
                      "leadership, and replace that leader once this member has caught up"
-                   : "this member only votes; start the previous program here";
+                   : "this member only votes; start the program of the members that serve here";
   environment_.trace.Emit(runtime::TraceLevel::kError, "replica.snapshot_rejected",
                           {{"group", options_.group.value()},
                            {"index", meta.index.value()},

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -30,6 +31,7 @@ namespace lockstep::operations {
 namespace {
 
 constexpr int kRollouts = 4;
+constexpr int kClaimsMax = 2;  // while no member starts
 constexpr Duration kRolloutPatience = Seconds(60);
 constexpr Duration kSlowOpeningMax = Seconds(6);
 constexpr std::array kSavers = {"ann", "bob"};
@@ -41,6 +43,7 @@ class RolloutOperator final {
       members_.push_back({stage.AddHost({NodeId(pod + 1), PodName(pod), shards_})});
       members_.back().host.trace().set_on_emit([this](const sim::TraceEvent& event) {
         if (event.name == "replica.diverged") stage_.Fail("a deploy made the members diverge");
+        if (event.name == "replica.build_changed") NoteBuildChange(event);
         is_member_awaited_ |= event.name == "replica.awaits_member";
         if (event.name == "raft.role" &&
             sim::NumberOf(event, "role") == static_cast<uint64_t>(raft::Role::kLeader)) {
@@ -85,6 +88,13 @@ class RolloutOperator final {
     std::optional<ShardId> slow_shard;  // until it begins to open
     Duration opening_time{};
   };
+
+  // A leader may claim the entries, and a majority may then take the group over for good.
+  void NoteBuildChange(const sim::TraceEvent& event) {
+    if (sim::NumberOf(event, "is_claim") == 0) return;
+    if (++claims_since_start_[sim::NumberOf(event, "group")] > kClaimsMax)
+      stage_.Fail("a group's build goes back and forth");
+  }
 
   absl::Status Operate(Fiber& fiber) {
     Member& last = members_.back();
@@ -146,6 +156,17 @@ class RolloutOperator final {
     Start(members_[1], without);
     fiber.SleepFor(Seconds(8));
     RETURN_IF_ERROR(AwaitServing(fiber, members_[2]));
+    // A liveness probe restarts the members that only vote.
+    for (const size_t pod : {0, 1}) {
+      if (Below(2) == 0) members_[pod].host.Kill();
+      Stop(fiber, members_[pod]);
+      Start(members_[pod], without);
+      Pause(fiber, Seconds(3));
+    }
+    fiber.SleepFor(Seconds(8));
+    RETURN_IF_ERROR(AwaitServing(fiber, members_[2]));
+    // Another slot would rightly refuse the next program.
+    if (stage_.Happens("nemesis.crash", slots_ == 0 && Below(2) == 0)) members_[0].host.PowerLoss();
     for (const size_t pod : {0, 1}) {
       Stop(fiber, members_[pod]);
       Start(members_[pod], newest_);
@@ -286,13 +307,17 @@ class RolloutOperator final {
     return absl::OkStatus();
   }
 
-  absl::Status DeployAtOnce(Fiber& fiber, const Member* absent) {
+  void RestartAtOnce(Fiber& fiber, const Member* absent) {
     for (Member& member : members_) member.is_stopping = true;
     for (Member& member : members_) Stop(fiber, member);
     for (Member& member : members_) {
       if (&member != absent) Start(member, newest_);
       Pause(fiber, Below(4) == 0 ? Seconds(8) : Milliseconds(200));
     }
+  }
+
+  absl::Status DeployAtOnce(Fiber& fiber, const Member* absent) {
+    RestartAtOnce(fiber, absent);
     for (Member& member : members_) {
       if (&member != absent) RETURN_IF_ERROR(AwaitServing(fiber, member));
     }
@@ -307,7 +332,15 @@ class RolloutOperator final {
     Stop(fiber, absent);
     fiber.SleepFor(Seconds(1));
     const bool keeps_its_build = absent.has_data && Below(3) == 0;
-    RETURN_IF_ERROR(DeployAtOnce(fiber, &absent));
+    // A member that keeps differing lags at its stop. The group then waits for the absent one.
+    const bool may_wait = std::ranges::any_of(members_, [this](const Member& one) {
+      return one.has_data && one.build.bonus != members_[0].build.bonus;
+    });
+    if (may_wait) {
+      RestartAtOnce(fiber, &absent);
+    } else {
+      RETURN_IF_ERROR(DeployAtOnce(fiber, &absent));
+    }
     Pause(fiber, Seconds(2));
     if (absent.has_data && retained_bytes_ > 0 && Below(2) == 0)
       return ReturnAndLoseLink(fiber, absent);
@@ -382,7 +415,6 @@ class RolloutOperator final {
     }
   }
 
-  // The process has about a second left when it refuses, so this is the moment to judge it.
   void OnRefusal(size_t pod) {
     const SavingsBuild& own = members_[pod].build;
     const SavingsBuild& next = members_[(pod + 1) % members_.size()].build;
@@ -399,6 +431,7 @@ class RolloutOperator final {
   void Start(Member& member, SavingsBuild build, bool accepts = false) {
     const bool is_new = !std::exchange(member.has_data, true);
     member.build = build;
+    claims_since_start_.clear();
     member.is_stopping = member.has_refused = false;
     const auto on_large_amount = [this, &member] {
       ++large_amounts_;
@@ -435,11 +468,6 @@ class RolloutOperator final {
     });
     absl::Status ended =
         replica::RunNode(fiber, environment, process.options, process.shared, stop);
-    // RemoveUsedTimer demands that the service stays up.
-    if (absl::StrContains(ended.message(), "has pending work, but no handler")) {
-      member.is_stopping = true;
-      return absl::OkStatus();
-    }
     if (!absl::StrContains(ended.message(), "than the program that the other members run"))
       return ended;
     // That shard may have entries that only this build can replay.
@@ -564,6 +592,7 @@ class RolloutOperator final {
   std::array<SavingsBuild, 3> advised_{};
   SavingsBuild newest_{.has_reminders =
                            !is_plain_ && base::SequentialRandom(stage_.seed() + 6).Below(6) == 0};
+  std::map<uint64_t, int> claims_since_start_;  // by group
   int64_t bonus_max_ = 0;
   uint64_t refusals_ = 0;
   size_t last_elected_ = 0;

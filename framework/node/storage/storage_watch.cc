@@ -106,7 +106,7 @@ void StorageWatch::Count(std::string_view name, absl::Span<const TraceField> fie
   } else if (name == "replica.snapshot_installed") {
     ++counts_.snapshots_installed;
   } else if (name == "replica.snapshot_rejected") {
-    ++counts_.snapshots_damaged;
+    counts_.snapshots_damaged += BeginsWith(fields, "cause", "DATA_LOSS") ? 1 : 0;
   } else if (name == "snapshot.received") {
     counts_.snapshots_damaged += BeginsWith(fields, "status", "DATA_LOSS") ? 1 : 0;
   }
