@@ -70,8 +70,10 @@ class UpgradeWait final {
         at != std::string::npos) {
       Show(answer.failures.substr(at, answer.failures.find(';', at) - at));
       silent_calls_ = 0;
-    } else if (!has_begun() && may_migrate_ && has_timed_out) {
-      Show("no answer yet, which a slow migration can cause");
+    } else if (!has_begun() && may_migrate_) {
+      // A leader that has gone may have committed the upgrade.
+      Show(has_timed_out ? "no answer yet, which a slow migration can cause"
+                         : "no leader has answered; asking again");
     }
     goes_on_ = has_begun() && ++silent_calls_ <= kSilentCallsMax;
   }

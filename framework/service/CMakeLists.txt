@@ -9,7 +9,7 @@ lockstep_library(service
     admin_methods.cc authenticator.cc event_waits.cc group_quota.cc local_group.cc proto_schema.cc reflection.cc relay.cc service.cc service_gate.cc
     service_groups.cc service_monitor.cc typed_port.cc
     slots/slot_backup.cc slots/slot_set.cc slots/slot_manager.cc slots/slot_map.cc
-    index_cache.cc unindexed_rows.cc upgrade/migration_trial.cc upgrade/patient_leader.cc upgrade/upgrade_attempt.cc
+    crashed_batch.cc index_cache.cc unindexed_rows.cc upgrade/migration_trial.cc upgrade/patient_leader.cc upgrade/upgrade_attempt.cc
     upgrade/upgrade_coordinator.cc upgrade/upgrade_members.cc upgrade/upgrade_pause.cc upgrade/upgrade_recovery.cc upgrade/scratch_store.cc
   HEADERS
     backfills.h backlog.h channels.h command_runner.h duty_failure.h handler_failure.h handler_output.h handler_run.h handler_step.h handlers.h inspector.h leader_duties.h outbox.h own_requests.h

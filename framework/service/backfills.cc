@@ -93,6 +93,7 @@ void ResumeBackfills(Rows& own) {
     state.error.clear();
     own.Set(id, Encoded(state));
   }
+  for (const machine::Row& batch : own.Scan({kCrashedBatches})) own.Set(batch.key, std::nullopt);
 }
 
 bool HasRunningBackfill(const Rows& own) {

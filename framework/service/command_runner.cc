@@ -9,6 +9,7 @@
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "framework/machine/forwarding.h"
+#include "framework/replica/apply_failure.h"
 #include "framework/service/channels.h"
 #include "framework/service/handler_step.h"
 #include "framework/service/own_requests.h"
@@ -319,13 +320,19 @@ std::string CommandRunner::ApplyBackfills(Fiber& fiber, machine::ApplyContext& e
   for (auto& unfinished : UnfinishedBackfills(rows)) {
     const std::string& id = unfinished.first;
     BackfillState& state = unfinished.second;
-    if (!state.error.empty()) continue;
+    // An earlier step of this entry may have stopped it.
+    if (!state.error.empty() || replica::IsCrashRefusal(rows.GetAs<BackfillState>(id).error))
+      continue;
     HandlerRun run = RunAt(fiber, entry, RunKind::kCommand);
     const auto failure = TryStep(entry, {"a migration or index build", "", id},
                                  [&] { return run.Try([&] { run.RunBackfillBatch(id, state); }); });
     Finish(fiber, run, entry, !failure);
     if (!failure) continue;
     Report(DescribeBackfill(id), entry, *failure);
+    if (replica::IsCrashRefusal(failure->message)) {
+      run.StopBackfillsAfterCrash(id, failure->message);
+      run.WriteTo(entry.store());
+    }
     state.error = failure->message;
     rows.Set(id, Encoded(state));
   }

@@ -100,6 +100,9 @@ class HandlerRun final : public Transaction {
   void RunProcedure(const Handlers::Handler* handler, std::string_view bytes);
   // Returns whether the backfill has ended.
   bool RunBackfillBatch(const std::string& id, const BackfillState& state);
+  void StopBackfillsAfterCrash(const std::string& id, const std::string& error) {
+    tables_.StopAfterCrash(id, error);
+  }
   void MigrateTo(uint32_t version);
 
   StoredSchema& schema() { return schema_; }

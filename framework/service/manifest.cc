@@ -45,6 +45,7 @@ constexpr OwnRow kOwnRows[] = {
     {kBackfills, Storage::kIndex, Storage::kMigration},
     {kSlotCountKey, Storage::kRoute},
     {kClockKey},
+    {kCrashedBatches},
     {kDatedClockKey},
     {kEventBuckets},
     {kLastMessageKey},

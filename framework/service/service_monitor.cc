@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/node/timeouts.h"
+#include "framework/replica/apply_failure.h"
 #include "framework/service/handler_output.h"
 #include "framework/service/service_format.h"
 
@@ -63,11 +64,14 @@ void ReportBacklog(const Backlog& backlog, uint32_t version, std::vector<Conditi
   }
   for (const Backlog::Progress& backfill : backlog.backfills) {
     if (backfill.error.empty()) continue;
+    const char* const advice =
+        replica::IsCrashRefusal(backfill.error)
+            ? "Restart the members with a corrected program, or delete the row; --check-deploy "
+              "names it. Then run `lockstep entry retry` for that entry, and try again."
+            : "The leader logs the cause as handler.failed. Correct that row, or the program on "
+              "every member; a corrected Conversion needs a new version. Then try again.";
     warn("migration_failing", WithError(backfill.what + " has stopped", backfill.error),
-         {{"The leader logs the cause as handler.failed. Correct that row, or the program on every "
-           "member; "
-           "a corrected Conversion needs a new version. Then try again.",
-           "lockstep service resume"}});
+         {{advice, "lockstep service resume"}});
   }
 }
 

@@ -85,7 +85,7 @@ std::optional<std::string> Tables::Get(std::string_view table, std::string_view 
   const std::optional<Source> source = row ? std::nullopt : SourceOf(table);
   if (!source) return row;
   row = rows_.Get(TableKey(source->table, key));
-  return row ? source->conversion.derive(parts_.view, key, *row) : std::nullopt;
+  return row ? Convert(*source, key, *row) : std::nullopt;
 }
 
 std::vector<machine::Row> Tables::Scan(std::string_view table, const RowRange& range) const {
@@ -104,9 +104,7 @@ std::vector<machine::Row> Tables::Scan(std::string_view table, const RowRange& r
       next_new = new_rows.Next();
       return row;
     }
-    machine::Row row{
-        next_old->key,
-        source->conversion.derive(parts_.view, next_old->key, next_old->value).value()};
+    machine::Row row{next_old->key, Convert(*source, next_old->key, next_old->value).value()};
     next_old = old_rows.Next();
     return row;
   });
@@ -175,7 +173,11 @@ void Tables::UpdateIndexes(std::string_view table, std::string_view key,
     if (index.table != table || IndexAt(parts_.handlers, name, parts_.version) == nullptr) continue;
     std::optional<std::string> before;
     try {
-      before = EntryOf(name, index, key, rows_.Get(TableKey(table, key)));
+      const std::optional<std::string> stored = rows_.Get(TableKey(table, key));
+      // An entry that this leaves behind does no harm, because RowOf checks each.
+      const bool may_crash =
+          stored && IsInCrashedBatch(table, key) && !IsDone(IndexBackfillId(name));
+      if (!may_crash) before = EntryOf(name, index, key, stored);
     } catch (...) {  // lint: allow(catch_all) CurrentFailure rethrows a cancellation
       CurrentFailure();
       // A row at which the build stops has no entry, and replacing it is the repair.
@@ -333,6 +335,13 @@ std::string Tables::KeyAsJson(std::string_view table, std::string_view key) cons
   return ValueJson(fiber_).Render(type, ValueJson::Part::kKey, key);
 }
 
+RowRange Tables::NextBatchOf(const BackfillState& state) {
+  return {.from = state.next_key,
+          .to = state.last_key + '\0',
+          .limit = kBackfillRows(),
+          .bytes_max = kBackfillBytes()};
+}
+
 bool Tables::RunBatch(
     const std::string& id, BackfillState state,
     absl::FunctionRef<void(const Handlers::Handler&, const machine::Row&)> visit) {
@@ -340,15 +349,13 @@ bool Tables::RunBatch(
   const std::vector<DeclaredBackfill> declared = BackfillsAt(parts_.handlers, parts_.version);
   const auto found = std::ranges::find(declared, id, &DeclaredBackfill::id);
   if (found == declared.end()) FailHandler("this program does not declare it");
-  const RowRange range{.from = state.next_key,
-                       .to = state.last_key + '\0',
-                       .limit = kBackfillRows(),
-                       .bytes_max = kBackfillBytes()};
-  const std::vector<machine::Row> batch = Scan(found->table, range);
+  parts_.running_row = {id, {}};
+  const absl::Cleanup end = [this] { parts_.running_row = {}; };
+  const std::vector<machine::Row> batch = Scan(found->table, NextBatchOf(state));
   is_converting_ = found->index.empty() && found->handler->derive;
   for (machine::Row row : batch) {
-    parts_.running_row = {id, row.key};
-    const absl::Cleanup end = [this] { parts_.running_row = {}; };
+    parts_.running_row.key = row.key;
+    const absl::Cleanup end_row = [this] { parts_.running_row.key = {}; };
     std::optional<HandlerFailure> failure;
     try {
       if (found->index.empty()) {

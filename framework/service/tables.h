@@ -69,6 +69,8 @@ class Tables final {
   // Runs one batch. `visit` gets each row of a migration. Returns whether the backfill has ended.
   bool RunBatch(const std::string& id, BackfillState state,
                 absl::FunctionRef<void(const Handlers::Handler&, const machine::Row&)> visit);
+  // In place of a batch that has crashed. Stops all backfills that call the same functions.
+  void StopAfterCrash(const std::string& id, const std::string& error);
 
   const Rows& rows() const { return rows_; }
   Rows::Difference Compare() const;
@@ -100,9 +102,16 @@ class Tables final {
                      const std::optional<std::string>& value);
   void DropUnusedIndexes();
   bool FitsItsEntries(const DeclaredBackfill& index) const;
+  static internal::RowRange NextBatchOf(const BackfillState& state);
   bool DropEntries(const std::string& id, BackfillState state);
   // For a failure's detail, because it depends on the program's types.
   std::string KeyAsJson(std::string_view table, std::string_view key) const;
+
+  // These are in crashed_batch.cc.
+  bool IsInCrashedBatch(std::string_view table, std::string_view key) const;
+  // Postpones the handler if the row may crash the member.
+  std::optional<std::string> Convert(const Source& source, std::string_view key,
+                                     std::string_view value) const;
 
   // These are in unindexed_rows.cc.
   // The key from which rows may lack their entries. Nothing if the index is complete.

@@ -117,7 +117,8 @@ class RepairRun final : Judge {
                              {&RepairRun::RepairStoppedMigration, Site::kConversion},
                              {&RepairRun::RepairStoppedMigration, Site::kIndexFunction},
                              {&RepairRun::RepairStoppedMigration, Site::kUniqueIndex},
-                             {&RepairRun::RepairCrashingIndex, Site::kIndexFunction, true},
+                             {&RepairRun::RepairCrashingBatch, Site::kIndexFunction, true},
+                             {&RepairRun::RepairCrashingBatch, Site::kConversion, true},
                              {&RepairRun::RepairManifestByIgnoring, Site::kCommand},
                              {&RepairRun::RepairPause, Site::kConversion},
                              {&RepairRun::RepairLaggingSlot, Site::kMigrate},
@@ -675,13 +676,13 @@ class RepairRun final : Judge {
     return Resume(fiber);
   }
 
-  absl::Status RepairCrashingIndex(Fiber& fiber) {
+  absl::Status RepairCrashingBatch(Fiber& fiber) {
     RETURN_IF_ERROR(Roll(fiber, NextBuild(2)));
     version_ = 2;
     // The crash may cost the command its answer.
     RETURN_IF_ERROR(Await(fiber, [&] {
       if (CountCrashes() == 0) TryToFinish(fiber).IgnoreError();
-      return Require(CountCrashes() > 0, "the index is not built");
+      return Require(CountCrashes() > 0, "the migration does not begin");
     }));
     ASSIGN_OR_RETURN(const std::string rest,
                      AwaitFinding(fiber, "entry_held", "lockstep entry skip "));
@@ -692,11 +693,12 @@ class RepairRun final : Judge {
     };
     RETURN_IF_ERROR(decide("skip"));
     RETURN_IF_ERROR(AwaitFinding(fiber, "migration_failing", "lockstep entry retry").status());
-    RETURN_IF_ERROR(HasCode("read of an index that has crashed",
+    RETURN_IF_ERROR(HasCode("read of a row that has crashed",
                             Call(fiber, kReadBench({kOddBench})).status(),
                             absl::StatusCode::kFailedPrecondition));
-    RETURN_IF_ERROR(Require(CountCrashes() <= 3, "an index crashes a member twice"));
-    RETURN_IF_ERROR(Roll(fiber, NextBuild(2, 2)));
+    RETURN_IF_ERROR(dice_.OneIn(2) ? PutPart(fiber, kOddPartNumber, 0)
+                                   : Roll(fiber, NextBuild(2, 2)));
+    RETURN_IF_ERROR(Require(CountCrashes() <= 3, "a migration crashes a member twice"));
     RETURN_IF_ERROR(decide("retry"));
     return Resume(fiber);
   }

@@ -157,6 +157,11 @@ void Workshop::HandleParts() {
     kAudited.Put(tx, bench, kAudited.Get(tx, bench).value_or(0) + amount);
   };
   if (site_ == kBackfill) Handle(Backfill{kOldParts}, audit, Since{2});
+  // Its build calls the conversion too.
+  const SecondaryIndex by_size(
+      kNewParts, "by-size",
+      [](const PartKey& /*key*/, const uint64_t& amount) { return std::tuple(amount); });
+  if (site_ == kConversion) Declare(by_size, Since{2});
   for (uint32_t since = 2; site_ == kConversion && since <= build_.version; ++since) {
     const auto convert = [this, since](uint64_t amount) {
       Trip(kConversion, since, amount);
