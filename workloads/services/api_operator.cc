@@ -255,6 +255,15 @@ absl::Status ApiOperator::BreakTimer(Fiber& fiber) {
 
 absl::Status ApiOperator::Upgrade(Fiber& fiber) {
   if (cluster_.version == 2) return ListRows(fiber);
+  // Another caller may have repeated the note that stopped an earlier attempt.
+  const auto books = calls_.books();
+  for (const auto& [name, content] : books) {
+    for (const auto& [cursor, text] : content.notes) {
+      if (!text.ends_with("bad")) continue;
+      RETURN_IF_ERROR(
+          calls_.Check(fiber, calls_.Routed({kStrike.name, MakeNote(name, cursor - 1)})));
+    }
+  }
   const bool stops = dice_.OneIn(2);
   const std::string book = calls_.AnyBook();
   const NoteCall append{kAppend.name, MakeNote(book, 0, stops ? "bad" : "good"), "ann",

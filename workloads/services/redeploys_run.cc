@@ -338,7 +338,9 @@ class RedeployRun final : public BankRun {
     fiber.SleepFor(Milliseconds(dice_.Pick({0, 0, 4000})));
     BankMember& last = members_.back();
     if (dice_.OneIn(2)) {
-      // Its replay takes longer than the others wait for a silent voter.
+      // Its replay takes longer than the others wait for a silent voter. After a mere kill, its
+      // journal would show that it has not answered, and the others could decide.
+      last.node.host.PowerLoss();
       Arm(unsure.payment.amount, CrashCause::kNone);
       strike_ = [&last](BankMember& member) {
         if (&member == &last)
