@@ -95,7 +95,12 @@ void BuildCheck::Start(const Past& past) {
 absl::Status BuildCheck::Load(Fiber& fiber, const machine::StoreView& view) {
   if (!is_on()) return absl::OkStatus();
   ASSIGN_OR_RETURN(const auto row, view.Get(fiber, machine::Column::kSystem, kGroupBuildKey));
+  const uint64_t before = group_build_;
   group_build_ = row && row->size() == sizeof(uint64_t) ? base::ReadBigEndian(*row) : 0;
+  // The pause before the next snapshot is this replica's time to name its build.
+  if (wanted_state_ && difference_) differed_at_ = now();
+  if (wanted_state_ && before != parts_.build && group_build_ == parts_.build)
+    ReportOwnBuildNamed();
   RETURN_IF_ERROR(claims_.Load(fiber, view));
   held_.clear();
   held_digests_.clear();
@@ -457,7 +462,7 @@ bool BuildCheck::LeaderTakesNoPart() const {
 
 bool BuildCheck::LacksLeader(MonoTime since) const {
   return parts_.replica.leader() == NodeId(0) && now() - since >= kSilentVoterTimeout &&
-         HasMajority(std::nullopt, now() - kRequestLifetime);
+         HasMajority(std::nullopt, now() - kRequestLifetime, /*counts_fetching=*/true);
 }
 
 // If a majority must apply before it campaigns, no leader will come. Any other replica waits for
@@ -507,14 +512,17 @@ BuildCheck::Survey BuildCheck::SurveyOtherBuilds(const HeldEntry& entry) const {
 }
 
 // Counts the peers that have reported since then.
-bool BuildCheck::HasMajority(std::optional<uint64_t> build, MonoTime since) const {
+bool BuildCheck::HasMajority(std::optional<uint64_t> build, MonoTime since,
+                             bool counts_fetching) const {
   const Replica& replica = parts_.replica;
   const auto runs_it = [&](ReplicaId voter) -> std::optional<bool> {
     if (voter == replica.id()) return !build || *build == parts_.build;
     const NodeId node = replica.ids().NodeOf(voter);
     const auto peer = peers_.find(node);
-    return peer != peers_.end() && CanReach(node) && peer->second.heard_at >= since &&
-           peer->second.last.has_state && (!build || peer->second.last.build == *build);
+    if (peer == peers_.end() || !CanReach(node) || peer->second.heard_at < since) return false;
+    const BuildReport& report = peer->second.last;
+    return (report.has_state || (counts_fetching && report.fetches_state)) &&
+           (!build || report.build == *build);
   };
   const raft::Configuration& configuration = replica.raft().configuration();
   return !configuration.voters.empty() &&
@@ -682,8 +690,7 @@ BuildReport BuildCheck::MakeReport() {
   claims_.Follow(parts_.replica.raft());
   report.last_claim = claims_.last_index();
   report.has_state = parts_.replica.CheckReadable().ok();
-  report.fetches_state = !report.has_state && !refuses_state_ && !parts_.replica.is_dormant() &&
-                         AwaitsSnapshot(parts_.replica.raft());
+  report.fetches_state = wanted_state_.has_value() && !parts_.replica.is_dormant();
   if (!report.has_state) return report;
   report.is_held = IsHeld();
   report.group_build = group_build_;
@@ -718,7 +725,9 @@ void BuildCheck::RunRound(Fiber& fiber) {
       replica.leader() == NodeId(0) || !replica.CheckReadable().ok()) {
     return;
   }
-  if ((Leads() && group_build_ == 0) || HasMajority(parts_.build, asked_at_.value_or(now()))) {
+  // Members that differ fetch a large state at different times, and are seldom ready together.
+  if ((Leads() && group_build_ == 0) ||
+      HasMajority(parts_.build, asked_at_.value_or(now()), /*counts_fetching=*/true)) {
     // After a failure, the next round tries again.
     NameOwnBuild(fiber, fiber.now() + kBuildNamingTimeout).IgnoreError();
   } else if (!asked_at_ || now() >= *asked_at_ + kRequestLifetime / 2) {

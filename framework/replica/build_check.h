@@ -180,7 +180,8 @@ class BuildCheck final {
   // Counts only the voters with another build that have applied the entry.
   Survey SurveyOtherBuilds(const HeldEntry& entry) const;
   // `build` is nothing for any build.
-  bool HasMajority(std::optional<uint64_t> build, MonoTime since) const;
+  bool HasMajority(std::optional<uint64_t> build, MonoTime since,
+                   bool counts_fetching = false) const;
   bool IsAlone() const;
   bool IsNeeded() const;
   void AnnounceClusterBuild();

@@ -37,6 +37,8 @@ bool IsCutOffBefore(const CutOffs& cut_offs, NodeId voter, raft::Index index) {
 }  // namespace
 
 void BuildCheck::OnContact(ReplicaId from) {
+  // Peers rely on this replica's report of its claims, and a snapshot may replace the log now.
+  if (wanted_state_) claims_.Follow(parts_.replica.raft());
   if (past_.strangers != 0) NoteAbsences();
   if (!cut_offs_.empty()) cut_offs_.erase(parts_.replica.ids().NodeOf(from));
 }
@@ -219,8 +221,8 @@ void BuildCheck::NoteDifference(const HeldEntry& entry) {
       absl::StrCat("this member's program applies ", Name(entry),
                    " differently than the group's, so it fetches a peer's state each time"),
       {{"Start the other members' program here, and put the change under a new version."},
-       {"Or finish the rollout: the change takes effect once a majority runs it "
-        "(docs/operations/replay.md)."}}};
+       {"Or, while all members are up, finish the rollout: the change takes effect once a majority "
+        "runs it (docs/operations/replay.md)."}}};
 }
 
 // Another build may have stored what this program refuses, such as work for a handler that it
@@ -242,6 +244,7 @@ bool BuildCheck::StaysWithoutState(const absl::Status& refusal, const raft::Snap
 
 std::optional<Condition> BuildCheck::FindTrouble() const {
   if (awaited_ && !held_.empty() && now() < awaited_at_ + kAwaitedVoterShownFor) return awaited_;
+  if (parts_.replica.is_dormant()) return std::nullopt;
   if (refuses_state_) return parts_.replica.CheckReadable().ok() ? std::nullopt : difference_;
   const bool may_repeat =
       group_build_ != parts_.build && now() < differed_at_ + kDifferenceShownFor;

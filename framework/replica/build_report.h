@@ -40,7 +40,7 @@ struct BuildReport final {
   uint64_t build = 0;          // of the sender; 0: it takes no part in the check
   uint64_t group_build = 0;    // as the sender has applied it
   bool has_state = false;      // the sender's state is current and has not diverged
-  bool fetches_state = false;  // it has given up its state, and is likely to take a snapshot
+  bool fetches_state = false;  // it has given up its state, but still knows its claims
   bool is_held = false;        // it applies nothing for now (entry_hold.h)
   bool differs = false;        // it has the receiver's build, and has computed another outcome
   raft::Index applied;

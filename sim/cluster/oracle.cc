@@ -151,7 +151,10 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver,
 
   void OnDiscarded(GroupId group, const raft::Raft& raft) override {
     marks::Reach(marks::Mark{"replica.discarded"});
-    groups_[group].applied = raft.applied();
+    const raft::Index stored = std::exchange(groups_[group].applied, raft.applied());
+    // As at a restart, the entries of a batch that was not stored may be applied again.
+    if (stored > raft::Index(0))
+      oracle_.Report(oracle_.safety_[group].Started(Self(group), checkers::CoreView(raft), stored));
     ForGroup(group)->OnDiscarded(raft);
   }
 

@@ -33,6 +33,7 @@ namespace {
 constexpr int kRollouts = 4;
 constexpr int kClaimsMax = 2;  // while no member starts
 constexpr Duration kRolloutPatience = Seconds(60);
+constexpr Duration kTakeoverPatience = Seconds(35);
 constexpr Duration kSlowOpeningMax = Seconds(6);
 constexpr std::array kSavers = {"ann", "bob"};
 
@@ -67,18 +68,17 @@ class RolloutOperator final {
     bool has_data = false;
     bool is_stopping = false;
     bool has_refused = false;
-    bool is_slow = false;             // the plain machine's Apply does not return
+    SavingsPace pace{};
     Member* loses_link_to = nullptr;  // when this member next applies a large amount
   };
 
   // What the shards of one start share.
   struct Process final {
     Process(SavingsBuild build, uint32_t slots, uint32_t shards,
-            const std::function<void()>& on_large_amount, const bool& is_slow)
+            const std::function<void()>& on_large_amount, const SavingsPace& pace)
         : typed(build, slots, on_large_amount),
-          plain(
-              "savings",
-              [=, &is_slow] { return MakeSavingsMachine(build.bonus, on_large_amount, is_slow); }),
+          plain("savings",
+                [=, &pace] { return MakeSavingsMachine(build.bonus, on_large_amount, pace); }),
           shared(shards) {}
 
     const SavingsService typed;
@@ -133,6 +133,7 @@ class RolloutOperator final {
     const uint64_t manner = last.has_data ? Below(5) : 0;
     if (manner <= 1 && is_uniform && loses_deciders_) return LoseDecider(fiber, last);
     if (manner <= 2 && is_uniform && strands_followers_) return StrandFollowers(fiber, is_harmless);
+    if (manner == 3 && is_uniform && is_plain_ && !is_harmless) return OutvoteLastMember(fiber);
     if (manner == 0) return DeployWithout(fiber, last);
     if (manner == 1) return DeployAtOnce(fiber, nullptr);
     if (manner == 2 && is_uniform) return RollPastCrash(fiber, is_harmless);
@@ -231,6 +232,27 @@ class RolloutOperator final {
     return absl::OkStatus();
   }
 
+  // Two members differ from the third at every command, and each snapshot takes them seconds.
+  absl::Status OutvoteLastMember(Fiber& fiber) {
+    for (Member& member : members_) RETURN_IF_ERROR(AwaitServing(fiber, member));
+    large_one_in_ = 1;
+    for (const size_t pod : {0, 1}) Stop(fiber, members_[pod]);
+    for (const size_t pod : {0, 1}) Start(members_[pod], newest_);
+    fiber.SleepFor(Milliseconds(500));
+    for (const size_t pod : {0, 1}) members_[pod].pace.load_time = Seconds(3 + Below(5));
+    for (const MonoTime end = fiber.now() + kTakeoverPatience; last_bonus_ != newest_.bonus;
+         fiber.SleepFor(Milliseconds(100))) {
+      if (fiber.now() > end) return absl::UnavailableError("a majority's build does not take over");
+    }
+    stage_.Count({"rollouts.majority_took_over"});
+    for (const size_t pod : {0, 1}) members_[pod].pace.load_time = Duration(0);
+    large_one_in_ = 3;
+    Stop(fiber, members_.back());
+    Start(members_.back(), newest_);
+    for (Member& member : members_) RETURN_IF_ERROR(AwaitServing(fiber, member));
+    return absl::OkStatus();
+  }
+
   // What `member_awaited` advises if the third member is lost.
   absl::Status AcceptBuild(Fiber& fiber, Member& one, Member& other) {
     for (Member* const member : {&one, &other}) Stop(fiber, *member);
@@ -252,7 +274,7 @@ class RolloutOperator final {
       if (is_updated) Stop(fiber, *follower);
       fiber.SleepFor(Seconds(1));
       if (is_updated) Start(*follower, newest_);
-      follower->is_slow = true;
+      follower->pace.is_stuck = true;
       fiber.SleepFor(Seconds(2));
     }
     using enum replica::MemberStep::Kind;
@@ -261,7 +283,7 @@ class RolloutOperator final {
                            ChangeMembers(fiber, leader, kRemove, learner);
     leader.host.Kill();
     AwaitOff(fiber, leader);
-    is_member_awaited_ = one.is_slow = other.is_slow = false;
+    is_member_awaited_ = one.pace.is_stuck = other.pace.is_stuck = false;
     fiber.SleepFor(Seconds(15));
     if (is_staged) stage_.Count({"rollouts.followers_stranded"});
     if (updated < 2) {
@@ -439,7 +461,7 @@ class RolloutOperator final {
         stage_.network().CutBoth(member.host.host(), peer->host.host());
     };
     const auto process =
-        std::make_shared<Process>(build, slots_, shards_, on_large_amount, member.is_slow);
+        std::make_shared<Process>(build, slots_, shards_, on_large_amount, member.pace);
     process->options = OptionsOf(member);
     process->options.is_new_cluster = is_new;
     process->options.replay.build = build.id;
@@ -525,6 +547,7 @@ class RolloutOperator final {
         return absl::DataLossError("a balance does not continue the one before");
       }
       balances_[saver] = balance;
+      last_bonus_ = bonus;
       is_saving_[saver] = false;
       const absl::Status shown = CheckBalance(fiber, members_[random_.Below(3)], saver);
       if (absl::IsDataLoss(shown)) return shown;
@@ -594,6 +617,7 @@ class RolloutOperator final {
                            !is_plain_ && base::SequentialRandom(stage_.seed() + 6).Below(6) == 0};
   std::map<uint64_t, int> claims_since_start_;  // by group
   int64_t bonus_max_ = 0;
+  int64_t last_bonus_ = 0;  // in an answer
   uint64_t refusals_ = 0;
   size_t last_elected_ = 0;
   uint64_t large_amounts_ = 0;  // counts the runs of their handler

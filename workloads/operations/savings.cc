@@ -18,14 +18,14 @@ int64_t AfterSaving(int64_t balance, const Saving& saving, int64_t bonus) {
 
 class SavingsMachine final : public machine::StateMachine {
  public:
-  SavingsMachine(int64_t bonus, std::function<void()> on_large_amount, const bool& is_slow)
-      : bonus_(bonus), on_large_amount_(std::move(on_large_amount)), is_slow_(is_slow) {}
+  SavingsMachine(int64_t bonus, std::function<void()> on_large_amount, const SavingsPace& pace)
+      : bonus_(bonus), on_large_amount_(std::move(on_large_amount)), pace_(pace) {}
 
   absl::StatusOr<std::string> Apply(Fiber& fiber, std::string_view command,
                                     machine::ApplyContext& entry) override {
     const auto saving = service::Decoded<Saving>(service::SplitRequest(command).message);
     if (std::get<1>(saving) > kPlainSavingMax) on_large_amount_();
-    while (is_slow_) fiber.SleepFor(Milliseconds(100));
+    while (pace_.is_stuck) fiber.SleepFor(Milliseconds(100));
     ASSIGN_OR_RETURN(const int64_t before, BalanceOf(fiber, entry.store(), SaverOf(saving)));
     const int64_t after = AfterSaving(before, saving, bonus_);
     entry.store().Put(machine::Column::kPrimary, SaverOf(saving), service::Encoded(after));
@@ -37,7 +37,8 @@ class SavingsMachine final : public machine::StateMachine {
     ASSIGN_OR_RETURN(const int64_t balance, BalanceOf(fiber, view, account));
     return service::EncodeResult(service::Encoded(balance));
   }
-  absl::Status Load(Fiber& /*fiber*/, const machine::StoreView& /*view*/) override {
+  absl::Status Load(Fiber& fiber, const machine::StoreView& /*view*/) override {
+    if (pace_.load_time > Duration(0)) fiber.SleepFor(pace_.load_time);
     return absl::OkStatus();
   }
 
@@ -50,7 +51,7 @@ class SavingsMachine final : public machine::StateMachine {
 
   const int64_t bonus_;
   const std::function<void()> on_large_amount_;
-  const bool& is_slow_;
+  const SavingsPace& pace_;
 };
 
 }  // namespace
@@ -83,8 +84,8 @@ SavingsService::SavingsService(SavingsBuild build, uint32_t slots,
 
 std::unique_ptr<machine::StateMachine> MakeSavingsMachine(int64_t bonus,
                                                           std::function<void()> on_large_amount,
-                                                          const bool& is_slow) {
-  return std::make_unique<SavingsMachine>(bonus, std::move(on_large_amount), is_slow);
+                                                          const SavingsPace& pace) {
+  return std::make_unique<SavingsMachine>(bonus, std::move(on_large_amount), pace);
 }
 
 }  // namespace lockstep::operations

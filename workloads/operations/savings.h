@@ -40,11 +40,15 @@ class SavingsService final : public Service {
   SavingsService(SavingsBuild build, uint32_t slots, const std::function<void()>& on_large_amount);
 };
 
-// The same as a plain state machine, for the same client. It borrows `is_slow`, and its Apply does
-// not return while that is true.
+struct SavingsPace final {
+  bool is_stuck = false;  // Apply does not return
+  Duration load_time{};   // stands for a large state
+};
+
+// The same as a plain state machine, for the same client. Borrows `pace`.
 std::unique_ptr<machine::StateMachine> MakeSavingsMachine(int64_t bonus,
                                                           std::function<void()> on_large_amount,
-                                                          const bool& is_slow);
+                                                          const SavingsPace& pace);
 
 }  // namespace lockstep::operations
 
