@@ -31,7 +31,8 @@ struct DefaultCodec;
 // strings and their tuples sort as bytes as they do in C++.
 //
 // A plain struct has public fields, no base class and no constructor. A later version may append
-// fields. In older rows they are zero or empty, whatever their initializers say.
+// fields. In older rows they are zero or empty, whatever their initializers say. A field that is a
+// struct itself has that struct's initializers there, so those must not change.
 //
 // A plain struct with `static constexpr bool kIsKey = true` is stored as the tuple of its fields.
 // So it sorts by them, its first fields are a prefix, and it can replace that tuple. It cannot

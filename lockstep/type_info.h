@@ -5,10 +5,12 @@
 #include <array>
 #include <bit>
 #include <span>
+#include <string>
 #include <string_view>
 #include <type_traits>
 #include <typeinfo>
 #include <utility>
+#include <vector>
 
 #include "lockstep/codec.h"
 
@@ -45,6 +47,8 @@ struct TypeInfo final {
   // For each field of a struct, a text whose last identifier is the field's name. Likewise for an
   // enum's values from 0 on, where a number stands for no name.
   std::span<const char* const> field_signatures{};
+  // For each field of a struct, the bytes that its codec leaves out.
+  std::vector<std::string> (*field_defaults)() = nullptr;
 };
 
 template <typename T>
@@ -116,6 +120,14 @@ bool Decodes(std::string_view bytes) {
   return Codec<T>::Decode(bytes).has_value();
 }
 template <typename T>
+std::vector<std::string> FieldDefaults() {
+  std::vector<std::string> defaults;
+  boost::pfr::for_each_field(T{}, [&]<typename Field>(const Field& /*field*/) {
+    defaults.push_back(Codec<Field>::Encode(Field{}));
+  });
+  return defaults;
+}
+template <typename T>
 const google::protobuf::MessageLite& PrototypeOf() {
   return T::default_instance();
 }
@@ -157,7 +169,8 @@ constexpr TypeInfo MakeTypeInfo() {
             .elements = FieldsOf<T>::Types::kAll,
             .custom = &typeid(T),
             .decodes = Decodes<T>,
-            .field_signatures = FieldsOf<T>::kSignatures};
+            .field_signatures = FieldsOf<T>::kSignatures,
+            .field_defaults = FieldDefaults<T>};
   } else {
     return {.kind = Kind::kTuple, .elements = ElementsOf<T>::kAll};
   }

@@ -4,6 +4,7 @@
 #include <array>
 #include <map>
 #include <set>
+#include <tuple>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -75,8 +76,11 @@ bool IsRenumbered(const Field& field, const Node& old, const Node& now) {
 
 std::optional<std::string> BrokenField(const Node& old, const Node& now) {
   for (const Field& field : old.fields) {
-    if (IsRenumbered(field, old, now))
-      return absl::StrCat(field.name, " had the number ", field.number, " and has another");
+    if (!IsRenumbered(field, old, now)) continue;
+    const bool may_mark_end = old.kind == TypeGraph::kEnumKind && &field == &old.fields.back() &&
+                              field.name == now.fields.back().name;
+    return absl::StrCat(field.name, " had the number ", field.number, " and has another",
+                        may_mark_end ? " (if it is never stored, rename it to kSentinel)" : "");
   }
   std::map<std::string, std::string> old_oneofs;
   for (const Field& field : now.fields) {
@@ -88,6 +92,10 @@ std::optional<std::string> BrokenField(const Node& old, const Node& now) {
     if (before->label == Label::kRepeated && field.label != Label::kRepeated) {
       return field.name + " is no longer repeated";
     }
+    if (!before->omitted_value.empty() && !field.omitted_value.empty() &&
+        before->omitted_value != field.omitted_value) {
+      return field.name + " has other initializers, and rows with the old values do not store them";
+    }
     if (field.oneof.empty()) continue;
     const auto [first, is_first] = old_oneofs.emplace(field.oneof, before->oneof);
     if (!is_first && (before->oneof.empty() || before->oneof != first->second)) {
@@ -97,28 +105,43 @@ std::optional<std::string> BrokenField(const Node& old, const Node& now) {
   return std::nullopt;
 }
 
+// The reader could not name a row in which that field is set.
+std::optional<std::string> LostKeyField(const Node& old, const Node& now) {
+  if (old.kind != now.kind || old.kind.ends_with("enum")) return std::nullopt;
+  for (const Field& field : old.fields) {
+    if (field.label != Label::kReserved && Counterpart(field, now) == nullptr)
+      return field.name + " is gone, and rows are found by it";
+  }
+  return std::nullopt;
+}
+
 const std::string& ShownType(const Node& node) { return node.name.empty() ? node.kind : node.name; }
 
 }  // namespace
 
-std::optional<std::string> BreakingChange(const TypeGraph& writer, const TypeGraph& reader) {
-  using Pair = std::pair<size_t, size_t>;
-  std::set<Pair> seen{{0, 0}};
-  std::vector<std::pair<Pair, std::string>> open{{{0, 0}, ""}};
+std::optional<std::string> BreakingChange(const TypeGraph& writer, const TypeGraph& reader,
+                                          bool is_looked_up) {
+  using Visit = std::tuple<size_t, size_t, bool>;  // the two nodes, and whether they are in a key
+  std::set<Visit> seen{{0, 0, false}};
+  std::vector<std::pair<Visit, std::string>> open{{{0, 0, false}, ""}};
   while (!open.empty()) {
-    const auto [pair, path] = std::move(open.back());
+    const auto [visit, path] = std::move(open.back());
     open.pop_back();
-    const Node& old = writer.nodes[pair.first];
-    const Node& now = reader.nodes[pair.second];
+    const auto [old_at, now_at, is_in_key] = visit;
+    const Node& old = writer.nodes[old_at];
+    const Node& now = reader.nodes[now_at];
     if (!IsSameType(old, now))
       return absl::StrCat(path, " was ", ShownType(old), " and is ", ShownType(now));
     const std::string prefix = path.empty() ? "" : path + ".";
     if (const auto broken = BrokenField(old, now)) return prefix + *broken;
+    if (const auto lost = is_in_key ? LostKeyField(old, now) : std::nullopt) return prefix + *lost;
     for (const Field& field : old.fields) {
       const Field* const other = Counterpart(field, now);
-      if (other != nullptr && seen.emplace(field.node, other->node).second) {
-        open.emplace_back(Pair(field.node, other->node), prefix + field.name);
-      }
+      if (other == nullptr) continue;
+      const bool is_key = is_looked_up && old_at == 0 && field.number == 0;
+      // Node 0 stands for no type.
+      const Visit next{field.node, other->node, field.node != 0 && (is_in_key || is_key)};
+      if (seen.insert(next).second) open.emplace_back(next, prefix + field.name);
     }
   }
   return std::nullopt;

@@ -10,7 +10,9 @@
 namespace lockstep::service {
 
 // Describes a difference by which `reader` would misread or reject what `writer` stored.
-std::optional<std::string> BreakingChange(const TypeGraph& writer, const TypeGraph& reader);
+// `is_looked_up`: the reader finds rows by the bytes of the part "key".
+std::optional<std::string> BreakingChange(const TypeGraph& writer, const TypeGraph& reader,
+                                          bool is_looked_up = false);
 
 }  // namespace lockstep::service
 

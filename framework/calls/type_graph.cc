@@ -4,12 +4,12 @@
 #include <google/protobuf/message.h>
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "framework/base/checksum.h"
 #include "framework/calls/type_name.h"
 
 namespace lockstep::service {
@@ -67,23 +67,23 @@ std::string LastIdentifier(std::string_view text) {
   return {std::find_if_not(last, text.rend(), is_part).base(), last.base()};
 }
 
-// Such a name is never stored, and moves with each new value: kCount, kNumStates, STATE_MAX.
-bool IsEndMarker(const std::string& name) {
-  std::string words = "_";
-  for (const char c : name) {
-    if (absl::ascii_isupper(c) && absl::ascii_islower(words.back())) words += '_';
-    words += c;
+// It is never stored, and moves with each new value. A name such as kCount or kMax may be a value.
+bool IsEndMarker(const std::string& name) { return absl::EndsWithIgnoreCase(name, "sentinel"); }
+
+// A struct's initializers count when it is a field of another one.
+void AddOmittedValues(const TypeInfo& type, TypeGraph::Node& node) {
+  const std::vector<std::string> defaults = type.field_defaults();
+  for (size_t at = 0; at < defaults.size(); ++at) {
+    const TypeInfo::Kind kind = type.elements[at]->kind;
+    if (kind != TypeInfo::Kind::kStruct && kind != TypeInfo::Kind::kTuple) continue;
+    node.fields[at].omitted_value = absl::StrCat("#", absl::Hex(base::Checksum64(defaults[at])));
   }
-  words = absl::AsciiStrToLower(words) + "_";
-  return std::ranges::any_of(
-      std::array{"_count_", "_num_", "_max_", "_last_", "_size_", "_end_", "_sentinel_"},
-      [&](const char* word) { return absl::StrContains(words, word); });
 }
 
 // For programs up to 0.5.0, it has no name, and its values have a type. They then take it for any
 // enum of theirs, and do not follow a value back to node 0.
 size_t AddCppEnum(TypeGraph& graph, const TypeInfo& type) {
-  TypeGraph::Node node{"C++ enum"};
+  TypeGraph::Node node{TypeGraph::kEnumKind};
   for (size_t value = 0; value < type.field_signatures.size(); ++value) {
     std::string name = LastIdentifier(type.field_signatures[value]);
     // In an enum that is based on bool, the names repeat.
@@ -140,6 +140,7 @@ size_t AddType(TypeGraph& graph, const TypeInfo& type) {
                                     : LastIdentifier(type.field_signatures[at]),
                                 AddType(graph, *element)});
   }
+  if (type.field_defaults != nullptr) AddOmittedValues(type, composite);
   return graph.Add(std::move(composite));
 }
 
@@ -175,9 +176,11 @@ std::string TypeGraph::Encode() const {
   std::string bytes;
   for (const Node& node : nodes) {
     std::string fields;
-    for (const auto& [number, name, type, label, oneof] : node.fields) {
+    for (const auto& [number, name, type, label, oneof, omitted] : node.fields) {
+      // Programs up to 0.5.0 read five parts, and ignore the oneof of a struct's field.
+      const std::string& note = omitted.empty() ? oneof : omitted;
       internal::AppendEscaped(
-          FieldCodec::Encode({number, name, type, static_cast<int>(label), oneof}), fields);
+          FieldCodec::Encode({number, name, type, static_cast<int>(label), note}), fields);
     }
     internal::AppendEscaped(NodeCodec::Encode({node.kind, node.name, fields}), bytes);
   }
@@ -194,8 +197,10 @@ std::optional<TypeGraph> TypeGraph::Decode(std::string_view bytes) {
     for (std::string_view fields = std::get<2>(*node); !fields.empty();) {
       const auto field = FieldCodec::Decode(internal::TakeEscaped(fields).value_or(""));
       if (!field) return std::nullopt;
-      const auto& [number, name, type, label, oneof] = *field;
-      graph.nodes.back().fields.push_back({number, name, type, static_cast<Label>(label), oneof});
+      const auto& [number, name, type, label, note] = *field;
+      Field added{number, name, type, static_cast<Label>(label)};
+      (note.starts_with('#') ? added.omitted_value : added.oneof) = note;
+      graph.nodes.back().fields.push_back(std::move(added));
       highest = std::max(highest, type);
     }
   }

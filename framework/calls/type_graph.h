@@ -23,6 +23,9 @@ struct TypeGraph final {
     size_t node = 0;  // 0: it has no type
     Label label = Label::kSingular;
     std::string oneof{};
+    // "#" and a checksum of the value that rows leave out. Empty if that is always zero, or
+    // unknown.
+    std::string omitted_value{};
   };
   struct Node {
     std::string kind;    // as its language spells it: "int64_t", "sint32", "message", "Text"
@@ -32,6 +35,7 @@ struct TypeGraph final {
 
   static constexpr char kTupleKind[] = "tuple of ";  // and the number of elements
   static constexpr char kStructKind[] = "C++ struct";
+  static constexpr char kEnumKind[] = "C++ enum";
   static constexpr char kVectorKind[] = "std::vector";
   static constexpr char kOptionalKind[] = "std::optional";
 

@@ -88,12 +88,12 @@ std::optional<std::string> MigrationBefore(const Rows& own, Handlers handlers, u
   return std::nullopt;
 }
 
-void ResumeBackfills(Rows& own) {
+void ResumeBackfills(Rows& own, const std::set<std::string>& lasting) {
   for (auto& [id, state] : UnfinishedBackfills(own)) {
+    if (lasting.contains(state.error)) continue;
     state.error.clear();
     own.Set(id, Encoded(state));
   }
-  for (const machine::Row& batch : own.Scan({kCrashedBatches})) own.Set(batch.key, std::nullopt);
 }
 
 bool HasRunningBackfill(const Rows& own) {

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -48,8 +49,8 @@ bool IsConverted(Handlers handlers, std::string_view table, uint32_t version);
 // Describes a migration that `version` has to wait for. It need not wait for a conversion that it
 // corrects.
 std::optional<std::string> MigrationBefore(const Rows& own, Handlers handlers, uint32_t version);
-// Clears the errors, so that stopped backfills run again.
-void ResumeBackfills(Rows& own);
+// Clears the errors other than those, so that stopped backfills run again.
+void ResumeBackfills(Rows& own, const std::set<std::string>& lasting = {});
 bool HasRunningBackfill(const Rows& own);
 // Those that are running or dropping, by id.
 std::vector<std::pair<std::string, BackfillState>> UnfinishedBackfills(const Rows& own);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <set>
 #include <tuple>
 #include <vector>
 
@@ -34,6 +35,22 @@ class EntryBeforeStep final : public machine::ForwardingContext {
  private:
   const uint32_t version_;
 };
+
+machine::Step StepOfBackfill(const std::string& id) {
+  return {"a migration or index build", "", id};
+}
+
+// The errors of the crashes whose skip is still in force. Those keep calls away from the rows.
+std::set<std::string> RefusalsOfBackfills(machine::ApplyContext& entry, const Rows& rows) {
+  std::set<std::string> refusals;
+  for (const auto& [id, state] : UnfinishedBackfills(rows)) {
+    if (!replica::IsCrashRefusal(state.error)) continue;
+    const auto pass = [] { return std::optional<HandlerFailure>(); };
+    if (const auto refusal = TryStep(entry, StepOfBackfill(id), pass))
+      refusals.insert(refusal->message);
+  }
+  return refusals;
+}
 
 }  // namespace
 
@@ -239,7 +256,7 @@ std::string CommandRunner::ApplyOwn(Fiber& fiber, const CallParts& call,
     });
   }
   if (call.method == kResumeCommand) {
-    ResumeBackfills(rows);
+    ResumeBackfills(rows, RefusalsOfBackfills(entry, rows));
     backfills_due_.Set();
   } else if (call.method == kScanLimitCommand) {
     if (call.message.size() != sizeof(uint64_t)) return MalformedRequestResult();
@@ -324,7 +341,7 @@ std::string CommandRunner::ApplyBackfills(Fiber& fiber, machine::ApplyContext& e
     if (!state.error.empty() || replica::IsCrashRefusal(rows.GetAs<BackfillState>(id).error))
       continue;
     HandlerRun run = RunAt(fiber, entry, RunKind::kCommand);
-    const auto failure = TryStep(entry, {"a migration or index build", "", id},
+    const auto failure = TryStep(entry, StepOfBackfill(id),
                                  [&] { return run.Try([&] { run.RunBackfillBatch(id, state); }); });
     Finish(fiber, run, entry, !failure);
     if (!failure) continue;

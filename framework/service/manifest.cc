@@ -45,7 +45,6 @@ constexpr OwnRow kOwnRows[] = {
     {kBackfills, Storage::kIndex, Storage::kMigration},
     {kSlotCountKey, Storage::kRoute},
     {kClockKey},
-    {kCrashedBatches},
     {kDatedClockKey},
     {kEventBuckets},
     {kLastMessageKey},
@@ -311,7 +310,9 @@ std::optional<std::string> ChangeFrom(Storage storage, std::string_view record,
       if (!BreakingChange(predecessor, *writer)) continue;
     }
     if (storage == Storage::kCommand) ForgetEmptyParts(*writer, reader);
-    if (auto change = BreakingChange(*writer, reader)) return InWordsOf(storage, *change);
+    const bool is_looked_up = storage == Storage::kTable || storage == Storage::kTimer;
+    if (auto change = BreakingChange(*writer, reader, is_looked_up))
+      return InWordsOf(storage, *change);
   }
   return std::nullopt;
 }

@@ -25,6 +25,7 @@ constexpr size_t kManifestDepthMax = 500;
 // The fields of this named type stand earlier in the entry.
 constexpr char kAgainFlag[] = "+again";
 constexpr char kOneofFlag[] = "+oneof";
+constexpr char kOmittedValueFlag[] = "+default";
 constexpr std::pair<TypeGraph::Label, const char*> kLabelFlags[] = {
     {TypeGraph::Label::kRepeated, "+repeated"},
     {TypeGraph::Label::kRequired, "+required"},
@@ -53,6 +54,8 @@ void WriteFieldLines(const TypeGraph& graph, size_t at, size_t depth, std::set<s
     }
     if (!field.oneof.empty())
       absl::StrAppend(&out, " ", kOneofFlag, " ", ManifestWord(field.oneof));
+    if (!field.omitted_value.empty())
+      absl::StrAppend(&out, " ", kOmittedValueFlag, " ", ManifestWord(field.omitted_value));
     if (is_again) absl::StrAppend(&out, " ", kAgainFlag);
     out += '\n';
     if (has_fields && !is_again) WriteFieldLines(graph, field.node, depth + 1, written, out);
@@ -207,6 +210,9 @@ class ManifestParser final {
     }
     if (line.TakeIf(kOneofFlag)) {
       ASSIGN_OR_RETURN(field.oneof, line.TakeWord());
+    }
+    if (line.TakeIf(kOmittedValueFlag)) {
+      ASSIGN_OR_RETURN(field.omitted_value, line.TakeWord());
     }
     const size_t parent = open_nodes_.back();
     if (type && line.TakeIf(kAgainFlag)) {

@@ -29,7 +29,6 @@ inline constexpr char kSentCounts[] = "c";
 inline constexpr char kSentTotalKey[] = "C";
 inline constexpr char kReceivedCounts[] = "a";
 inline constexpr char kBackfills[] = "j";
-inline constexpr char kCrashedBatches[] = "J";
 inline constexpr char kStartedKey[] = "I";
 inline constexpr char kScanLimitKey[] = "L";
 inline constexpr char kSlotMapKey[] = "M";

@@ -7,6 +7,7 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/tunable.h"
+#include "framework/replica/apply_failure.h"
 #include "framework/service/handler_failure.h"
 #include "framework/service/service_format.h"
 #include "framework/service/stored_schema.h"
@@ -65,9 +66,10 @@ std::optional<Tables::Source> Tables::SourceOf(std::string_view table) const {
     const auto first = std::ranges::find_if(
         versions, [](const auto& one) { return one.second.derive != nullptr; });
     std::string id = MigrationId(old_table, first->first);
-    if (IsDone(id)) continue;
+    const auto state = parts_.own.GetAs<BackfillState>(id);
+    if (state.phase == Phase::kDone) continue;
     return Source{old_table, *last, std::prev(versions.upper_bound(parts_.version))->first,
-                  std::move(id)};
+                  std::move(id), replica::IsCrashRefusal(state.error)};
   }
   return std::nullopt;
 }
@@ -175,8 +177,7 @@ void Tables::UpdateIndexes(std::string_view table, std::string_view key,
     try {
       const std::optional<std::string> stored = rows_.Get(TableKey(table, key));
       // An entry that this leaves behind does no harm, because RowOf checks each.
-      const bool may_crash =
-          stored && IsInCrashedBatch(table, key) && !IsDone(IndexBackfillId(name));
+      const bool may_crash = stored && MayCrashAt(IndexBackfillId(name), key);
       if (!may_crash) before = EntryOf(name, index, key, stored);
     } catch (...) {  // lint: allow(catch_all) CurrentFailure rethrows a cancellation
       CurrentFailure();
@@ -335,13 +336,6 @@ std::string Tables::KeyAsJson(std::string_view table, std::string_view key) cons
   return ValueJson(fiber_).Render(type, ValueJson::Part::kKey, key);
 }
 
-RowRange Tables::NextBatchOf(const BackfillState& state) {
-  return {.from = state.next_key,
-          .to = state.last_key + '\0',
-          .limit = kBackfillRows(),
-          .bytes_max = kBackfillBytes()};
-}
-
 bool Tables::RunBatch(
     const std::string& id, BackfillState state,
     absl::FunctionRef<void(const Handlers::Handler&, const machine::Row&)> visit) {
@@ -349,9 +343,13 @@ bool Tables::RunBatch(
   const std::vector<DeclaredBackfill> declared = BackfillsAt(parts_.handlers, parts_.version);
   const auto found = std::ranges::find(declared, id, &DeclaredBackfill::id);
   if (found == declared.end()) FailHandler("this program does not declare it");
+  const RowRange range{.from = state.next_key,
+                       .to = state.last_key + '\0',
+                       .limit = kBackfillRows(),
+                       .bytes_max = kBackfillBytes()};
   parts_.running_row = {id, {}};
   const absl::Cleanup end = [this] { parts_.running_row = {}; };
-  const std::vector<machine::Row> batch = Scan(found->table, NextBatchOf(state));
+  const std::vector<machine::Row> batch = Scan(found->table, range);
   is_converting_ = found->index.empty() && found->handler->derive;
   for (machine::Row row : batch) {
     parts_.running_row.key = row.key;

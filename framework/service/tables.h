@@ -82,6 +82,7 @@ class Tables final {
     const Handlers::Handler& conversion;
     uint32_t since;  // the version of that function
     std::string id;  // of the migration
+    bool has_crashed;
   };
 
   // Where the rows of the table are that have not been converted.
@@ -102,13 +103,13 @@ class Tables final {
                      const std::optional<std::string>& value);
   void DropUnusedIndexes();
   bool FitsItsEntries(const DeclaredBackfill& index) const;
-  static internal::RowRange NextBatchOf(const BackfillState& state);
   bool DropEntries(const std::string& id, BackfillState state);
   // For a failure's detail, because it depends on the program's types.
   std::string KeyAsJson(std::string_view table, std::string_view key) const;
 
   // These are in crashed_batch.cc.
-  bool IsInCrashedBatch(std::string_view table, std::string_view key) const;
+  // Whether the backfill has crashed before it had passed that row.
+  bool MayCrashAt(const std::string& id, std::string_view key) const;
   // Postpones the handler if the row may crash the member.
   std::optional<std::string> Convert(const Source& source, std::string_view key,
                                      std::string_view value) const;

@@ -107,10 +107,8 @@ void Tables::WalkUnindexed(std::string_view name, const Handlers::Handler& index
                            absl::FunctionRef<void(const IndexChunk&)> visit) const {
   const std::optional<Source> source = SourceOf(index.table);
   // Each read would meet the row at which a batch has crashed.
-  const auto has_crashed = [&](const std::string& id) {
-    return replica::IsCrashRefusal(parts_.own.GetAs<BackfillState>(id).error);
-  };
-  if (has_crashed(IndexBackfillId(name)) || (source && has_crashed(source->id)))
+  const auto build = parts_.own.GetAs<BackfillState>(IndexBackfillId(name));
+  if (replica::IsCrashRefusal(build.error) || (source && source->has_crashed))
     AwaitIndexRepair(name, "its function or its table's conversion has crashed");
   const UnbuiltIndexes& unbuilt = parts_.unbuilt;
   std::optional<uint64_t> position = unbuilt.command_index;

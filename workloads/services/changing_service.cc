@@ -33,8 +33,8 @@ struct Place final {
   std::string name{};
   Cursor cursor{};
 };
-enum class Reply : uint8_t { kPaid, kDeclined, kCount };
-enum class LongerReply : uint8_t { kSettled, kDeclined, kHeld, kCount };
+enum class Reply : uint8_t { kPaid, kDeclined, kSentinel };
+enum class LongerReply : uint8_t { kSettled, kDeclined, kHeld, kSentinel };
 enum ShiftedReply : bool { kDeclined, kPaid };
 enum class Tier : uint8_t { kLow, kHigh };
 struct Composite final {

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <cmath>
 
+#include "absl/strings/match.h"
 #include "framework/calls/call_format.h"
 #include "framework/calls/type_changes.h"
 #include "framework/service/value_json.h"
@@ -33,6 +34,21 @@ struct SampleRecord final {
 };
 
 struct SampleCustom final {};
+
+template <int64_t kCents>
+struct SamplePrice final {
+  int64_t cents = kCents;
+};
+template <typename Price>
+struct SampleOrder final {
+  std::string item{};
+  Price price{};
+};
+struct SampleItem final {
+  std::string item{};
+};
+enum class SamplePlan : uint8_t { kFree, kMax };
+enum class WiderPlan : uint8_t { kFree, kTeam, kMax };
 
 }  // namespace lockstep::services
 
@@ -205,7 +221,8 @@ class CodecSteps final : public Steps {
                                &CodecSteps::EncodeRecord, &CodecSteps::EncodeTree,
                                &CodecSteps::EncodeCall, &CodecSteps::FindKey,
                                &CodecSteps::ChangeMessage, &CodecSteps::ChangeMessage,
-                               &CodecSteps::ChangeScalar, &CodecSteps::NameType}))();
+                               &CodecSteps::ChangeScalar, &CodecSteps::ChangeStruct,
+                               &CodecSteps::NameType}))();
   }
 
  private:
@@ -357,6 +374,28 @@ class CodecSteps final : public Steps {
     edited.nodes[0].fields[0].node = edited.nodes.size();
     return Require((!read || read->Encode() == damaged) && !TypeGraph::Decode(edited.Encode()),
                    "a corrupt type decodes");
+  }
+
+  absl::Status ChangeStruct() {
+    struct Change final {
+      TypeGraph reader;
+      bool is_looked_up;
+      const char* verdict;
+    };
+    const auto judge = [this](const TypeGraph& writer, const Change& change) {
+      const TypeGraph stored = TypeGraph::Decode(writer.Encode()).value();
+      const std::string verdict =
+          service::BreakingChange(stored, change.reader, change.is_looked_up).value_or("safe");
+      return Require(absl::StrContains(verdict, change.verdict), "wrong verdict: " + verdict);
+    };
+    if (dice_.OneIn(4))
+      return judge(GraphOf<SamplePlan>(), {GraphOf<WiderPlan>(), false, "kSentinel"});
+    return judge(
+        GraphOf<SampleOrder<SamplePrice<1000>>>(),
+        dice_.Pick<Change>({{GraphOf<SampleOrder<SamplePrice<1000>>>(), true, "safe"},
+                            {GraphOf<SampleOrder<SamplePrice<0>>>(), false, "initializers"},
+                            {GraphOf<SampleItem>(), false, "safe"},
+                            {GraphOf<SampleItem>(), true, "key.price is gone"}}));
   }
 
   absl::Status NameType() {

@@ -693,6 +693,8 @@ class RepairRun final : Judge {
     };
     RETURN_IF_ERROR(decide("skip"));
     RETURN_IF_ERROR(AwaitFinding(fiber, "migration_failing", "lockstep entry retry").status());
+    // That is too early, and must lift no guard.
+    if (dice_.OneIn(2)) RETURN_IF_ERROR(Resume(fiber));
     RETURN_IF_ERROR(HasCode("read of a row that has crashed",
                             Call(fiber, kReadBench({kOddBench})).status(),
                             absl::StatusCode::kFailedPrecondition));
