@@ -104,7 +104,8 @@ struct Outbox final {
 struct Delivery final {
   struct PostOptions {
     std::string content_type = "application/json";
-    // An Idempotency-Key, a Content-Type or a User-Agent here replaces the default.
+    // An Idempotency-Key, a Content-Type, a Host or a User-Agent here replaces the default. A
+    // Content-Length or Transfer-Encoding is ignored.
     std::vector<std::pair<std::string, std::string>> headers{};
     Duration timeout = Seconds(20);
     std::string trusted_pem{};  // the CA certificates, required for https://

@@ -62,7 +62,10 @@ edge::HttpHeaders PostHeaders(const Delivery& delivery, const Delivery::PostOpti
   for (const auto& [name, value] : options.headers) {
     // All messages would have the same key.
     const bool is_blank_key = IsCallKeyHeader(name) && IsBlankHeader(value);
-    if (!is_blank_key || shares_key) own.Add(name, value);
+    // The client writes these, and a receiver may refuse a second one.
+    const bool is_framing = absl::EqualsIgnoreCase(name, "Content-Length") ||
+                            absl::EqualsIgnoreCase(name, "Transfer-Encoding");
+    if (!is_framing && (!is_blank_key || shares_key)) own.Add(name, value);
   }
   edge::HttpHeaders headers;
   if (!own.Find("Content-Type")) headers.Add("Content-Type", options.content_type);

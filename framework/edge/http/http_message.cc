@@ -179,6 +179,13 @@ class HttpReader::Core final {
     unread_.erase(0, std::min(message, unread_.size()));
   }
 
+  // [RFC 9112 4] Beast demands the space before an empty reason, and some servers leave it out.
+  void MendStatusLine() {
+    constexpr size_t kCodeEnd = std::string_view("HTTP/1.1 200").size();
+    if (unread_.size() > kCodeEnd && unread_[kCodeEnd] == '\r' && unread_.starts_with("HTTP/1."))
+      unread_.insert(kCodeEnd, " ");
+  }
+
   template <typename Parser>
   void OnHeader(Parser& parser) {
     headers_ = HeadersOf(parser.get());
@@ -191,6 +198,7 @@ class HttpReader::Core final {
   template <typename Parser>
   void ParseWith(Parser& parser) {
     if (!begun_ && side_ == Side::kServer) SkipEmptyLines();
+    if (side_ == Side::kClient && !parser.is_header_done()) MendStatusLine();
     while (!unread_.empty() && !parser.is_done() && !refusal_) {
       // Beast 1.81 ends the process if it is shown less of a last chunk than the shortest has.
       const bool may_be_last = parser.is_header_done() && parser.chunked() && unread_[0] == '0';
@@ -259,8 +267,8 @@ std::string HttpReader::TakeBodyPart() { return core_->TakeBodyPart(); }
 
 std::string EncodeRequest(const HttpRequest& request, std::string_view host) {
   CHECK(IsClean(request.method) && IsClean(request.target) && IsClean(host));
-  std::string out = absl::StrCat(request.method, " ", request.target,
-                                 " HTTP/1.1\r\nHost: ", std::string(host), "\r\n");
+  std::string out = absl::StrCat(request.method, " ", request.target, " HTTP/1.1\r\n");
+  if (!request.headers.Find("Host")) absl::StrAppend(&out, "Host: ", std::string(host), "\r\n");
   AppendHeaders(request.headers, request.body.size(), out);
   out += request.body;
   return out;

@@ -417,6 +417,23 @@ TEST(HttpAsSpoken, InterimAnswersAreNotTheAnswer) {
   EXPECT_FALSE(response.headers.Find("Link").has_value());
 }
 
+TEST(HttpAsSpoken, AStatusLineMayEndWithItsCode) {
+  const std::string answer = "HTTP/1.1 100\r\n\r\nHTTP/1.1 201\r\nContent-Length: 2\r\n\r\nhi";
+  for (const size_t piece : {size_t{1}, answer.size()}) {
+    HttpReader reader(HttpReader::Side::kClient, {});
+    for (size_t at = 0; at < answer.size(); at += piece) reader.Feed(answer.substr(at, piece));
+    ASSERT_TRUE(reader.is_done());
+    EXPECT_EQ(reader.status(), 201);
+  }
+}
+
+TEST(HttpAsSpoken, ARequestsOwnHostReplacesTheDefault) {
+  HttpRequest request{"GET", "/"};
+  request.headers.Add("host", "own");
+  EXPECT_EQ(EncodeRequest(request, "default"),
+            "GET / HTTP/1.1\r\nhost: own\r\nContent-Length: 0\r\n\r\n");
+}
+
 TEST(Http, AnswersPipelinedRequestsInOrder) {
   const std::string answer = World().Raw(
       "GET /1 HTTP/1.1\r\n\r\nGET /2 HTTP/1.1\r\n\r\nGET /3 HTTP/1.1\r\nConnection: close\r\n\r\n");
