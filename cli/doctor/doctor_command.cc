@@ -72,10 +72,9 @@ std::string AssessmentAsText(const health::Survey& survey, const health::Assessm
   // A node that answers may have been removed, or be newer than the list.
   const auto examined = std::ranges::count_if(
       survey.members, [&](const auto& member) { return survey.Find(member.id) != nullptr; });
-  absl::StrAppend(
-      &text, "Examined ", examined, " of ", survey.members.size(),
-      " members: ", findings.empty() ? "no problems" : absl::StrCat(findings.size(), " finding(s)"),
-      ".\n", OneLine(DescribeReleases(survey)), "\n");
+  absl::StrAppend(&text, "Examined ", examined, " of ", survey.members.size(), " members: ",
+                  findings.empty() ? "no problems" : absl::StrCat(findings.size(), " finding(s)"),
+                  ".\n", OneLine(DescribeReleases(survey)), "\n");
   if (assessment.tolerance) text += OneLine(DescribeTolerance(*assessment.tolerance)) + "\n";
   if (findings.empty() && survey.examined.front().report->schedules.empty())
     text += "No backups are scheduled; see lockstep backup schedule --help.\n";

@@ -129,6 +129,7 @@ void BuildCheck::Note(const raft::Entry& entry, EntryOutcome outcome, bool needs
   const std::optional<uint64_t> named = BuildNamedBy(agreed);
   if (!named || *named == group_build_) return;
   group_build_ = *named;
+  named_at_ = entry.index;
   AnnounceClusterBuild();
 }
 
@@ -544,7 +545,23 @@ bool BuildCheck::IsAlone() const {
 
 // With one other voter, an exit would take the quorum. A learner may be promoted at any moment.
 bool BuildCheck::IsNeeded() const {
-  return group_build_ == parts_.build || OtherVoters().size() < 2;
+  return group_build_ == parts_.build || OtherVoters().size() < 2 ||
+         (group_build_ != 0 && !HasOthersPastOwnBuild());
+}
+
+// Members that differ get past the entries of this replica's build only with its snapshots. Before
+// a restart, its build may have decided all that it had stored.
+bool BuildCheck::HasOthersPastOwnBuild() const {
+  const Replica& replica = parts_.replica;
+  const raft::Index loaded = own_from_ ? *own_from_ - 1 : replica.raft().applied();
+  const auto is_past = [&](ReplicaId voter) -> std::optional<bool> {
+    const auto peer = peers_.find(replica.ids().NodeOf(voter));
+    return peer != peers_.end() && peer->second.last.has_state &&
+           peer->second.last.applied >= std::max(loaded, named_at_);
+  };
+  const raft::Configuration& configuration = replica.raft().configuration();
+  return !configuration.voters.empty() &&
+         raft::Outcome(configuration, is_past) == raft::VoteOutcome::kWon;
 }
 
 void BuildCheck::AnnounceClusterBuild() {

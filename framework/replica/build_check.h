@@ -184,6 +184,7 @@ class BuildCheck final {
                    bool counts_fetching = false) const;
   bool IsAlone() const;
   bool IsNeeded() const;
+  bool HasOthersPastOwnBuild() const;
   void AnnounceClusterBuild();
   void Announce(ProgramNeed need);
   bool is_main() const { return parts_.founding == nullptr || !parts_.founding->cluster_build; }
@@ -229,6 +230,7 @@ class BuildCheck final {
 
   const Parts parts_;
   uint64_t group_build_ = 0;  // after the last entry that was noted
+  raft::Index named_at_;      // of the last such change that this process has noted
   MonoTime lease_end_;
   raft::Term lease_term_;
   uint64_t last_request_ = 0;

@@ -133,7 +133,7 @@ class RolloutOperator final {
     const uint64_t manner = last.has_data ? Below(5) : 0;
     if (manner <= 1 && is_uniform && loses_deciders_) return LoseDecider(fiber, last);
     if (manner <= 2 && is_uniform && strands_followers_) return StrandFollowers(fiber, is_harmless);
-    if (manner == 3 && is_uniform && is_plain_ && !is_harmless) return OutvoteLastMember(fiber);
+    if (manner == 3 && is_uniform && !is_harmless) return OutvoteLastMember(fiber);
     if (manner == 0) return DeployWithout(fiber, last);
     if (manner == 1) return DeployAtOnce(fiber, nullptr);
     if (manner == 2 && is_uniform) return RollPastCrash(fiber, is_harmless);
@@ -232,10 +232,12 @@ class RolloutOperator final {
     return absl::OkStatus();
   }
 
-  // Two members differ from the third at every command, and each snapshot takes them seconds.
+  // Two members differ from the third at every command, and a plain machine takes seconds to load
+  // each snapshot. If the third one refuses its build, the others must serve without it.
   absl::Status OutvoteLastMember(Fiber& fiber) {
     for (Member& member : members_) RETURN_IF_ERROR(AwaitServing(fiber, member));
     large_one_in_ = 1;
+    is_supervising_ = false;
     for (const size_t pod : {0, 1}) Stop(fiber, members_[pod]);
     for (const size_t pod : {0, 1}) Start(members_[pod], newest_);
     fiber.SleepFor(Milliseconds(500));
@@ -246,8 +248,11 @@ class RolloutOperator final {
     }
     stage_.Count({"rollouts.majority_took_over"});
     for (const size_t pod : {0, 1}) members_[pod].pace.load_time = Duration(0);
+    fiber.SleepFor(Seconds(5));
+    for (const size_t pod : {0, 1}) RETURN_IF_ERROR(AwaitServing(fiber, members_[pod]));
     large_one_in_ = 3;
     Stop(fiber, members_.back());
+    is_supervising_ = true;
     Start(members_.back(), newest_);
     for (Member& member : members_) RETURN_IF_ERROR(AwaitServing(fiber, member));
     return absl::OkStatus();
@@ -427,7 +432,7 @@ class RolloutOperator final {
   // Does what a refusal advises.
   [[noreturn]] void Supervise(Fiber& fiber) {
     for (;; fiber.SleepFor(Milliseconds(50))) {
-      for (size_t pod = 0; pod < members_.size(); ++pod) {
+      for (size_t pod = 0; is_supervising_ && pod < members_.size(); ++pod) {
         Member& member = members_[pod];
         if (!member.has_refused || member.is_stopping || member.host.running()) continue;
         AwaitOff(fiber, member);
@@ -625,6 +630,7 @@ class RolloutOperator final {
   uint64_t large_one_in_ = 3;  // 0: never
   std::array<int64_t, kSavers.size()> balances_{};
   std::array<bool, kSavers.size()> is_saving_{};
+  bool is_supervising_ = true;
   bool is_ending_ = false;
   size_t ended_savers_ = 0;
 };
