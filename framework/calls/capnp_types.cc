@@ -1,6 +1,10 @@
 // Cap'n Proto schemas as type graphs.
-#include <array>
+#include <capnp/message.h>
 
+#include <array>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
 #include "framework/calls/type_graph.h"
 #include "lockstep/capnp.h"
 
@@ -12,6 +16,25 @@ constexpr std::array kCapnpKinds{"Void",    "Bool",    "Int8",      "Int16",    
                                  "Int64",   "UInt8",   "UInt16",    "UInt32",    "UInt64",
                                  "Float32", "Float64", "Text",      "Data",      "List",
                                  "Enum",    "struct",  "Interface", "AnyPointer"};
+
+// A number is stored as its XOR with the default. A field that joins a union changes its place,
+// unless it is the union's first.
+std::string DigestOfSlot(capnp::schema::Field::Reader field) {
+  const uint16_t member = field.getDiscriminantValue();
+  const kj::Array<capnp::word> value = capnp::canonicalize(field.getSlot().getDefaultValue());
+  const auto bytes = value.asChars();
+  return service::TypeGraph::DigestOf(
+      absl::StrCat(field.getSlot().getOffset(), " ",
+                   member == capnp::schema::Field::NO_DISCRIMINANT ? 0 : member, " ",
+                   absl::string_view(bytes.begin(), bytes.size())));
+}
+
+size_t AddCapnpEnum(service::TypeGraph& graph, capnp::EnumSchema schema, const std::string& kind) {
+  service::TypeGraph::Node node{kind};
+  for (const auto value : schema.getEnumerants())
+    node.fields.push_back({value.getOrdinal(), value.getProto().getName().cStr()});
+  return graph.Add(std::move(node));
+}
 
 // A group shares the ordinals of its struct.
 void AddCapnpFields(service::TypeGraph& graph, size_t at, capnp::StructSchema schema,
@@ -26,7 +49,10 @@ void AddCapnpFields(service::TypeGraph& graph, size_t at, capnp::StructSchema sc
     const size_t node = AddCapnpType(graph, field.getType());
     const auto ordinal = proto.getOrdinal();
     graph.nodes[at].fields.push_back(
-        {ordinal.isExplicit() ? ordinal.getExplicit() : field.getIndex(), name, node});
+        {.number = ordinal.isExplicit() ? ordinal.getExplicit() : field.getIndex(),
+         .name = name,
+         .node = node,
+         .omitted_value = DigestOfSlot(proto)});
   }
 }
 
@@ -38,6 +64,7 @@ size_t AddCapnpType(service::TypeGraph& graph, capnp::Type type) {
     const size_t element = AddCapnpType(graph, type.asList().getElementType());
     return graph.Add({kind, "", {{0, "element", element}}});
   }
+  if (type.isEnum()) return AddCapnpEnum(graph, type.asEnum(), kind);
   if (!type.isStruct()) return graph.AddScalar(kind);
   const std::string name = type.asStruct().getProto().getDisplayName().cStr();
   if (const auto known = graph.Find(kind, name)) return *known;

@@ -7,6 +7,7 @@
 #include <tuple>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 
 namespace lockstep::service {
@@ -36,6 +37,9 @@ bool Widens(std::string_view from, std::string_view to) {
     return std::find(std::ranges::find(kinds, from), kinds.end(), to) != kinds.end();
   });
 }
+
+// Of C++, protobuf or Cap'n Proto.
+bool IsEnum(const Node& node) { return absl::EndsWithIgnoreCase(node.kind, "enum"); }
 
 template <typename Value>
 const Field* FieldWith(const Node& node, Value Field::*member, const Value& value) {
@@ -70,8 +74,13 @@ bool IsRenumbered(const Field& field, const Node& old, const Node& now) {
     return false;
   const Field* const heir = FieldWith(now, &Field::number, field.number);
   if (heir == nullptr || Counterpart(*moved, old) != nullptr) return true;
-  if (old.kind.ends_with("enum") || old.kind == TypeGraph::kStructKind) return true;
+  if (IsEnum(old) || old.kind == TypeGraph::kStructKind) return true;
   return heir->label != Label::kReserved && FieldWith(old, &Field::name, heir->name) != nullptr;
+}
+
+bool HasOtherOmittedValue(const Field& old, const Field& now) {
+  return !old.omitted_value.empty() && !now.omitted_value.empty() &&
+         old.omitted_value != now.omitted_value;
 }
 
 std::optional<std::string> BrokenField(const Node& old, const Node& now) {
@@ -92,9 +101,10 @@ std::optional<std::string> BrokenField(const Node& old, const Node& now) {
     if (before->label == Label::kRepeated && field.label != Label::kRepeated) {
       return field.name + " is no longer repeated";
     }
-    if (!before->omitted_value.empty() && !field.omitted_value.empty() &&
-        before->omitted_value != field.omitted_value) {
-      return field.name + " has other initializers, and rows with the old values do not store them";
+    const bool is_implicit = before->omitted_value == TypeGraph::kImplicitZero ||
+                             field.omitted_value == TypeGraph::kImplicitZero;
+    if (!is_implicit && HasOtherOmittedValue(*before, field)) {
+      return field.name + " has another default value or place, which changes what rows mean";
     }
     if (field.oneof.empty()) continue;
     const auto [first, is_first] = old_oneofs.emplace(field.oneof, before->oneof);
@@ -105,12 +115,17 @@ std::optional<std::string> BrokenField(const Node& old, const Node& now) {
   return std::nullopt;
 }
 
-// The reader could not name a row in which that field is set.
-std::optional<std::string> LostKeyField(const Node& old, const Node& now) {
-  if (old.kind != now.kind || old.kind.ends_with("enum")) return std::nullopt;
+// A change by which the reader could not name a stored row, although it could read its key.
+std::optional<std::string> BrokenKeyField(const Node& old, const Node& now) {
+  if (old.kind != now.kind || IsEnum(old)) return std::nullopt;
   for (const Field& field : old.fields) {
-    if (field.label != Label::kReserved && Counterpart(field, now) == nullptr)
-      return field.name + " is gone, and rows are found by it";
+    if (field.label == Label::kReserved) continue;
+    const Field* const other = Counterpart(field, now);
+    if (other == nullptr) return field.name + " is gone, and rows are found by it";
+    if ((field.label == Label::kRepeated) != (other->label == Label::kRepeated) ||
+        field.oneof.empty() != other->oneof.empty() || HasOtherOmittedValue(field, *other)) {
+      return field.name + " has another label, and rows are found by its bytes";
+    }
   }
   return std::nullopt;
 }
@@ -130,11 +145,14 @@ std::optional<std::string> BreakingChange(const TypeGraph& writer, const TypeGra
     const auto [old_at, now_at, is_in_key] = visit;
     const Node& old = writer.nodes[old_at];
     const Node& now = reader.nodes[now_at];
-    if (!IsSameType(old, now))
+    // The double 19.99 is another number than the float.
+    const bool widens_float = old.kind == "float32_t" && now.kind != old.kind;
+    if (!IsSameType(old, now) || (is_in_key && widens_float))
       return absl::StrCat(path, " was ", ShownType(old), " and is ", ShownType(now));
     const std::string prefix = path.empty() ? "" : path + ".";
     if (const auto broken = BrokenField(old, now)) return prefix + *broken;
-    if (const auto lost = is_in_key ? LostKeyField(old, now) : std::nullopt) return prefix + *lost;
+    if (const auto broken = is_in_key ? BrokenKeyField(old, now) : std::nullopt)
+      return prefix + *broken;
     for (const Field& field : old.fields) {
       const Field* const other = Counterpart(field, now);
       if (other == nullptr) continue;

@@ -1,6 +1,7 @@
 #include "framework/calls/type_graph.h"
 
 #include <google/protobuf/descriptor.h>
+#include <google/protobuf/descriptor.pb.h>
 #include <google/protobuf/message.h>
 
 #include <algorithm>
@@ -32,6 +33,15 @@ size_t AddEnum(TypeGraph& graph, const pb::EnumDescriptor& type) {
   return graph.Add(std::move(node));
 }
 
+// Of proto2. An enum counts by its number, so that it may be renamed.
+std::string DefaultOf(const pb::FieldDescriptor& field) {
+  pb::FieldDescriptorProto proto;
+  field.CopyTo(&proto);
+  if (field.enum_type() == nullptr) return proto.default_value();
+  const int number = field.default_value_enum()->number();
+  return number == 0 ? "" : absl::StrCat(number);
+}
+
 size_t AddMessage(TypeGraph& graph, const pb::Descriptor& type, const std::string& kind) {
   if (const auto known = graph.Find(kind, type.full_name())) return *known;
   const size_t at = graph.Add({kind, std::string(type.full_name())});
@@ -49,6 +59,8 @@ size_t AddMessage(TypeGraph& graph, const pb::Descriptor& type, const std::strin
     if (field.is_repeated()) added.label = TypeGraph::Label::kRepeated;
     if (field.is_required()) added.label = TypeGraph::Label::kRequired;
     if (const auto* oneof = field.real_containing_oneof()) added.oneof = oneof->name();
+    if (field.has_presence() && field.message_type() == nullptr && added.oneof.empty())
+      added.omitted_value = TypeGraph::DigestOf(DefaultOf(field));
     graph.nodes[at].fields.push_back(std::move(added));
   }
   for (int i = 0; i < type.reserved_range_count(); ++i) {
@@ -76,7 +88,7 @@ void AddOmittedValues(const TypeInfo& type, TypeGraph::Node& node) {
   for (size_t at = 0; at < defaults.size(); ++at) {
     const TypeInfo::Kind kind = type.elements[at]->kind;
     if (kind != TypeInfo::Kind::kStruct && kind != TypeInfo::Kind::kTuple) continue;
-    node.fields[at].omitted_value = absl::StrCat("#", absl::Hex(base::Checksum64(defaults[at])));
+    node.fields[at].omitted_value = TypeGraph::DigestOf(defaults[at]);
   }
 }
 
@@ -144,15 +156,33 @@ size_t AddType(TypeGraph& graph, const TypeInfo& type) {
   return graph.Add(std::move(composite));
 }
 
+// Without a mark, a record might be one of 0.5.0, which says nothing about presence.
+void MarkImplicitZeros(TypeGraph& graph) {
+  for (TypeGraph::Node& node : graph.nodes) {
+    if (node.kind != "message") continue;
+    for (TypeGraph::Field& field : node.fields) {
+      if (field.label == TypeGraph::Label::kSingular && field.omitted_value.empty() &&
+          field.oneof.empty() && graph.nodes[field.node].kind != "message") {
+        field.omitted_value = TypeGraph::kImplicitZero;
+      }
+    }
+  }
+}
+
 }  // namespace
 
 TypeGraph TypeGraph::Of(internal::RowType type) {
   TypeGraph graph;
   graph.Add({"row"});
   const size_t key = AddType(graph, *type.key);
+  MarkImplicitZeros(graph);
   const size_t value = AddType(graph, *type.value);
   graph.nodes[0].fields = {{0, "key", key}, {1, "value", value}};
   return graph;
+}
+
+std::string TypeGraph::DigestOf(std::string_view value) {
+  return absl::StrCat("#", absl::Hex(base::Checksum64(value)));
 }
 
 size_t TypeGraph::Add(Node node) {

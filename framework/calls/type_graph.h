@@ -23,8 +23,7 @@ struct TypeGraph final {
     size_t node = 0;  // 0: it has no type
     Label label = Label::kSingular;
     std::string oneof{};
-    // "#" and a checksum of the value that rows leave out. Empty if that is always zero, or
-    // unknown.
+    // DigestOf the value that rows leave out. Empty if that is always zero, or unknown.
     std::string omitted_value{};
   };
   struct Node {
@@ -36,8 +35,13 @@ struct TypeGraph final {
   static constexpr char kTupleKind[] = "tuple of ";  // and the number of elements
   static constexpr char kStructKind[] = "C++ struct";
   static constexpr char kEnumKind[] = "C++ enum";
+  // As the omitted_value of a protobuf scalar in a key: even a zero that is set is left out.
+  static constexpr char kImplicitZero[] = "#";
   static constexpr char kVectorKind[] = "std::vector";
   static constexpr char kOptionalKind[] = "std::optional";
+
+  // "#" and a checksum.
+  static std::string DigestOf(std::string_view value);
 
   static TypeGraph Of(internal::RowType type);
   static std::optional<TypeGraph> Decode(std::string_view bytes);

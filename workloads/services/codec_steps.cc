@@ -312,7 +312,7 @@ class CodecSteps final : public Steps {
     RETURN_IF_ERROR(Same("JSON of a tree", Render<Tree>(bytes),
                          R"({"base64":")" + absl::Base64Escape(bytes) + "\"}"));
     return Same("type of a tree", Outline(GraphOf<Tree>()),
-                "0 number UInt32 0,1 children List 0,2 label.text Text 0,");
+                "0 number UInt32 0,1 children List 0,2 label.text Text 0,3 kind Enum 0,");
   }
 
   absl::Status EncodeCall() {
@@ -388,12 +388,17 @@ class CodecSteps final : public Steps {
           service::BreakingChange(stored, change.reader, change.is_looked_up).value_or("safe");
       return Require(absl::StrContains(verdict, change.verdict), "wrong verdict: " + verdict);
     };
+    if (dice_.OneIn(8)) {
+      TypeGraph repeated = GraphOf<samples::Plain>();
+      repeated.nodes[repeated.nodes[0].fields[0].node].fields[0].label = FieldLabel::kRepeated;
+      return judge(GraphOf<samples::Plain>(), {repeated, true, "another label"});
+    }
     if (dice_.OneIn(4))
       return judge(GraphOf<SamplePlan>(), {GraphOf<WiderPlan>(), false, "kSentinel"});
     return judge(
         GraphOf<SampleOrder<SamplePrice<1000>>>(),
         dice_.Pick<Change>({{GraphOf<SampleOrder<SamplePrice<1000>>>(), true, "safe"},
-                            {GraphOf<SampleOrder<SamplePrice<0>>>(), false, "initializers"},
+                            {GraphOf<SampleOrder<SamplePrice<0>>>(), false, "another default"},
                             {GraphOf<SampleItem>(), false, "safe"},
                             {GraphOf<SampleItem>(), true, "key.price is gone"}}));
   }

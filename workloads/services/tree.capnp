@@ -6,4 +6,10 @@ struct SampleTree {
     text @2 :Text;
   }
   children @1 :List(SampleTree);
+  kind @3 :Kind;
+
+  enum Kind {
+    oak @0;
+    pine @1;
+  }
 }

@@ -428,7 +428,7 @@ TEST(HttpAsSpoken, AStatusLineMayEndWithItsCode) {
 }
 
 TEST(HttpAsSpoken, ARequestsOwnHostReplacesTheDefault) {
-  HttpRequest request{"GET", "/"};
+  HttpRequest request{"GET", "/", {}, ""};
   request.headers.Add("host", "own");
   EXPECT_EQ(EncodeRequest(request, "default"),
             "GET / HTTP/1.1\r\nhost: own\r\nContent-Length: 0\r\n\r\n");

@@ -3,6 +3,7 @@
 #include <google/protobuf/descriptor.pb.h>
 #include <google/protobuf/dynamic_message.h>
 #include <google/protobuf/text_format.h>
+#include <google/protobuf/wrappers.pb.h>
 #include <gtest/gtest.h>
 
 #include "absl/strings/substitute.h"
@@ -41,8 +42,10 @@ std::string Has(const char* type, const char* name, int number, const char* more
                           more);
 }
 std::string HasEnum(int number_of_x) {
-  return Has("ENUM", "a", 1, "type_name: 'E'") +
-         absl::Substitute("enum_type { name: 'E' value { name: 'X' number: $0 } }", number_of_x);
+  return Has("ENUM", "a", 1, "type_name: 'E'") + absl::Substitute(
+                                                     "enum_type { name: 'E' value { name: 'NONE' "
+                                                     "number: 0 } value { name: 'X' number: $0 } }",
+                                                     number_of_x);
 }
 std::string HasOneof(const char* second, int number) {
   return Has("INT32", "a", 1, "oneof_index: 0") + Has("INT32", second, number, "oneof_index: 0") +
@@ -85,13 +88,53 @@ TEST(TypeChanges, CompatibleProtobufChangesPass) {
   for (const std::string& now :
        {old + Has("BOOL", "c", 3), Has("INT32", "renamed", 1),
         Has("INT64", "a", 1) + Has("BYTES", "b", 2), Has("STRING", "b", 2, "label: LABEL_REPEATED"),
-        HasOneof("c", 3), HasEnum(0), Has("STRING", "a", 3) + "reserved_range { start: 1 end: 2 }",
+        HasOneof("c", 3), HasEnum(1), Has("STRING", "a", 3) + "reserved_range { start: 1 end: 2 }",
         Has("INT32", "old_a", 1) + Has("STRING", "a", 3)}) {
     EXPECT_EQ(ProtoChange(old, now), "") << now;
   }
   EXPECT_EQ(ProtoChange(Has("MESSAGE", "next", 1, "type_name: 'M'"),
                         Has("MESSAGE", "next", 1, "type_name: 'N'"), "N"),
             "");
+}
+
+TEST(TypeChanges, CapnpChangesThatMisreadAreNamed) {
+  const std::string moved = " has another default value or place, which changes what rows mean";
+  EXPECT_EQ((ChangeOf<Capnp<Ticket>, Capnp<LongerTicket>>()), "");
+  EXPECT_EQ((ChangeOf<Capnp<Ticket>, Capnp<DearerTicket>>()), "value.cents" + moved);
+  EXPECT_EQ((ChangeOf<Capnp<Ticket>, Capnp<TicketWithUnion>>()), "value.seat" + moved);
+  EXPECT_EQ((ChangeOf<Capnp<Ticket>, Capnp<TicketWithMiddleTier>>()),
+            "value.tier.high had the number 1 and has another");
+}
+
+TEST(TypeChanges, AKeyMustKeepItsBytes) {
+  const auto of_key = [](const internal::TypeInfo& key) {
+    return TypeGraph::Of({&key, &internal::kTypeOf<Empty>});
+  };
+  const auto expect_only_readable = [](const TypeGraph& old, const TypeGraph& now) {
+    const TypeGraph stored = TypeGraph::Decode(old.Encode()).value();
+    EXPECT_EQ(BreakingChange(stored, old, /*is_looked_up=*/true), std::nullopt);
+    EXPECT_EQ(BreakingChange(stored, now), std::nullopt);
+    EXPECT_NE(BreakingChange(stored, now, /*is_looked_up=*/true), std::nullopt);
+  };
+  expect_only_readable(of_key(internal::kTypeOf<float>), of_key(internal::kTypeOf<double>));
+  const TypeGraph implicit = of_key(internal::kTypeOf<pb::Int32Value>);
+  const size_t message = implicit.nodes[0].fields[0].node;
+  TypeGraph optional = implicit;
+  optional.nodes[message].fields[0].omitted_value = TypeGraph::DigestOf("");
+  expect_only_readable(implicit, optional);
+  TypeGraph repeated = implicit;
+  repeated.nodes[message].fields[0].label = TypeGraph::Label::kRepeated;
+  expect_only_readable(implicit, repeated);
+  TypeGraph released = implicit;
+  released.nodes[message].fields[0].omitted_value.clear();
+  EXPECT_EQ(BreakingChange(released, optional, /*is_looked_up=*/true), std::nullopt);
+}
+
+TEST(TypeChanges, ADefaultOfProto2MustStay) {
+  const std::string five = Has("INT32", "a", 1, "default_value: '5'");
+  EXPECT_EQ(ProtoChange(five, Has("INT64", "b", 1, "default_value: '5'")), "");
+  EXPECT_NE(ProtoChange(five, Has("INT32", "a", 1)), "");
+  EXPECT_NE(ProtoChange(Has("INT32", "a", 1), five), "");
 }
 
 TEST(TypeChanges, ProtobufChangesThatMisreadAreNamed) {
