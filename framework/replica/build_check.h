@@ -112,6 +112,8 @@ class BuildCheck final {
   void AwaitSuccessor(Fiber& fiber, MonoTime deadline);
   // The journal may drop the outcomes up to this index.
   raft::Index UnneededUpTo() const;
+  // UNAVAILABLE while StaysWithoutState holds.
+  absl::Status CheckTakesState() const;
   // Nothing unless this replica waits for an absent voter now, or keeps giving up its state.
   std::optional<Condition> FindTrouble() const;
 

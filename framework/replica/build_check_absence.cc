@@ -242,10 +242,18 @@ bool BuildCheck::StaysWithoutState(const absl::Status& refusal, const raft::Snap
   return true;
 }
 
+absl::Status BuildCheck::CheckTakesState() const {
+  const Replica& replica = parts_.replica;
+  if (!refuses_state_ || replica.is_dormant() || replica.CheckReadable().ok())
+    return absl::OkStatus();
+  return absl::UnavailableError(absl::StrCat(kRefusesState, replica.group().value(),
+                                             "; use another member, and see `lockstep doctor`"));
+}
+
 std::optional<Condition> BuildCheck::FindTrouble() const {
   if (awaited_ && !held_.empty() && now() < awaited_at_ + kAwaitedVoterShownFor) return awaited_;
   if (parts_.replica.is_dormant()) return std::nullopt;
-  if (refuses_state_) return parts_.replica.CheckReadable().ok() ? std::nullopt : difference_;
+  if (refuses_state_) return CheckTakesState().ok() ? std::nullopt : difference_;
   const bool may_repeat =
       group_build_ != parts_.build && now() < differed_at_ + kDifferenceShownFor;
   return may_repeat ? difference_ : std::nullopt;

@@ -8,6 +8,8 @@
 #include <string>
 #include <string_view>
 
+#include "absl/status/status.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/bytes.h"
 #include "framework/machine/ordered_store.h"
@@ -45,6 +47,13 @@ inline std::string BuildToken(uint64_t build) {
 
 inline constexpr char kDiffersFromMembers[] =
     " differently than the program that the other members run";
+
+inline constexpr char kRefusesState[] = "this member's program refuses the state of group ";
+
+// Whether a replica has refused a call because it only votes. The call had no effect.
+inline bool IsRefusedStateError(const absl::Status& status) {
+  return absl::IsUnavailable(status) && absl::StartsWith(status.message(), kRefusesState);
+}
 
 // Whether a replica has refused a replay for this reason. What it had applied before is then right.
 inline bool IsRefusalOfBuild(std::string_view message) {

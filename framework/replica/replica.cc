@@ -416,6 +416,7 @@ absl::StatusOr<std::string> Replica::Propose(Fiber& fiber, std::string command, 
 absl::StatusOr<std::string> Replica::ProposeKeyed(Fiber& fiber, std::string keyed,
                                                   MonoTime deadline) {
   RETURN_IF_ERROR(hold_->CheckNotHeld());
+  RETURN_IF_ERROR(alarm_->builds().CheckTakesState());
   const absl::Status agreed = EnsureAgreed(fiber, wire::kKeyedCommandsVersion, deadline);
   if (absl::IsFailedPrecondition(agreed)) {
     return absl::UnavailableError(absl::StrCat("idempotency keys need protocol version ",
@@ -437,6 +438,7 @@ absl::StatusOr<std::string> Replica::ProposeAs(Fiber& fiber, EnvelopeKind kind, 
   }
   RETURN_IF_ERROR(alarm_->CheckServing());
   RETURN_IF_ERROR(hold_->CheckNotHeld());
+  RETURN_IF_ERROR(alarm_->builds().CheckTakesState());
   RETURN_IF_ERROR(AwaitFounding(fiber, deadline));
   if (const auto inner = MachineCommand(kind, command)) {
     RETURN_IF_ERROR(versions_->CheckVersionOf(fiber, *inner, deadline));
@@ -471,6 +473,7 @@ absl::StatusOr<std::string> Replica::ProposeAs(Fiber& fiber, EnvelopeKind kind, 
 
 absl::Status Replica::CatchUp(Fiber& fiber, MonoTime deadline, Duration max_staleness) {
   RETURN_IF_ERROR(hold_->CheckNotHeld());
+  RETURN_IF_ERROR(alarm_->builds().CheckTakesState());
   PremiseObserver* const premises = PremisesOf(observer_, options_.group);
   const PremiseObserver::Begin begin = BeginRequest(premises);
   std::optional<raft::Index> index;
@@ -774,6 +777,7 @@ absl::Status Replica::CompactLog(Fiber& fiber, LogPressure pressure, bool is_sha
 
 absl::Status Replica::ProposeAgreement(Fiber& fiber, std::string command, MonoTime deadline) {
   RETURN_IF_ERROR(hold_->CheckNotHeld());
+  RETURN_IF_ERROR(alarm_->builds().CheckTakesState());
   WakeUp();
   const SessionId session = proposals_.session();
   ASSIGN_OR_RETURN(const std::string result,

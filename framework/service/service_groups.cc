@@ -10,6 +10,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/node/peers/node_methods.h"
 #include "framework/node/safety/giving_way.h"
+#include "framework/replica/group_build.h"
 #include "framework/replica/held_entry.h"
 #include "framework/replica/refusals.h"
 #include "framework/service/service_format.h"
@@ -38,7 +39,7 @@ placement::Router::Verdict JudgeSlotError(const GroupCall& call, const absl::Sta
   if (absl::IsResourceExhausted(error) && absl::StrContains(error.message(), replica::kDiskIsFull))
     return Verdict::kNoSpace;
   // As with a full disk, the call had no effect, and a majority of the replicas may still serve.
-  if (replica::IsHeldError(error)) return Verdict::kNoSpace;
+  if (replica::IsHeldError(error) || replica::IsRefusedStateError(error)) return Verdict::kNoSpace;
   if (absl::IsUnavailable(error)) {
     const bool may_repeat =
         call.verb != GroupCall::Verb::kPropose || call.key || !call.is_of_client;

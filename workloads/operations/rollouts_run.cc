@@ -157,6 +157,8 @@ class RolloutOperator final {
     Start(members_[1], without);
     fiber.SleepFor(Seconds(8));
     RETURN_IF_ERROR(AwaitServing(fiber, members_[2]));
+    // A member that only votes in a slot passes its calls on.
+    if (slots_ > 0) RETURN_IF_ERROR(AwaitServing(fiber, members_[0]));
     // A liveness probe restarts the members that only vote.
     for (const size_t pod : {0, 1}) {
       if (Below(2) == 0) members_[pod].host.Kill();

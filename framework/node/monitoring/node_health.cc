@@ -52,6 +52,14 @@ std::string DivergenceInBrief(GroupId group, const Divergence& divergence) {
                       divergence.index.value(), "; see replica.diverged in the log");
 }
 
+// See BuildCheck::StaysWithoutState.
+bool RefusesState(const ShardCounts& counts) {
+  return std::ranges::any_of(counts.deploy_troubles, [](const auto& one) {
+    const Condition& trouble = one.second;
+    return trouble.check == "build_differs" && trouble.severity == Condition::Severity::kCritical;
+  });
+}
+
 edge::HttpResponse BadQuery() { return edge::PlainText(400, "a bad % in the query\n"); }
 
 }  // namespace
@@ -214,6 +222,9 @@ absl::Status NodeHealth::ReadsItsState(Fiber& fiber) {
 
 absl::Status NodeHealth::ReadsTheNewest(Fiber& fiber) {
   RETURN_IF_ERROR(ReadsItsState(fiber));
+  // A rollout must stop here, although the other members may serve that slot.
+  if (RefusesState(client_.Counts(fiber, fiber.now() + kLocalTimeout).value_or(ShardCounts())))
+    return absl::UnavailableError("this program refuses a group's state; run lockstep doctor");
   // As long as a client would wait for a read.
   const Duration election = static_cast<int64_t>(options_.raft.election_ticks) * options_.tick;
   return client_.CatchUp(fiber, fiber.now() + Seconds(5) + 2 * election);
