@@ -17,16 +17,19 @@ constexpr std::array kCapnpKinds{"Void",    "Bool",    "Int8",      "Int16",    
                                  "Float32", "Float64", "Text",      "Data",      "List",
                                  "Enum",    "struct",  "Interface", "AnyPointer"};
 
-// A number is stored as its XOR with the default. A field that joins a union changes its place,
-// unless it is the union's first.
-std::string DigestOfSlot(capnp::schema::Field::Reader field) {
+// A field or group may become the first member of a new union, which changes no bytes.
+std::string PlaceInUnion(capnp::schema::Field::Reader field) {
   const uint16_t member = field.getDiscriminantValue();
-  const kj::Array<capnp::word> value = capnp::canonicalize(field.getSlot().getDefaultValue());
+  const bool is_first = member == 0 || member == capnp::schema::Field::NO_DISCRIMINANT;
+  return is_first ? "" : absl::StrCat(member, ".");
+}
+
+// A number is stored as its XOR with the default.
+std::string DigestOfSlot(capnp::schema::Field::Slot::Reader slot, const std::string& unions) {
+  const kj::Array<capnp::word> value = capnp::canonicalize(slot.getDefaultValue());
   const auto bytes = value.asChars();
-  return service::TypeGraph::DigestOf(
-      absl::StrCat(field.getSlot().getOffset(), " ",
-                   member == capnp::schema::Field::NO_DISCRIMINANT ? 0 : member, " ",
-                   absl::string_view(bytes.begin(), bytes.size())));
+  return service::TypeGraph::DigestOf(absl::StrCat(unions, " ", slot.getOffset(), " ",
+                                                   absl::string_view(bytes.begin(), bytes.size())));
 }
 
 size_t AddCapnpEnum(service::TypeGraph& graph, capnp::EnumSchema schema, const std::string& kind) {
@@ -38,12 +41,13 @@ size_t AddCapnpEnum(service::TypeGraph& graph, capnp::EnumSchema schema, const s
 
 // A group shares the ordinals of its struct.
 void AddCapnpFields(service::TypeGraph& graph, size_t at, capnp::StructSchema schema,
-                    const std::string& group) {
+                    const std::string& group, const std::string& outer_unions) {
   for (const auto field : schema.getFields()) {
     const auto proto = field.getProto();
     const std::string name = group + proto.getName().cStr();
+    const std::string unions = outer_unions + PlaceInUnion(proto);
     if (proto.isGroup()) {
-      AddCapnpFields(graph, at, field.getType().asStruct(), name + ".");
+      AddCapnpFields(graph, at, field.getType().asStruct(), name + ".", unions);
       continue;
     }
     const size_t node = AddCapnpType(graph, field.getType());
@@ -52,7 +56,7 @@ void AddCapnpFields(service::TypeGraph& graph, size_t at, capnp::StructSchema sc
         {.number = ordinal.isExplicit() ? ordinal.getExplicit() : field.getIndex(),
          .name = name,
          .node = node,
-         .omitted_value = DigestOfSlot(proto)});
+         .omitted_value = DigestOfSlot(proto.getSlot(), unions)});
   }
 }
 
@@ -69,7 +73,7 @@ size_t AddCapnpType(service::TypeGraph& graph, capnp::Type type) {
   const std::string name = type.asStruct().getProto().getDisplayName().cStr();
   if (const auto known = graph.Find(kind, name)) return *known;
   const size_t at = graph.Add({kind, name});
-  AddCapnpFields(graph, at, type.asStruct(), "");
+  AddCapnpFields(graph, at, type.asStruct(), "", "");
   return at;
 }
 

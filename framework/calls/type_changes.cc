@@ -83,9 +83,23 @@ bool HasOtherOmittedValue(const Field& old, const Field& now) {
          old.omitted_value != now.omitted_value;
 }
 
+bool HasOtherDefault(const Field& old, const Field& now) {
+  const auto is_zero = [](const Field& field) {
+    return field.omitted_value == TypeGraph::kImplicitZero ||
+           field.omitted_value == TypeGraph::DigestOf("");
+  };
+  return HasOtherOmittedValue(old, now) && !(is_zero(old) && is_zero(now));
+}
+
 std::optional<std::string> BrokenField(const Node& old, const Node& now) {
+  const bool is_closed = old.kind == now.kind && !now.fields.empty() &&
+                         now.fields.front().omitted_value == TypeGraph::kClosedEnumValue;
   for (const Field& field : old.fields) {
-    if (!IsRenumbered(field, old, now)) continue;
+    if (!IsRenumbered(field, old, now)) {
+      if (is_closed && Counterpart(field, now) == nullptr)
+        return field.name + " is gone, and proto2 would read it as the default";
+      continue;
+    }
     const bool may_mark_end = old.kind == TypeGraph::kEnumKind && &field == &old.fields.back() &&
                               field.name == now.fields.back().name;
     return absl::StrCat(field.name, " had the number ", field.number, " and has another",
@@ -101,9 +115,7 @@ std::optional<std::string> BrokenField(const Node& old, const Node& now) {
     if (before->label == Label::kRepeated && field.label != Label::kRepeated) {
       return field.name + " is no longer repeated";
     }
-    const bool is_implicit = before->omitted_value == TypeGraph::kImplicitZero ||
-                             field.omitted_value == TypeGraph::kImplicitZero;
-    if (!is_implicit && HasOtherOmittedValue(*before, field)) {
+    if (HasOtherDefault(*before, field)) {
       return field.name + " has another default value or place, which changes what rows mean";
     }
     if (field.oneof.empty()) continue;

@@ -5,6 +5,7 @@
 #include <google/protobuf/message.h>
 
 #include <algorithm>
+#include <type_traits>
 #include <utility>
 
 #include "absl/strings/ascii.h"
@@ -24,11 +25,23 @@ using NodeCodec = Codec<std::tuple<std::string, std::string, std::string>>;
 // A longer range sets numbers aside for later, and does not list removed fields.
 constexpr int kReservedRunMax = 64;
 
+// Whether a number without a name reads as the default, as in proto2. A template, because newer
+// releases of protobuf have replaced the function.
+template <typename Descriptor>
+bool IsClosedEnum(const Descriptor& type) {
+  if constexpr (requires { type.is_closed(); }) {
+    return type.is_closed();
+  } else {
+    return type.file()->syntax() == std::remove_pointer_t<decltype(type.file())>::SYNTAX_PROTO2;
+  }
+}
+
 size_t AddEnum(TypeGraph& graph, const pb::EnumDescriptor& type) {
   if (const auto known = graph.Find("enum", type.full_name())) return *known;
   TypeGraph::Node node{"enum", std::string(type.full_name())};
   for (int i = 0; i < type.value_count(); ++i) {
     node.fields.push_back({type.value(i)->number(), std::string(type.value(i)->name())});
+    if (IsClosedEnum(type)) node.fields.back().omitted_value = TypeGraph::kClosedEnumValue;
   }
   return graph.Add(std::move(node));
 }
@@ -37,9 +50,11 @@ size_t AddEnum(TypeGraph& graph, const pb::EnumDescriptor& type) {
 std::string DefaultOf(const pb::FieldDescriptor& field) {
   pb::FieldDescriptorProto proto;
   field.CopyTo(&proto);
-  if (field.enum_type() == nullptr) return proto.default_value();
-  const int number = field.default_value_enum()->number();
-  return number == 0 ? "" : absl::StrCat(number);
+  if (field.cpp_type() == pb::FieldDescriptor::CPPTYPE_STRING) return proto.default_value();
+  const std::string value = field.enum_type() != nullptr
+                                ? absl::StrCat(field.default_value_enum()->number())
+                                : proto.default_value();
+  return value == "0" || value == "false" ? "" : value;
 }
 
 size_t AddMessage(TypeGraph& graph, const pb::Descriptor& type, const std::string& kind) {
@@ -61,7 +76,7 @@ size_t AddMessage(TypeGraph& graph, const pb::Descriptor& type, const std::strin
     if (const auto* oneof = field.real_containing_oneof()) added.oneof = oneof->name();
     if (field.has_presence() && field.message_type() == nullptr && added.oneof.empty())
       added.omitted_value = TypeGraph::DigestOf(DefaultOf(field));
-    graph.nodes[at].fields.push_back(std::move(added));
+    graph.AddField(at, std::move(added));
   }
   for (int i = 0; i < type.reserved_range_count(); ++i) {
     const auto& range = *type.reserved_range(i);
@@ -156,26 +171,12 @@ size_t AddType(TypeGraph& graph, const TypeInfo& type) {
   return graph.Add(std::move(composite));
 }
 
-// Without a mark, a record might be one of 0.5.0, which says nothing about presence.
-void MarkImplicitZeros(TypeGraph& graph) {
-  for (TypeGraph::Node& node : graph.nodes) {
-    if (node.kind != "message") continue;
-    for (TypeGraph::Field& field : node.fields) {
-      if (field.label == TypeGraph::Label::kSingular && field.omitted_value.empty() &&
-          field.oneof.empty() && graph.nodes[field.node].kind != "message") {
-        field.omitted_value = TypeGraph::kImplicitZero;
-      }
-    }
-  }
-}
-
 }  // namespace
 
 TypeGraph TypeGraph::Of(internal::RowType type) {
   TypeGraph graph;
   graph.Add({"row"});
   const size_t key = AddType(graph, *type.key);
-  MarkImplicitZeros(graph);
   const size_t value = AddType(graph, *type.value);
   graph.nodes[0].fields = {{0, "key", key}, {1, "value", value}};
   return graph;
@@ -183,6 +184,15 @@ TypeGraph TypeGraph::Of(internal::RowType type) {
 
 std::string TypeGraph::DigestOf(std::string_view value) {
   return absl::StrCat("#", absl::Hex(base::Checksum64(value)));
+}
+
+// Without the mark, a record might be one of 0.5.0, which says nothing about defaults.
+void TypeGraph::AddField(size_t parent, Field field) {
+  if (nodes[parent].kind == "message" && field.label == Label::kSingular && field.oneof.empty() &&
+      field.omitted_value.empty() && nodes[field.node].kind != "message") {
+    field.omitted_value = kImplicitZero;
+  }
+  nodes[parent].fields.push_back(std::move(field));
 }
 
 size_t TypeGraph::Add(Node node) {

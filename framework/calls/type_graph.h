@@ -35,8 +35,10 @@ struct TypeGraph final {
   static constexpr char kTupleKind[] = "tuple of ";  // and the number of elements
   static constexpr char kStructKind[] = "C++ struct";
   static constexpr char kEnumKind[] = "C++ enum";
-  // As the omitted_value of a protobuf scalar in a key: even a zero that is set is left out.
+  // In the place of an omitted_value: a protobuf scalar leaves out even a zero that is set, and an
+  // enum reads a number that it lacks as its default.
   static constexpr char kImplicitZero[] = "#";
+  static constexpr char kClosedEnumValue[] = "#closed";
   static constexpr char kVectorKind[] = "std::vector";
   static constexpr char kOptionalKind[] = "std::optional";
 
@@ -46,6 +48,9 @@ struct TypeGraph final {
   static TypeGraph Of(internal::RowType type);
   static std::optional<TypeGraph> Decode(std::string_view bytes);
   std::string Encode() const;
+
+  // Adds kImplicitZero where it belongs.
+  void AddField(size_t parent, Field field);
 
   // These return the node's position.
   size_t Add(Node node);

@@ -54,7 +54,7 @@ void WriteFieldLines(const TypeGraph& graph, size_t at, size_t depth, std::set<s
     }
     if (!field.oneof.empty())
       absl::StrAppend(&out, " ", kOneofFlag, " ", ManifestWord(field.oneof));
-    if (!field.omitted_value.empty())
+    if (!field.omitted_value.empty() && field.omitted_value != TypeGraph::kImplicitZero)
       absl::StrAppend(&out, " ", kOmittedValueFlag, " ", ManifestWord(field.omitted_value));
     if (is_again) absl::StrAppend(&out, " ", kAgainFlag);
     out += '\n';
@@ -222,7 +222,7 @@ class ManifestParser final {
       field.node = graph.Add(*std::move(type));
       open_nodes_.push_back(field.node);
     }
-    graph.nodes[parent].fields.push_back(std::move(field));
+    graph.AddField(parent, std::move(field));
     return absl::OkStatus();
   }
 

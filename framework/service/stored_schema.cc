@@ -104,6 +104,10 @@ StoredSchema::Mismatch StoredSchema::CheckRead(const internal::Stored& stored) {
       if (!HasRows(stored.storage, stored.name)) return std::nullopt;
       return OfAnotherType(stored.storage, stored.name, *change);
     }
+    // Clients get cursors of this type from now on, although no command writes one.
+    const std::string entry = stored.storage == Storage::kCursor ? EntryFor(stored.type) : "";
+    if (!is_migration && record->find(entry) == std::string::npos)
+      parts_.cache.adopted[key] = {parts_.version, *record + entry, /*replaces=*/true};
   }
   Remember(stored, /*writes=*/false);
   return std::nullopt;

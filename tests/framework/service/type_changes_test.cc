@@ -135,6 +135,22 @@ TEST(TypeChanges, ADefaultOfProto2MustStay) {
   EXPECT_EQ(ProtoChange(five, Has("INT64", "b", 1, "default_value: '5'")), "");
   EXPECT_NE(ProtoChange(five, Has("INT32", "a", 1)), "");
   EXPECT_NE(ProtoChange(Has("INT32", "a", 1), five), "");
+  EXPECT_EQ(ProtoChange(Has("INT32", "a", 1), Has("INT32", "a", 1, "default_value: '0'")), "");
+  const TypeGraph proto3 = StoredGraph(internal::kTypeOf<pb::Int32Value>);
+  const auto of_proto2 = [](const char* more) {
+    return GraphOfProto("M", Has("INT32", "value", 1, more));
+  };
+  EXPECT_EQ(BreakingChange(of_proto2(""), proto3), std::nullopt);
+  EXPECT_NE(BreakingChange(of_proto2("default_value: '5'"), proto3), std::nullopt);
+  EXPECT_NE(BreakingChange(proto3, of_proto2("default_value: '5'")), std::nullopt);
+}
+
+TEST(TypeChanges, AnEnumOfProto2KeepsItsValues) {
+  const std::string shorter = Has("ENUM", "a", 1, "type_name: 'E'") +
+                              "enum_type { name: 'E' value { name: 'NONE' number: 0 } }";
+  EXPECT_EQ(ProtoChange(shorter, HasEnum(1)), "");
+  EXPECT_EQ(ProtoChange(HasEnum(1), shorter),
+            "value.a.X is gone, and proto2 would read it as the default");
 }
 
 TEST(TypeChanges, ProtobufChangesThatMisreadAreNamed) {
