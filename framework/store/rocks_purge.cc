@@ -26,11 +26,12 @@ class RocksPurge final {
       : database_(database), db_(database.reader.db()), deadline_(deadline) {}
 
   absl::Status Run(Fiber& fiber) {
+    // First, because a deferred row replaces its old value only when it reaches RocksDB.
+    RETURN_IF_ERROR(database_.flush(fiber));
     const rocksdb::SequenceNumber begun = db_.GetLatestSequenceNumber();
     // A compaction keeps what a snapshot can see.
     while (HasSnapshotBefore(begun))
       RETURN_IF_ERROR(Pause(fiber, "a backup or a snapshot still reads the deleted rows"));
-    RETURN_IF_ERROR(database_.flush(fiber));
     for (size_t column = 0; column < machine::kColumnCount; ++column)
       RETURN_IF_ERROR(Rewrite(fiber, static_cast<machine::Column>(column)));
     ASSIGN_OR_RETURN(std::set<std::string> old_files, ListTablesAndManifests(fiber));
