@@ -2,9 +2,11 @@ find_package(Boost 1.81 REQUIRED COMPONENTS json)
 include(${PROJECT_SOURCE_DIR}/cmake/lockstep-schema.cmake)
 lockstep_schema(simulated_samples_schema samples.proto tree.capnp)
 target_compile_options(simulated_samples_schema PRIVATE --include=${PROJECT_SOURCE_DIR}/framework/wire/kj_comparisons.h)
+# A target of its own, because two outputs of protoc cannot be compiled together.
+lockstep_schema(simulated_defaults_schema defaults.proto)
 lockstep_library(service_formats_sim
   SOURCES codec_steps.cc json_steps.cc
-  DEPS lockstep_calls lockstep_gateway lockstep_service lockstep_sim simulated_samples_schema
+  DEPS lockstep_calls lockstep_gateway lockstep_service lockstep_sim simulated_defaults_schema simulated_samples_schema
   LIBS Boost::json)
 lockstep_library(service_parts_sim
   SOURCES call_key_steps.cc gateway_steps.cc test_kit_steps.cc wait_steps.cc

@@ -1,8 +1,11 @@
 // MakeCodecSteps of steps.h.
+#include <google/protobuf/wrappers.pb.h>
+
 #include <algorithm>
 #include <cmath>
 
 #include "absl/strings/match.h"
+#include "defaults.pb.h"
 #include "framework/calls/call_format.h"
 #include "framework/calls/type_changes.h"
 #include "framework/service/value_json.h"
@@ -46,6 +49,11 @@ struct SampleOrder final {
 };
 struct SampleItem final {
   std::string item{};
+};
+struct NumberedOrder final {
+  std::string item{};
+  int64_t number = 0;
+  SamplePrice<1000> price{};
 };
 enum class SamplePlan : uint8_t { kFree, kMax };
 enum class WiderPlan : uint8_t { kFree, kTeam, kMax };
@@ -212,6 +220,45 @@ constexpr StoredKind kStoredKinds[] = {
     {internal::MakeTypeInfo<samples::Plain>, "message samples.Plain", true},
     {internal::MakeTypeInfo<Capnp<SampleTree>>, "struct tree.capnp:SampleTree", true}};
 
+struct TypeChange final {
+  TypeGraph (*writer)();
+  TypeGraph (*reader)();
+  const char* verdict;
+  bool is_key = false;
+};
+
+TypeGraph PlainWithRepeatedField() {
+  TypeGraph graph = GraphOf<samples::Plain>();
+  graph.nodes[graph.nodes[0].fields[0].node].fields[0].label = FieldLabel::kRepeated;
+  return graph;
+}
+
+using ShortReal = float;  // lint: allow(float) only its type is compared
+using DearOrder = SampleOrder<SamplePrice<1000>>;
+using ImplicitFare = google::protobuf::Int32Value;
+
+constexpr TypeChange kTypeChanges[] = {
+    {GraphOf<DearOrder>, GraphOf<DearOrder>, "safe", true},
+    {GraphOf<DearOrder>, GraphOf<SampleOrder<SamplePrice<0>>>, "another default"},
+    {GraphOf<DearOrder>, GraphOf<SampleItem>, "safe"},
+    {GraphOf<DearOrder>, GraphOf<SampleItem>, "key.price is gone", true},
+    {GraphOf<DearOrder>, GraphOf<NumberedOrder>, "price had the number 1"},
+    {GraphOf<SampleOrder<SortKey>>, GraphOf<SampleOrder<SortKey>>, "safe", true},
+    {GraphOf<SamplePlan>, GraphOf<WiderPlan>, "kSentinel"},
+    {GraphOf<ShortReal>, GraphOf<Real>, "key was float32_t", true},
+    {GraphOf<ShortReal>, GraphOf<Real>, "safe"},
+    {GraphOf<ShortReal>, GraphOf<ShortReal>, "safe", true},
+    {GraphOf<samples::Plain>, GraphOf<samples::Plain>, "safe", true},
+    {GraphOf<samples::Plain>, PlainWithRepeatedField, "another label", true},
+    {GraphOf<samples::Fare>, GraphOf<samples::Fare>, "safe", true},
+    {GraphOf<samples::Fare>, GraphOf<samples::FareWithOneTier>, "HIGH is gone"},
+    {GraphOf<samples::Fare>, GraphOf<ImplicitFare>, "another default"},
+    {GraphOf<samples::FreeFare>, GraphOf<samples::FareWithOneTier>, "another default"},
+    {GraphOf<ImplicitFare>, GraphOf<samples::FreeFare>, "safe"},
+    {GraphOf<ImplicitFare>, GraphOf<samples::FreeFare>, "another label", true},
+    {GraphOf<ImplicitFare>, GraphOf<samples::ChosenFare>, "another label", true},
+    {GraphOf<Capnp<SampleCoins>>, GraphOf<Capnp<SampleCoinsInUnion>>, "card has another default"}};
+
 class CodecSteps final : public Steps {
  public:
   using Steps::Steps;
@@ -221,7 +268,7 @@ class CodecSteps final : public Steps {
                                &CodecSteps::EncodeRecord, &CodecSteps::EncodeTree,
                                &CodecSteps::EncodeCall, &CodecSteps::FindKey,
                                &CodecSteps::ChangeMessage, &CodecSteps::ChangeMessage,
-                               &CodecSteps::ChangeScalar, &CodecSteps::ChangeStruct,
+                               &CodecSteps::ChangeScalar, &CodecSteps::ChangeType,
                                &CodecSteps::NameType}))();
   }
 
@@ -376,31 +423,12 @@ class CodecSteps final : public Steps {
                    "a corrupt type decodes");
   }
 
-  absl::Status ChangeStruct() {
-    struct Change final {
-      TypeGraph reader;
-      bool is_looked_up;
-      const char* verdict;
-    };
-    const auto judge = [this](const TypeGraph& writer, const Change& change) {
-      const TypeGraph stored = TypeGraph::Decode(writer.Encode()).value();
-      const std::string verdict =
-          service::BreakingChange(stored, change.reader, change.is_looked_up).value_or("safe");
-      return Require(absl::StrContains(verdict, change.verdict), "wrong verdict: " + verdict);
-    };
-    if (dice_.OneIn(8)) {
-      TypeGraph repeated = GraphOf<samples::Plain>();
-      repeated.nodes[repeated.nodes[0].fields[0].node].fields[0].label = FieldLabel::kRepeated;
-      return judge(GraphOf<samples::Plain>(), {repeated, true, "another label"});
-    }
-    if (dice_.OneIn(4))
-      return judge(GraphOf<SamplePlan>(), {GraphOf<WiderPlan>(), false, "kSentinel"});
-    return judge(
-        GraphOf<SampleOrder<SamplePrice<1000>>>(),
-        dice_.Pick<Change>({{GraphOf<SampleOrder<SamplePrice<1000>>>(), true, "safe"},
-                            {GraphOf<SampleOrder<SamplePrice<0>>>(), false, "another default"},
-                            {GraphOf<SampleItem>(), false, "safe"},
-                            {GraphOf<SampleItem>(), true, "key.price is gone"}}));
+  absl::Status ChangeType() {
+    const TypeChange& change = dice_.From(kTypeChanges);
+    const TypeGraph stored = TypeGraph::Decode(change.writer().Encode()).value();
+    const std::string verdict =
+        service::BreakingChange(stored, change.reader(), change.is_key).value_or("safe");
+    return Require(absl::StrContains(verdict, change.verdict), "wrong verdict: " + verdict);
   }
 
   absl::Status NameType() {

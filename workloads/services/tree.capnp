@@ -13,3 +13,15 @@ struct SampleTree {
     pine @1;
   }
 }
+
+struct SampleCoins {
+  cash @0 :UInt32;
+  card @1 :UInt32;
+}
+
+struct SampleCoinsInUnion {
+  union {
+    cash @0 :UInt32;
+    card @1 :UInt32;
+  }
+}
