@@ -8,13 +8,22 @@ from xml.etree import ElementTree
 # As our scripts say it, and as GoogleTest does.
 SKIP_REASON = re.compile(r"(?:^skipped[:,] |:\d+: Skipped\n)(.+)", re.M)
 NAMES_MAX = 60
+EXCERPT_LINES = 6
+LINE_MAX = 300
+
+
+def _excerpt(output: list[str]) -> list[str]:
+    """Both ends of a failed test's output. A CI server may cut its log, and a random seed is printed only there."""
+    if len(output) <= 2 * EXCERPT_LINES:
+        return output
+    return [*output[:EXCERPT_LINES], "...", *output[-EXCERPT_LINES:]]
 
 
 class Summary:
     def __init__(self, expected: set[str]) -> None:
         self._not_run = set(expected)
         self._passed: list[str] = []
-        self._failed: list[str] = []
+        self._failed: dict[str, list[str]] = {}
         self._skipped: list[str] = []
         self._skipped_parts: list[str] = []
         self._out_of_time: set[str] = set()
@@ -32,7 +41,7 @@ class Summary:
             elif any(skipped.get("message", "").startswith("SKIP_") for skipped in case.iter("skipped")):
                 self._skipped.append(f"skipped {name}: " + (reasons or output.rpartition("\n")[2] or "it gave no reason"))
             else:
-                self._failed.append(name)
+                self._failed[name] = output.splitlines()
 
     def skip_for_time(self, names: set[str]) -> None:
         self._out_of_time |= names
@@ -49,7 +58,9 @@ class Summary:
         if self._out_of_time:
             lines.append(f"SKIPPED {len(self._out_of_time)} tests and the benchmarks' build at the time limit; ./dev test --ci has none:")
             lines += textwrap.wrap(" ".join(sorted(self._out_of_time)), 120, initial_indent="  ", subsequent_indent="  ")
-        lines += [f"FAILED {name}; to repeat it: ./dev test -R '^{name}$'" for name in sorted(self._failed)]
+        for name, output in sorted(self._failed.items()):
+            lines.append(f"FAILED {name}; to repeat it: ./dev test -R '^{name}$'")
+            lines += ["  " + line[:LINE_MAX] for line in _excerpt(output)]
         if self._not_run:
             lines.append(f"{len(self._not_run)} NOT RUN, and counted as failed")
         skipped = len(self._skipped) + len(self._out_of_time)
