@@ -25,18 +25,20 @@ constexpr uint64_t kPlainCursorEnd = uint64_t{1} << kPlainCursorBits;
 constexpr int kShortMarkBits = 16;
 constexpr uint64_t kRoundedBy = 1024;  // a double of that size is a multiple of this
 
+// Never 0.
+uint32_t ShortMark(uint64_t mark) {
+  return static_cast<uint32_t>(mark & UINT16_MAX) | (mark % kRoundedBy == 0 ? 1 : 0);
+}
+
 uint64_t MarkedNumber(uint64_t mark, uint64_t plain) {
-  const uint64_t short_mark = (mark & UINT16_MAX) | (mark % kRoundedBy == 0 ? 1 : 0);
-  return kMarkedCursorByte << 56 | plain << kShortMarkBits | short_mark;
+  return kMarkedCursorByte << 56 | plain << kShortMarkBits | ShortMark(mark);
 }
 
-// In 32 bits, the marked numbers lie between the plain ones and the times.
-constexpr uint32_t kSmallCursorEnd = uint32_t{1} << 24;
+// In 32 bits, the marked numbers lie between the plain ones and the times. A shorter mark would
+// leave more room, but two restores would often get the same one.
+constexpr uint32_t kSmallCursorEnd = internal::kFirstSmallTime >> kShortMarkBits;
 
-uint32_t HighBitsOfSmallCursor(uint64_t mark) {
-  constexpr uint32_t kMarks = internal::kFirstSmallTime / kSmallCursorEnd - 1;
-  return (1 + static_cast<uint32_t>(mark % kMarks)) * kSmallCursorEnd;
-}
+uint32_t HighBitsOfSmallCursor(uint64_t mark) { return ShortMark(mark) * kSmallCursorEnd; }
 
 std::string MarkSuffix(uint64_t mark) {
   return mark == 0 ? "" : absl::StrCat("@", absl::Hex(mark & UINT32_MAX, absl::kZeroPad8));
@@ -121,8 +123,8 @@ class CursorUnmarker final : public internal::CursorEditor {
     return part;
   }
   void OnUnmarkable() override { is_foreign_ = true; }
-  // Beside this history's mark, what looks like another one is a random id. A mark in 32 bits is
-  // too weak to show that.
+  // Beside this history's mark, what looks like another one is a random id. A mark in 32 bits
+  // does not show that, because a plain number can look like one.
   bool is_foreign() const { return is_foreign_ || (has_other_mark_ && !has_own_mark_); }
 
  private:

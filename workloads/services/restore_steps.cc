@@ -43,7 +43,7 @@ using TinyLine = JournalLine<std::tuple<uint64_t, uint16_t>>;  // its first part
 
 constexpr int64_t kPlaceTime = int64_t{1} << 60;
 constexpr uint64_t kIdLikeMark = 0x7a12'3456'789a'bcde;
-constexpr int32_t kLargeShortCursor = 1 << 24;
+constexpr int32_t kLargeShortCursor = 1 << 14;
 
 constexpr Table<uint64_t, uint64_t> kJournal{"journal"};  // from a number to an id
 constexpr Command<Empty, uint64_t> kAddLine{"add"};
@@ -72,6 +72,12 @@ auto LineAfter(View& view, uint64_t number, CursorOf cursor_of) {
   std::vector<JournalLine<decltype(cursor_of(number))>> lines;
   if (const auto id = kJournal.Get(view, number + 1)) lines.push_back({cursor_of(number + 1), *id});
   return lines;
+}
+
+// A number carries 16 bits of a mark, and the lowest may be forced to 1.
+bool HasShortMarkOf(internal::HistoryMark history, uint64_t other) {
+  constexpr uint64_t kBits = 0xfffe;
+  return ((history.own ^ other) & kBits) == 0 || ((history.of_backup ^ other) & kBits) == 0;
 }
 
 samples::Note NoteAt(uint64_t cursor) {
@@ -163,6 +169,7 @@ class RestoreSteps final : public Steps {
   // All that a reader holds after some lines.
   struct Reader final {
     uint64_t history = 0;
+    uint64_t mark = 0;
     std::vector<uint64_t> seen{};
     uint64_t number = 0;
     std::string name{};
@@ -194,7 +201,7 @@ class RestoreSteps final : public Steps {
       keeper.BeginIfDue(entry, {}, replica::kLineageVersion, {}, rows);
       // Random ids would sometimes have the same short mark.
       machine::History history = machine::ReadHistory(fiber_, rows).value();
-      history.id = 1 + history_;
+      history.id = 2 + 2 * history_;
       machine::WriteHistory(history, rows);
     });
   }
@@ -234,6 +241,10 @@ class RestoreSteps final : public Steps {
     Reader& reader = dice_.From(readers_);
     const bool is_foreign = !reader.seen.empty() && reader.history != history_;
     if (!is_foreign && reader.seen.size() + 1 >= ids_.size()) return Add();
+    ASSIGN_OR_RETURN(const std::string mark,
+                     lone_.Query(internal::EncodeRequest(service::kHistoryMarkQuery, "")));
+    const auto history = service::Decoded<internal::HistoryMark>(mark);
+    if (is_foreign && reader.mark != 0 && HasShortMarkOf(history, reader.mark)) return Add();
     const auto by_number = Call(kByNumber({reader.number}));
     const auto by_name = Call(kByName({reader.name}));
     const auto by_place = Call(kByPlace({reader.place}));
@@ -252,9 +263,6 @@ class RestoreSteps final : public Steps {
     ASSIGN_OR_RETURN(const auto second, Call(kIgnored({ignored})));
     RETURN_IF_ERROR(Require(second.size() == 1 && second[0].cursor == 2,
                             "a cursor of an ignored stream is marked"));
-    ASSIGN_OR_RETURN(const std::string mark,
-                     lone_.Query(internal::EncodeRequest(service::kHistoryMarkQuery, "")));
-    const auto history = service::Decoded<internal::HistoryMark>(mark);
     if (!reader.seen.empty()) {
       RETURN_IF_ERROR(Same("message of an id",
                            service::ParseMessageId(history, reader.message_id).value_or(0),
@@ -272,6 +280,7 @@ class RestoreSteps final : public Steps {
          {by_number->at(0).id, by_name->at(0).id, by_place->at(0).id, by_page->id})
       RETURN_IF_ERROR(Same("line after a cursor", id, next));
     reader.history = history_;
+    reader.mark = history.own;
     reader.seen.push_back(next);
     reader.number = by_number->at(0).cursor;
     RETURN_IF_ERROR(Same("cursor of a protobuf message", by_note->at(0).cursor(), reader.number));
@@ -298,8 +307,6 @@ class RestoreSteps final : public Steps {
                               is_restored ? refusal : kOk));
     }
     const auto lines = Call(kByShortNumber({static_cast<uint64_t>(reader.short_number)}));
-    // Two restored histories can have the same short mark.
-    if (is_foreign && reader.history > 0 && lines.ok()) return absl::OkStatus();
     RETURN_IF_ERROR(HasCode("a 32-bit cursor", lines.status(), is_foreign ? kOutOfRange : kOk));
     if (is_foreign) return absl::OkStatus();
     reader.short_number = lines->at(0).cursor;
