@@ -28,6 +28,8 @@ RaftSafety::Found RaftSafety::Started(NodeId node, const RaftView& view, Index a
   return Look(node, view);
 }
 
+void RaftSafety::Discarded(NodeId node, Index applied) { mirrors_[node].applied = applied; }
+
 RaftSafety::Found RaftSafety::Stepped(NodeId node, const RaftView& view) {
   CHECK(mirrors_.contains(node)) << node << " was not started";
   return Look(node, view);

@@ -46,6 +46,8 @@ class RaftSafety final {
   // The replica's process began a new life with `view`; `applied` is what its state machine
   // recovered.
   Found Started(NodeId node, const RaftView& view, raft::Index applied);
+  // The running replica has given up its state, and may apply the entries after `applied` again.
+  void Discarded(NodeId node, raft::Index applied);
   // The replica has taken a step.
   Found Stepped(NodeId node, const RaftView& view);
   // A message leaves the replica (after whatever it had to wait for).

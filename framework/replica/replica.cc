@@ -87,6 +87,12 @@ runtime::Environment WithNetwork(const runtime::Environment& given, runtime::Net
           given.disk, given.offload, given.mailbox,   given.fault_points, given.trace};
 }
 
+// A replica that is held, or that refuses the group's state, would let a call time out.
+absl::Status CheckApplies(const EntryHold& hold, const BuildCheck& builds) {
+  RETURN_IF_ERROR(hold.CheckNotHeld());
+  return builds.CheckTakesState();
+}
+
 }  // namespace
 
 class Replica::DutyContext final : public machine::LeaderContext, public machine::CrashGuard {
@@ -415,8 +421,7 @@ absl::StatusOr<std::string> Replica::Propose(Fiber& fiber, std::string command, 
 
 absl::StatusOr<std::string> Replica::ProposeKeyed(Fiber& fiber, std::string keyed,
                                                   MonoTime deadline) {
-  RETURN_IF_ERROR(hold_->CheckNotHeld());
-  RETURN_IF_ERROR(alarm_->builds().CheckTakesState());
+  RETURN_IF_ERROR(CheckApplies(*hold_, alarm_->builds()));
   const absl::Status agreed = EnsureAgreed(fiber, wire::kKeyedCommandsVersion, deadline);
   if (absl::IsFailedPrecondition(agreed)) {
     return absl::UnavailableError(absl::StrCat("idempotency keys need protocol version ",
@@ -437,8 +442,7 @@ absl::StatusOr<std::string> Replica::ProposeAs(Fiber& fiber, EnvelopeKind kind, 
     return absl::ResourceExhaustedError("too many requests are pending");
   }
   RETURN_IF_ERROR(alarm_->CheckServing());
-  RETURN_IF_ERROR(hold_->CheckNotHeld());
-  RETURN_IF_ERROR(alarm_->builds().CheckTakesState());
+  RETURN_IF_ERROR(CheckApplies(*hold_, alarm_->builds()));
   RETURN_IF_ERROR(AwaitFounding(fiber, deadline));
   if (const auto inner = MachineCommand(kind, command)) {
     RETURN_IF_ERROR(versions_->CheckVersionOf(fiber, *inner, deadline));
@@ -472,8 +476,7 @@ absl::StatusOr<std::string> Replica::ProposeAs(Fiber& fiber, EnvelopeKind kind, 
 }
 
 absl::Status Replica::CatchUp(Fiber& fiber, MonoTime deadline, Duration max_staleness) {
-  RETURN_IF_ERROR(hold_->CheckNotHeld());
-  RETURN_IF_ERROR(alarm_->builds().CheckTakesState());
+  RETURN_IF_ERROR(CheckApplies(*hold_, alarm_->builds()));
   PremiseObserver* const premises = PremisesOf(observer_, options_.group);
   const PremiseObserver::Begin begin = BeginRequest(premises);
   std::optional<raft::Index> index;
@@ -776,8 +779,7 @@ absl::Status Replica::CompactLog(Fiber& fiber, LogPressure pressure, bool is_sha
 // ---- Versions, divergence and placement
 
 absl::Status Replica::ProposeAgreement(Fiber& fiber, std::string command, MonoTime deadline) {
-  RETURN_IF_ERROR(hold_->CheckNotHeld());
-  RETURN_IF_ERROR(alarm_->builds().CheckTakesState());
+  RETURN_IF_ERROR(CheckApplies(*hold_, alarm_->builds()));
   WakeUp();
   const SessionId session = proposals_.session();
   ASSIGN_OR_RETURN(const std::string result,

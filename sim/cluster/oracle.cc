@@ -153,8 +153,7 @@ class Oracle::NodeObserver final : public replica::ReplicaObserver,
     marks::Reach(marks::Mark{"replica.discarded"});
     const raft::Index stored = std::exchange(groups_[group].applied, raft.applied());
     // As at a restart, the entries of a batch that was not stored may be applied again.
-    if (stored > raft::Index(0))
-      oracle_.Report(oracle_.safety_[group].Started(Self(group), checkers::CoreView(raft), stored));
+    if (stored > raft::Index(0)) oracle_.safety_[group].Discarded(Self(group), stored);
     ForGroup(group)->OnDiscarded(raft);
   }
 
