@@ -91,9 +91,13 @@ bool HasOtherDefault(const Field& old, const Field& now) {
   return HasOtherOmittedValue(old, now) && !(is_zero(old) && is_zero(now));
 }
 
+bool IsClosedEnum(const Node& node) {
+  return !node.fields.empty() && node.fields.front().omitted_value == TypeGraph::kClosedEnumValue;
+}
+
 std::optional<std::string> BrokenField(const Node& old, const Node& now) {
-  const bool is_closed = old.kind == now.kind && !now.fields.empty() &&
-                         now.fields.front().omitted_value == TypeGraph::kClosedEnumValue;
+  // An enum in a record of 0.5.0 is never closed, because that release let it lose a value.
+  const bool is_closed = IsClosedEnum(old) && IsClosedEnum(now);
   for (const Field& field : old.fields) {
     if (!IsRenumbered(field, old, now)) {
       if (is_closed && Counterpart(field, now) == nullptr)

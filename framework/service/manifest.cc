@@ -86,6 +86,9 @@ std::vector<Storage> StoragesOf(Handlers::Kind kind) {
   return {};
 }
 
+// The name of an entry's first node. Programs up to 0.5.0 write none, and accept any.
+constexpr std::string_view kBindsKeys = "keys";
+
 constexpr std::string_view kConvertRows =
     "To change a type, raise the version and convert the rows in Migrate; to abandon rows, call "
     "Service::IgnoreStoredType";
@@ -290,28 +293,49 @@ std::optional<RecordName> NameOfRecord(std::string_view key) {
 }
 
 std::string TypeEntry(const TypeGraph& writer, bool is_ahead) {
-  return Pack(Pack(is_ahead, writer.Encode()));
+  TypeGraph named = writer;
+  named.nodes[0].name = kBindsKeys;
+  return Pack(Pack(is_ahead, named.Encode()));
+}
+
+std::vector<RecordedType> TypesOfRecord(std::string_view record) {
+  std::vector<RecordedType> types;
+  while (!record.empty()) {
+    bool is_ahead = false;
+    std::string bytes;
+    Unpack(internal::TakeEscaped(record).value_or(""), is_ahead, bytes);
+    std::optional<TypeGraph> graph = TypeGraph::Decode(bytes);
+    if (!graph) ThrowMalformed();
+    const bool binds_keys = !std::exchange(graph->nodes[0].name, "").empty();
+    types.push_back({*std::move(graph), is_ahead, binds_keys});
+  }
+  return types;
+}
+
+bool IsOnlyInOldEntry(std::string_view record, internal::RowType type) {
+  const std::vector<RecordedType> recorded = TypesOfRecord(record);
+  if (std::ranges::any_of(recorded, &RecordedType::binds_keys)) return false;
+  const TypeGraph graph = TypeGraph::Of(type);
+  return std::ranges::any_of(recorded, [&](const RecordedType& old) {
+    return !BreakingChange(graph, old.graph, /*is_looked_up=*/true);
+  });
 }
 
 std::optional<std::string> ChangeFrom(Storage storage, std::string_view record,
                                       internal::RowType reader_type) {
   const TypeGraph reader = TypeGraph::Of(reader_type);
-  while (!record.empty()) {
-    bool is_ahead = false;
-    std::string bytes;
-    Unpack(internal::TakeEscaped(record).value_or(""), is_ahead, bytes);
-    std::optional<TypeGraph> writer = TypeGraph::Decode(bytes);
-    if (!writer) ThrowMalformed();
+  for (auto& [writer, is_ahead, binds_keys] : TypesOfRecord(record)) {
     if (is_ahead) {
       // Until its upgrade is finished, a program writes only what its predecessor would write.
       TypeGraph predecessor = reader;
-      if (storage == Storage::kCommand && writer->nodes[0].fields.size() == 2)
-        ForgetEmptyParts(predecessor, *writer);
-      if (!BreakingChange(predecessor, *writer)) continue;
+      if (storage == Storage::kCommand && writer.nodes[0].fields.size() == 2)
+        ForgetEmptyParts(predecessor, writer);
+      if (!BreakingChange(predecessor, writer)) continue;
     }
-    if (storage == Storage::kCommand) ForgetEmptyParts(*writer, reader);
-    const bool is_looked_up = storage == Storage::kTable || storage == Storage::kTimer;
-    if (auto change = BreakingChange(*writer, reader, is_looked_up))
+    if (storage == Storage::kCommand) ForgetEmptyParts(writer, reader);
+    const bool is_looked_up =
+        binds_keys && (storage == Storage::kTable || storage == Storage::kTimer);
+    if (auto change = BreakingChange(writer, reader, is_looked_up))
       return InWordsOf(storage, *change);
   }
   return std::nullopt;

@@ -45,13 +45,10 @@ std::optional<std::string> BoxOf(Storage storage, const machine::Row& row) {
 
 std::optional<TypeGraph> StoredTypeOf(const Rows& system_rows, Storage storage,
                                       std::string_view name) {
-  const std::string record = system_rows.Get(RecordKey(storage, name)).value_or("");
-  std::string bytes;
-  for (std::string_view rest = record; !rest.empty();) {
-    bool is_ahead = false;
-    Unpack(internal::TakeEscaped(rest).value_or(""), is_ahead, bytes);
-  }
-  return TypeGraph::Decode(bytes);
+  std::vector<RecordedType> types =
+      TypesOfRecord(system_rows.Get(RecordKey(storage, name)).value_or(""));
+  if (types.empty()) return std::nullopt;
+  return std::move(types.back().graph);
 }
 
 std::set<std::string> RecordedTables(const Rows& system_rows) {
@@ -66,7 +63,9 @@ void SchemaCache::WriteAdopted(Fiber& fiber, machine::StoreTransaction& store, u
   if (adopted.empty()) return;
   Rows records(fiber, store, machine::Column::kSystem);
   for (const auto& [key, one] : std::exchange(adopted, {})) {
-    if (one.version == version && (!one.record || one.replaces || !records.Get(key)))
+    if (one.version != version) continue;
+    // A command may have changed the record since it was read.
+    if (!one.record || one.replaces || one.record->starts_with(records.Get(key).value_or("")))
       records.Set(key, one.record);
   }
   remembered.rows.reset();
@@ -105,9 +104,11 @@ StoredSchema::Mismatch StoredSchema::CheckRead(const internal::Stored& stored) {
       return OfAnotherType(stored.storage, stored.name, *change);
     }
     // Clients get cursors of this type from now on, although no command writes one.
-    const std::string entry = stored.storage == Storage::kCursor ? EntryFor(stored.type) : "";
-    if (!is_migration && record->find(entry) == std::string::npos)
-      parts_.cache.adopted[key] = {parts_.version, *record + entry, /*replaces=*/true};
+    const bool is_cursor = stored.storage == Storage::kCursor;
+    if (!is_migration && (is_cursor || IsOnlyInOldEntry(*record, stored.type))) {
+      if (const std::string entry = EntryFor(stored.type); record->find(entry) == std::string::npos)
+        parts_.cache.adopted[key] = {parts_.version, *record + entry};
+    }
   }
   Remember(stored, /*writes=*/false);
   return std::nullopt;

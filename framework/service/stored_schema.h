@@ -35,7 +35,7 @@ struct SchemaCache final {
   struct Adopted {
     uint32_t version;
     std::optional<std::string> record;  // nothing: the service ignores the type, so it is deleted
-    bool replaces = false;
+    bool replaces = false;              // otherwise it only extends the stored record
   };
 
   // Moves `adopted` into the store.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "framework/calls/type_graph.h"
 #include "framework/machine/program_notes.h"
 #include "framework/service/outbox.h"
 #include "framework/service/service_format.h"
@@ -110,6 +111,19 @@ class TypedService final : public Service {
   const Act& act_;
 };
 
+// Its command writes only into an empty table.
+template <typename Key>
+std::shared_ptr<Service> MakePrices() {
+  static constexpr Table<Key, Empty> kPrices{"prices"};
+  auto prices = std::make_shared<Service>("prices");
+  prices->Declare(kPrices);
+  prices->Handle(kActCommand, [](Transaction& tx, Empty) {
+    if (!kPrices.First(tx)) kPrices.Put(tx, 1);
+    return std::string();
+  });
+  return prices;
+}
+
 class SchemaSteps final : public Steps {
  public:
   explicit SchemaSteps(const Setup& setup) : Steps(setup) { CHECK_OK(Start(lone_, program_)); }
@@ -117,6 +131,7 @@ class SchemaSteps final : public Steps {
   absl::Status Step() override {
     if (dice_.OneIn(30)) return dice_.OneIn(3) ? LimitScans() : LimitSizes();
     if (dice_.OneIn(30)) return CheckPendingWork();
+    if (dice_.OneIn(30)) return OpenOldRecord();
     if (dice_.OneIn(20)) return ForgetTypes();
     return (this->*dice_.Pick({&SchemaSteps::Deploy, &SchemaSteps::Put, &SchemaSteps::Put,
                                &SchemaSteps::Get, &SchemaSteps::Delete, &SchemaSteps::Upgrade}))();
@@ -264,6 +279,25 @@ class SchemaSteps final : public Steps {
         Same("read with a wrong type", Act(lone_, /*is_query=*/true, misread), "INTERNAL"));
     RETURN_IF_ERROR(GetAs(type));
     return nothing();
+  }
+
+  // Release 0.5.0 let a float key become a double. Only a later program's record forbids that.
+  absl::Status OpenOldRecord() {
+    LoneMachine lone(fiber_, dice_, 0);
+    const auto add_price = [&](bool is_double) -> absl::Status {
+      RETURN_IF_ERROR(lone.Start(is_double ? MakePrices<double>() : MakePrices<float>()));
+      return lone.Apply(kActCommand().bytes).status();
+    };
+    RETURN_IF_ERROR(add_price(/*is_double=*/false));
+    const auto type =
+        service::TypeGraph::Of({&internal::kTypeOf<float>, &internal::kTypeOf<Empty>});
+    lone.Edit([&](machine::StoreTransaction& rows) {
+      rows.Put(machine::Column::kSystem, machine::kProgramNotes + std::string("rprices"),
+               service::Pack(service::Pack(false, type.Encode())));
+    });
+    const bool is_double = dice_.OneIn(2);
+    RETURN_IF_ERROR(add_price(is_double));
+    return Same("start with a double key", add_price(/*is_double=*/true).ok(), is_double);
   }
 
   // A timer or an outbox may change its type, or go, only while it has no work.

@@ -159,6 +159,39 @@ TEST_F(Deploys, RowsWithoutASchemaGetTheTypeOfTheirFirstReader) {
   });
 }
 
+TEST_F(Deploys, AKeyThatChangedUnderAnEarlierReleaseStillOpens) {
+  static constexpr Table<float, int> kByFloat{"prices"};
+  static constexpr Table<double, int> kByDouble{"prices"};
+  const auto old_entry = [](const internal::TypeInfo& key) {
+    return Pack(Pack(false, TypeGraph::Of({&key, &internal::kTypeOf<int>}).Encode()));
+  };
+  const std::string of_float = old_entry(internal::kTypeOf<float>);
+  const std::string of_double = old_entry(internal::kTypeOf<double>);
+  const auto start_on = [&](const std::string& record, const auto& table) {
+    CHECK_OK(
+        Apply([&](Transaction&) { store().Put(machine::Column::kSystem, "~rprices", record); }));
+    return Start(Declaring(table));
+  };
+  const auto script = [&] {
+    ASSERT_TRUE(Start().ok());
+    ASSERT_TRUE(Apply([](Transaction& tx) { kByFloat.Put(tx, 1.5F, 7); }).ok());
+    for (const std::string& record : {of_float + of_double, of_float}) {
+      ASSERT_TRUE(start_on(record, kByDouble).ok());
+      for (int start = 0; start < 2; ++start) {
+        EXPECT_TRUE(Apply([](Transaction& tx) { EXPECT_EQ(kByDouble.Get(tx, 1.5), 7); }).ok());
+        ASSERT_TRUE(Start(Declaring(kByDouble)).ok());
+      }
+      EXPECT_TRUE(Apply([](Transaction& tx) { kByDouble.Put(tx, 2.5, 8); }).ok());
+      ASSERT_TRUE(Start(Declaring(kByDouble)).ok());
+    }
+    // The first program of this release binds the key, although it never writes the table.
+    ASSERT_TRUE(start_on(of_float, kByFloat).ok());
+    ASSERT_TRUE(Apply([](Transaction&) {}).ok());
+    EXPECT_TRUE(Fails(Start(Declaring(kByDouble)), "its key was float32_t and is float64_t"));
+  };
+  Play(script, 0);
+}
+
 template <typename Key, typename Message>
 void HandleEffects(Service& service) {
   service.Handle(Timer<Key>{"t"}, [](Transaction&, Key) {});
