@@ -4,6 +4,7 @@
   members.py BUILD [TEST]...
 """
 
+import contextlib
 import json
 import os
 import re
@@ -11,6 +12,7 @@ import shutil
 import sys
 import threading
 
+from peer_proxy import Proxy
 from ports import free_ports
 from support import SKIPPED, Cluster, Node, check, main, run, wait_until
 
@@ -58,17 +60,18 @@ def members(tools, node):
     return {one["name"]: one for one in json.loads(done.stdout)}
 
 
-def new_node(tools, cluster, directory, name, extra=()):
+def new_node(tools, cluster, directory, name, extra=(), proxy_port=None):
     """A node that is there to join; not started, not added."""
     client, peer = free_ports(2)
-    initial = "%s,%s=http://127.0.0.1:%d" % (cluster.initial, name, peer)
+    initial = "%s,%s=http://127.0.0.1:%d" % (cluster.initial, name, proxy_port or peer)
     node = Node(tools.serve, name, directory, client, peer, initial, "e2e",
-                ["--initial-cluster-state", "existing", *extra])
+                ["--initial-cluster-state", "existing", *extra], proxy_port=proxy_port)
     return node
 
 
 def add(tools, cluster, at, node, *words):
-    done = member(tools, at, "add", "--peer-urls=http://" + node.peer, *words)
+    url = node.command[node.command.index("--initial-advertise-peer-urls") + 1]
+    done = member(tools, at, "add", "--peer-urls=" + url, *words)
     check(done.returncode == 0, done.stderr)
     cluster.nodes.append(node)
     node.start()
@@ -100,15 +103,20 @@ def a_learner_is_added_and_promoted_without_a_change_of_leader(tools, directory)
 
 
 def a_learner_that_is_behind_is_refused_and_says_how_far_it_is(tools, directory):
-    with Cluster(tools.serve, 3, directory, extra=["--snapshot-rate", "500000"]) as cluster:
+    with Cluster(tools.serve, 3, directory) as cluster, contextlib.ExitStack() as ends:
         cluster.start()
         tools.await_leader(cluster.nodes)
         first = cluster.nodes[0]
         voters = cluster.endpoints()
-        learner = new_node(tools, cluster, directory, "n4")
+        proxy = Proxy(0, None, seed=1)
+        ends.callback(proxy.over.set)
+        learner = new_node(tools, cluster, directory, "n4", proxy_port=proxy.listener.getsockname()[1])
+        proxy.target = ("127.0.0.1", int(learner.peer.rpartition(":")[2]))
+        proxy.start()
         add(tools, cluster, first, learner, "--learner")
         learner.kill()
-        # More than the log keeps, so that the learner waits for a snapshot, which takes a minute.
+        # The link carries under 1 MB/s from now on, so the learner needs over a minute to catch up.
+        proxy.lost_share = 0.3
         filled = run([os.path.join(tools.build, "bin", "lockstep-bench"), "put", "--endpoints", voters, "--quiet",
                       "--warm-up", "0", "--clients", "4", "--value-size", "200000", "--keys", "300", "--count", "300"])
         check(filled.returncode == 0, filled.stderr)
