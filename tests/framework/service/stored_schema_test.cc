@@ -168,8 +168,10 @@ TEST_F(Deploys, AKeyThatChangedUnderAnEarlierReleaseStillOpens) {
   const std::string of_float = old_entry(internal::kTypeOf<float>);
   const std::string of_double = old_entry(internal::kTypeOf<double>);
   const auto start_on = [&](const std::string& record, const auto& table) {
-    CHECK_OK(
-        Apply([&](Transaction&) { store().Put(machine::Column::kSystem, "~rprices", record); }));
+    const auto put = [&](Transaction&) {
+      store().Put(machine::Column::kSystem, "~rprices", record);
+    };
+    EXPECT_TRUE(Apply(put).ok());
     return Start(Declaring(table));
   };
   const auto script = [&] {
