@@ -282,8 +282,10 @@ int64_t SpaceModel::Retain(const HubRules& rules) {
     std::erase_if(entry.second.versions, [&](const auto& one) {
       const bool goes =
           one.second.replaced_ms != 0 && is_due(one.second.replaced_ms + rules.policy.history_ms);
-      if (goes) entry.second.forgotten = std::max(entry.second.forgotten, one.first);
-      return goes;
+      if (!goes) return false;
+      entry.second.forgotten = std::max(entry.second.forgotten, one.first);
+      entry.second.just_aged.insert(one.second.sequence);
+      return true;
     });
   }
   return std::min(next, DropOldTombstones(rules));
@@ -322,6 +324,7 @@ void SpaceModel::FollowTrimming(Turns& turns, const HubRules& rules,
     }
     if (document.is_tombstone() && document.charged_at >= 0) in_tombstones += 250;
     size_t newer = 0;
+    const std::set<uint64_t> just_aged = std::exchange(document.just_aged, {});
     std::map<uint64_t, Revision, std::greater<>> by_age;
     for (const auto& [rev, version] : document.versions) by_age[version.sequence] = rev;
     for (const auto& [sequence, rev] : by_age) {
@@ -331,7 +334,11 @@ void SpaceModel::FollowTrimming(Turns& turns, const HubRules& rules,
         if (version.replaced_ms != 0) ++newer;
         continue;
       }
-      const bool are_many = newer++ + document.heads.all.size() >= rules.policy.versions_max;
+      // An expiry trims the versions before the same pass drops the aged ones.
+      const auto newer_aged =
+          static_cast<size_t>(std::distance(just_aged.upper_bound(sequence), just_aged.end()));
+      const bool are_many =
+          newer++ + newer_aged + document.heads.all.size() >= rules.policy.versions_max;
       turns.Expect(
           version.replaced_ms != 0 && (are_many || is_over(version.charged_at, version_bytes)),
           "a version is lost", rev.ToText());

@@ -37,7 +37,8 @@ struct DocumentModel final {
   std::map<uint64_t, Heads> past;  // by sequence
   Revision grave;                  // of the namespace, when the document began
   Revision forgotten;
-  std::set<Revision> purges;  // that have erased it
+  std::set<Revision> purges;       // that have erased it
+  std::set<uint64_t> just_aged{};  // sequences of versions, until FollowTrimming
   int64_t changed_ms = 0;
   int64_t charged_at = -1;  // likewise SpaceModel::tombstone_bytes
 
