@@ -148,6 +148,8 @@ void CommandRunner::Prepare(Fiber& fiber, machine::ApplyContext& entry) {
 std::string CommandRunner::Apply(Fiber& fiber, const CallParts& call,
                                  machine::ApplyContext& entry) {
   context_.types.WriteAdopted(fiber, entry.store(), entry.machine_version());
+  if (entry.protocol_version() >= kFullEntriesVersion)
+    context_.types.CompleteRecords(fiber, entry.store(), handlers_, entry.machine_version());
   if (!IsPaused(fiber, entry)) {
     Prepare(fiber, entry);
   } else if (call.method != kUpgradeCommand && call.method != kSlotMapCommand) {
@@ -386,6 +388,8 @@ bool CommandRunner::Migrate(Fiber& fiber, uint32_t version, machine::ApplyContex
     output_.Publish(run.notes(), /*has_succeeded=*/true, fiber.now());
   }
   context_.types = SchemaCache();
+  if (entry.protocol_version() >= kFullEntriesVersion)
+    context_.types.CompleteRecords(fiber, entry.store(), handlers_, version);
   context_.indexes.Clear();
   if (handlers_.HasBackfills()) backfills_due_.Set();
   if (handlers_.FirstStart(version) != handlers_.FirstStart(version - 1))

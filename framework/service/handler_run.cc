@@ -44,6 +44,7 @@ void HandlerRun::Position::UseProtocol(uint32_t protocol) {
   checks_letters = protocol >= kCheckedLettersVersion;
   uses_unbuilt_indexes = protocol >= kUnbuiltIndexesVersion;
   has_call_keys = protocol >= kCallKeysVersion;
+  has_full_entries = protocol >= kFullEntriesVersion;
 }
 
 std::optional<HandlerFailure> HandlerRun::Try(absl::FunctionRef<void()> body) {
@@ -88,9 +89,9 @@ absl::StatusOr<std::string> HandlerRun::RunQuery(const Handlers::Handler& handle
   const auto run = [&](std::string_view request) {
     return Guard([&] { return handler.run(handlers_.service(), *this, request); });
   };
-  if (handler.edit_request == nullptr || handlers_.IgnoresType(handler.name))
-    return run(call.message);
-  return RunStream(handler, GetHistoryMark(), call.message, run);
+  if (handler.edit_request == nullptr) return run(call.message);
+  return RunStream(handler, GetHistoryMark(), handlers_.IgnoresType(handler.name), call.message,
+                   run);
 }
 
 void HandlerRun::RunProcedure(const Handlers::Handler* handler, std::string_view bytes) {

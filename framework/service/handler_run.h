@@ -45,7 +45,7 @@ struct RunContext final {
 class HandlerRun final : public Transaction {
  public:
   struct Position {
-    // Sets the last three flags as that agreed protocol version has them.
+    // Sets the last four flags as that agreed protocol version has them.
     void UseProtocol(uint32_t protocol);
 
     uint32_t version;
@@ -56,6 +56,7 @@ class HandlerRun final : public Transaction {
     bool checks_letters = true;        // see kCheckedLettersVersion
     bool uses_unbuilt_indexes = true;  // see kUnbuiltIndexesVersion
     bool has_call_keys = true;         // see kCallKeysVersion
+    bool has_full_entries = true;      // see kFullEntriesVersion
   };
 
   // A run that writes needs the machine's `rows`.
@@ -73,7 +74,7 @@ class HandlerRun final : public Transaction {
         notified_(fiber, view),
         schema_(fiber, view,
                 {handlers_, context.types, kind, position_.version, tables_.rows(), own_,
-                 context.slot}),
+                 context.slot, position.has_full_entries}),
         remembered_(fiber, view, context.types.remembered) {}
   ~HandlerRun() override { context_.scan_bytes_held -= scan_bytes_held_; }
   HandlerRun(const HandlerRun&) = delete;
@@ -135,8 +136,8 @@ class HandlerRun final : public Transaction {
     if (!handlers_.IgnoresType(stream)) service::MarkCursor(GetHistoryMark(), edit).IgnoreError();
   }
   absl::Status UnmarkCursor(std::string_view stream, internal::CursorEdit edit) override {
-    if (handlers_.IgnoresType(stream)) return absl::OkStatus();
-    return service::UnmarkCursor(GetHistoryMark(), edit);
+    const absl::Status status = service::UnmarkCursor(GetHistoryMark(), edit);
+    return handlers_.IgnoresType(stream) ? absl::OkStatus() : status;
   }
   void CheckType(const internal::Stored& stored, bool writes);
   // Records that something of this handler is stored.

@@ -86,8 +86,8 @@ std::vector<Storage> StoragesOf(Handlers::Kind kind) {
   return {};
 }
 
-// The name of an entry's first node. Programs up to 0.5.0 write none, and accept any.
-constexpr std::string_view kBindsKeys = "keys";
+// The name of a full entry's first node.
+constexpr std::string_view kFullEntryName = "full";
 
 constexpr std::string_view kConvertRows =
     "To change a type, raise the version and convert the rows in Migrate; to abandon rows, call "
@@ -294,8 +294,16 @@ std::optional<RecordName> NameOfRecord(std::string_view key) {
 
 std::string TypeEntry(const TypeGraph& writer, bool is_ahead) {
   TypeGraph named = writer;
-  named.nodes[0].name = kBindsKeys;
+  named.nodes[0].name = kFullEntryName;
   return Pack(Pack(is_ahead, named.Encode()));
+}
+
+std::string ShortTypeEntry(TypeGraph writer, bool is_ahead) {
+  for (TypeGraph::Node& node : writer.nodes) {
+    if (node.kind == TypeGraph::kEnumKind || node.kind == "Enum") node.fields.clear();
+    for (TypeGraph::Field& field : node.fields) field.omitted_value.clear();
+  }
+  return Pack(Pack(is_ahead, writer.Encode()));
 }
 
 std::vector<RecordedType> TypesOfRecord(std::string_view record) {
@@ -306,25 +314,16 @@ std::vector<RecordedType> TypesOfRecord(std::string_view record) {
     Unpack(internal::TakeEscaped(record).value_or(""), is_ahead, bytes);
     std::optional<TypeGraph> graph = TypeGraph::Decode(bytes);
     if (!graph) ThrowMalformed();
-    const bool binds_keys = !std::exchange(graph->nodes[0].name, "").empty();
-    types.push_back({*std::move(graph), is_ahead, binds_keys});
+    const bool is_full = !std::exchange(graph->nodes[0].name, "").empty();
+    types.push_back({*std::move(graph), is_ahead, is_full});
   }
   return types;
-}
-
-bool IsOnlyInOldEntry(std::string_view record, internal::RowType type) {
-  const std::vector<RecordedType> recorded = TypesOfRecord(record);
-  if (std::ranges::any_of(recorded, &RecordedType::binds_keys)) return false;
-  const TypeGraph graph = TypeGraph::Of(type);
-  return std::ranges::any_of(recorded, [&](const RecordedType& old) {
-    return !BreakingChange(graph, old.graph, /*is_looked_up=*/true);
-  });
 }
 
 std::optional<std::string> ChangeFrom(Storage storage, std::string_view record,
                                       internal::RowType reader_type) {
   const TypeGraph reader = TypeGraph::Of(reader_type);
-  for (auto& [writer, is_ahead, binds_keys] : TypesOfRecord(record)) {
+  for (auto& [writer, is_ahead, is_full] : TypesOfRecord(record)) {
     if (is_ahead) {
       // Until its upgrade is finished, a program writes only what its predecessor would write.
       TypeGraph predecessor = reader;
@@ -333,8 +332,7 @@ std::optional<std::string> ChangeFrom(Storage storage, std::string_view record,
       if (!BreakingChange(predecessor, writer)) continue;
     }
     if (storage == Storage::kCommand) ForgetEmptyParts(writer, reader);
-    const bool is_looked_up =
-        binds_keys && (storage == Storage::kTable || storage == Storage::kTimer);
+    const bool is_looked_up = is_full && (storage == Storage::kTable || storage == Storage::kTimer);
     if (auto change = BreakingChange(writer, reader, is_looked_up))
       return InWordsOf(storage, *change);
   }

@@ -62,17 +62,16 @@ std::optional<RecordName> NameOfRecord(std::string_view key);
 
 // A type's record is a sequence of these.
 std::string TypeEntry(const TypeGraph& writer, bool is_ahead);
+// As programs up to 0.5.0 write it: without defaults and the names of enum values.
+std::string ShortTypeEntry(TypeGraph writer, bool is_ahead);
 struct RecordedType final {
   TypeGraph graph;
   bool is_ahead = false;
-  // Up to 0.5.0, a program was allowed to change the bytes of its keys.
-  bool binds_keys = false;
+  // Only a full entry forbids other bytes for a key, because 0.5.0 allowed them.
+  bool is_full = false;
 };
 // The oldest comes first. Throws StoreFailed.
 std::vector<RecordedType> TypesOfRecord(std::string_view record);
-// Whether only programs up to 0.5.0 have recorded this type. Their entries lack what the newer
-// rules need, so a reader adds its own. Throws StoreFailed.
-bool IsOnlyInOldEntry(std::string_view record, internal::RowType type);
 // Describes how `reader` would misread what a type of the record has written. Throws StoreFailed.
 std::optional<std::string> ChangeFrom(internal::Storage storage, std::string_view record,
                                       internal::RowType reader);

@@ -34,11 +34,14 @@ uint64_t MarkedNumber(uint64_t mark, uint64_t plain) {
   return kMarkedCursorByte << 56 | plain << kShortMarkBits | ShortMark(mark);
 }
 
-// In 32 bits, the marked numbers lie between the plain ones and the times. A shorter mark would
-// leave more room, but two restores would often get the same one.
-constexpr uint32_t kSmallCursorEnd = internal::kFirstSmallTime >> kShortMarkBits;
+// In 32 bits, the marked numbers lie below the times, and far above the usual plain ones. A shorter
+// mark would leave more room, but two restores would often get the same one.
+constexpr uint32_t kFirstSmallMarked = internal::kFirstSmallTime / 2;
+constexpr uint32_t kSmallCursorEnd = kFirstSmallMarked >> kShortMarkBits;
 
-uint32_t HighBitsOfSmallCursor(uint64_t mark) { return ShortMark(mark) * kSmallCursorEnd; }
+uint32_t HighBitsOfSmallCursor(uint64_t mark) {
+  return kFirstSmallMarked + ShortMark(mark) * kSmallCursorEnd;
+}
 
 std::string MarkSuffix(uint64_t mark) {
   return mark == 0 ? "" : absl::StrCat("@", absl::Hex(mark & UINT32_MAX, absl::kZeroPad8));
@@ -206,13 +209,16 @@ absl::Status UnmarkCursor(internal::HistoryMark history, internal::CursorEdit ed
 }
 
 absl::StatusOr<std::string> RunStream(
-    const Handlers::Handler& handler, internal::HistoryMark history, std::string_view request,
+    const Handlers::Handler& handler, internal::HistoryMark history, bool is_ignored,
+    std::string_view request,
     absl::FunctionRef<absl::StatusOr<std::string>(std::string_view)> run) {
   if (history.own == 0) return run(request);
   std::string plain;
-  RETURN_IF_ERROR(UnmarkCursor(history, [&](internal::CursorEditor& unmarker) {
+  const absl::Status unmarked = UnmarkCursor(history, [&](internal::CursorEditor& unmarker) {
     plain = handler.edit_request(request, unmarker);
-  }));
+  });
+  if (is_ignored) return run(plain);
+  RETURN_IF_ERROR(unmarked);
   ASSIGN_OR_RETURN(const std::string list, run(plain));
   auto messages = Decoded<std::vector<std::string>>(list);
   for (std::string& message : messages) {

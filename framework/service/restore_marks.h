@@ -36,10 +36,11 @@ absl::Status MarkCursor(internal::HistoryMark history, internal::CursorEdit edit
 absl::Status UnmarkCursor(internal::HistoryMark history, internal::CursorEdit edit);
 
 // Calls `run` with the request's plain cursor, and marks those of the messages that it returns.
-// Errors as above. REQUIRES: the handler has `edit_request`.
+// An ignored stream marks nothing and refuses nothing, but its clients may still hold marked
+// cursors. Errors as above. REQUIRES: the handler has `edit_request`.
 absl::StatusOr<std::string> RunStream(
-    const Handlers::Handler& handler, internal::HistoryMark history, std::string_view request,
-    absl::FunctionRef<absl::StatusOr<std::string>(std::string_view)> run);
+    const Handlers::Handler& handler, internal::HistoryMark history, bool is_ignored,
+    std::string_view request, absl::FunctionRef<absl::StatusOr<std::string>(std::string_view)> run);
 
 // A sentence for each stream whose cursor may have no room for a mark, with the way out. Programs
 // of 0.5.0 have such streams, and must start.

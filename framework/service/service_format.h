@@ -45,6 +45,9 @@ inline constexpr uint32_t kCheckedValuesVersion = 8;
 inline constexpr uint32_t kUnbuiltIndexesVersion = 9;
 // Likewise, from which an upgrade pauses the groups (upgrade/upgrade_pause.h).
 inline constexpr uint32_t kUpgradePauseVersion = 9;
+// Likewise, from which the types of tables, timers and outboxes get full entries (manifest.h).
+// Those decide whether a command fails, so all members must add them at the same index.
+inline constexpr uint32_t kFullEntriesVersion = 9;
 
 // Method names that no handler can have, so no client can call them.
 inline constexpr std::string_view kTickCommand{"\0tick", 5};

@@ -51,6 +51,23 @@ std::optional<TypeGraph> StoredTypeOf(const Rows& system_rows, Storage storage,
   return std::move(types.back().graph);
 }
 
+std::map<std::string, std::string> CompletedRecords(const Rows& system_rows, Handlers handlers,
+                                                    uint32_t version) {
+  const auto binds = [](const RecordedType& type) { return type.is_full && !type.is_ahead; };
+  std::map<std::string, std::string> completed;
+  for (const RecordName& name : DeclaredNames(handlers, version)) {
+    if (!RulesOf(name.storage).is_convertible) continue;
+    const std::string key = RecordKey(name.storage, name.name);
+    const std::optional<std::string> record = system_rows.Get(key);
+    if (!record || std::ranges::any_of(TypesOfRecord(*record), binds)) continue;
+    const std::string entry = DeclaredRecord(handlers, version, name).value_or("");
+    // A type that does not fit belongs to an empty table, and its first write replaces the record.
+    if (record->find(entry) == std::string::npos && !CheckRecord(handlers, version, name, *record))
+      completed[key] = *record + entry;
+  }
+  return completed;
+}
+
 std::set<std::string> RecordedTables(const Rows& system_rows) {
   const std::string prefix = RecordKey(Storage::kTable, "");
   std::set<std::string> tables;
@@ -63,13 +80,24 @@ void SchemaCache::WriteAdopted(Fiber& fiber, machine::StoreTransaction& store, u
   if (adopted.empty()) return;
   Rows records(fiber, store, machine::Column::kSystem);
   for (const auto& [key, one] : std::exchange(adopted, {})) {
-    if (one.version != version) continue;
-    // A command may have changed the record since it was read.
-    if (!one.record || one.replaces || one.record->starts_with(records.Get(key).value_or("")))
+    if (one.version == version && (!one.record || one.replaces || !records.Get(key)))
       records.Set(key, one.record);
   }
   remembered.rows.reset();
   records.WriteTo(store);
+  of_commands.clear();
+  of_queries.clear();
+}
+
+void SchemaCache::CompleteRecords(Fiber& fiber, machine::StoreTransaction& store, Handlers handlers,
+                                  uint32_t version) {
+  if (has_completed_records) return;
+  Rows records(fiber, store, machine::Column::kSystem);
+  for (const auto& [key, record] : CompletedRecords(records, handlers, version))
+    records.Set(key, record);
+  records.WriteTo(store);
+  has_completed_records = true;
+  // The next write to an undeclared table must add its full entry too.
   of_commands.clear();
   of_queries.clear();
 }
@@ -96,7 +124,8 @@ StoredSchema::Mismatch StoredSchema::CheckRead(const internal::Stored& stored) {
     const bool is_table = stored.storage == Storage::kTable;
     if (!is_migration && !(is_table && parts_.handlers.OmitsTable(stored.name)) &&
         HasRows(stored.storage, stored.name)) {
-      parts_.cache.adopted.insert({key, {parts_.version, EntryFor(stored.type)}});
+      // A query runs on one member only.
+      parts_.cache.adopted.insert({key, {parts_.version, EntryFor(stored, /*may_be_full=*/false)}});
     }
   } else if (!is_migration || !records_.IsChanged(key)) {
     if (const Mismatch change = ChangeFrom(stored.storage, *record, stored.type)) {
@@ -104,11 +133,10 @@ StoredSchema::Mismatch StoredSchema::CheckRead(const internal::Stored& stored) {
       return OfAnotherType(stored.storage, stored.name, *change);
     }
     // Clients get cursors of this type from now on, although no command writes one.
-    const bool is_cursor = stored.storage == Storage::kCursor;
-    if (!is_migration && (is_cursor || IsOnlyInOldEntry(*record, stored.type))) {
-      if (const std::string entry = EntryFor(stored.type); record->find(entry) == std::string::npos)
-        parts_.cache.adopted[key] = {parts_.version, *record + entry};
-    }
+    const std::string entry =
+        stored.storage == Storage::kCursor ? EntryFor(stored, /*may_be_full=*/true) : "";
+    if (!is_migration && record->find(entry) == std::string::npos)
+      parts_.cache.adopted[key] = {parts_.version, *record + entry, /*replaces=*/true};
   }
   Remember(stored, /*writes=*/false);
   return std::nullopt;
@@ -140,7 +168,8 @@ StoredSchema::Mismatch StoredSchema::CheckWrite(const internal::Stored& stored) 
     }
     record.clear();
   }
-  if (const std::string entry = EntryFor(type); record.find(entry) == std::string::npos) {
+  const std::string entry = EntryFor(stored, parts_.has_full_entries);
+  if (record.find(entry) == std::string::npos) {
     records_.Set(key, record + entry);
     own_uses_.clear();
   }
@@ -293,8 +322,11 @@ void StoredSchema::WriteTo(machine::StoreTransaction& store) {
   parts_.cache.of_queries.clear();
 }
 
-std::string StoredSchema::EntryFor(internal::RowType type) const {
-  return TypeEntry(TypeGraph::Of(type), /*is_ahead=*/parts_.handlers.version() > parts_.version);
+std::string StoredSchema::EntryFor(const internal::Stored& stored, bool may_be_full) const {
+  const bool is_ahead = parts_.handlers.version() > parts_.version;
+  if (may_be_full || !RulesOf(stored.storage).is_convertible)
+    return TypeEntry(TypeGraph::Of(stored.type), is_ahead);
+  return ShortTypeEntry(TypeGraph::Of(stored.type), is_ahead);
 }
 
 SchemaCache::Uses& StoredSchema::uses() {

@@ -35,17 +35,21 @@ struct SchemaCache final {
   struct Adopted {
     uint32_t version;
     std::optional<std::string> record;  // nothing: the service ignores the type, so it is deleted
-    bool replaces = false;              // otherwise it only extends the stored record
+    bool replaces = false;
   };
 
   // Moves `adopted` into the store.
   void WriteAdopted(Fiber& fiber, machine::StoreTransaction& store, uint32_t version);
   // Whether that would delete a record.
   bool HasDeletions() const;
+  // Writes the result of CompletedRecords, the first time. REQUIRES: kFullEntriesVersion is agreed.
+  void CompleteRecords(Fiber& fiber, machine::StoreTransaction& store, Handlers handlers,
+                       uint32_t version);
 
   Uses of_commands;
   Uses of_queries;  // apart, because a query may see an older state
   std::map<std::string, Adopted> adopted;
+  bool has_completed_records = false;
   RememberedKeys::Cache remembered;
   std::string mismatch;  // the latest, for `lockstep doctor`
 };
@@ -53,6 +57,11 @@ struct SchemaCache final {
 // The type that has last begun to write these rows.
 std::optional<TypeGraph> StoredTypeOf(const Rows& system_rows, internal::Storage storage,
                                       std::string_view name);
+
+// The records that lack a full entry for their declared type, by key, with that entry. Otherwise a
+// table that is no longer written would keep the rules of 0.5.0. Throws StoreFailed.
+std::map<std::string, std::string> CompletedRecords(const Rows& system_rows, Handlers handlers,
+                                                    uint32_t version);
 
 // The names of those that have a record.
 std::set<std::string> RecordedTables(const Rows& system_rows);
@@ -71,6 +80,7 @@ class StoredSchema final {
     const Rows& tables;
     const Rows& own;  // timers, messages and letters
     uint32_t slot;
+    bool has_full_entries;  // see kFullEntriesVersion
   };
 
   StoredSchema(Fiber& fiber, const machine::StoreView& view, const Parts& parts)
@@ -99,7 +109,8 @@ class StoredSchema final {
   // Whether data of the record is left that the incompatibility would harm.
   bool IsHarmed(internal::Storage storage, std::string_view name,
                 const Incompatibility& found) const;
-  std::string EntryFor(internal::RowType type) const;
+  // Without `may_be_full`, the kinds that 0.5.0 knows get a short entry.
+  std::string EntryFor(const internal::Stored& stored, bool may_be_full) const;
   SchemaCache::Uses& uses();
   void Remember(const internal::Stored& stored, bool writes);
   bool HasRows(internal::Storage storage, std::string_view name, bool only_unchanged = false) const;

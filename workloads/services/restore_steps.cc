@@ -43,7 +43,7 @@ using TinyLine = JournalLine<std::tuple<uint64_t, uint16_t>>;  // its first part
 
 constexpr int64_t kPlaceTime = int64_t{1} << 60;
 constexpr uint64_t kIdLikeMark = 0x7a12'3456'789a'bcde;
-constexpr int32_t kLargeShortCursor = 1 << 14;
+constexpr int32_t kLargeShortCursor = 1 << 13;
 
 constexpr Table<uint64_t, uint64_t> kJournal{"journal"};  // from a number to an id
 constexpr Command<Empty, uint64_t> kAddLine{"add"};
@@ -270,6 +270,9 @@ class RestoreSteps final : public Steps {
     }
     marks::Sometimes(is_foreign, {"service.cursor_of_lost_history"});
     if (is_foreign) return absl::OkStatus();
+    ASSIGN_OR_RETURN(const auto after_marked, Call(kIgnored({reader.number})));
+    RETURN_IF_ERROR(Require(after_marked.size() == 1 && after_marked[0].id == by_number->at(0).id,
+                            "an ignored stream misreads a cursor that was marked earlier"));
     RETURN_IF_ERROR(Same("plain number", *number, reader.seen.size()));
     const auto rounded = static_cast<uint64_t>(static_cast<double>(reader.number));
     RETURN_IF_ERROR(Require(rounded == reader.number || !Call(kByNumber({rounded})).ok(),

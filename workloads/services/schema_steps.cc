@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <set>
 
-#include "framework/calls/type_graph.h"
 #include "framework/machine/program_notes.h"
 #include "framework/service/outbox.h"
 #include "framework/service/service_format.h"
@@ -281,23 +280,21 @@ class SchemaSteps final : public Steps {
     return nothing();
   }
 
-  // Release 0.5.0 let a float key become a double. Only a later program's record forbids that.
+  // Release 0.5.0 let a float key become a double. Only a full entry forbids that.
   absl::Status OpenOldRecord() {
     LoneMachine lone(fiber_, dice_, 0);
     const auto add_price = [&](bool is_double) -> absl::Status {
       RETURN_IF_ERROR(lone.Start(is_double ? MakePrices<double>() : MakePrices<float>()));
       return lone.Apply(kActCommand().bytes).status();
     };
+    lone.position().protocol = service::kFullEntriesVersion - 1;
     RETURN_IF_ERROR(add_price(/*is_double=*/false));
-    const auto type =
-        service::TypeGraph::Of({&internal::kTypeOf<float>, &internal::kTypeOf<Empty>});
-    lone.Edit([&](machine::StoreTransaction& rows) {
-      rows.Put(machine::Column::kSystem, machine::kProgramNotes + std::string("rprices"),
-               service::Pack(service::Pack(false, type.Encode())));
-    });
+    const bool is_upgraded = !dice_.OneIn(3);
+    if (is_upgraded) lone.position().protocol = service::kFullEntriesVersion;
     const bool is_double = dice_.OneIn(2);
     RETURN_IF_ERROR(add_price(is_double));
-    return Same("start with a double key", add_price(/*is_double=*/true).ok(), is_double);
+    return Same("start with a double key", add_price(/*is_double=*/true).ok(),
+                is_double || !is_upgraded);
   }
 
   // A timer or an outbox may change its type, or go, only while it has no work.

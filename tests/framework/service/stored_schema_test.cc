@@ -177,6 +177,12 @@ TEST_F(Deploys, AKeyThatChangedUnderAnEarlierReleaseStillOpens) {
   const auto script = [&] {
     ASSERT_TRUE(Start().ok());
     ASSERT_TRUE(Apply([](Transaction& tx) { kByFloat.Put(tx, 1.5F, 7); }).ok());
+    ASSERT_TRUE(
+        Apply([&](Transaction&) {
+          EXPECT_EQ(store().Get(*self, machine::Column::kSystem, "~rprices").value(), of_float)
+              << "0.5.0 may yet come back";
+        }).ok());
+    protocol = kFullEntriesVersion;
     for (const std::string& record : {of_float + of_double, of_float}) {
       ASSERT_TRUE(start_on(record, kByDouble).ok());
       for (int start = 0; start < 2; ++start) {
@@ -186,10 +192,26 @@ TEST_F(Deploys, AKeyThatChangedUnderAnEarlierReleaseStillOpens) {
       EXPECT_TRUE(Apply([](Transaction& tx) { kByDouble.Put(tx, 2.5, 8); }).ok());
       ASSERT_TRUE(Start(Declaring(kByDouble)).ok());
     }
-    // The first program of this release binds the key, although it never writes the table.
+    // The declaration binds the key, although nothing writes the table.
     ASSERT_TRUE(start_on(of_float, kByFloat).ok());
     ASSERT_TRUE(Apply([](Transaction&) {}).ok());
     EXPECT_TRUE(Fails(Start(Declaring(kByDouble)), "its key was float32_t and is float64_t"));
+  };
+  Play(script, 0);
+}
+
+TEST_F(Deploys, AnUndeclaredTableGetsItsFullEntryAtTheFirstWriteAfterTheUpgrade) {
+  static constexpr Table<float, int> kByFloat{"prices"};
+  const auto script = [&] {
+    const auto put = [](Transaction& tx) { kByFloat.Put(tx, 1.5F, 7); };
+    const auto get = [](Transaction& tx) { Table<double, int>("prices").Get(tx, 1.5); };
+    ASSERT_TRUE(Start().ok());
+    for (int count = 0; count < 2; ++count) ASSERT_TRUE(Apply(put).ok());
+    protocol = kFullEntriesVersion;
+    ASSERT_TRUE(Apply([](Transaction& tx) { kByFloat.Get(tx, 1.5F); }).ok());
+    EXPECT_TRUE(Apply(get).ok());
+    ASSERT_TRUE(Apply(put).ok());
+    EXPECT_TRUE(Fails(Apply(get), "does not match"));
   };
   Play(script, 0);
 }
