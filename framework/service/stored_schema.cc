@@ -59,7 +59,10 @@ std::map<std::string, std::string> CompletedRecords(const Rows& system_rows, Han
     if (!RulesOf(name.storage).is_convertible) continue;
     const std::string key = RecordKey(name.storage, name.name);
     const std::optional<std::string> record = system_rows.Get(key);
-    if (!record || std::ranges::any_of(TypesOfRecord(*record), binds)) continue;
+    if (!record) continue;
+    const std::vector<RecordedType> types = TypesOfRecord(*record);
+    if (std::ranges::all_of(types, &RecordedType::is_full) || std::ranges::any_of(types, binds))
+      continue;
     const std::string entry = DeclaredRecord(handlers, version, name).value_or("");
     // A type that does not fit belongs to an empty table, and its first write replaces the record.
     if (record->find(entry) == std::string::npos && !CheckRecord(handlers, version, name, *record))

@@ -182,6 +182,8 @@ class SchemaSteps final : public Steps {
     if (dice_.OneIn(2)) next.next_type = dice_.OneIn(2) ? &DrawType() : &dice_.From(kTableTypes);
     next.declaration =
         dice_.OneIn(8) ? Declaration::kOthers : dice_.Pick({Declaration::kNone, Declaration::kAll});
+    // A declaration would count as a write; OpenOldRecord checks that.
+    if (has_short_record_) next.declaration = Declaration::kNone;
     const bool fits = rows_.empty() || next.declaration == Declaration::kNone ||
                       (next.declaration == Declaration::kAll && ReadsAll(*next.type));
     if (fits) program_ = next;
@@ -200,6 +202,7 @@ class SchemaSteps final : public Steps {
     if (fits && !is_undone) {
       if (!ReadsAll(type)) writers_.clear();
       writers_.push_back({&type, program_.next_type != nullptr});
+      if (program_.next_type == nullptr) has_short_record_ = false;
       rows_[key] = number;
     }
     const std::string code = Act(lone_, /*is_query=*/false, [&](Transaction& tx) {
@@ -270,6 +273,7 @@ class SchemaSteps final : public Steps {
     RETURN_IF_ERROR(nothing());
     program_ = {.type = &type, .declaration = dice_.Pick({Declaration::kNone, Declaration::kAll})};
     writers_ = {{&type, false}};
+    has_short_record_ = program_.declaration == Declaration::kNone;
     RETURN_IF_ERROR(Start(lone_, program_));
     if (program_.declaration == Declaration::kAll) return nothing();
     // A type that cannot read the rows is not adopted.
@@ -284,6 +288,7 @@ class SchemaSteps final : public Steps {
   absl::Status OpenOldRecord() {
     LoneMachine lone(fiber_, dice_, 0);
     const auto add_price = [&](bool is_double) -> absl::Status {
+      // lint: allow(float) only as the types of keys
       RETURN_IF_ERROR(lone.Start(is_double ? MakePrices<double>() : MakePrices<float>()));
       return lone.Apply(kActCommand().bytes).status();
     };
@@ -381,6 +386,7 @@ class SchemaSteps final : public Steps {
   TypedProgram program_;
   LoneMachine lone_{fiber_, dice_, 0};
   std::map<uint8_t, uint8_t> rows_;
+  bool has_short_record_ = false;
   std::vector<Writer> writers_;  // since a write last replaced the type
 };
 
