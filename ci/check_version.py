@@ -22,7 +22,7 @@ COPIES = [
     ("Dockerfile", IMAGE_TAG),
     ("packaging/helm/lockstep/Chart.yaml", r"\n(?:version|appVersion): (\S+)"),
     ("docs/install.md", IMAGE_TAG),
-    ("docs/operations/kubernetes.md", r"lockstep-chart-(\d+\.\d+\.\d+)"),
+    ("docs/operations/kubernetes.md", r"(?:lockstep-chart-|name: lockstep, version: )(\d+\.\d+\.\d+)"),
     ("docs/operations/upgrade.md", r"\| (\S+), this release"),
 ]
 

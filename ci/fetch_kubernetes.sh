@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# ci/fetch_kubernetes.sh BUILD: prints a folder with kubeadm, kubectl and kube-apiserver. That is LOCKSTEP_KUBERNETES if it is set;
+# ci/fetch_kubernetes.sh BUILD: prints a folder with kubeadm, kubectl and the control plane. That is LOCKSTEP_KUBERNETES if it is set;
 # otherwise micromamba installs conda-forge's programs into BUILD. Exit status 77: they are not available.
 set -euo pipefail
 prefix=$(realpath -m "${1:?usage: ci/fetch_kubernetes.sh BUILD}/kubernetes")

@@ -49,7 +49,7 @@ def unpacked_image(build):
     return folder
 
 
-def in_root(root, command, mounts, env=(), user=0, cwd="/"):
+def in_root(root, command, mounts, env=(), user=0, cwd="/", group=None):
     """The command line that runs `command` in a read-only `root`. `mounts` maps paths inside to paths outside."""
     steps = [["mount", "--bind", "-o", "ro", root, root]]
     runtime = {path: path for path in ("/proc", "/dev/null", "/dev/urandom", "/etc/hosts", "/etc/resolv.conf")}
@@ -58,7 +58,7 @@ def in_root(root, command, mounts, env=(), user=0, cwd="/"):
         target.mkdir(parents=True, exist_ok=True) if os.path.isdir(outside) else target.touch()
         steps.append(["mount", "--bind", outside, target])
     steps.append(["exec", "env", "-i", "PATH=/usr/local/bin", *env, shutil.which("unshare"), f"--root={root}", f"--wd={cwd}",
-                  f"--setuid={user}", f"--setgid={user}", *command])
+                  f"--setuid={user}", f"--setgid={user if group is None else group}", *command])
     return ["unshare", "--mount", "sh", "-ec", "\n".join(shlex.join(map(str, step)) for step in steps)]
 
 

@@ -81,7 +81,7 @@ def an_apiserver_on_the_static_pod_accepts_the_manifests(tools, directory):
             output(*kubectl, "create", "-f", "-", stdin=json.dumps(namespace), env=direct)
             output(*kubectl, "apply", "--validate=strict", "-f", "-", stdin=yaml.safe_dump_all(render({}).values()), env=direct)
         keys = output(*pod.etcdctl("get", "--prefix", "/registry/", "--keys-only"))
-        for kind in ("statefulsets", "poddisruptionbudgets", "cronjobs", "networkpolicies"):
+        for kind in ("statefulsets", "poddisruptionbudgets", "networkpolicies"):
             check(f"/registry/{kind}/shop/lockstep" in keys, "no " + kind)
 
 

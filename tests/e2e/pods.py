@@ -19,18 +19,31 @@ class Pods(contextlib.ExitStack):
         super().__init__()
         self.directory, self.dns = directory, dns
         self.root = unpacked_image(tools.build) / "bundle/rootfs"
-        self.values = values or {}
-        self.objects = render(self.values)
-        self.set = self.objects["StatefulSet", "lockstep"]["spec"]
-        self.spec = self.set["template"]["spec"]
+        self.configure(values or {})
         self.variables = {"lockstep": self.objects["ConfigMap", "lockstep"]["data"]}  # by ConfigMap or Secret
         self.running, self.ips, self.starts = {}, {}, 0
+
+    def configure(self, values):
+        """For the pods that start from now on."""
+        self.values, self.objects = values, render(values)
+        self.set = self.objects["StatefulSet", "lockstep"]["spec"]
+        self.spec = self.set["template"]["spec"]
 
     def volume(self, name):
         path = Path(self.directory, name)
         (path / "lost+found").mkdir(0o700, parents=True, exist_ok=True)
         os.chown(path, 0, self.spec["securityContext"]["fsGroup"])
         path.chmod(0o2775)
+        return path
+
+    def mount(self, name, sub_path):
+        """As the kubelet does, gives everything on the volume to fsGroup."""
+        path = self.volume(name) / sub_path
+        path.mkdir(exist_ok=True)
+        for one in self.volume(name).rglob("*"):
+            with contextlib.suppress(FileNotFoundError):  # a running pod may share it
+                os.chown(one, -1, self.spec["securityContext"]["fsGroup"])
+                one.chmod(one.stat().st_mode | (0o2770 if one.is_dir() else 0o660))
         return path
 
     def delete_volumes(self, *ordinals):
@@ -51,15 +64,16 @@ class Pods(contextlib.ExitStack):
         volumes = {one["metadata"]["name"]: f"{one['metadata']['name']}-{name}" for one in self.set["volumeClaimTemplates"]}
         for one in spec.get("volumes", []):
             volumes[one["name"]] = one["secret"]["secretName"] if "secret" in one else one["persistentVolumeClaim"]["claimName"]
-        mounts = {one["mountPath"]: self.volume(volumes[one["name"]]) for one in container["volumeMounts"]}
+        mounts = {one["mountPath"]: self.mount(volumes[one["name"]], one.get("subPath", "")) for one in container["volumeMounts"]}
         words = [expand(word) for word in container["command"]]
         if container["image"].startswith("busybox:"):
-            return ["busybox"] + [mounts.get(word, word) for word in words]
-        return in_root(self.root, words, mounts, map("=".join, env.items()), spec["securityContext"]["runAsUser"])
+            return ["busybox"] + [re.sub(r"^/\w+", lambda match: str(mounts[match[0]]), word) for word in words]
+        return in_root(self.root, words, mounts, map("=".join, env.items()), spec["securityContext"]["runAsUser"],
+                       group=spec["securityContext"]["fsGroup"])
 
     def run_job(self, name, job):
         spec = job["spec"]["template"]["spec"]
-        for container in spec.get("initContainers", []) + spec["containers"]:
+        for container in spec["containers"]:
             output(*self.command(name, spec, container))
 
     def recover(self, **recovery):

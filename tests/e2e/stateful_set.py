@@ -7,6 +7,7 @@ import http.client
 import itertools
 import json
 import os
+import re
 import threading
 from pathlib import Path
 
@@ -65,9 +66,9 @@ def lose_volumes(pods, *ordinals):
     pods.start(*ordinals)
 
 
-def check_one_cluster(pods):
+def check_one_cluster(pods, expected=1):
     created = sum(log.read_text().count("bootstrap.created") for log in Path(pods.directory).glob("*.log"))
-    check(created == 1, f"{created} clusters were created")
+    check(created == expected, f"{created} clusters were created")
 
 
 def restarts_and_lost_volumes_lose_no_write(tools, directory):
@@ -121,12 +122,17 @@ def scaling_loses_no_write(tools, directory):
         check_one_cluster(pods)
 
 
-def restore(pods, backup):
+def backups(pods, prefix):
+    """The verified ones, as CLAIM/FILE."""
+    return sorted(str(path.relative_to(pods.directory).with_suffix("")) for path in Path(pods.directory).glob(prefix + "*.verified"))
+
+
+def restore(pods, backup, clusters=1):
     pods.delete_volumes(0, 1, 2)
     pods.recover(restore=[backup])
     pods.start(0, 1, 2)
     await_members(pods)
-    check_one_cluster(pods)
+    check_one_cluster(pods, clusters)
 
 
 def a_lost_quorum_waits_for_the_operator(tools, directory):
@@ -145,6 +151,59 @@ def a_lost_quorum_waits_for_the_operator(tools, directory):
         pods.recover(rescue=[2])
         restore(pods, "rescue-2-r1")
         check("hello" in pods.execute("get", "greeting"), "the survivor's data is lost")
+
+
+def start_with_a_fast_schedule(pods):
+    """Cron has no seconds."""
+    command = pods.spec["containers"][0]["command"]
+    command[:] = [re.sub(r"every=.*:keep=\d+", "every=2s:keep=1", word) for word in command]
+    pods.start(0, 1, 2)
+    await_members(pods)
+
+
+def await_new_backups(pods, prefix):
+    """The second one has begun after this call, and after the first one's retention."""
+    for _ in range(2):
+        known = set(backups(pods, prefix))
+        wait_until("a backup", lambda: set(backups(pods, prefix)) - known, 60)
+
+
+def newest(names):
+    return max(map(Path, names), key=lambda path: path.name)
+
+
+def an_empty_cluster_keeps_the_last_good_backup(tools, directory):
+    prefix = "backups-lockstep-?/"
+    with Pods(tools, directory, DNS) as pods:
+        start_with_a_fast_schedule(pods)
+        pods.execute("put", "greeting", "hello")
+        await_new_backups(pods, prefix)
+        check("on-volume" in pods.execute("backup", "schedule", "list"), "the cluster does not know the schedule")
+        pods.stop(0, 1, 2)
+        good = str(newest(backups(pods, prefix)))
+        os.utime(Path(directory, good), (0, 0))
+        pods.delete_volumes(0, 1, 2)
+        start_with_a_fast_schedule(pods)
+        await_new_backups(pods, prefix)
+        pods.stop(0, 1, 2)
+        restore(pods, good, clusters=2)
+        check("hello" in pods.execute("get", "greeting"), "the backup lacks data")
+
+
+def backups_on_data_volumes_survive_a_new_user_and_a_restore(tools, directory):
+    values, prefix = {"backups": {"volume": {"onDataVolume": True}}}, "data-lockstep-?/backups/"
+    with Pods(tools, directory, DNS, values) as pods:
+        start_with_a_fast_schedule(pods)
+        pods.execute("put", "greeting", "hello")
+        pods.stop(0, 1, 2)
+        pods.configure({**values, "podSecurityContext": {"runAsUser": 1000680000}})
+        start_with_a_fast_schedule(pods)
+        await_new_backups(pods, prefix)
+        pods.stop(0, 1, 2)
+        backup = newest(backups(pods, prefix)).name
+        pods.recover(rescue=[0, 1, 2])
+        restore(pods, backup)
+        check("hello" in pods.execute("get", "greeting"), "the backup lacks data")
 
 
 def a_full_cluster_replaces_a_member(tools, directory):
@@ -180,14 +239,10 @@ def tls_users_partitions_and_backups_work_together(tools, directory):
         pods.variables["lockstep-root"] = {"ETCD_JOIN_USER": "root:secret", "ETCDCTL_USER": "root:secret"}
         pods.start(0)
         await_members(pods)
-        backups = pods.volume("lockstep-backups")
-        for name in ("lockstep-backup-1", "kept"):
-            (backups / name).touch()
-            os.utime(backups / name, (0, 0))
-        pods.run_job("lockstep-backup-2", pods.objects["CronJob", "lockstep-backup"]["spec"]["jobTemplate"])
-        check(set(os.listdir(backups)) == {"lockstep-backup-2", "kept", "lost+found"}, os.listdir(backups))
+        pods.execute("backup", "schedule", "set", "extra", "--every=1d", "--target=volume")
+        backup = wait_until("a backup", lambda: backups(pods, "backups-lockstep-?/extra"), 60)[0]
         pods.stop(0, 1, 2)
-        restore(pods, "lockstep-backup-2")
+        restore(pods, backup)
         check("hello" in pods.execute("get", "greeting") and "42" in pods.execute("ranges", "get", "z"), "the backup lacks data")
 
 
@@ -196,5 +251,7 @@ DNS = DnsServer()
 main([restarts_and_lost_volumes_lose_no_write,
       scaling_loses_no_write,
       a_lost_quorum_waits_for_the_operator,
+      an_empty_cluster_keeps_the_last_good_backup,
+      backups_on_data_volumes_survive_a_new_user_and_a_restore,
       a_full_cluster_replaces_a_member,
       tls_users_partitions_and_backups_work_together])

@@ -6,11 +6,20 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []
 
+# The name of all objects. It cannot change later. Default: the release's name, or RELEASE-CHART in a subchart.
+fullnameOverride: ""
+# For the `condition` of a parent chart. This chart does not read it.
+enabled: true
+
 replicas: 3
 # To lower `replicas` by one, first remove the last pod's member from the cluster, and name that pod here.
 removedMember: ""
 # Stops all pods and keeps their volumes.
 paused: false
+# guarded: admission policies hold a rollout while a pod is not ready. They need Kubernetes 1.30, or `manual` applies.
+# manual: a pod gets its changes when you delete it.
+# unguarded: only `helm upgrade` checks the pods, once, before it starts.
+rollouts: guarded
 
 # Kubernetes does not let these two change after the installation.
 storage:
@@ -33,7 +42,7 @@ tls:
   commonName: lockstep
 
 auth:
-  # A Secret with ETCD_JOIN_USER and ETCDCTL_USER. Default: RELEASE-root, if it exists.
+  # A Secret with ETCD_JOIN_USER and ETCDCTL_USER. Default: NAME-root, if it exists.
   rootSecret: ""
 
 encryption:
@@ -47,14 +56,17 @@ backups:
   # A Secret whose entry `key` encrypts all backups. With S3 or encryption at rest, set this or `unencrypted`.
   keySecret: ""
   unencrypted: false
-  # A CronJob writes to a volume of its own, which outlives the release.
+  # The leader writes to a second volume of its pod, which outlives the release.
   volume:
     enabled: true
-    schedule: "17 3 * * *"
-    keepDays: 7
+    schedule: "17 3 * * *"  # cron, in UTC. Uneven times are spread evenly
+    keepDays: 7  # as many backups are kept as the schedule takes in this time
+    # Kubernetes does not let these two change after the installation.
     size: 50Gi
     className: ""
-    pruneImage: busybox:1.37
+    # Keeps at most two backups on the data volume instead. A release that began without the second volume does so anyway.
+    onDataVolume: false
+    pruneImage: busybox:1.37  # has `cp`, with which recovery.rescue takes those backups off the data volume
   # The leader writes to S3.
   s3:
     url: ""  # s3://BUCKET/PREFIX
@@ -69,7 +81,7 @@ backups:
 
 serviceAccount:
   create: true
-  name: ""  # default: the release's name
+  name: ""  # default: the name of the other objects
   annotations: {}
 
 # For S3 and STS. Peers and clients never use a proxy.
@@ -84,7 +96,7 @@ proxy:
 monitoring:
   serviceMonitor: false
   prometheusRule: false
-  job: ""  # default: the release's name. Clusters that share a Prometheus need different ones
+  job: ""  # default: the name of the objects. Clusters that share a Prometheus need different ones
   interval: 15s
   labels: {}  # by which Prometheus selects both objects
 
@@ -96,7 +108,7 @@ networkPolicy:
 # After a lost quorum, and only while `paused`.
 recovery:
   rescue: []  # the ordinals of the pods whose volumes are saved as backups
-  restore: []  # the backups from which the first pod's volume is created
+  restore: []  # the backups from which one pod's volume is created
 
 # Your own service or a hub takes the same flags.
 command: [lockstep, serve]
@@ -107,6 +119,12 @@ extraPorts: []  # the client ports of further keyspaces
 extraVolumes: []
 extraVolumeMounts: []
 podAnnotations: {}
+podLabels: {}
+# Any ids work. Set them to null where the platform assigns them, as OpenShift does.
+podSecurityContext:
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""

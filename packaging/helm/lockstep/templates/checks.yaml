@@ -1,23 +1,32 @@
 {{- /* Renders nothing. It refuses what values.schema.json cannot, and says what to do instead. */ -}}
-{{- $name := .Release.Name }}
+{{- $name := include "lockstep.name" . }}
 {{- $backups := .Values.backups }}
 {{- $s3 := $backups.s3 }}
 {{- if not (regexMatch "^[a-z][-a-z0-9]{0,39}$" $name) }}
-  {{- fail "the release's name goes into host names: use up to 40 lowercase letters, digits and dashes, starting with a letter" }}
+  {{- fail (printf "the name %s goes into host names: choose a release name or fullnameOverride of up to 40 lowercase letters, digits and dashes, starting with a letter" $name) }}
+{{- end }}
+{{- if hasKey (.Values.podLabels | default dict) "app.kubernetes.io/name" }}
+  {{- fail "app.kubernetes.io/name selects the pods and cannot change: remove it from podLabels" }}
 {{- end }}
 
 {{- $own := "name|data-dir|config-file|shards|join|listen-(client|peer|metrics)-urls|advertise-client-urls|initial-(cluster|cluster-state|advertise-peer-urls)" }}
-{{- $flags := .Values.extraArgs | default list }}
-{{- range $variable, $_ := .Values.env }}
-  {{- if hasPrefix "ETCD_" $variable }}
-    {{- $flags = append $flags (trimPrefix "ETCD" $variable | lower | replace "_" "-" | print "-") }}
-  {{- end }}
-{{- end }}
-{{- range $flags }}
+{{- range include "lockstep.extraFlags" . | fromJsonArray }}
   {{- if hasPrefix "--force-new-cluster" . }}
     {{- fail "--force-new-cluster would make every pod a cluster of its own: use recovery.rescue and recovery.restore" }}
   {{- else if regexMatch (printf "^--(%s)(=|$)" $own) . }}
     {{- fail (printf "%s conflicts with the flags that the chart sets: remove it from extraArgs and env" (splitList "=" . | first)) }}
+  {{- else if and $backups.volume.enabled $backups.keySecret (regexMatch "^--backup-(key-file|unencrypted)" .) (ne . "--backup-key-file=/backup-key/key") }}
+    {{- fail (printf "a member has one key for all backups, so %s conflicts with backups.keySecret: remove one, or set backups.volume.enabled=false" .) }}
+  {{- end }}
+{{- end }}
+{{- range $variable := list "ETCD_BACKUP_TARGET" "ETCD_BACKUP_SCHEDULE" }}
+  {{- if and $backups.volume.enabled (get ($.Values.env | default dict) $variable) }}
+    {{- fail (printf "the flags of backups.volume would hide env.%s: pass it in extraArgs instead" $variable) }}
+  {{- end }}
+{{- end }}
+{{- range $s3.schedules }}
+  {{- if and $s3.url $backups.volume.enabled (hasPrefix "on-volume:" .) }}
+    {{- fail "the schedule of backups.volume is called on-volume: choose another name in backups.s3.schedules" }}
   {{- end }}
 {{- end }}
 
@@ -55,11 +64,21 @@
 {{- end }}
 
 {{- /* `helm template` sees no running cluster, so it passes the following. */ -}}
+{{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
+  {{- if and (dig "metadata" "annotations" "lockstep/replicas" "" .) (include "lockstep.owns" (list $ .)) (ne .metadata.name $name) }}
+    {{- fail (printf "the name %s would replace the cluster %s with an empty one: set fullnameOverride=%s" $name .metadata.name .metadata.name) }}
+  {{- end }}
+{{- end }}
 {{- with lookup "v1" "ConfigMap" .Release.Namespace $name }}
   {{- $scheme := dig "data" "SCHEME" "" . }}
   {{- if and $scheme (ne $scheme (include "lockstep.scheme" $)) (not $recovery.restore) }}
     {{- fail (printf "the members know each other by %s URLs and would lose their quorum: switch TLS on or off together with recovery.restore" $scheme) }}
   {{- end }}
+{{- end }}
+{{- $rollouts := include "lockstep.rollouts" . }}
+{{- $is_guarded := false }}
+{{- if eq $rollouts "guarded" }}
+  {{- $is_guarded = include "lockstep.hasPolicy (without the right to manage admission policies, set rollouts=manual; Helm 4: with --server-side=false)" . }}
 {{- end }}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
   {{- $before := max .spec.replicas (dig "metadata" "annotations" "lockstep/replicas" "0" .) }}
@@ -74,4 +93,29 @@
   {{- if and .spec.replicas (or $recovery.rescue $recovery.restore) }}
     {{- fail "the pods are running: upgrade with only paused=true first, and wait until they are gone" }}
   {{- end }}
+
+  {{- /* Helm changes the set before it creates the policies, so they do not guard the start of that rollout. */}}
+  {{- if not (or $is_guarded (eq $rollouts "manual") $.Values.paused) }}
+    {{- $down := list }}
+    {{- range until (int .spec.replicas) }}
+      {{- $pod := lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" $name .) }}
+      {{- $is_ready := false }}
+      {{- range dig "status" "conditions" list $pod }}
+        {{- $is_ready = or $is_ready (and (eq .type "Ready") (eq .status "True") (not $pod.metadata.deletionTimestamp)) }}
+      {{- end }}
+      {{- if not $is_ready }}
+        {{- $down = append $down (printf "%s-%d" $name .) }}
+      {{- end }}
+    {{- end }}
+    {{- /* A rollout starts with the last pod and waits for it. If all are down, there is no quorum to lose. */}}
+    {{- if and (without $down $last) (lt (len $down) (int .spec.replicas)) }}
+      {{- $flag := ternary "" " (Helm 4: with --server-side=false)" (empty (include "lockstep.hasDefaultStrategy" $)) }}
+      {{- fail (printf "a rollout would stop another member while %s is not ready: wait for it, or set rollouts=manual%s and restart the pods yourself" (join " and " $down) $flag) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+
+{{- /* If the lookup is forbidden, Helm's error shows this name and nothing else of ours. */}}
+{{- define "lockstep.hasPolicy (without the right to manage admission policies, set rollouts=manual; Helm 4: with --server-side=false)" }}
+  {{- if lookup "admissionregistration.k8s.io/v1" "ValidatingAdmissionPolicyBinding" "" (print "ready." (include "lockstep.policy" .)) }}true{{ end }}
 {{- end }}

@@ -11,7 +11,9 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "lockstep.name" . }}
+  annotations:
+    lockstep/chart: {{ include "lockstep.chart" . | quote }}
 data:
   {{- range $name, $value := merge $set (.Values.env | default dict) }}
   {{- if $value }}

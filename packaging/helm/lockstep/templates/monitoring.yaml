@@ -1,11 +1,11 @@
 {{- $monitoring := .Values.monitoring }}
-{{- $job := $monitoring.job | default .Release.Name }}
+{{- $job := $monitoring.job | default (include "lockstep.name" .) }}
 {{- if $monitoring.serviceMonitor }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "lockstep.name" . }}
   labels: {{ $monitoring.labels | default dict | toJson }}
 spec:
   selector:
@@ -24,7 +24,7 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "lockstep.name" . }}
   labels: {{ $monitoring.labels | default dict | toJson }}
 spec:
   groups:

@@ -1,7 +1,8 @@
+{{- $name := include "lockstep.name" . }}
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ $name }}
 spec:
   selector: { {{- include "lockstep.selector" . -}} }
   ports:
@@ -10,7 +11,7 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}-peers
+  name: {{ $name }}-peers
   labels: { {{- include "lockstep.selector" . }}, app.kubernetes.io/component: peers}
 spec:
   clusterIP: None
@@ -26,7 +27,7 @@ spec:
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ $name }}
 spec:
   podSelector:
     matchLabels: { {{- include "lockstep.selector" . -}} }

@@ -1,6 +1,7 @@
-{{- $name := .Release.Name }}
+{{- $name := include "lockstep.name" . }}
 {{- $scheme := include "lockstep.scheme" . }}
 {{- $peers := include "lockstep.peers" . }}
+{{- $has_backup_claims := include "lockstep.hasBackupClaims" . }}
 {{- /* Further pods join these, so the list stays as it is when the set grows. */}}
 {{- $first := list }}
 {{- range until (min 3 .Values.replicas | int) }}
@@ -20,6 +21,7 @@ kind: StatefulSet
 metadata:
   name: {{ $name }}
   annotations:
+    lockstep/chart: {{ include "lockstep.chart" . | quote }}
     lockstep/replicas: {{ int .Values.replicas | quote }}
 spec:
   replicas: {{ ternary 0 (int .Values.replicas) .Values.paused }}
@@ -27,14 +29,29 @@ spec:
   # No pod is ready without a quorum, so none may wait for another to be ready.
   podManagementPolicy: Parallel
   minReadySeconds: 10
+  updateStrategy:
+    {{- if eq (include "lockstep.rollouts" .) "manual" }}
+    type: OnDelete
+    {{- if include "lockstep.hasDefaultStrategy" . }}
+    rollingUpdate: null
+    {{- end }}
+    {{- else }}
+    type: RollingUpdate
+    # Without this, a pod that is deleted during a rollout may come back with the old template.
+    rollingUpdate: {partition: 0}
+    {{- end }}
   selector:
     matchLabels: { {{- include "lockstep.selector" . -}} }
   template:
     metadata:
-      labels: { {{- include "lockstep.selector" . -}} }
+      labels:
+        {{- include "lockstep.selector" . | nindent 8 }}
+        {{- range $key, $value := .Values.podLabels }}
+        {{ quote $key }}: {{ quote $value }}
+        {{- end }}
       annotations:
         # A changed variable restarts the pods.
-        lockstep/variables: {{ include (print .Template.BasePath "/configmap.yaml") . | sha256sum | quote }}
+        lockstep/variables: {{ (include (print .Template.BasePath "/configmap.yaml") . | fromYaml).data | toJson | sha256sum | quote }}
         {{- range $key, $value := .Values.podAnnotations }}
         {{ quote $key }}: {{ quote $value }}
         {{- end }}
@@ -96,12 +113,8 @@ spec:
             {{- with .Values.encryption.previousKey }}
             - --previous-encryption-key-file=/encryption/{{ . }}
             {{- end }}
-            {{- if .Values.backups.s3.url }}
-            - {{ print "--backup-target=" .Values.backups.s3.url | quote }}
-            - {{ ternary "--backup-unencrypted" "--backup-key-file=/backup-key/key" .Values.backups.unencrypted }}
-            {{- range .Values.backups.s3.schedules }}
-            - --backup-schedule={{ . }}
-            {{- end }}
+            {{- with include "lockstep.backupFlags" . | trim }}
+            {{- nindent 12 . }}
             {{- end }}
             {{- range .Values.extraArgs }}
             - {{ quote . }}
@@ -127,6 +140,11 @@ spec:
           resources: {{ toJson .Values.resources }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/lockstep}
+            {{- if $has_backup_claims }}
+            - {name: backups, mountPath: /backups}
+            {{- else if .Values.backups.volume.enabled }}
+            - {name: data, mountPath: /backups, subPath: backups}
+            {{- end }}
             {{- include "lockstep.mounts" . | indent 12 }}
       {{- with include "lockstep.volumes" . }}
       volumes:
@@ -137,3 +155,9 @@ spec:
         name: data
       spec:
         {{- include "lockstep.claim" .Values.storage | nindent 8 }}
+    {{- if $has_backup_claims }}
+    - metadata:
+        name: backups
+      spec:
+        {{- include "lockstep.claim" .Values.backups.volume | nindent 8 }}
+    {{- end }}
