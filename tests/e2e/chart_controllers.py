@@ -17,6 +17,7 @@ from control_plane import ZONE, ControlPlane, is_serving
 from namespaces import enter_namespace
 from support import Failure, check, main, run
 
+# From `SOURCE_DATE_EPOCH=0 packaging/chart.sh OUT` in that commit.
 RELEASED = SOURCE / "tests/e2e/released/chart-32f8073c.tgz"
 IMAGE = {"image": {"repository": "registry.example/lockstep"}}
 WAIT = ["--wait", "--timeout=180s"]
@@ -165,9 +166,66 @@ def the_policies_hold_only_rollouts(directory):
         check(the_set()["spec"]["updateStrategy"]["type"] == strategy, the_set()["spec"]["updateStrategy"])
 
 
-def install_released(*words):
-    install(*words, chart=RELEASED, values={"backups": {"volume": {"schedule": "30 */6 * * *", "keepDays": 30, "pruneImage": "busybox:1"}}})
+@scenario
+def the_policies_lock_nobody_out(directory):
+    install(*WAIT)
+    # A bad image, first in one pod and then in all.
+    for broken in (["db-2"], ["db-0", "db-1", "db-2"]):
+        set_unready(*broken)
+        for tag in ("bad", "good"):
+            upgrade("image.tag=" + tag)
+            PLANE.wait(f"the {tag} image", lambda: any(pod["spec"]["containers"][0]["image"].endswith(tag) for name, pod in PLANE.list("pods").items()
+                                                       if name == "db-2"))
+        PLANE.unready = set()
+        await_rollout()
+    set_unready("db-0")
+    await_policy("db-2", "is not ready")
+    upgrade("replicas=2,removedMember=db-2")
+    PLANE.wait("the scaling", lambda: "db-2" not in PLANE.list("pods"))
+
+    # Another program takes the name, and has a standby that is never ready.
+    helm("uninstall", "db")
+    PLANE.wait("the end of the pods", lambda: not PLANE.list("pods"))
+    other = next(one for one in yaml.safe_load_all(helm("template", "db", packaged_chart(), values=IMAGE)) if one and one["kind"] == "StatefulSet")
+    other["spec"]["template"]["spec"]["containers"][0]["name"] = "other"
+    other["spec"]["template"]["spec"]["serviceAccountName"] = "default"
+    kubectl("create", "-f-", stdin=json.dumps(other))
+    PLANE.wait("the pods", lambda: len(uids()) == 3)
+    set_unready("db-0")
+    status, text = api(PLANE.directory, "DELETE", PLANE.path("pods") + "/db-2?dryRun=All")
+    check(status == 200, f"the policy holds another program: {text}")
+    kubectl("delete", "statefulset/db", "--cascade=foreground")
+
+    install()
+    PLANE.wait("the pods", lambda: len(uids()) == 3)
+    set_unready("db-0")
+    await_policy("db-2", "is not ready")
+    PLANE.call("DELETE", "/api/v1/namespaces/" + PLANE.namespace)
+    PLANE.wait("the end of the pods", lambda: not PLANE.list("pods"))
+
+
+def install_released(*words, **volume):
+    install(*words, chart=RELEASED, values={"backups": {"volume": {"schedule": "30 */6 * * *", "pruneImage": "busybox:1", **volume}}})
     await_rollout()
+
+
+def run_cron_job():
+    kubectl("create", "job", "first", "--from=cronjob/db-backup")
+    kubectl("wait", "--for=condition=Complete", "--timeout=180s", "job/first")
+    kubectl("delete", "job/first", "--cascade=foreground")
+    # The CronJob's controller is off, because it would start Jobs by the clock.
+    kubectl("patch", "cronjob/db-backup", "--subresource=status", "--type=merge", '--patch={"status": {"lastSuccessfulTime": "2020-01-01T00:00:00Z"}}')
+
+
+def add_backup_volumes():
+    """The guide's steps."""
+    set_unready()
+    kubectl("delete", "statefulset/db", "--cascade=orphan")
+    upgrade("backups.volume.onDataVolume=false")
+    for name, uid in sorted(uids().items()):
+        kubectl("delete", "pod", name)
+        PLANE.wait("a new " + name, lambda: uids().get(name, uid) != uid and is_serving(PLANE.list("pods")[name]))
+    finish_rollout()
 
 
 @scenario
@@ -175,14 +233,14 @@ def a_release_of_0_5_upgrades_in_place(directory):
     def data_claims():
         return {name: one["metadata"]["uid"] for name, one in PLANE.list("persistentvolumeclaims").items()}
     install_released()
-    kubectl("create", "job", "first", "--from=cronjob/db-backup")
-    kubectl("wait", "--for=condition=Complete", "--timeout=180s", "job/first")
-    kubectl("delete", "job/first", "--cascade=foreground")
+    run_cron_job()
     before = the_set()["metadata"]["uid"], data_claims()
+    helm("upgrade", "db", packaged_chart(), "--reuse-values", error="instead of 7 days")
+    accept = ["upgrade", "db", packaged_chart(), "--reuse-values", "--set=backups.volume.onDataVolume=true"]
     set_unready("db-0")
-    helm("upgrade", "db", packaged_chart(), "--reuse-values", error="while db-0 is not ready")
+    helm(*accept, error="while db-0 is not ready")
     set_unready()
-    check("no volumes for backups" in helm("upgrade", "db", packaged_chart(), "--reuse-values", *WAIT), "the notes do not warn")
+    check("no volumes for backups" in helm(*accept, *WAIT), "the notes do not warn")
     finish_rollout()
     check((the_set()["metadata"]["uid"], data_claims()) == before and "db-backups" in before[1], "the set or its claims have changed")
     spec = the_set()["spec"]["template"]["spec"]
@@ -193,17 +251,32 @@ def a_release_of_0_5_upgrades_in_place(directory):
     await_policy("db-2", "is not ready")
     check_held("db-2", "is not ready", lambda: helm("rollback", "db", "1"))
     finish_rollout()
-    upgrade("podLabels.team=a", *WAIT)
-
-    # The guide's steps to volumes for backups.
-    set_unready()
-    kubectl("delete", "statefulset/db", "--cascade=orphan")
-    upgrade("backups.volume.onDataVolume=false")
-    for name, uid in sorted(uids().items()):
-        kubectl("delete", "pod", name)
-        PLANE.wait("a new " + name, lambda: uids().get(name, uid) != uid and is_serving(PLANE.list("pods")[name]))
-    finish_rollout()
+    upgrade("podLabels.team=a,backups.volume.onDataVolume=true", *WAIT)
+    add_backup_volumes()
     check(set(data_claims()) - set(before[1]) == {"backups-db-0", "backups-db-1", "backups-db-2"}, list(data_claims()))
+
+
+@scenario
+def a_release_of_0_5_keeps_its_retention(directory):
+    install_released(keepDays=30)
+    upgrade("podLabels.team=a", error="instead of 30 days")
+    run_cron_job()
+    add_backup_volumes()
+    command = the_set()["spec"]["template"]["spec"]["containers"][0]["command"]
+    check(any(":keep=120:" in word for word in command), command)
+    check("deletionTimestamp" not in PLANE.list("persistentvolumeclaims")["db-backups"]["metadata"], "the old backups are deleted")
+
+
+@scenario
+def rendered_objects_of_0_5_upgrade_in_place(directory):
+    def sync(chart, *words):
+        """As GitOps does, it deletes the claims that are no longer rendered."""
+        objects = helm("template", "db", chart, *words, values=IMAGE)
+        kubectl("apply", "-f-", stdin=objects)
+        check(any(one and one["metadata"]["name"] == "db-backups" for one in yaml.safe_load_all(objects)), "the old backups would be deleted")
+        await_rollout()
+    sync(RELEASED)
+    sync(packaged_chart(), "--set=backups.volume.onDataVolume=true")
 
 
 @scenario
@@ -258,6 +331,12 @@ def it_works_as_a_subchart(directory):
 @scenario
 def a_subchart_of_0_5_keeps_its_name(directory):
     helm("install", "db", parent_chart(directory, RELEASED, "store"), values={"store": IMAGE})
+    await_rollout()
+    helm("template", "db", parent_chart(directory, packaged_chart(), "store"), values={"store": IMAGE}, error="set fullnameOverride=db")
+    for known in ({"fullnameOverride": "db"}, {"enabled": True}):
+        helm("template", "db", parent_chart(directory, packaged_chart(), "store"), values={"store": {**IMAGE, **known}})
+    helm("upgrade", "db", parent_chart(directory, packaged_chart(), "store", "second"), values={"store": IMAGE, "second": IMAGE},
+         error="would both be called db")
     for _ in range(2):
         await_rollout()
         helm("upgrade", "db", parent_chart(directory, packaged_chart(), "store"), *WAIT, values={"store": IMAGE})
@@ -334,7 +413,8 @@ output("ip", "address", "add", HOST + "/32", "dev", "lo")
 # The scenarios share one control plane, because it starts slowly.
 PLANE, SHARED = None, tempfile.TemporaryDirectory(prefix="lockstep-e2e-")
 try:
-    main([no_rollout_takes_the_quorum, the_policies_hold_only_rollouts, a_release_of_0_5_upgrades_in_place, a_tenant_rolls_out_by_hand,
+    main([no_rollout_takes_the_quorum, the_policies_hold_only_rollouts, the_policies_lock_nobody_out, a_release_of_0_5_upgrades_in_place,
+          a_release_of_0_5_keeps_its_retention, rendered_objects_of_0_5_upgrade_in_place, a_tenant_rolls_out_by_hand,
           it_works_as_a_subchart, a_subchart_of_0_5_keeps_its_name, all_values_give_valid_objects, bad_changes_are_refused,
           recovery_finds_its_volumes_in_any_zone])
 finally:

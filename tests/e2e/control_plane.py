@@ -16,7 +16,7 @@ from containers import Process
 from support import Cluster, check, wait_until
 
 ZONE = "topology.kubernetes.io/zone"
-CONTROLLERS = "statefulset,disruption,job,persistentvolume-binder,pvc-protection,garbagecollector,serviceaccount"
+CONTROLLERS = "statefulset,disruption,job,persistentvolume-binder,pvc-protection,garbagecollector,serviceaccount,namespace"
 
 
 def is_serving(pod):

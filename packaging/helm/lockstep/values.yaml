@@ -8,8 +8,7 @@ image:
 
 # The name of all objects. It cannot change later. Default: the release's name, or RELEASE-CHART in a subchart.
 fullnameOverride: ""
-# For the `condition` of a parent chart. This chart does not read it.
-enabled: true
+# A parent chart may also set `enabled`, for its `condition`.
 
 replicas: 3
 # To lower `replicas` by one, first remove the last pod's member from the cluster, and name that pod here.
@@ -64,7 +63,7 @@ backups:
     # Kubernetes does not let these two change after the installation.
     size: 50Gi
     className: ""
-    # Keeps at most two backups on the data volume instead. A release that began without the second volume does so anyway.
+    # Keeps at most two backups on the data volume instead. For a release that began without the second volume.
     onDataVolume: false
     pruneImage: busybox:1.37  # has `cp`, with which recovery.rescue takes those backups off the data volume
   # The leader writes to S3.

@@ -19,6 +19,11 @@
 {{- end }}
 {{- end }}
 
+{{/* Not empty under `helm template`, where even the lookup of a list gives nothing. */}}
+{{- define "lockstep.isOffline" -}}
+{{- if not (lookup "apps/v1" "StatefulSet" .Release.Namespace "") }}true{{ end }}
+{{- end }}
+
 {{/* Takes the root and a live object. Not empty if this release made it, and not under another alias of the chart. */}}
 {{- define "lockstep.owns" -}}
 {{- $root := first . }}

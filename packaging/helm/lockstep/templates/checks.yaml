@@ -5,6 +5,16 @@
 {{- if not (regexMatch "^[a-z][-a-z0-9]{0,39}$" $name) }}
   {{- fail (printf "the name %s goes into host names: choose a release name or fullnameOverride of up to 40 lowercase letters, digits and dashes, starting with a letter" $name) }}
 {{- end }}
+{{- /* The schema of 0.5.0 refuses `enabled`, so values that have it were written for a later chart. */}}
+{{- if and (ne $name .Release.Name) (not .Values.fullnameOverride) (not (hasKey .Values "enabled")) (include "lockstep.isOffline" .) }}
+  {{- fail (printf "helm template cannot see what this subchart's cluster is called, and another name would start an empty one: set fullnameOverride=%s if it began with the chart of 0.5.0, and otherwise fullnameOverride=%s" .Release.Name $name) }}
+{{- end }}
+{{- /* .Release is the only object that all copies of the chart share. */}}
+{{- $chart := include "lockstep.chart" . }}
+{{- with get .Release (print "lockstep/" $name) }}
+  {{- fail (printf "the clusters of %s and %s would both be called %s: set another fullnameOverride for the new one" . $chart $name) }}
+{{- end }}
+{{- $_ := set .Release (print "lockstep/" $name) $chart }}
 {{- if hasKey (.Values.podLabels | default dict) "app.kubernetes.io/name" }}
   {{- fail "app.kubernetes.io/name selects the pods and cannot change: remove it from podLabels" }}
 {{- end }}
@@ -92,6 +102,15 @@
   {{- end }}
   {{- if and .spec.replicas (or $recovery.rescue $recovery.restore) }}
     {{- fail "the pods are running: upgrade with only paused=true first, and wait until they are gone" }}
+  {{- end }}
+
+  {{- /* A release that has no backup yet, and has not asked for more than the default, only gets the warning of NOTES.txt. */}}
+  {{- $volume := $backups.volume }}
+  {{- if and $volume.enabled (not $volume.onDataVolume) (not (include "lockstep.hasBackupClaims" $)) }}
+    {{- $cron_job := lookup "batch/v1" "CronJob" $.Release.Namespace (print $name "-backup") }}
+    {{- if or (dig "status" "lastSuccessfulTime" "" $cron_job) (gt (int $volume.keepDays) 7) }}
+      {{- fail (printf "the pods have no volumes for backups, so they would keep two backups on their data volumes instead of %d days of them: add the volumes (see \"Upgrade from the chart of 0.5.0\" in docs/operations/kubernetes.md), or use backups.s3 with backups.volume.enabled=false, or accept it with backups.volume.onDataVolume=true" (int $volume.keepDays)) }}
+    {{- end }}
   {{- end }}
 
   {{- /* Helm changes the set before it creates the policies, so they do not guard the start of that rollout. */}}

@@ -65,7 +65,7 @@ apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
   name: {{ first . }}
-  annotations: {helm.sh/resource-policy: keep}
+  annotations: {helm.sh/resource-policy: keep, argocd.argoproj.io/sync-options: Prune=false}
 spec:
   {{- include "lockstep.claim" (last .) | nindent 2 }}
 {{- end }}
@@ -115,6 +115,8 @@ spec:
 {{- $live := lookup "v1" "PersistentVolumeClaim" .Release.Namespace $common }}
 {{- /* Version 0.5.0 has this claim too, and Helm 3 cannot roll back to it once the claim has left the release. */}}
 {{- $is_in_use := and (eq (dig "status" "phase" "" $live) "Bound") (not (dig "metadata" "deletionTimestamp" "" $live)) }}
-{{- if or (has $common $claims) (and $is_in_use (include "lockstep.owns" (list . $live))) }}
+{{- /* GitOps would delete it, and cannot see whether it exists. */}}
+{{- $may_exist := and .Values.backups.volume.enabled .Values.backups.volume.onDataVolume (include "lockstep.isOffline" .) }}
+{{- if or (has $common $claims) $may_exist (and $is_in_use (include "lockstep.owns" (list . $live))) }}
 {{- include "lockstep.recoveryClaim" (list $common .Values.backups.volume) }}
 {{- end }}

@@ -29,6 +29,9 @@ spec:
       expression: >-
         request.userInfo.username == 'system:serviceaccount:kube-system:statefulset-controller' ||
         !has(request.options.propagationPolicy)
+    # Another program may take the name after the release is gone.
+    - name: our-pod
+      expression: oldObject.spec.containers.exists(one, one.name == 'lockstep')
     - name: a-ready-member
       expression: >-
         oldObject.metadata.name.matches('^{{ include "lockstep.name" $root }}-[0-9]+$') &&
