@@ -76,17 +76,45 @@ std::vector<lockstep::Setting> HubTable(HubServeFlags& flags) {
   };
 }
 
+// Supabase, Auth0 and Clerk sign whatever a user writes into these objects.
+absl::Status CheckClaimName(const lockstep::Setting& row) {
+  for (const char* const editable : {"user_metadata.", "unsafe_metadata."}) {
+    if (!absl::StrContains(row.text(), editable)) continue;
+    return row.Invalid(
+        "is a claim that users can edit, so they could act as each other: use one that only your "
+        "backend sets, such as app_metadata.NAME");
+  }
+  return absl::OkStatus();
+}
+
+absl::Status CheckSharedSpaces(const lockstep::Setting& row) {
+  for (const std::string& pattern : *std::get<std::vector<std::string>*>(row.value)) {
+    if (docs::IsSharedSpacePattern(pattern)) continue;
+    return row.Invalid(
+        absl::StrCat("has '", pattern, "', which is not NAME, PREFIX*, !NAME or !PREFIX*"));
+  }
+  return absl::OkStatus();
+}
+
 std::vector<lockstep::Setting> JwtTable(HubServeFlags& flags) {
   return {
       {"jwt-keys-url", &flags.jwt_keys_url,
        "URL of the JWKS with the keys of the application's JWTs"},
       {"jwt-issuer", &flags.jwt.issuer.name, "Required value of the claim iss"},
-      {"jwt-audience", &flags.jwt.issuer.audience, "Required value of the claim aud"},
+      {"jwt-audience", &flags.jwt.issuer.audience,
+       "Required value of the audience claim, or several with commas"},
+      {"jwt-audience-claim", &flags.jwt.issuer.audience_claim,
+       "Claim that names the audience, such as client_id or azp", CheckClaimName},
       {"jwt-tenant", &flags.jwt.tenant, "Tenant of all users with a JWT"},
       {"jwt-tenant-claim", &flags.jwt.tenant_claim,
-       "Claim that names the tenant, instead of --jwt-tenant"},
+       "Claim that names the tenant, instead of --jwt-tenant; a.b is b inside a", CheckClaimName},
       {"jwt-namespace-claim", &flags.jwt.space_claim,
-       "Claim that names the user, and so the namespace"},
+       "Claim that names the user, and so the namespace", CheckClaimName},
+      {"jwt-shared-namespaces", &flags.jwt.shared_spaces,
+       "Namespaces that no JWT opens, besides default: NAME or PREFIX*, with ! for an exception",
+       CheckSharedSpaces},
+      {"jwt-allow-unverified", &flags.jwt.allows_unverified,
+       "Accept a namespace claim such as email although email_verified is false"},
       {"jwt-keys-refresh", &flags.jwt.issuer.refresh,
        "How often to fetch the keys again, so that withdrawn ones stop working",
        lockstep::Setting::NotNegative()},
@@ -99,7 +127,8 @@ absl::Status SettleJwt(HubServeFlags& flags) {
   docs::AppTokenOptions& jwt = flags.jwt;
   if (flags.jwt_keys_url.empty()) {
     const bool is_unused =
-        (jwt.issuer.name + jwt.issuer.audience + jwt.tenant + jwt.tenant_claim).empty();
+        (jwt.issuer.name + jwt.issuer.audience + jwt.tenant + jwt.tenant_claim).empty() &&
+        jwt.shared_spaces.empty();
     return is_unused ? absl::OkStatus()
                      : absl::InvalidArgumentError("the --jwt flags need --jwt-keys-url");
   }
@@ -114,6 +143,10 @@ absl::Status SettleJwt(HubServeFlags& flags) {
     return absl::InvalidArgumentError(
         "--jwt-keys-url needs --jwt-issuer and --jwt-audience, or tokens for other applications "
         "would pass");
+  }
+  if (jwt.issuer.audience_claim.empty()) {
+    return absl::InvalidArgumentError(
+        "--jwt-audience-claim is empty: the audience is always checked, so name its claim");
   }
   if (jwt.tenant.empty() == jwt.tenant_claim.empty())
     return absl::InvalidArgumentError("give either --jwt-tenant or --jwt-tenant-claim");

@@ -11,12 +11,50 @@
 #include "lockstep/outside_network.h"
 
 namespace lockstep::docs {
+namespace {
 
-std::string SpaceOfSubject(std::string_view subject) {
+struct SpacePattern final {
+  explicit SpacePattern(std::string_view text)
+      : is_exception(text.starts_with('!')), is_prefix(text.ends_with('*')), name(text) {
+    if (is_exception) name.remove_prefix(1);
+    if (is_prefix) name.remove_suffix(1);
+  }
+  bool Matches(std::string_view space) const {
+    return is_prefix ? space.starts_with(name) : space == name;
+  }
+
+  bool is_exception;
+  bool is_prefix;
+  std::string_view name;
+};
+
+bool IsSharedSpace(std::string_view space, const std::vector<std::string>& patterns) {
+  // Stores and tokens that name no namespace use this one.
+  bool is_shared = space == "default";
+  for (const std::string& text : patterns) {
+    if (const SpacePattern pattern(text); pattern.Matches(space)) is_shared = !pattern.is_exception;
+  }
+  return is_shared;
+}
+
+}  // namespace
+
+bool IsSharedSpacePattern(std::string_view pattern) {
+  const SpacePattern parsed(pattern);
+  return parsed.name.empty() ? parsed.is_prefix : CheckName("ns", parsed.name).ok();
+}
+
+absl::StatusOr<std::string> SpaceOfSubject(std::string_view subject,
+                                           const AppTokenOptions& options) {
   constexpr char kHashed[] = "sha256-";
   // Otherwise a user could choose another's hash as a name.
-  if (CheckName("ns", subject).ok() && !subject.starts_with(kHashed)) return std::string(subject);
-  return kHashed + absl::BytesToHexString(edge::Sha256(subject).substr(0, 20));
+  if (!CheckName("ns", subject).ok() || subject.starts_with(kHashed))
+    return kHashed + absl::BytesToHexString(edge::Sha256(subject).substr(0, 20));
+  std::string space(subject);
+  if (!IsSharedSpace(space, options.shared_spaces)) return space;
+  return absl::PermissionDeniedError(absl::StrCat(
+      "the subject '", space, "' is the name of a shared namespace. If that namespace is this ",
+      "user's own, the operator adds '!", space, "' to --jwt-shared-namespaces"));
 }
 
 AppTokens::AppTokens(runtime::Environment& environment, AppTokenOptions options)
@@ -42,7 +80,14 @@ absl::StatusOr<Claims> AppTokens::ClaimsOf(const access::Jwt& jwt) const {
   const std::string subject = jwt.String(options_.space_claim).value_or("");
   if (subject.empty()) {
     return absl::UnauthenticatedError(absl::StrCat("the JWT names no user: its claim '",
-                                                   options_.space_claim, "' must be a string"));
+                                                   options_.space_claim, "' must be one string"));
+  }
+  // Many issuers let anybody sign up with another's address.
+  if (!options_.allows_unverified && jwt.IsFalse(options_.space_claim + "_verified")) {
+    return absl::UnauthenticatedError(
+        absl::StrCat("the JWT's claim '", options_.space_claim,
+                     "' is not verified, so it may name another user: verify it with the issuer. "
+                     "If users cannot choose it, the operator passes --jwt-allow-unverified"));
   }
   Claims claims;
   claims.tenant = options_.tenant_claim.empty() ? options_.tenant
@@ -50,9 +95,9 @@ absl::StatusOr<Claims> AppTokens::ClaimsOf(const access::Jwt& jwt) const {
   if (!CheckName("tenant", claims.tenant).ok()) {
     return absl::UnauthenticatedError(
         absl::StrCat("the JWT names no tenant: its claim '", options_.tenant_claim,
-                     "' must be 1 to 64 letters, digits, '_', '.', '-'"));
+                     "' must be one string of 1 to 64 letters, digits, '_', '.', '-'"));
   }
-  claims.spaces = {SpaceOfSubject(subject)};
+  ASSIGN_OR_RETURN(claims.spaces.emplace_back(), SpaceOfSubject(subject, options_));
   claims.permissions = kMayPush | kMayPull | kMayRead;
   // So that long polls and event streams end with the token, too.
   claims.not_after_ms = std::max<int64_t>(jwt.Date("exp").value_or(WallTime()).ns / 1'000'000, 1);

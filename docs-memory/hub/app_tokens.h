@@ -19,11 +19,20 @@ struct AppTokenOptions final {
   std::string tenant{};  // of all users, unless there is a `tenant_claim`
   std::string tenant_claim{};
   std::string space_claim = "sub";
+  // Namespaces that are no user's, besides "default": "team", or "team-*" for all with that prefix.
+  // A leading "!" makes an exception. The last entry that matches decides.
+  std::vector<std::string> shared_spaces{};
+  // Accepts a user's name that the issuer has not verified, as `email_verified` says of `email`.
+  bool allows_unverified = false;
 };
 
 // The subject itself if that is a namespace's name and does not begin with "sha256-". Otherwise
-// "sha256-" and the first 40 hexadecimal digits of its SHA-256.
-std::string SpaceOfSubject(std::string_view subject);
+// "sha256-" and the first 40 hexadecimal digits of its SHA-256. PERMISSION_DENIED if that is a
+// shared namespace. Such a subject gets no other one: devices compute the name without the options.
+absl::StatusOr<std::string> SpaceOfSubject(std::string_view subject,
+                                           const AppTokenOptions& options);
+// Whether it is valid in `shared_spaces`.
+bool IsSharedSpacePattern(std::string_view pattern);
 
 // The hub's own tokens have no dot.
 inline bool LooksLikeJwt(std::string_view token) { return token.find('.') != token.npos; }

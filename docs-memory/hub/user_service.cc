@@ -108,7 +108,11 @@ HubReply HubService::EraseUser(Fiber& fiber, const edge::HttpRequest& request,
   const std::string tenant = fields.String("tenant");
   const std::string subject = fields.StringOr("subject", "");
   if (subject.empty() != fields.Has("ns")) fields.Fail("ns", "or subject must be given, not both");
-  const std::string space = subject.empty() ? fields.String("ns") : SpaceOfSubject(subject);
+  // Deleting the account of a user called "default" must not erase what everybody shares.
+  const absl::StatusOr<std::string> named =
+      subject.empty() ? fields.String("ns")
+                      : SpaceOfSubject(subject, options_.app_tokens.value_or(AppTokenOptions()));
+  const std::string space = named.value_or(subject);
   const uint64_t wait_ms = std::min(fields.NumberOr("wait_ms", kErasureWaitMs), kErasureWaitMsMax);
   const bool is_forced = fields.BoolOr("force", false);
   if (!fields.status().ok()) return Malformed(fields.status());
@@ -120,6 +124,11 @@ HubReply HubService::EraseUser(Fiber& fiber, const edge::HttpRequest& request,
     if (auto refusal = CheckScope(*claims, kMayAdmin, tenant, space, 0)) return *std::move(refusal);
     if (!claims->filters.empty())
       return Fail(403, "E_FORBIDDEN", "a token with registered filters is for sync only");
+  }
+  if (!named.ok()) {
+    return Fail(
+        403, "E_FORBIDDEN",
+        absl::StrCat(named.status().message(), ". Nothing was erased; `ns` names any namespace"));
   }
   if (auto refusal = RequireUsersVersion(fiber)) return *std::move(refusal);
   const HubCall user = HubCaller().Call("erasure", {{"tenant", tenant}, {"ns", space}});

@@ -5,6 +5,7 @@
 #include <cmath>
 #include <limits>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
@@ -36,6 +37,28 @@ std::optional<int64_t> JwtNumber(const json::value& value) {
   boost::system::error_code error;
   const auto number = value.to_number<int64_t>(error);
   return error || number < 0 ? std::nullopt : std::optional<int64_t>(number);
+}
+
+// Visits each member at most once, however many dots the name has.
+void CollectJwtClaims(const json::object& object, std::string_view name,
+                      std::vector<const json::value*>& found) {
+  for (const json::key_value_pair& member : object) {
+    const std::string_view key = member.key();
+    if (!name.starts_with(key)) continue;
+    if (name.size() == key.size()) {
+      found.push_back(&member.value());
+    } else if (name[key.size()] == '.' && member.value().is_object()) {
+      CollectJwtClaims(member.value().get_object(), name.substr(key.size() + 1), found);
+    }
+  }
+}
+
+// No reading is preferred, or whoever can set one claim could override another.
+const json::value* FindJwtClaim(const json::object& claims, std::string_view name) {
+  std::vector<const json::value*> found;
+  CollectJwtClaims(claims, name, found);
+  const auto agrees = [&](const json::value* value) { return *value == *found.front(); };
+  return !found.empty() && std::ranges::all_of(found, agrees) ? found.front() : nullptr;
 }
 
 }  // namespace
@@ -75,21 +98,30 @@ bool Jwt::IsSignedBy(const edge::SignatureKey& key) const {
   return Header("alg") == key.method() && key.Verify(parts_->signed_text, parts_->signature);
 }
 
-bool Jwt::Has(std::string_view claim) const { return parts_->claims.contains(claim); }
+bool Jwt::Has(std::string_view claim) const {
+  std::vector<const json::value*> found;
+  CollectJwtClaims(parts_->claims, claim, found);
+  return !found.empty();
+}
 
 std::optional<std::string> Jwt::String(std::string_view claim) const {
-  return JwtString(parts_->claims.if_contains(claim));
+  return JwtString(FindJwtClaim(parts_->claims, claim));
 }
 
 std::optional<int64_t> Jwt::Number(std::string_view claim) const {
-  const json::value* const value = parts_->claims.if_contains(claim);
+  const json::value* const value = FindJwtClaim(parts_->claims, claim);
   return value == nullptr ? std::nullopt : JwtNumber(*value);
+}
+
+bool Jwt::IsFalse(std::string_view claim) const {
+  const json::value* const value = FindJwtClaim(parts_->claims, claim);
+  return value != nullptr && (value->is_bool() ? !value->get_bool() : JwtString(value) == "false");
 }
 
 std::optional<WallTime> Jwt::Date(std::string_view claim) const {
   constexpr int64_t kNsPerSecond = 1'000'000'000;
   constexpr int64_t kNsMax = std::numeric_limits<int64_t>::max();
-  const json::value* const value = parts_->claims.if_contains(claim);
+  const json::value* const value = FindJwtClaim(parts_->claims, claim);
   if (value == nullptr) return std::nullopt;
   const auto seconds =
       value->is_double() ? JwtNumber(std::trunc(value->get_double())) : JwtNumber(*value);
@@ -99,7 +131,7 @@ std::optional<WallTime> Jwt::Date(std::string_view claim) const {
 
 bool Jwt::Lists(std::string_view claim, std::string_view wanted) const {
   const auto is_wanted = [&](const json::value& value) { return JwtString(&value) == wanted; };
-  const json::value* const value = parts_->claims.if_contains(claim);
+  const json::value* const value = FindJwtClaim(parts_->claims, claim);
   if (value == nullptr) return false;
   return value->is_array() ? std::ranges::any_of(value->get_array(), is_wanted) : is_wanted(*value);
 }

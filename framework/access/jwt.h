@@ -14,6 +14,10 @@
 namespace lockstep::access {
 
 // Immutable and cheap to copy. A getter returns nothing for a claim of another type.
+//
+// A dot in a claim's name is either part of a key or a step into an object, so
+// "https://a.example/org.id" finds {"https://a.example/org": {"id": 1}}. If two readings of a name
+// find different values, the token has the claim, but no getter returns it.
 class Jwt final {
  public:
   // Nothing unless the token has three parts, of which the first two are JSON objects, and `exp`
@@ -29,6 +33,8 @@ class Jwt final {
   std::optional<std::string> String(std::string_view claim) const;
   // A whole number that is not negative.
   std::optional<int64_t> Number(std::string_view claim) const;
+  // Also for the string "false", which some issuers send.
+  bool IsFalse(std::string_view claim) const;
   // Drops fractions of a second.
   std::optional<WallTime> Date(std::string_view claim) const;
   // Whether the claim is this string, or an array that has it.

@@ -2,7 +2,9 @@
 
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/http/retry_policy.h"
 
@@ -56,16 +58,32 @@ absl::Status JwtVerifier::Verify(Fiber& fiber, const Jwt& jwt) {
 }
 
 bool JwtVerifier::WasIssued(const Jwt& jwt) const {
-  return jwt.String("iss") == issuer_.name && jwt.Lists("aud", issuer_.audience) &&
+  return jwt.String("iss") == issuer_.name && IsForAudience(jwt) &&
          keys_.Check(jwt) == KeySet::Match::kSigned;
 }
 
+bool JwtVerifier::IsForAudience(const Jwt& jwt) const {
+  for (const absl::string_view part :
+       absl::StrSplit(issuer_.audience, ',', absl::SkipWhitespace())) {
+    if (jwt.Lists(issuer_.audience_claim, std::string(absl::StripAsciiWhitespace(part))))
+      return true;
+  }
+  // One audience may have a comma in its name.
+  return jwt.Lists(issuer_.audience_claim, issuer_.audience);
+}
+
 absl::Status JwtVerifier::CheckClaims(const Jwt& jwt) const {
-  const auto refuse = [](const char* why) { return absl::UnauthenticatedError(why); };
+  const auto refuse = [](const std::string& why) { return absl::UnauthenticatedError(why); };
   // [RFC 7515 4.1.11]
   if (jwt.HasHeader("crit")) return refuse("the JWT needs extensions (crit), and none is known");
   if (jwt.String("iss") != issuer_.name) return refuse("the JWT is of another issuer (iss)");
-  if (!jwt.Lists("aud", issuer_.audience)) return refuse("the JWT is for another audience (aud)");
+  if (!jwt.Has(issuer_.audience_claim)) {
+    return refuse(absl::StrCat("the JWT names no audience (", issuer_.audience_claim,
+                               "): if another claim has it, such as client_id or azp, the "
+                               "operator names that with --jwt-audience-claim"));
+  }
+  if (!IsForAudience(jwt))
+    return refuse(absl::StrCat("the JWT is for another audience (", issuer_.audience_claim, ")"));
   const WallTime now = environment_.clock.Wall();
   const std::optional<WallTime> expiry = jwt.Date("exp");
   if (!expiry) return refuse("the JWT has no expiry (exp)");

@@ -24,10 +24,11 @@ namespace lockstep::access {
 struct JwtIssuer final {
   edge::HttpUrl keys{};
   std::string name{};      // the claim `iss`
-  std::string audience{};  // which the claim `aud` must list
+  std::string audience{};  // which `audience_claim` must list; or several, with commas
   Duration refresh = Seconds(300);
   std::string trusted_pem{};  // for https
   edge::ProxySettings proxies{};
+  std::string audience_claim = "aud";
 };
 
 // Borrows the environment, and the network that reaches the key server.
@@ -44,6 +45,7 @@ class JwtVerifier final {
   void Examine(std::vector<Condition>& conditions) const;
 
  private:
+  bool IsForAudience(const Jwt& jwt) const;
   absl::Status CheckClaims(const Jwt& jwt) const;
   void KeepKeysFresh(Fiber& fiber);
   absl::Status Fetch(Fiber& fiber);

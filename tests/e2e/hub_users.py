@@ -91,6 +91,85 @@ def claims_name_the_tenant_and_the_namespace(tools, directory):
             check(said.startswith("401") and words in said, said)
 
 
+def tokens_have_the_shapes_of_providers(tools, directory):
+    """Each provider has its flags, the claims that open shop/ann, and changes to them that are refused."""
+    url = "https://app.example/claims"
+    providers = {
+        "cognito": (["--jwt-audience-claim=client_id", "--jwt-audience=web, phone", "--jwt-tenant-claim=custom:tenant"],
+                    {"client_id": "phone", "token_use": "access", "custom:tenant": "shop"},
+                    [({"client_id": "other", "aud": "web"}, "another audience (client_id)"), ({"client_id": ""}, "another audience"),
+                     ({"client_id": None, "aud": "web"}, "no audience (client_id)")]),
+        "clerk": (["--jwt-audience-claim=azp", "--jwt-audience=https://app.example", "--jwt-tenant-claim=o.id"],
+                  {"azp": "https://app.example", "v": 2, "o": {"id": "shop", "rol": "admin"}},
+                  [({"azp": "https://app.example.org"}, "another audience"), ({"azp": None}, "no audience"), ({"o": None}, "no tenant")]),
+        "firebase": (["--jwt-audience=project", "--jwt-tenant-claim=firebase.tenant"],
+                     {"aud": "project", "firebase": {"identities": {}, "tenant": "shop"}},
+                     [({"firebase.tenant": "bank"}, "no tenant"), ({"firebase": "shop"}, "no tenant"),
+                      ({"aud": None}, "--jwt-audience-claim")]),
+        "supabase": (["--jwt-audience=authenticated", "--jwt-tenant-claim=app_metadata.org.id", "--jwt-namespace-claim=app_metadata.user"],
+                     {"aud": "authenticated", "sub": "1", "app_metadata": {"org": {"id": "shop"}, "user": "ann"},
+                      "user_metadata": {"user": "bob"}},
+                     [({"aud": "anon"}, "another audience"), ({"app_metadata": {"user": ["ann"]}}, "no user")]),
+        "auth0": (["--jwt-audience=cn=hub,o=shop", f"--jwt-tenant-claim={url}.org", f"--jwt-namespace-claim={url}/user"],
+                  {"aud": ["cn=hub,o=shop", "https://login.example/userinfo"], "sub": "auth0|1",
+                   url: {"org": "shop"}, url + "/user": "ann"},
+                  [({url: None, "org": "shop"}, "no tenant")])}
+    for name, (flags, good, changes) in providers.items():
+        pathlib.Path(directory, name).mkdir()
+        with users_hub(tools, 1, f"{directory}/{name}", "--jwt-tenant=", *flags) as (hub, login):
+            api = Api(hub)
+
+            def token(change):
+                claims = {"iss": "https://login.example", "sub": "ann", "exp": time.time() + 600, **good, **change}
+                present = {claim: value for claim, value in claims.items() if value is not None}
+                return jwt.encode(present, login.key, "RS256", {"kid": login.key_id})
+            api.ok("put", token({}), tenant="shop", ns="ann", coll="notes", doc={"_id": 1})
+            for change, reason in changes:
+                said = who(api, token(change))
+                check(said.startswith("401 E_AUTH") and reason in said, "%s with %s: %s" % (name, change, said))
+
+
+def no_subject_opens_a_shared_namespace(tools, directory):
+    with users_hub(tools, 1, directory, "--jwt-shared-namespaces=wiki,team-*,!team-lead") as (hub, login):
+        api = Api(hub)
+        backend = api.new_token(ns=["*"])
+        shared, long = ["default", "wiki", "team-a"], "a" * 64
+        for name in shared + ["ann", long]:
+            api.ok("put", backend, ns=name, coll="notes", doc={"_id": name})
+        for name in shared:
+            check("--jwt-shared-namespaces" in api.refused("401 E_AUTH", "find", login.token(name), coll="notes", filter={}), "no remedy")
+            api.refused("403 E_FORBIDDEN", "users/erase", api.admin, tenant="acme", subject=name)
+        similar = ["team-lead", "wikis", "Default", "default ", "default\n", "default\0", "%64efault", "./default", "d\u0435fault",
+                   "team-*", "Ann", "ann.", "ann\0", "ann\0x", "ann,bob", "\u00e4nn", "a\u0308nn", long + "a", long + "b"]
+        for subject in similar:
+            same(api.documents("notes", login.token(subject)), [])
+            check(api.call("/v1/users/erase", {"tenant": "acme", "subject": subject}, api.admin)[0] in (400, 404), subject)
+        same(len({who(api, login.token(subject)) for subject in similar}), len(similar))
+        for broken in ("ann\ud800", "ann\udc00"):
+            check(who(api, login.token(broken)).startswith("401"), "half a surrogate pair passes")
+        # An earlier release has let this user store documents there.
+        hub.nodes[0].terminate()
+        hub.nodes[0].command.append("--jwt-shared-namespaces=!default")
+        hub.start()
+        same(api.documents("notes", login.token("default")), [{"_id": "default"}])
+
+
+def an_unverified_address_names_nobody(tools, directory):
+    with users_hub(tools, 1, directory, "--jwt-namespace-claim=email") as (hub, login):
+        api = Api(hub)
+
+        def named(**claims):
+            return who(api, login.token("1", email="ann@example.com", **claims))
+        own = named(email_verified=True)
+        same([own[:7], named(), named(email_verified="true")], ["sha256-", own, own])
+        for said in named(email_verified=False), named(email_verified="false"):
+            check(said.startswith("401") and "not verified" in said, said)
+        hub.nodes[0].terminate()
+        hub.nodes[0].command.append("--jwt-allow-unverified")
+        hub.start()
+        same(named(email_verified=False), own)
+
+
 def a_jwt_opens_its_own_namespace_only(tools, directory):
     # With peer certificates, because the node's own network would speak TLS to the key server.
     certs = str(pathlib.Path(directory, "certs"))
@@ -191,7 +270,10 @@ def wrong_flags_are_refused(tools, directory):
     flags = login.hub_flags()
     login.server.shutdown()
     for wrong, reason in ((flags[2:], "need --jwt-keys-url"), (flags[:4] + flags[6:], "--jwt-audience"), (flags[:6], "--jwt-tenant"),
-                          (["--jwt-keys-url", "keys.json"] + flags[2:], "URL")):
+                          (["--jwt-keys-url", "keys.json"] + flags[2:], "URL"), (flags + ["--jwt-audience-claim="], "always checked"),
+                          (flags + ["--jwt-namespace-claim", "user_metadata.name"], "users can edit"),
+                          (flags + ["--jwt-shared-namespaces", "wiki, team"], "PREFIX*"),
+                          (["--jwt-shared-namespaces", "wiki"], "need --jwt-keys-url")):
         done = run(serve + wrong)
         check(done.returncode == 2 and reason in done.stderr, done.stderr)
 
@@ -596,6 +678,7 @@ def a_purge_waits_for_the_upgrade(tools, directory):
 if __name__ == "__main__":
     main([a_jwt_opens_its_own_namespace_only, keys_rotate_and_their_server_goes_away, wrong_flags_are_refused,
           keys_come_over_https_once_the_upgrade_is_finished, claims_name_the_tenant_and_the_namespace,
+          tokens_have_the_shapes_of_providers, no_subject_opens_a_shared_namespace, an_unverified_address_names_nobody,
           a_live_sync_follows_its_token_file, tokens_are_listed_and_revoked_by_id, a_full_namespace_stops_only_its_user,
           deletions_behind_a_long_queue_free_a_quota, erasure_reaches_all_files_and_devices, a_restored_backup_is_erased_again,
           a_restore_suspends_jwts_and_an_erasure_reaches_later_devices, what_a_user_leaves_behind_is_trimmed,

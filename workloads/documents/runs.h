@@ -76,7 +76,7 @@ sim::RunOptions MergeRun();
 // first two succeeds after the hub's acknowledgement, and no other user is refused or loses a
 // write. In the end no file of the hub, or of a device that ever synced, has the erased user's
 // text. A restore of an earlier backup does not bring the revoked token back. That backup is also
-// restored twice (restored_hubs.h).
+// restored twice (restored_hubs.h). No subject opens a shared namespace or another user's.
 sim::RunOptions UsersRun();
 
 struct SyncRunOptions final {

@@ -185,11 +185,16 @@ class UsersUniverse final {
   static void ConfigureUsersHub(replica::NodeOptions& node) {
     const access::JwtIssuer issuer{.keys = edge::ParseHttpUrl("http://login:80/keys").value(),
                                    .name = "login",
-                                   .audience = "hub",
-                                   .refresh = Seconds(2)};
+                                   .audience = "web,hub",
+                                   .refresh = Seconds(2),
+                                   .audience_claim = "azp"};
+    const AppTokenOptions tokens{.issuer = issuer,
+                                 .tenant_claim = "a.example/org.id",
+                                 .shared_spaces = {"wiki", "team-*", "!team-lead"}};
+    CHECK(std::ranges::all_of(tokens.shared_spaces, IsSharedSpacePattern));
     ConfigureHub(node, {.admin_token_hash = TokenHash(HubOperator::kToken),
                         .space_bytes_max = kQuota,
-                        .app_tokens = AppTokenOptions{.issuer = issuer, .tenant = "ours"}});
+                        .app_tokens = tokens});
     node.initial_machine_version = UINT32_MAX;
   }
 
@@ -207,9 +212,10 @@ class UsersUniverse final {
   }
 
   // The nodes' clocks jump, so a token expires either long ago or in the far future.
-  std::string JwtOf(const std::string& user, bool is_expired = false) const {
-    const std::string claims = absl::StrCat(R"({"iss": "login", "aud": "hub", "sub": ")", user,
-                                            R"(", "exp": )", is_expired ? "1" : "9000000000", "}");
+  std::string JwtOf(const std::string& user, bool is_expired = false, const char* more = "") const {
+    const std::string claims =
+        absl::StrCat(R"({"iss": "login", "azp": "hub", "a.example/org": {"id": "ours"}, "sub": ")",
+                     user, R"(", "exp": )", is_expired ? "1" : "9000000000", more, "}");
     return access::SignJwt(*key_, claims, "k");
   }
 
@@ -249,6 +255,7 @@ class UsersUniverse final {
     is_revoked_ = true;
     RETURN_IF_ERROR(FillQuota(fiber, environment));
     RETURN_IF_ERROR(Churn(fiber, environment));
+    RETURN_IF_ERROR(TryNamesOfOthers(fiber, environment));
     for (const MonoTime until = fiber.now() + kPatience;; fiber.SleepFor(Milliseconds(200))) {
       const auto [status, answer] = administer("/v1/users/erase", erase);
       if (status == 200) break;
@@ -261,6 +268,36 @@ class UsersUniverse final {
       return absl::InternalError("an erased user's JWT is not refused");
     is_operator_done_ = true;
     return absl::OkStatus();
+  }
+
+  absl::Status TryNamesOfOthers(Fiber& fiber, runtime::Environment& environment) {
+    struct Attempt final {
+      const char* subject;
+      const char* claims;
+      int status;
+    };
+    for (const Attempt& attempt : {Attempt{"default", "", 401},
+                                   {"wiki", "", 401},
+                                   {"team-a", "", 401},
+                                   {"team-lead", "", 200},
+                                   {"Ann", "", 200},
+                                   {R"(ann\u0000)", "", 200},
+                                   {"*", "", 200},
+                                   {"ann", R"(, "sub_verified": false)", 401},
+                                   {"ann", R"(, "sub_verified": "false")", 401},
+                                   {"ann", R"(, "a.example/org.id": "theirs")", 401}}) {
+      const auto [status, answer] =
+          Post(fiber, environment, JwtOf(attempt.subject, /*is_expired=*/false, attempt.claims),
+               "/v1/find", R"({"coll": "drafts", "filter": {}})");
+      if (status != attempt.status || absl::StrContains(ToJson(answer), "xxxx")) {
+        return absl::InternalError(absl::StrCat("the subject ", attempt.subject, attempt.claims,
+                                                " gets HTTP ", status, " or another's drafts"));
+      }
+    }
+    const auto erasure = Post(fiber, environment, HubOperator::kToken, "/v1/users/erase",
+                              R"({"tenant": "ours", "subject": "wiki", "force": true})");
+    return erasure.first == 403 ? absl::OkStatus()
+                                : absl::InternalError("a subject erases a shared namespace");
   }
 
   // The backup cannot know of the revocation that follows it.
