@@ -102,7 +102,7 @@ std::vector<lockstep::Setting> JwtTable(HubServeFlags& flags) {
        "URL of the JWKS with the keys of the application's JWTs"},
       {"jwt-issuer", &flags.jwt.issuer.name, "Required value of the claim iss"},
       {"jwt-audience", &flags.jwt.issuer.audience,
-       "Required value of the audience claim, or several with commas"},
+       "Required value of the audience claim; unless that is aud, several with commas"},
       {"jwt-audience-claim", &flags.jwt.issuer.audience_claim,
        "Claim that names the audience, such as client_id or azp", CheckClaimName},
       {"jwt-tenant", &flags.jwt.tenant, "Tenant of all users with a JWT"},

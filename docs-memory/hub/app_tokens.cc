@@ -13,6 +13,8 @@
 namespace lockstep::docs {
 namespace {
 
+constexpr char kHashedSpacePrefix[] = "sha256-";
+
 struct SpacePattern final {
   explicit SpacePattern(std::string_view text)
       : is_exception(text.starts_with('!')), is_prefix(text.ends_with('*')), name(text) {
@@ -20,6 +22,9 @@ struct SpacePattern final {
     if (is_prefix) name.remove_suffix(1);
   }
   bool Matches(std::string_view space) const {
+    // "s*" is not meant to lock out every user whose subject is hashed.
+    if (space.starts_with(kHashedSpacePrefix) && !name.starts_with(kHashedSpacePrefix))
+      return false;
     return is_prefix ? space.starts_with(name) : space == name;
   }
 
@@ -46,15 +51,14 @@ bool IsSharedSpacePattern(std::string_view pattern) {
 
 absl::StatusOr<std::string> SpaceOfSubject(std::string_view subject,
                                            const AppTokenOptions& options) {
-  constexpr char kHashed[] = "sha256-";
-  // Otherwise a user could choose another's hash as a name.
-  if (!CheckName("ns", subject).ok() || subject.starts_with(kHashed))
-    return kHashed + absl::BytesToHexString(edge::Sha256(subject).substr(0, 20));
   std::string space(subject);
+  // Otherwise a user could choose another's hash as a name.
+  if (!CheckName("ns", subject).ok() || subject.starts_with(kHashedSpacePrefix))
+    space = kHashedSpacePrefix + absl::BytesToHexString(edge::Sha256(subject).substr(0, 20));
   if (!IsSharedSpace(space, options.shared_spaces)) return space;
   return absl::PermissionDeniedError(absl::StrCat(
-      "the subject '", space, "' is the name of a shared namespace. If that namespace is this ",
-      "user's own, the operator adds '!", space, "' to --jwt-shared-namespaces"));
+      "the subject names the shared namespace '", space, "'. If that is this user's own, the ",
+      "operator adds '!", space, "' at the end of --jwt-shared-namespaces"));
 }
 
 AppTokens::AppTokens(runtime::Environment& environment, AppTokenOptions options)
@@ -82,6 +86,9 @@ absl::StatusOr<Claims> AppTokens::ClaimsOf(const access::Jwt& jwt) const {
     return absl::UnauthenticatedError(absl::StrCat("the JWT names no user: its claim '",
                                                    options_.space_claim, "' must be one string"));
   }
+  // Clerk signs these for a user who has yet to replace a leaked password or add a second factor.
+  if (jwt.String("sts") == "pending")
+    return absl::UnauthenticatedError("the JWT's session is pending (sts): finish signing in");
   // Many issuers let anybody sign up with another's address.
   if (!options_.allows_unverified && jwt.IsFalse(options_.space_claim + "_verified")) {
     return absl::UnauthenticatedError(

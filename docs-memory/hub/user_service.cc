@@ -126,9 +126,9 @@ HubReply HubService::EraseUser(Fiber& fiber, const edge::HttpRequest& request,
       return Fail(403, "E_FORBIDDEN", "a token with registered filters is for sync only");
   }
   if (!named.ok()) {
-    return Fail(
-        403, "E_FORBIDDEN",
-        absl::StrCat(named.status().message(), ". Nothing was erased; `ns` names any namespace"));
+    return Fail(403, "E_FORBIDDEN",
+                "the subject names a shared namespace, so nothing was erased. To erase all that "
+                "it holds, name it with `ns` (--ns)");
   }
   if (auto refusal = RequireUsersVersion(fiber)) return *std::move(refusal);
   const HubCall user = HubCaller().Call("erasure", {{"tenant", tenant}, {"ns", space}});

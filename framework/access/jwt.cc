@@ -114,8 +114,11 @@ std::optional<int64_t> Jwt::Number(std::string_view claim) const {
 }
 
 bool Jwt::IsFalse(std::string_view claim) const {
-  const json::value* const value = FindJwtClaim(parts_->claims, claim);
-  return value != nullptr && (value->is_bool() ? !value->get_bool() : JwtString(value) == "false");
+  std::vector<const json::value*> found;
+  CollectJwtClaims(parts_->claims, claim, found);
+  return std::ranges::any_of(found, [](const json::value* value) {
+    return value->is_bool() ? !value->get_bool() : JwtString(value) != "true";
+  });
 }
 
 std::optional<WallTime> Jwt::Date(std::string_view claim) const {

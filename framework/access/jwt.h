@@ -33,7 +33,7 @@ class Jwt final {
   std::optional<std::string> String(std::string_view claim) const;
   // A whole number that is not negative.
   std::optional<int64_t> Number(std::string_view claim) const;
-  // Also for the string "false", which some issuers send.
+  // Whether any reading of the claim is neither true nor "true", which some issuers send.
   bool IsFalse(std::string_view claim) const;
   // Drops fractions of a second.
   std::optional<WallTime> Date(std::string_view claim) const;

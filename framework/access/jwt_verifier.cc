@@ -63,13 +63,15 @@ bool JwtVerifier::WasIssued(const Jwt& jwt) const {
 }
 
 bool JwtVerifier::IsForAudience(const Jwt& jwt) const {
+  // One audience may have commas in its name, and "o=shop" is not "cn=hub,o=shop". The other claims
+  // name a client, and an application has several.
+  if (issuer_.audience_claim == "aud") return jwt.Lists("aud", issuer_.audience);
   for (const absl::string_view part :
        absl::StrSplit(issuer_.audience, ',', absl::SkipWhitespace())) {
     if (jwt.Lists(issuer_.audience_claim, std::string(absl::StripAsciiWhitespace(part))))
       return true;
   }
-  // One audience may have a comma in its name.
-  return jwt.Lists(issuer_.audience_claim, issuer_.audience);
+  return false;
 }
 
 absl::Status JwtVerifier::CheckClaims(const Jwt& jwt) const {

@@ -24,7 +24,7 @@ namespace lockstep::access {
 struct JwtIssuer final {
   edge::HttpUrl keys{};
   std::string name{};      // the claim `iss`
-  std::string audience{};  // which `audience_claim` must list; or several, with commas
+  std::string audience{};  // which `audience_claim` must list; unless "aud", several with commas
   Duration refresh = Seconds(300);
   std::string trusted_pem{};  // for https
   edge::ProxySettings proxies{};

@@ -100,8 +100,9 @@ def tokens_have_the_shapes_of_providers(tools, directory):
                     [({"client_id": "other", "aud": "web"}, "another audience (client_id)"), ({"client_id": ""}, "another audience"),
                      ({"client_id": None, "aud": "web"}, "no audience (client_id)")]),
         "clerk": (["--jwt-audience-claim=azp", "--jwt-audience=https://app.example", "--jwt-tenant-claim=o.id"],
-                  {"azp": "https://app.example", "v": 2, "o": {"id": "shop", "rol": "admin"}},
-                  [({"azp": "https://app.example.org"}, "another audience"), ({"azp": None}, "no audience"), ({"o": None}, "no tenant")]),
+                  {"azp": "https://app.example", "v": 2, "sts": "active", "o": {"id": "shop", "rol": "admin"}},
+                  [({"azp": "https://app.example.org"}, "another audience"), ({"azp": None}, "no audience"), ({"o": None}, "no tenant"),
+                   ({"sts": "pending"}, "pending")]),
         "firebase": (["--jwt-audience=project", "--jwt-tenant-claim=firebase.tenant"],
                      {"aud": "project", "firebase": {"identities": {}, "tenant": "shop"}},
                      [({"firebase.tenant": "bank"}, "no tenant"), ({"firebase": "shop"}, "no tenant"),
@@ -113,7 +114,7 @@ def tokens_have_the_shapes_of_providers(tools, directory):
         "auth0": (["--jwt-audience=cn=hub,o=shop", f"--jwt-tenant-claim={url}.org", f"--jwt-namespace-claim={url}/user"],
                   {"aud": ["cn=hub,o=shop", "https://login.example/userinfo"], "sub": "auth0|1",
                    url: {"org": "shop"}, url + "/user": "ann"},
-                  [({url: None, "org": "shop"}, "no tenant")])}
+                  [({url: None, "org": "shop"}, "no tenant"), ({"aud": "o=shop"}, "another audience")])}
     for name, (flags, good, changes) in providers.items():
         pathlib.Path(directory, name).mkdir()
         with users_hub(tools, 1, f"{directory}/{name}", "--jwt-tenant=", *flags) as (hub, login):
@@ -130,13 +131,14 @@ def tokens_have_the_shapes_of_providers(tools, directory):
 
 
 def no_subject_opens_a_shared_namespace(tools, directory):
-    with users_hub(tools, 1, directory, "--jwt-shared-namespaces=wiki,team-*,!team-lead") as (hub, login):
+    hashed = "sha256-" + hashlib.sha256(b"All staff").hexdigest()[:40]
+    with users_hub(tools, 1, directory, "--jwt-shared-namespaces=wiki,team-*,!team-lead,s*," + hashed) as (hub, login):
         api = Api(hub)
         backend = api.new_token(ns=["*"])
         shared, long = ["default", "wiki", "team-a"], "a" * 64
         for name in shared + ["ann", long]:
             api.ok("put", backend, ns=name, coll="notes", doc={"_id": name})
-        for name in shared:
+        for name in shared + ["All staff"]:
             check("--jwt-shared-namespaces" in api.refused("401 E_AUTH", "find", login.token(name), coll="notes", filter={}), "no remedy")
             api.refused("403 E_FORBIDDEN", "users/erase", api.admin, tenant="acme", subject=name)
         similar = ["team-lead", "wikis", "Default", "default ", "default\n", "default\0", "%64efault", "./default", "d\u0435fault",
@@ -162,7 +164,7 @@ def an_unverified_address_names_nobody(tools, directory):
             return who(api, login.token("1", email="ann@example.com", **claims))
         own = named(email_verified=True)
         same([own[:7], named(), named(email_verified="true")], ["sha256-", own, own])
-        for said in named(email_verified=False), named(email_verified="false"):
+        for said in (named(email_verified=value) for value in (False, "false", "False", 0, None)):
             check(said.startswith("401") and "not verified" in said, said)
         hub.nodes[0].terminate()
         hub.nodes[0].command.append("--jwt-allow-unverified")

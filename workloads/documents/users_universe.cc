@@ -190,7 +190,7 @@ class UsersUniverse final {
                                    .audience_claim = "azp"};
     const AppTokenOptions tokens{.issuer = issuer,
                                  .tenant_claim = "a.example/org.id",
-                                 .shared_spaces = {"wiki", "team-*", "!team-lead"}};
+                                 .shared_spaces = {"wiki", "team-*", "!team-lead", "s*"}};
     CHECK(std::ranges::all_of(tokens.shared_spaces, IsSharedSpacePattern));
     ConfigureHub(node, {.admin_token_hash = TokenHash(HubOperator::kToken),
                         .space_bytes_max = kQuota,
@@ -283,6 +283,7 @@ class UsersUniverse final {
                                    {"Ann", "", 200},
                                    {R"(ann\u0000)", "", 200},
                                    {"*", "", 200},
+                                   {"ann", R"(, "sts": "pending")", 401},
                                    {"ann", R"(, "sub_verified": false)", 401},
                                    {"ann", R"(, "sub_verified": "false")", 401},
                                    {"ann", R"(, "a.example/org.id": "theirs")", 401}}) {
