@@ -264,12 +264,17 @@ void FileImage::LoseTail(World& world, uint64_t key) {
     page.durable = page.current;
     page.unsynced.clear();
   }
+  const uint64_t written = size_;
   if (size_ > durable_size_) {
     const uint64_t kept = world.draws().Range("disk.tail", key, durable_size_, size_, size_);
     if (kept < size_) world.CountFault(FaultClass::kUnsyncedLost);
     size_ = std::min(kept, size_);
   }
   Reboot();
+  if (size_ == written || !world.draws().Chance("disk.zero_tail", key, 50 * kPercent)) return;
+  // The size has reached the medium before the bytes.
+  size_ = durable_size_ = written;
+  pages_.resize(PageCount(size_));
 }
 
 std::optional<FileImage::OldSector> FileImage::FindOldSector(uint64_t from, uint64_t end) const {

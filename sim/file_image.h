@@ -72,7 +72,7 @@ class FileImage final {
   // The power failed: decides what is left, by keyed draws under the universe's rates.
   void LosePower(World& world, uint64_t key);
   // The same for a file that is only appended to, on a file system that keeps the order of appends:
-  // it is cut somewhere behind what was synced.
+  // from somewhere behind what was synced, it is cut off or reads as zeros.
   void LoseTail(World& world, uint64_t key);
 
   // A sector, and what the medium held there before the newest data sync that wrote its page.

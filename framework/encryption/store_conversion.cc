@@ -87,7 +87,7 @@ absl::Status CopySealedTable(Fiber& fiber, runtime::File& from, uint64_t size,
   return absl::OkStatus();
 }
 
-// A manifest has a short page at each sync. As for SealedEnv, a page that is cut off or zeros ends
+// A manifest has a short page at each sync. As for SealedEnv, a page that is cut off or torn ends
 // it.
 absl::Status CopySealedSequence(Fiber& fiber, runtime::File& from, uint64_t size,
                                 const runtime::StreamCipher& stream, StoreFileWriter& to) {
@@ -97,7 +97,7 @@ absl::Status CopySealedSequence(Fiber& fiber, runtime::File& from, uint64_t size
   std::string plain;
   for (uint64_t piece = 0;; ++piece) {
     const std::optional<size_t> taken = store::OpenPage(stream, piece, rest, &plain);
-    if (!taken && rest.find_first_not_of('\0') != std::string_view::npos)
+    if (!taken && !store::IsTornPage(stream, piece, rest))
       plain.append(kCorruptTailBytes, kCorruptByte);
     if (taken.value_or(0) == 0) return to.Append(fiber, plain);
     rest.remove_prefix(*taken);

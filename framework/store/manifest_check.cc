@@ -5,32 +5,19 @@
 
 #include <cstring>
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "framework/base/crc32c.h"
 #include "framework/base/status_macros.h"
 #include "framework/store/current_file.h"
+#include "framework/store/manifest_records.h"
 #include "framework/store/rocks_reader.h"
 
 namespace lockstep::store {
 namespace {
 
-constexpr size_t kBlockBytes = 32 * 1024;
-// A masked checksum of what follows the length, the length, and what part of a record it is.
-constexpr size_t kHeaderBytes = 7;
-constexpr size_t kLengthAt = 4;
-constexpr size_t kPartAt = 6;
-constexpr uint32_t kMask = 0xa282ead8;
-
 constexpr int kAttempts = 5;
-
-uint32_t MaskedCrc32c(std::string_view bytes) {
-  base::Crc32c crc;
-  crc.Add(bytes);
-  const uint32_t sum = crc.value();
-  return ((sum >> 15) | (sum << 17)) + kMask;
-}
 
 // By the FileSystem: the older interface of an Env may lead past what was put in front of its
 // files.
@@ -49,18 +36,30 @@ rocksdb::Status ReadWhole(rocksdb::FileSystem& files, const std::string& path, s
   return status;
 }
 
-absl::StatusOr<uint64_t> CheckOnce(rocksdb::Env& env, const std::string& path, bool is_sealed) {
+absl::StatusOr<uint64_t> CheckManifestOnce(rocksdb::Env& env, const std::string& path,
+                                           bool is_sealed, bool reads_as_at_start) {
   RETURN_IF_ERROR(CheckCurrentFile(env, path, is_sealed));
   std::string name;
   RETURN_IF_ERROR(FromRocks(ReadFileToString(&env, path + "/CURRENT", &name)));
   const std::string manifest = absl::StrCat(path, "/", name.substr(0, name.find('\n')));
   std::string bytes;
-  // (A sealed one was written in pieces of any size, and opens from its beginning only.)
-  const rocksdb::Status read = is_sealed ? ReadFileToString(&env, manifest, &bytes)
-                                         : ReadWhole(*env.GetFileSystem(), manifest, &bytes);
+  const rocksdb::Status read = reads_as_at_start
+                                   ? ReadFileToString(&env, manifest, &bytes)
+                                   : ReadWhole(*env.GetFileSystem(), manifest, &bytes);
   if (read.ok() && IsManifestIntact(bytes)) return bytes.size();
   if (!read.ok() && !read.IsCorruption()) return FromRocks(read);
   return absl::DataLossError(absl::StrCat("the file ", manifest, " is damaged"));
+}
+
+absl::StatusOr<uint64_t> CheckRepeatedly(rocksdb::Env& env, const std::string& path, bool is_sealed,
+                                         bool reads_as_at_start) {
+  absl::StatusOr<uint64_t> checked;
+  // What a read returns by mistake, once, is no damage; and a new manifest may take its place.
+  for (int attempt = 0; attempt < kAttempts; ++attempt) {
+    checked = CheckManifestOnce(env, path, is_sealed, reads_as_at_start);
+    if (checked.ok()) break;
+  }
+  return checked;
 }
 
 class ManifestWithoutRecycledRecords final : public rocksdb::FSSequentialFileOwnerWrapper {
@@ -71,13 +70,14 @@ class ManifestWithoutRecycledRecords final : public rocksdb::FSSequentialFileOwn
                          char* scratch, rocksdb::IODebugContext* debug) override {
     rocksdb::IOStatus status = target()->Read(size, options, result, scratch, debug);
     // RocksDB's log reader takes one block at a time.
-    if (!status.ok() || size != kBlockBytes || result->empty()) return status;
+    if (!status.ok() || size != manifest::kBlockBytes || result->empty()) return status;
     std::memmove(scratch, result->data(), result->size());
     *result = {scratch, result->size()};
     uint16_t length = 0;
-    for (size_t at = 0; at + kHeaderBytes <= result->size(); at += kHeaderBytes + length) {
-      std::memcpy(&length, scratch + at + kLengthAt, sizeof(length));
-      char& type = scratch[at + kPartAt];
+    for (size_t at = 0; at + manifest::kHeaderBytes <= result->size();
+         at += manifest::kHeaderBytes + length) {
+      std::memcpy(&length, scratch + at + manifest::kLengthAt, sizeof(length));
+      char& type = scratch[at + manifest::kPartAt];
       if (type > kLastManifestType) type = kUnknownType;
     }
     return status;
@@ -96,35 +96,20 @@ std::unique_ptr<rocksdb::FSSequentialFile> WithoutRecycledRecords(
 }
 
 bool IsManifestIntact(std::string_view bytes) {
-  size_t at = 0;
-  while (at < bytes.size()) {
-    const std::string_view block = bytes.substr(at, kBlockBytes - at % kBlockBytes);
-    if (block.size() < kHeaderBytes) {
-      // What is too short for a record is filled with zeros, or ends the file.
-      at += block.size();
-      continue;
-    }
-    uint32_t checksum = 0;
-    uint16_t length = 0;
-    std::memcpy(&checksum, block.data(), sizeof(checksum));
-    std::memcpy(&length, block.data() + kLengthAt, sizeof(length));
-    const size_t whole = kHeaderBytes + length;
-    const bool is_last = at + whole >= bytes.size();
-    if (whole > block.size()) return is_last && at + block.size() == bytes.size();
-    if (checksum != MaskedCrc32c(block.substr(kPartAt, whole - kPartAt))) return is_last;
-    at += whole;
-  }
-  return true;
+  const std::optional<manifest::BadRecord> bad = manifest::FindBadRecord(bytes);
+  if (!bad) return true;
+  const bool is_in_last_block =
+      bad->begin / manifest::kBlockBytes == (bytes.size() - 1) / manifest::kBlockBytes;
+  return is_in_last_block && bad->end >= bytes.size();
 }
 
 absl::StatusOr<uint64_t> CheckManifest(rocksdb::Env& env, const std::string& path, bool is_sealed) {
-  absl::StatusOr<uint64_t> checked;
-  // What a read returns by mistake, once, is no damage; and a new manifest may take its place.
-  for (int attempt = 0; attempt < kAttempts; ++attempt) {
-    checked = CheckOnce(env, path, is_sealed);
-    if (checked.ok()) break;
-  }
-  return checked;
+  // A sealed one was written in pieces of any size, and opens from its beginning only.
+  return CheckRepeatedly(env, path, is_sealed, /*reads_as_at_start=*/is_sealed);
+}
+
+absl::Status CheckClosedManifest(rocksdb::Env& env, const std::string& path, bool is_sealed) {
+  return CheckRepeatedly(env, path, is_sealed, /*reads_as_at_start=*/true).status();
 }
 
 }  // namespace lockstep::store

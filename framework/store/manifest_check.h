@@ -26,6 +26,8 @@ bool IsManifestIntact(std::string_view bytes);
 // that can be had; how many bytes. DATA_LOSS: one of them is damaged, whatever the database in
 // memory says. Changes nothing, blocks. `env`: as RocksDB sees the files.
 absl::StatusOr<uint64_t> CheckManifest(rocksdb::Env& env, const std::string& path, bool is_sealed);
+// The same for a closed database, whose manifest a power loss may have torn (torn_manifest.h).
+absl::Status CheckClosedManifest(rocksdb::Env& env, const std::string& path, bool is_sealed);
 
 // Wraps a manifest that RocksDB recovers from. One flipped bit gives a record the type of a
 // recycled log: RocksDB 7.8 then ignores the rest of the file, and 9.10 loops forever

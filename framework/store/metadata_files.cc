@@ -8,6 +8,8 @@
 #include <string>
 #include <utility>
 
+#include "framework/store/torn_manifest.h"
+
 namespace lockstep::store {
 namespace {
 
@@ -50,6 +52,7 @@ class MetadataFiles final : public rocksdb::FileSystemWrapper {
       *file = std::make_unique<EmptyLogFile>();
       return rocksdb::IOStatus::OK();
     }
+    if (opened.ok() && !ManifestNameIn(name).empty()) *file = WithoutTornEnd(std::move(*file));
     if (!name.ends_with("/IDENTITY")) return opened;
     if (!opened.ok()) return rocksdb::IOStatus::NotFound();
     *file = std::make_unique<IdentityFile>(std::move(*file));

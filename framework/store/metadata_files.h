@@ -2,6 +2,8 @@
 //
 // - If the first write of a new manifest fails, RocksDB deletes the old one, which CURRENT still
 //   names (facebook/rocksdb#12865). Here the old one stays until CURRENT has been replaced.
+// - RocksDB fails if a power loss has left zeros in the last record of the manifest. Here that
+//   record is left out (torn_manifest.h).
 // - RocksDB fails if IDENTITY is unreadable, and aborts if an encrypted one is corrupt. Here such a
 //   file counts as missing, and RocksDB takes the id from the manifest.
 // - RocksDB's log is off, but an encrypted log file has a header. If that cannot be read, the file

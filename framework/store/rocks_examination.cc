@@ -56,8 +56,7 @@ void DropCaches(FileSystem& files, const std::string& directory) {
 absl::Status CheckOnce(const RocksStoreOptions& options) {
   ASSIGN_OR_RETURN(const auto database, OpenToRead(options));
   RETURN_IF_ERROR(FromRocks(database->db->VerifyChecksum()));
-  return CheckManifest(*database->db->GetEnv(), options.path, options.seal.cipher != nullptr)
-      .status();
+  return CheckClosedManifest(*database->db->GetEnv(), options.path, options.seal.cipher != nullptr);
 }
 
 struct Piece final {

@@ -200,9 +200,13 @@ class SealedSequentialFile final : public rocksdb::FSSequentialFile {
       ++piece_;
       return IOStatus::OK();
     }
-    // Some file systems fill with zeros what a power loss cut off.
     plain_.clear();
-    if (sealed_.find_first_not_of('\0') == std::string::npos) return IOStatus::OK();
+    // Reads on only while the page looks torn, so a corrupt table is not loaded whole.
+    while (IsTornPage(*stream_, piece_, sealed_)) {
+      if (at_end_) return IOStatus::OK();
+      filled = Fill(2 * sealed_.size(), options, debug);
+      if (!filled.ok()) return filled;
+    }
     return Changed(name_, piece_);
   }
 

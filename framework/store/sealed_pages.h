@@ -43,6 +43,25 @@ inline std::optional<size_t> OpenPage(const runtime::StreamCipher& stream, uint6
   return size;
 }
 
+// Whether a page that does not open was torn by a power loss: some file systems fill the unwritten
+// end of a file with zeros. `rest` is the file from that page on.
+inline bool IsTornPage(const runtime::StreamCipher& stream, uint64_t piece, std::string_view rest) {
+  PageLength length = 0;
+  rest.copy(reinterpret_cast<char*>(&length), sizeof(length));
+  const size_t size = length + kPageOverhead;
+  const size_t zeros_from = rest.find_last_not_of('\0') + 1;
+  if (length > kPageBytes || zeros_from >= size) return false;
+  if (zeros_from + 1 < size) return true;
+  // One seal in 256 ends in a zero, which must not hide other damage.
+  std::string page(rest.substr(0, size));
+  std::string plain;
+  for (int last = 1; last <= 0xff; ++last) {
+    page.back() = static_cast<char>(last);
+    if (OpenPage(stream, piece, page, &plain)) return true;
+  }
+  return false;
+}
+
 }  // namespace lockstep::store
 
 #endif  // LOCKSTEP_FRAMEWORK_STORE_SEALED_PAGES_H_

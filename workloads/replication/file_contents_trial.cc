@@ -214,9 +214,12 @@ class FileContentsTrial final {
     const sim::InodeRef file = disk_.Find(kContentPath);
     const uint64_t durable = file->image.durable_size();
     const uint64_t unsynced = file->image.size() - durable;
-    CHECK_OK(durable > 0 && trial_.OneIn(2)
-                 ? disk_.Write(file, durable, std::string(unsynced, '\0'))
-                 : disk_.Truncate(file, durable + trial_.Below(unsynced + 1)));
+    const uint64_t lost = trial_.OneOf(
+        std::array{unsynced, std::min<uint64_t>(unsynced, 1), trial_.Below(unsynced + 1)});
+    const uint64_t kept = file->image.size() - lost;
+    CHECK_OK(kept >= sizeof(store::SealedHeader) && trial_.OneIn(2)
+                 ? disk_.Write(file, kept, std::string(lost, '\0'))
+                 : disk_.Truncate(file, kept));
     std::string read;
     Succeeds(rocksdb::ReadFileToString(&files, kContentPath, &read));
     trial_.Expect(contents_.starts_with(read) && read.size() >= synced_, "synced bytes are lost");

@@ -18,6 +18,7 @@
 #include "framework/store/rocks_options.h"
 #include "framework/store/rocks_store.h"
 #include "framework/store/rocks_version.h"
+#include "framework/store/torn_manifest.h"
 #include "sim/rocks_env.h"
 #include "workloads/replication/tally_machine.h"
 #include "workloads/replication/trials.h"
@@ -30,10 +31,11 @@ constexpr uint64_t kStorePartSteps = 2;
 constexpr size_t kManifestBlockBytes = size_t{32} * 1024;
 constexpr size_t kManifestHeaderBytes = 7;
 
-std::string ManifestRecord(size_t bytes) {
+std::string ManifestRecord(size_t bytes, char last = 'r') {
   constexpr char kWholeRecordType = 1;
   constexpr uint32_t kChecksumMask = 0xa282ead8;
-  const std::string body = kWholeRecordType + std::string(bytes, 'r');
+  const std::string body =
+      kWholeRecordType + std::string(bytes, 'r').replace(bytes - 1, 1, 1, last);
   base::Crc32c crc;
   crc.Add(body);
   const uint32_t masked = ((crc.value() >> 15) | (crc.value() << 17)) + kChecksumMask;
@@ -81,6 +83,7 @@ class StorePartsTrial final {
     options_.path = "/" + directory_;
     trial_.ExpectOk(UseStore(), "a call of the store");
     CheckPaddedManifest();
+    CheckTornManifest();
     HearOfError();
   }
 
@@ -209,6 +212,21 @@ class StorePartsTrial final {
     trial_.Expect(store::IsManifestIntact(bytes), "padding in a manifest counts as corruption");
     ++bytes[kManifestBlockBytes + kManifestHeaderBytes + trial_.Below(10)];
     trial_.Expect(!store::IsManifestIntact(bytes), "corruption after padding is not noticed");
+  }
+
+  void CheckTornManifest() {
+    const std::string synced = ManifestRecord(1 + trial_.Below(300));
+    const std::string record = ManifestRecord(1 + trial_.Below(20));
+    for (size_t written = 0; written < record.size(); ++written) {
+      std::string torn = synced + record.substr(0, written);
+      torn.resize(synced.size() + record.size() + trial_.Below(2) * kManifestBlockBytes);
+      trial_.Expect(store::WithoutTornEnd(torn) == synced, "a torn record stays in a manifest");
+      torn += record;
+      trial_.Expect(store::WithoutTornEnd(torn) == torn, "a hole in a manifest counts as torn");
+    }
+    std::string corrupt = synced + ManifestRecord(10, '\0');
+    corrupt[synced.size() + kManifestHeaderBytes + trial_.Below(9)] ^= 1;
+    trial_.Expect(store::WithoutTornEnd(corrupt) == corrupt, "a flipped bit counts as torn");
   }
 
   // Only a lack of space outside the manifest lets the database go on.
