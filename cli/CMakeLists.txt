@@ -14,7 +14,7 @@ lockstep_library(cli
     audit_command.cc cert_command.cc check_command.cc child_process.cc client_command.cc client_settings.cc completion.cc
     discovery.cc import_command.cc inspect_command.cc password.cc sim_command.cc
     member_check.cc progress_bar.cc table.cc upgrade_command.cc version_command.cc
-    backup/backup_command.cc backup/backup_create.cc backup/backup_restore.cc backup/snapshot_command.cc backup/snapshot_file.cc
+    backup/backup_command.cc backup/backup_create.cc backup/backup_restore.cc backup/clear_backup.cc backup/snapshot_command.cc backup/snapshot_file.cc
     backup/snapshot_restore.cc
     docs/docs_command.cc docs/docs_edit.cc docs/docs_erase_user.cc docs/docs_expiry.cc docs/docs_history.cc docs/docs_hub.cc docs/docs_hub_request.cc docs/docs_import.cc
     docs/docs_mcp.cc docs/docs_memory.cc docs/docs_queries.cc docs/docs_readers.cc docs/docs_serve.cc docs/docs_sync.cc
@@ -23,7 +23,7 @@ lockstep_library(cli
   HEADERS
     audit_command.h child_process.h client_command.h client_settings.h completion.h discovery.h password.h
     keyspace.h member_check.h progress_bar.h table.h
-    backup/backup_command.h backup/snapshot_file.h backup/snapshot_restore.h
+    backup/backup_command.h backup/clear_backup.h backup/snapshot_file.h backup/snapshot_restore.h
     docs/docs_command.h docs/docs_expiry.h docs/docs_hub.h docs/docs_memory.h docs/docs_queries.h docs/export_output.h docs/text_source.h
     kv/kv_flags.h kv/kv_requests.h
   DEPS lockstep_serve_command lockstep_arguments lockstep_base lockstep_fiber lockstep_runtime lockstep_edge lockstep_store lockstep_node lockstep_server lockstep_kv_migration

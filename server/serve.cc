@@ -171,6 +171,12 @@ void LogConfiguration(const ServePlan& plan, runtime::Trace& trace) {
   }
   LogOpenPorts(plan.open_ports, trace);
   WarnOfClearToken(plan, trace);
+  if (plan.is_encrypted && !plan.backup_schedules.targets.empty() && !plan.backup_schedules.key) {
+    trace.Emit(runtime::TraceLevel::kWarning, "backup.unencrypted",
+               {{"advice",
+                 "the data directory is encrypted, but scheduled backups are not: use "
+                 "--backup-key-file instead of --backup-unencrypted"}});
+  }
   trace.Emit(
       runtime::TraceLevel::kInfo, "serve.start",
       {{"name", plan.config.node.name},

@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cli/backup/backup_command.h"
+#include "cli/backup/clear_backup.h"
 #include "cli/backup/snapshot_file.h"
 #include "cli/client_command.h"
 #include "cli/printed_text.h"
@@ -109,11 +110,7 @@ absl::Status CreateOffline(const BackupCreateFlags& flags,
   WriteOutput("saved " + flags.file + ": " + backup.description);
   PrintError(kBackupCreate,
              "warning: this member may have lagged; writes after a group's last entry are missing");
-  if (*cipher != nullptr && !key) {
-    PrintError(kBackupCreate,
-               "warning: the data directory is encrypted, but this backup is not; "
-               "--backup-key-file encrypts it");
-  }
+  if (*cipher != nullptr && !key) WarnOfClearBackup(kBackupCreate);
   if (backup.manifest.service == system::kServiceName &&
       std::ranges::count(backup.manifest.groups, system::kSystemGroup, &replica::BackupGroup::id) >
           0) {
@@ -160,6 +157,7 @@ int CreateOnline(const std::string& path, const backups::Key& key, Fiber& fiber,
     const absl::Status saved =
         SaveBackup(fiber, {client.loop().devices(), client.loop().offload()}, path, key, receive);
     if (saved.ok()) WriteOutput("saved " + path + ": " + *received);
+    if (saved.ok() && !key) WarnIfMemberIsEncrypted(fiber, kBackupCreate, client, endpoint);
     // Another endpoint does not help if the target has failed.
     if (received.ok() || !written.ok()) return EndBackupCommand(kBackupCreate, saved);
     PrintError(kBackupCreate, absl::StrCat(client.endpoints()[endpoint], ": ", saved.message()));

@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "cli/backup/clear_backup.h"
 #include "cli/backup/snapshot_file.h"
 #include "cli/backup/snapshot_restore.h"
 #include "cli/client_command.h"
@@ -165,6 +166,7 @@ int Save(SaveFlags& flags) {
     PrintError(kWhat, std::string(key.status().message()));
     return kExitUsage;
   }
+  ClientOptions main_port = flags.client;
   if (const int code = EnterEtcdKeyspace(kWhat, flags.keyspace, flags.client); code != kExitOk)
     return code;
   auto file = disk::OutputFile::CreateBlocking(flags.file);
@@ -175,8 +177,17 @@ int Save(SaveFlags& flags) {
     if (received != kExitOk) return received;
     WarnIfLeaderless(fiber, client);
     NameWhatIsLeftOut(fiber, client);
+    if (!*key) WarnIfMemberIsEncrypted(fiber, kWhat, client, 0);
     return received;
   });
+  // Only the main port tells whether its member is encrypted.
+  if (exit_code == kExitOk && !*key && main_port.endpoints != flags.client.endpoints) {
+    main_port.password = flags.client.password;
+    RunClient(kWhat, main_port, [&](Fiber& fiber, Client& client) {
+      WarnIfMemberIsEncrypted(fiber, kWhat, client, 0);
+      return kExitOk;
+    });
+  }
   if (exit_code == kExitOk) {
     std::printf("Snapshot saved at %s (%s)\n", flags.file.c_str(),
                 FormatBytes(static_cast<int64_t>(saving.bytes())).c_str());

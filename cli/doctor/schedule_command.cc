@@ -43,6 +43,20 @@ struct ScheduleFlags final {
   std::string format = "table";
 };
 
+// Whichever member leads writes the backups.
+void WarnOfClearSchedules(const Survey& survey) {
+  for (const Probe& probe : survey.examined) {
+    const auto has = [&settings = probe.report->settings](const char* flag) {
+      return settings.contains(flag) && !settings.at(flag).empty();
+    };
+    if (!has("encryption-key-file") || !has("backup-target") || has("backup-key-file")) continue;
+    PrintError(kScheduleCommand,
+               "warning: the data directory of " + probe.report->name +
+                   " is encrypted, but its scheduled backups are not; restart it with "
+                   "--backup-key-file instead of --backup-unencrypted");
+  }
+}
+
 int StoreSchedule(const ScheduleFlags& flags, const std::string& settings) {
   const absl::Status valid = settings == "off"
                                  ? backups::CheckName(flags.name)
@@ -56,6 +70,7 @@ int StoreSchedule(const ScheduleFlags& flags, const std::string& settings) {
         client.Ask(fiber, "/lockstep.admin.v1.Admin/SetConfig", request, Client::Retry::kIfUnseen);
     if (answer.ok()) {
       WriteOutput("OK\n");
+      if (settings != "off") WarnOfClearSchedules(SurveyCluster(fiber, client));
     } else if (answer.last.code == edge::GrpcCode::kUnimplemented ||
                absl::StrContains(answer.failures, "not gRPC")) {
       PrintError(kScheduleCommand,
@@ -104,6 +119,7 @@ int ListSchedules(const std::string& format, Fiber& fiber, Client& client) {
                                               "LAST BACKUP", "STATUS"},
                                              rows) +
                                      notes);
+  if (!rows.empty()) WarnOfClearSchedules(survey);
   return kExitOk;
 }
 

@@ -7,6 +7,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
+#include "cli/backup/clear_backup.h"
 #include "cli/backup/snapshot_file.h"
 #include "cli/partitions/ranges_session.h"
 #include "cli/printed_text.h"
@@ -136,18 +137,20 @@ FeedExit RunHold(const FeedCommand& command) {
       });
 }
 
+enum class ChainUse { kRead, kWrite };
+
 FeedExit WithChainStore(
-    const FeedCommand& command,
+    const FeedCommand& command, ChainUse use,
     const std::function<absl::Status(Fiber&, ranges::Client&, const ranges::ChainStore&)>& work) {
   std::string prefix = command.flags.words[0];
   if (prefix.empty()) return absl::InvalidArgumentError("the directory's name is empty");
   if (!prefix.ends_with('/')) prefix += '/';
   RETURN_IF_ERROR(server::CheckLocationBlocking(prefix));
   ASSIGN_OR_RETURN(const backups::Key key, ReadSnapshotKey(command.key_file));
-  const auto run = [&](Fiber& fiber, ranges::Client& client,
-                       server::CommandLoop& loop) -> absl::Status {
-    const server::BackupDevices devices{loop.devices(), loop.offload()};
+  const auto run = [&](Fiber& fiber, ranges::Client& client, Client& nodes) -> absl::Status {
+    const server::BackupDevices devices{nodes.loop().devices(), nodes.loop().offload()};
     ASSIGN_OR_RETURN(const auto target, server::OpenTarget(fiber, devices, prefix));
+    if (use == ChainUse::kWrite && !key) WarnIfMemberIsEncrypted(fiber, command.name, nodes);
     return work(fiber, client, {*target, key});
   };
   return RunRangesOnLoop(command.name, command.flags.client, run);
@@ -159,7 +162,8 @@ FeedExit RunChainBackup(const FeedCommand& command) {
   if (command.follows && interval >= ttl)
     return absl::InvalidArgumentError("--interval must be shorter than --hold-ttl");
   return WithChainStore(
-      command, [&](Fiber& fiber, ranges::Client& client, const ranges::ChainStore& store) {
+      command, ChainUse::kWrite,
+      [&](Fiber& fiber, ranges::Client& client, const ranges::ChainStore& store) {
         net::SystemRandom random;
         ranges::ChainWriter writer(client, store, random, ttl);
         for (bool has_worked = false;; has_worked = true) {
@@ -183,7 +187,8 @@ FeedExit RunChainBackup(const FeedCommand& command) {
 
 FeedExit RunChainVerify(const FeedCommand& command) {
   return WithChainStore(
-      command, [&](Fiber& fiber, ranges::Client&, const ranges::ChainStore& store) -> absl::Status {
+      command, ChainUse::kRead,
+      [&](Fiber& fiber, ranges::Client&, const ranges::ChainStore& store) -> absl::Status {
         ASSIGN_OR_RETURN(const auto chain, ranges::FindChain(fiber, store, 0));
         std::map<ranges::Stamp, uint64_t> counts;  // by the file's last stamp
         for (const ranges::ChainLink& link : chain) counts[link.until] = 0;
@@ -213,7 +218,7 @@ FeedExit RunChainVerify(const FeedCommand& command) {
 FeedExit RunChainRestore(const FeedCommand& command) {
   ASSIGN_OR_RETURN(const ranges::Stamp at, StampOf("--at", command.at));
   return WithChainStore(
-      command,
+      command, ChainUse::kRead,
       [&](Fiber& fiber, ranges::Client& client, const ranges::ChainStore& store) -> absl::Status {
         ASSIGN_OR_RETURN(const ranges::Stamp stamp, ranges::RestoreChain(fiber, client, store, at));
         PrintEither(command, "restored the state of " + ranges::TimeOfStamp(stamp) + "\n",

@@ -107,21 +107,19 @@ absl::StatusOr<ranges::Write> DeletionOf(const RangesFlags& flags) {
 
 int RunRanges(const std::string& what, const ClientOptions& options,
               const std::function<absl::Status(Fiber&, ranges::Client&)>& work) {
-  return RunRangesOnLoop(what, options,
-                         [&](Fiber& fiber, ranges::Client& client, server::CommandLoop&) {
-                           return work(fiber, client);
-                         });
+  return RunRangesOnLoop(what, options, [&](Fiber& fiber, ranges::Client& client, Client&) {
+    return work(fiber, client);
+  });
 }
 
-int RunRangesOnLoop(
-    const std::string& what, const ClientOptions& options,
-    const std::function<absl::Status(Fiber&, ranges::Client&, server::CommandLoop&)>& work) {
+int RunRangesOnLoop(const std::string& what, const ClientOptions& options,
+                    const std::function<absl::Status(Fiber&, ranges::Client&, Client&)>& work) {
   return RunClient(what, options, [&](Fiber& fiber, Client& nodes) {
     std::optional<bool> is_seen;
     net::SystemRandom random;
     ranges::Client client(ranges::EndpointsOver(nodes, &is_seen), random,
                           {nodes.command_timeout(), nodes.command_timeout()});
-    const absl::Status status = work(fiber, client, nodes.loop());
+    const absl::Status status = work(fiber, client, nodes);
     if (status.ok()) return kExitOk;
     PrintError(what, std::string(status.message()));
     if (absl::IsDeadlineExceeded(status)) return kExitUndecided;

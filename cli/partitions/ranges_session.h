@@ -47,7 +47,7 @@ int RunRanges(const std::string& what, const ClientOptions& options,
               const std::function<absl::Status(Fiber&, ranges::Client&)>& work);
 int RunRangesOnLoop(
     const std::string& what, const ClientOptions& options,
-    const std::function<absl::Status(Fiber&, ranges::Client&, server::CommandLoop&)>& work);
+    const std::function<absl::Status(Fiber&, ranges::Client&, Client& nodes)>& work);
 // The same for one transaction of `writes`, whose result it prints.
 int RunWrites(const std::string& what, const RangesFlags& flags,
               const std::vector<ranges::Write>& writes);

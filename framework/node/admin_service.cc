@@ -169,6 +169,7 @@ class AdminModule final : public Module {
     response.Number(101, status.machine_version);
     response.Number(102, status.highest_machine_version);
     if (status.divergence) response.Number(103, status.divergence->index.value());
+    if (options_.log.cipher != nullptr) response.Number(104, 1);
     return absl::OkStatus();
   }
 

@@ -10,7 +10,7 @@ import shutil
 import subprocess
 
 from docs_sync import TENANT, Hub
-from support import Cluster, check, main, run, wait_until
+from support import Cluster, check, free_ports, main, run, wait_until
 
 SECRET = "Zq7hush"
 KEY, PREVIOUS = "--encryption-key-file", "--previous-encryption-key-file"
@@ -223,6 +223,40 @@ def a_large_transaction_spills_encrypted(tools, directory):
         lockstep(tools, "inspect", node.data_dir, KEY, directory + "/a.key")
 
 
+def clear_backups_say_so(tools, directory):
+    warning = "is encrypted, but"
+    sealing = ["--backup-key-file", new_key(directory, "backup.key")]
+    for name, encryption in (("plain", []), ("encrypted", [KEY, new_key(directory, "disk.key")])):
+        home = os.path.join(directory, name)
+        for folder in ("scheduled", "chain", "sealed-chain"):
+            os.makedirs(os.path.join(home, folder))
+        port, = free_ports(1)
+        with Cluster(tools.serve, 1, home, extra=[*encryption, "--backup-target", home + "/scheduled", "--backup-unencrypted"]) as cluster:
+            node, = cluster.nodes
+            node.start()
+            tools.await_leader([node])
+
+            def warns(*words):
+                done = run([tools.lockstep, *words, "--endpoints", node.client])
+                check(done.returncode == 0 and warning not in done.stdout, done)
+                return warning in done.stderr
+            warns("admin", "partitions", "create", "--split-at", "m")
+            warns("admin", "keyspace", "create", "events", "--port-offset", str(port - int(node.client.split(":")[1])))
+            wait_until("the keyspace", lambda: run([tools.lockstep, "put", "k", "v", "--endpoints", f"127.0.0.1:{port}"]).returncode == 0)
+            for words in (["backup", "create", home + "/file"], ["snapshot", "save", home + "/file"], ["ranges", "backup", home + "/chain"],
+                          ["snapshot", "save", home + "/file", "--keyspace", "events"],
+                          ["backup", "schedule", "set", "daily", "--every", "1d"], ["backup", "schedule", "list", "-w", "json"]):
+                check(warns(*words) == bool(encryption), (name, words))
+            for words in (["backup", "create", home + "/sealed"], ["snapshot", "save", home + "/sealed"], ["ranges", "backup", home + "/sealed-chain"]):
+                check(not warns(*words, *sealing), (name, words))
+            check(("backup.unencrypted" in node.log()) == bool(encryption), node.log())
+            node.terminate()
+            node.command[-1:] = sealing
+            node.start()
+            tools.await_leader([node])
+            check(not warns("backup", "schedule", "list"), "a schedule with a key")
+
+
 def a_hub_is_encrypted(tools, directory):
     with Hub(tools, 1, directory) as hub:
         node, store = hub.nodes[0], directory + "/store"
@@ -239,7 +273,9 @@ def a_hub_is_encrypted(tools, directory):
         lockstep(tools, "docs", "sync", store + "2", *sync)
         check(SECRET in lockstep(tools, "docs", "find", store + "2", "notes", "{}"), "the document is lost")
         check(not leaks(node), leaks(node))
+        lockstep(tools, "backup", "create", directory + "/hub.backup", "--endpoints", hub.endpoints(), "--token-file", hub.admin,
+                 says="this backup is not")
 
 
 main([a_cluster_changes_keys_member_by_member, wrong_keys_and_flags_change_nothing, backups_and_recoveries_stay_encrypted,
-      corruption_is_repaired_across_a_rotation, a_large_transaction_spills_encrypted, a_hub_is_encrypted])
+      corruption_is_repaired_across_a_rotation, a_large_transaction_spills_encrypted, clear_backups_say_so, a_hub_is_encrypted])
