@@ -59,7 +59,7 @@ void AppendRanking(const char* title, const LoadSurvey::Table& table, const Load
         TopPercent(row.micros, total.micros), TopTime(ShareOf(row.micros, row.requests)),
         TopTime(row.slowest_micros), absl::StrCat(row.failures), name);
   }
-  if (table.error.requests == 0) return;
+  if (table.error.requests == 0 && table.error.bytes == 0) return;
   absl::StrAppend(&out, "Too many to count exactly: a row may lack ",
                   TopRate(table.error.requests_per_second), " requests/s, ",
                   FormatBytes(std::llround(table.error.bytes_per_second)), "/s and ",

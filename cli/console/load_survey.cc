@@ -150,14 +150,14 @@ LoadSurvey::Table SumTables(const TopAnswers& answers,
   return sum;
 }
 
-// A prefix says nothing new if a longer one has all its requests. REQUIRES: sorted by name.
+// A prefix says nothing new if a longer one has all its load. REQUIRES: sorted by name.
 void DropRedundantPrefixes(std::vector<Row>& rows) {
   std::vector<Row> kept;
   for (Row& row : rows) {
     const bool repeats_parent =
         !kept.empty() && (kept.back().name.ends_with('/') || kept.back().name.ends_with(':')) &&
         row.name.starts_with(kept.back().name) && row.kind == kept.back().kind &&
-        row.requests == kept.back().requests;
+        row.requests == kept.back().requests && row.bytes == kept.back().bytes;
     if (repeats_parent) kept.pop_back();
     kept.push_back(std::move(row));
   }
@@ -318,7 +318,8 @@ absl::StatusOr<LoadSurvey> SurveyLoad(Fiber& fiber, Cluster& cluster, int window
   survey.prefixes = SumTables(answers, &adminpb::TopResponse::prefixes);
   survey.keyspaces = SumTables(answers, &adminpb::TopResponse::keyspaces);
   DropRedundantPrefixes(survey.prefixes.rows);
-  if (survey.keyspaces.rows.size() == 1 && survey.total.requests > 0) survey.keyspaces = {};
+  if (survey.keyspaces.rows.size() == 1 && (survey.total.requests > 0 || survey.total.bytes > 0))
+    survey.keyspaces = {};
   return survey;
 }
 

@@ -111,7 +111,9 @@ bool Gate::IsWithinRate(const Call& call, MethodPolicy policy, bool counts) {
   std::string user = UserOf(call.fiber, CredentialsOf(call.request), call.request.peer);
   if (user.empty()) return true;
   if (policy.Has(MethodPolicy::kOwnRate)) absl::StrAppend(&user, call.request.method);
-  return counts ? rates_.Take(user, call.fiber.now()) : rates_.Allows(user, call.fiber.now());
+  const MonoTime now = call.fiber.now();
+  if (counts ? rates_.Take(user, now) : rates_.Allows(user, now)) return true;
+  return policy.Has(MethodPolicy::kDiagnosis) && IsOperator(call);
 }
 
 edge::GrpcStatus Gate::Audit(const Call& call, MethodPolicy policy,

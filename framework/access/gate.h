@@ -52,6 +52,8 @@ class Gate {
   // "": nobody, who has no rate. Only called with a rate limit or an audit log.
   virtual std::string UserOf(Fiber& fiber, const Credentials& credentials,
                              const std::string& peer) = 0;
+  // Only asked of a user who is over the rate.
+  virtual bool IsOperator(const Call& /*call*/) { return false; }
   virtual edge::GrpcStatus Screen(const Call& /*call*/, MethodPolicy /*policy*/) { return {}; }
   virtual edge::GrpcStatus Authorize(const Call& /*call*/, MethodPolicy /*policy*/) { return {}; }
 

@@ -23,6 +23,7 @@ struct MethodPolicy final {
     kNestsTxns = 64,
     kUncounted = 128,  // --user-rate-limit does not apply
     kOwnRate = 256,    // it applies apart from other methods
+    kDiagnosis = 512,  // the operator may exceed it
   };
 
   Need need = Need::kRoot;

@@ -32,6 +32,8 @@ struct Load final {
     failures += other.failures;
     slowest_micros = std::max(slowest_micros, other.slowest_micros);
   }
+  // An open stream has bytes without requests.
+  bool is_empty() const { return requests == 0 && bytes == 0; }
   Weights weights() const { return {requests, bytes, micros}; }
 };
 

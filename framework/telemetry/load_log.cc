@@ -19,7 +19,7 @@ Load LoadLog::Window::Total() const {
 void LoadLog::Add(Tally tally) {
   points_.front().traffic.Add(tally.traffic);
   AddSlowRequests(std::exchange(tally.slow, {}), slow_);
-  if (tallies_.front().total.requests > 0) return tallies_.front().Merge(tally);
+  if (!tallies_.front().total.is_empty()) return tallies_.front().Merge(tally);
   tallies_.front() = std::move(tally);
 }
 

@@ -101,6 +101,15 @@ void LoadMeter::Add(const Request& request) {
     if (request.is_refused) ++traffic.refused;
     if (request.took) ++traffic.latencies[std::min(bucket, traffic.latencies.size() - 1)];
   }
+  LoadOf(request).Add({1, request.bytes, micros, request.has_failed ? 1U : 0U, micros});
+}
+
+void LoadMeter::AddBytes(const Request& request, uint64_t bytes) {
+  if (!request.is_poll) tally_.traffic.bytes += bytes;
+  LoadOf(request).bytes += bytes;
+}
+
+Load& LoadMeter::LoadOf(const Request& request) {
   __attribute__((uninitialized)) FlowNames names;
   names.Append(request.client_kind, request.client.substr(0, kClientBytesMax));
   names.Append(kMethodName, request.method.substr(0, kMethodBytesMax));
@@ -110,7 +119,7 @@ void LoadMeter::Add(const Request& request) {
     Flush(flow);
     flow.names = names.bytes();
   }
-  flow.load.Add({1, request.bytes, micros, request.has_failed ? 1U : 0U, micros});
+  return flow.load;
 }
 
 Tally LoadMeter::Take() {
@@ -120,7 +129,7 @@ Tally LoadMeter::Take() {
 
 void LoadMeter::Flush(Flow& flow) {
   const Load load = std::exchange(flow.load, {});
-  if (load.requests == 0) return;
+  if (load.is_empty()) return;
   std::string_view names = flow.names;
   const std::string_view client = FlowNames::TakeFirst(names);
   const std::string_view method = FlowNames::TakeFirst(names);

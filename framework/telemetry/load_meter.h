@@ -97,6 +97,8 @@ class LoadMeter final {
   };
 
   void Add(const Request& request);
+  // Adds the messages of an open stream under the names of its request, and counts no request.
+  void AddBytes(const Request& request, uint64_t bytes);
   void AddSlow(const SlowRequest& request) { AddSlowRequests({request}, tally_.slow); }
   // Returns what was added since the last call.
   Tally Take();
@@ -109,6 +111,7 @@ class LoadMeter final {
     Load load;
   };
 
+  Load& LoadOf(const Request& request);
   void Flush(Flow& flow);
 
   std::array<Flow, 128> flows_;

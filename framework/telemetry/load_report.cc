@@ -174,7 +174,7 @@ std::string ReportKeyspaces(const std::map<GroupId, LoadLog>& logs, Duration win
   Ranking keyspaces;
   for (const auto& [group, log] : logs) {
     const Load total = log.Last(window, now).Total();
-    if (total.requests == 0) continue;
+    if (total.is_empty()) continue;
     const std::string name =
         log.name().empty() ? absl::StrCat("group ", group.value()) : log.name();
     keyspaces.rows[static_cast<char>(kKeyName) + name].Add(total);

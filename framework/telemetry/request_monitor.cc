@@ -13,6 +13,7 @@
 #include "framework/fiber/client_limit.h"
 #include "framework/telemetry/request_report.h"
 #include "framework/telemetry/span_exporter.h"
+#include "framework/telemetry/stream_load.h"
 
 namespace lockstep::telemetry {
 namespace {
@@ -75,35 +76,12 @@ std::string RouteOf(const edge::HttpRequest& request) {
   return (request.method + " ").append(path.substr(0, kMethodBytesMax));
 }
 
-// Counts the bytes that pass while the handler runs.
-class CountedStream final : public edge::GrpcServerStream {
- public:
-  CountedStream(edge::GrpcServerStream& stream, size_t& bytes) : stream_(stream), bytes_(bytes) {}
-
-  bool Read(Fiber& fiber, std::string* message) override {
-    if (!stream_.Read(fiber, message)) return false;
-    bytes_ += message->size();
-    return true;
-  }
-  void Write(Fiber& fiber, absl::string_view message) override {
-    stream_.Write(fiber, message);
-    bytes_ += message.size();
-  }
-  size_t queued_bytes() const override { return stream_.queued_bytes(); }
-  void KeepOpen(std::unique_ptr<edge::GrpcStreamKeeper> keeper) override {
-    stream_.KeepOpen(std::move(keeper));
-  }
-
- private:
-  edge::GrpcServerStream& stream_;
-  size_t& bytes_;
-};
-
 }  // namespace
 
 struct RequestMonitor::Port final {
   GroupId group;
   LoadMeter meter{};
+  StreamLoad::List streams{};
   MethodNamer namer{};
   std::map<std::string, MethodTraits> traits_by_prefix{};
 
@@ -248,6 +226,7 @@ class RequestMonitor::Call final {
   ~Call() {
     fiber_.set_timeline(outer_);
     if (outer_ == nullptr) fiber_.set_client(0);
+    if (stream_ != nullptr) stream_->KeepNames();
     if (code_ == static_cast<int>(edge::kForwardToShard)) return;  // shard 0 reports it
     if (is_stream_ && !timeline_.subject().has_keys) {
       route_.port.meter.Add(LoadOf(std::nullopt));
@@ -264,7 +243,12 @@ class RequestMonitor::Call final {
     code_ = code;
     response_bytes_ = bytes;
   }
-  size_t& stream_bytes() { return stream_bytes_; }
+  // The result may outlive the call.
+  std::shared_ptr<StreamLoad> BeginStream() {
+    stream_ = std::make_shared<StreamLoad>(route_.port.meter, route_.port.streams,
+                                           [this] { return LoadOf(std::nullopt); });
+    return stream_;
+  }
 
  private:
   using Request = std::variant<const edge::GrpcRequest*, const edge::HttpRequest*>;
@@ -300,7 +284,7 @@ class RequestMonitor::Call final {
                             .client = subject.user.text(),
                             .client_kind = subject.user.is_truncated() ? kCutUserName : kUserName,
                             .key_kind = route_.traits.key_kind,
-                            .bytes = response_bytes_ + stream_bytes_,
+                            .bytes = response_bytes_,
                             .took = took,
                             .is_poll = route_.traits.is_poll};
     if (subject.has_keys) load.key = subject.key.text();
@@ -338,7 +322,7 @@ class RequestMonitor::Call final {
     const LoadMeter::Request load = LoadOf(took);
     SlowRequest slow{.end = report.end,
                      .micros = static_cast<uint64_t>(took / Microseconds(1)),
-                     .bytes = load.bytes,
+                     .bytes = load.bytes + (stream_ != nullptr ? stream_->bytes() : 0),
                      .method = std::string(load.method.substr(0, kMethodBytesMax)),
                      .address = std::string(report.client.substr(0, kClientBytesMax)),
                      .code = CodeName(report),
@@ -376,7 +360,7 @@ class RequestMonitor::Call final {
   const bool is_stream_;
   int code_ = 0;
   size_t response_bytes_ = 0;
-  size_t stream_bytes_ = 0;
+  std::shared_ptr<StreamLoad> stream_;
   runtime::Timeline timeline_;
 };
 
@@ -390,6 +374,12 @@ class RequestMonitor::HttpService final : public edge::HttpHandler {
     __attribute__((uninitialized)) Call call(reporter_, fiber, route, request);
     edge::HttpResponse response = service_->Handle(fiber, request);
     call.SetResponse(response.status, response.body.size());
+    if (!response.more) return response;
+    response.more = [load = call.BeginStream(), more = std::move(response.more)](Fiber& own) {
+      std::optional<std::string> piece = more(own);
+      if (piece) load->Add(piece->size());
+      return piece;
+    };
     return response;
   }
   edge::HttpResponse Refuse(const edge::HttpRefusal& refusal) override {
@@ -424,7 +414,7 @@ void RequestMonitor::Observe(GroupId group, edge::GrpcRegistry& registry) {
                                          const edge::StreamHandler& next) {
       __attribute__((uninitialized))
       Call call(*reporter_, fiber, route, request, /*is_stream=*/true);
-      CountedStream counted(stream, call.stream_bytes());
+      CountedStream counted(stream, call.BeginStream());
       edge::GrpcStatus status = next(fiber, request, counted);
       call.SetResponse(static_cast<int>(status.code), 0);
       return status;
@@ -454,7 +444,10 @@ void RequestMonitor::DescribeMethods(GroupId group, std::string_view prefix, Met
 
 std::map<GroupId, Tally> RequestMonitor::TakeTallies() {
   std::map<GroupId, Tally> tallies;
-  for (const auto& [group, port] : ports_) tallies.emplace(group, port->meter.Take());
+  for (const auto& [group, port] : ports_) {
+    for (StreamLoad* const stream : port->streams) stream->Report();
+    tallies.emplace(group, port->meter.Take());
+  }
   return tallies;
 }
 

@@ -188,6 +188,14 @@ std::string Gate::UserOf(Fiber& fiber, const Credentials& credentials, const std
   return identity.user;
 }
 
+void Gate::NoteUserOf(const Call& call) {
+  const Credentials shown = EtcdCredentials(call.request);
+  if (!shown.token.empty() || !shown.client_name.empty())
+    UserOf(call.fiber, shown, call.request.peer);
+}
+
+bool Gate::IsOperator(const Call& call) { return Admit(call, Need::kRoot).ok(); }
+
 edge::GrpcStatus Gate::TooManyRequests() const {
   return {edge::GrpcCode::kResourceExhausted,
           absl::StrCat(std::string(kTooManyRequests.text),

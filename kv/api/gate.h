@@ -68,6 +68,8 @@ class Gate final : public access::Gate {
   // Whether the guards would let the call through without asking the group, provided that the node
   // knows a leader.
   bool PassesLocally(const Call& call, MethodPolicy policy) const;
+  // Names the user of a call whose handler does not authenticate, for `lockstep top`. Suspends.
+  void NoteUserOf(const Call& call);
   // For gateway::Api::authorize.
   edge::GrpcStatus PreviewJson(Fiber& fiber, const edge::GrpcRequest& request);
 
@@ -82,6 +84,7 @@ class Gate final : public access::Gate {
     return EtcdCredentials(request);
   }
   std::string UserOf(Fiber& fiber, const Credentials& credentials, const std::string&) override;
+  bool IsOperator(const Call& call) override;
   edge::GrpcStatus Screen(const Call& call, MethodPolicy policy) override;
   edge::GrpcStatus Authorize(const Call& call, MethodPolicy policy) override;
   edge::GrpcStatus TooManyRequests() const override;

@@ -31,14 +31,14 @@ constexpr std::pair<std::string_view, MethodPolicy> kRows[] = {
     {"/etcdserverpb.Lease/LeaseTimeToLive", {kUser, kReads}},
     {"/etcdserverpb.Lease/LeaseLeases", {kUser, kReads}},
 
-    {"/etcdserverpb.Cluster/MemberList", {kUser, kInReadOnly}},
+    {"/etcdserverpb.Cluster/MemberList", {kUser, kInReadOnly | kDiagnosis}},
     {"/etcdserverpb.Cluster/MemberAdd", {kRootNow, kWrites}},
     {"/etcdserverpb.Cluster/MemberPromote", {kRootNow, kWrites}},
     {"/etcdserverpb.Cluster/MemberRemove", {kRootNow, kWrites}},
     {"/etcdserverpb.Cluster/MemberUpdate", {kRootNow, kWrites}},
 
-    {"/etcdserverpb.Maintenance/Alarm", {kUser, kWrites}},
-    {"/etcdserverpb.Maintenance/Status", {kUser, kInReadOnly}},
+    {"/etcdserverpb.Maintenance/Alarm", {kUser, kWrites | kDiagnosis}},
+    {"/etcdserverpb.Maintenance/Status", {kUser, kInReadOnly | kDiagnosis}},
     {"/etcdserverpb.Maintenance/Hash", {kRoot, kReads}},
     {"/etcdserverpb.Maintenance/HashKV", {kRoot, kReads}},
     {"/etcdserverpb.Maintenance/Defragment", {kRoot, kWrites}},
@@ -48,7 +48,7 @@ constexpr std::pair<std::string_view, MethodPolicy> kRows[] = {
 
     // A full keyspace can still lock somebody out.
     {"/etcdserverpb.Auth/AuthStatus", {kNobody, kReads}},
-    {"/etcdserverpb.Auth/Authenticate", {kNobody, kWrites | kInReadOnly}},
+    {"/etcdserverpb.Auth/Authenticate", {kNobody, kWrites | kInReadOnly | kDiagnosis}},
     {"/etcdserverpb.Auth/AuthEnable", {kPermission, kWrites}},
     {"/etcdserverpb.Auth/AuthDisable", {kPermission, kWrites}},
     {"/etcdserverpb.Auth/UserDelete", {kPermission, kWrites}},
@@ -82,12 +82,12 @@ constexpr std::pair<std::string_view, MethodPolicy> kRows[] = {
     {"/lockstep.Group/Agree", {kRootNow, kWrites | kRawBytes}},
     {"/lockstep.Group/ChangeMembers", {kRootNow, kWrites | kRawBytes}},
     {"/lockstep.Group/Backup", {kRootNow, kAudited}},
-    {"/lockstep.Group/Diagnose", {kRoot, kRawBytes}},
-    {"/lockstep.Group/CheckMember", {kRoot, kRawBytes}},
-    {"/lockstep.Group/Status", {kUser, kRawBytes}},
-    {"/lockstep.Group/MemberList", {kUser, kRawBytes}},
+    {"/lockstep.Group/Diagnose", {kRoot, kRawBytes | kDiagnosis}},
+    {"/lockstep.Group/CheckMember", {kRoot, kRawBytes | kDiagnosis}},
+    {"/lockstep.Group/Status", {kUser, kRawBytes | kDiagnosis}},
+    {"/lockstep.Group/MemberList", {kUser, kRawBytes | kDiagnosis}},
     // Its handler shows each user only their own requests.
-    {"/lockstep.Group/Top", {kUser, kRawBytes | kInReadOnly}},
+    {"/lockstep.Group/Top", {kUser, kRawBytes | kInReadOnly | kDiagnosis}},
     {"/lockstep.Group/MoveLeader", {kRoot, kWrites | kRawBytes}},
     {"/lockstep.Group/ReleaseOutbox", {kRootNow, kWrites}},
     // A held group cannot catch up.
@@ -107,14 +107,14 @@ constexpr std::pair<std::string_view, MethodPolicy> kRows[] = {
     {"/lockstep.admin.v1.Admin/Merge", {kRootNow, kWrites}},
     {"/lockstep.admin.v1.Admin/Move", {kRootNow, kWrites}},
     {"/lockstep.admin.v1.Admin/SetNode", {kRootNow, kWrites}},
-    {"/lockstep.admin.v1.Admin/Explain", {kRootNow, kReads}},
+    {"/lockstep.admin.v1.Admin/Explain", {kRootNow, kDiagnosis}},
     {"/lockstep.admin.v1.Admin/PlanRepair", {kRootNow, kReads}},
     {"/lockstep.admin.v1.Admin/BeginRepair", {kRootNow, kWrites}},
     {"/lockstep.admin.v1.Admin/ExportForRepair", {kRootNow, kAudited}},
     {"/lockstep.admin.v1.Admin/ImportForRepair", {kRootNow, kWrites}},
     {"/lockstep.admin.v1.Admin/FinishRepair", {kRootNow, kWrites}},
     {"/lockstep.admin.v1.Admin/List", {kRootNow, kReads}},
-    {"/lockstep.admin.v1.Admin/Status", {kRoot, kReads}},
+    {"/lockstep.admin.v1.Admin/Status", {kRoot, kDiagnosis}},
 
     // The gateway of the partitions checks permissions and its own quota. Outcome may abort.
     {"/lockstep.ranges.v1.Ranges/Begin", {kPermission, kReads}},

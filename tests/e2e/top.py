@@ -2,10 +2,12 @@
 """`lockstep top` against the key-value store, a hub and a typed service."""
 
 import contextlib
+import http.client
 import json
 import os
 import pty
 import subprocess
+import tempfile
 import urllib.request
 
 import ledger
@@ -118,6 +120,61 @@ def a_user_sees_only_their_own_requests(tools, directory):
         check("tenant-key/" in counts(top(tools, *everywhere, *ROOT, "--keyspace", "events")["prefixes"]), "--keyspace")
 
 
+def bytes_of(table, name):
+    return sum(row["bytes"] for row in table["rows"] if row["name"] == name)
+
+
+def open_streams_count_their_messages(tools, directory):
+    with three_members(tools, directory) as cluster, contextlib.ExitStack() as stack:
+        node = cluster.nodes[0]
+        first = ["--endpoints", node.client]
+
+        def watch(*flags):
+            """Over gRPC, and so on a client thread."""
+            output = stack.enter_context(tempfile.TemporaryFile())
+            watcher = subprocess.Popen([tools.lockstep, "watch", "app/hot", "--rev", "1", *first, *flags], stdout=output)
+            stack.callback(watcher.wait)
+            stack.callback(watcher.kill)
+            return lambda: os.fstat(output.fileno()).st_size
+
+        gateway = http.client.HTTPConnection(node.client, source_address=("127.0.0.77", 0), timeout=60)
+        stack.callback(gateway.close)
+        gateway.request("POST", "/v3/watch", json.dumps({"create_request": {"key": encode("app/hot")}}))
+        events = gateway.getresponse()
+        events.readline()
+        must(node, "kv/txn", success=[put("app/hot", "x" * 500_000)])
+        events.readline()
+        load = top(tools, *first)
+        check(500_000 < bytes_of(load["clients"], "127.0.0.77") < 501_000 and counts(load["clients"])["127.0.0.77"] == 1, load)
+
+        enable_auth(tools, *first)
+        received = watch(*ANN)
+        wait_until("ann's event", lambda: received() > 400_000)
+        load = top(tools, *first, *ROOT)
+        check(500_000 < bytes_of(load["clients"], "ann") < 510_000, load)
+
+
+def the_operator_gets_through_the_rate_limit(tools, directory):
+    with three_members(tools, directory, "--user-rate-limit", "1") as cluster:
+        everywhere = ["--endpoints", cluster.endpoints()]
+        enable_auth(tools, *everywhere)
+        for _ in range(3):
+            same([member.get("problem") for member in top(tools, *everywhere, *ROOT)["members"]], [None] * 3)
+            for words in (["status"], ["member", "list"], ["member", "check", "n2"], ["admin", "cluster", "status"], ["alarm", "list"]):
+                lockstep(tools, *words, *everywhere, *ROOT)
+            done = run([tools.lockstep, "doctor", *everywhere, *ROOT])
+            check("Examined 3 of 3" in done.stdout and "too many" not in done.stdout + done.stderr, done)
+
+        def post(path, token="", **fields):
+            connection = http.client.HTTPConnection(cluster.nodes[0].client, timeout=20)
+            with contextlib.closing(connection):
+                connection.request("POST", "/v3/" + path, json.dumps(fields), {"Authorization": token} if token else {})
+                return connection.getresponse().read().decode()
+        ann, root = (json.loads(post("auth/authenticate", name=name, password="secret"))["token"] for name in ("ann", "root"))
+        for token, path, fields in ((ann, "maintenance/status", {}), (ann, "cluster/member/list", {}), (root, "kv/range", {"key": encode("k")})):
+            wait_until("a refusal of " + path, lambda: "--user-rate-limit" in post(path, token, **fields))
+
+
 def a_hub_shows_its_tenants_to_the_administrator(tools, directory):
     with Hub(tools, 1, directory) as hub:
         hub.start()
@@ -144,4 +201,4 @@ def a_typed_service_shows_its_own_methods(tools, directory):
 
 if __name__ == "__main__":
     main([members_threads_and_the_gateway_add_up, a_user_sees_only_their_own_requests, a_hub_shows_its_tenants_to_the_administrator,
-          a_typed_service_shows_its_own_methods])
+          a_typed_service_shows_its_own_methods, open_streams_count_their_messages, the_operator_gets_through_the_rate_limit])

@@ -26,6 +26,7 @@ edge::GrpcStatus WatchService::Watch(const Call& call, edge::GrpcServerStream& s
       replica::AwaitFirstState(call.fiber, caller_.group(), caller_.Deadline(call));
   if (!has_state.ok()) return ToGrpcStatus(has_state);
   if (replica::GivesWay(call.fiber, caller_.group())) return ToGrpcStatus(kStopped);
+  gate_->NoteUserOf(call);
   WatchStreamOptions options;
   options.needs_leader = NeedsLeader(call);
   options.admission = AdmitReaders(caller_, call.request);

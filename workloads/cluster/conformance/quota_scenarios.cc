@@ -160,6 +160,13 @@ void UserRateLimit(ApiScript& api) {
     api.LogIn(user);
     for (int64_t i = 0; i < rate; ++i) api.Succeed("KV/Range", RangeOf("k"));
     for (int i = 0; i < 3; ++i) api.Refused("KV/Range", RangeOf("k"), "--user-rate-limit");
+    for (const char* diagnosis : {"Maintenance/Status", "Cluster/MemberList"}) {
+      if (std::string_view(user) == "root") {
+        api.Succeed(diagnosis);
+      } else {
+        api.Refused(diagnosis, Strings(), "--user-rate-limit");
+      }
+    }
     api.Sleep(Milliseconds(550));
   }
 }

@@ -73,11 +73,14 @@ class TracingTrial final : public Trial {
     port_.pages.answer = std::bind_front(&TracingTrial::CollectOverHttp, this);
     auto pages = std::make_unique<HttpFunction>();
     pages->answer = [this](Fiber& fiber, const edge::HttpRequest&) {
-      return edge::HttpResponse{Work(fiber), {}, "abc"};
+      edge::HttpResponse response{Work(fiber), {}, "abc"};
+      if (is_streaming_) response.more = [](Fiber&) { return std::string("event"); };
+      return response;
     };
     pages_ = monitor_.Observe(GroupId(4), std::move(pages));
     Steps(30, {&TracingTrial::SendOne});
     Steps(1, {&TracingTrial::FloodLog});
+    Steps(3, {&TracingTrial::CountEchoes, &TracingTrial::CountEvents});
   }
 
  private:
@@ -292,6 +295,45 @@ class TracingTrial final : public Trial {
     Equal("suppressed lines", trace_.Take("request.slow").at(0)["suppressed"], 3);
   }
 
+  // Returns the bytes, requests, clients and methods since the last call.
+  std::string TakeLoad() {
+    const telemetry::Tally tally = monitor_.TakeTallies().at(GroupId(4));
+    Equal("the bytes in the charts", tally.traffic.bytes, tally.total.bytes);
+    std::string load = Text(tally.total.bytes, " ", tally.total.requests);
+    for (const auto* table : {&tally.clients, &tally.methods}) {
+      for (const auto& entry : table->entries()) load += " " + entry.name;
+    }
+    return load;
+  }
+
+  void CountEchoes() {
+    const bool is_kept = OneIn(2);
+    TakeLoad();
+    const auto stream = channel_.OpenStream(fiber_, is_kept ? kKeptEcho : kStreamEcho, {}).value();
+    const std::string names = Text(" aclient mt.Echo/", is_kept ? "Kept" : "Stream");
+    for (int round = 0; round < 3; ++round) {
+      std::string message = Bytes(1 + Below(100));
+      stream->Write(fiber_, message);
+      stream->Read(fiber_, &message);
+      Equal("an open stream's load", TakeLoad(),
+            Text(2 * message.size(), is_kept && round == 0 ? " 1" : " 0", names));
+    }
+    stream->EndWrites();
+    for (std::string rest; stream->Read(fiber_, &rest);) {
+    }
+    Equal("an ended stream's load", TakeLoad(), is_kept ? "0 0" : "0 1" + names);
+  }
+
+  void CountEvents() {
+    one_ = {.is_http = true, .code = 200, .user = "ann"};
+    is_streaming_ = true;
+    edge::HttpResponse response = pages_->Handle(fiber_, {"GET", "/v1/events", {}, ""});
+    TakeLoad();
+    response.more(fiber_);
+    if (OneIn(2)) response = {};
+    Equal("an event's load", TakeLoad(), "5 0 uann mGET /v1/events");
+  }
+
   telemetry::TracingOptions DrawTracing() {
     telemetry::TracingOptions tracing{kAddress, "shop", "", Pick({0U, telemetry::kSampleAll})};
     if (OneIn(2)) {
@@ -314,6 +356,7 @@ class TracingTrial final : public Trial {
                                environment_.fault_points,
                                trace_};
   Request one_;
+  bool is_streaming_ = false;
   Collector collector_ = kAccepts;
   MonoTime busy_until_;
   std::vector<std::string> spans_;

@@ -91,16 +91,16 @@ function Ranking({ title, table: { rows, error }, total, order }: { title: strin
             <Share share={share(row, "requests")}>{rate(row.requests_per_second)}</Share>
             <Share share={share(row, "bytes")}>{byteRate(row.bytes_per_second)}</Share>
             <Share share={share(row, "time_ms")}>{Math.round(100 * share(row, "time_ms"))}%</Share>
-            <td class="number">{millis(row.time_ms / row.requests)}</td>
+            <td class="number">{row.requests > 0 ? millis(row.time_ms / row.requests) : "–"}</td>
             <td class="number">{millis(row.slowest_ms)}</td>
             <td class="number">{row.failures > 0 ? <Badge tone="warn">{count(row.failures)}</Badge> : 0}</td>
           </tr>
         ))}
       </Table>
-      {(rows.length > ROWS_SHOWN || error.requests > 0) && (
+      {(rows.length > ROWS_SHOWN || error.requests + error.bytes > 0) && (
         <footer class="row">
           <span class="muted grow">
-            {error.requests > 0 &&
+            {error.requests + error.bytes > 0 &&
               `Too many to count exactly: a row may lack ${count(error.requests)} requests, ${size(error.bytes)} and ${millis(error.time_ms)}.`}
           </span>
           {rows.length > ROWS_SHOWN && <button onClick={() => setShowsAll(!showsAll)}>{showsAll ? "Show fewer" : "Show more"}</button>}
@@ -168,7 +168,7 @@ function Rankings({ survey }: { survey: Survey }) {
           </select>
         </label>
       </div>
-      {total.requests === 0 && <Empty title="No requests" />}
+      {total.requests + total.bytes === 0 && <Empty title="No requests" />}
       <Ranking title="Client" table={survey.clients} total={total} order={order} />
       <Ranking title="Key prefix" table={survey.prefixes} total={total} order={order} />
       <Ranking title="Method" table={survey.methods} total={total} order={order} />

@@ -12,7 +12,7 @@ namespace {
 
 using Policy = access::MethodPolicy;
 
-// A token is its user's name.
+// A token is its user's name, and "a" is the operator.
 class NamedUsersGate final : public access::Gate {
  public:
   using Gate::Gate;
@@ -21,6 +21,9 @@ class NamedUsersGate final : public access::Gate {
   std::string UserOf(Fiber& /*fiber*/, const access::Credentials& credentials,
                      const std::string& /*peer*/) override {
     return std::string(credentials.token);
+  }
+  bool IsOperator(const access::Call& call) override {
+    return CredentialsOf(call.request).token == "a";
   }
 };
 
@@ -34,8 +37,8 @@ class GateEpisode final : private edge::ResponseRoom {
     const edge::HttpRequest request{
         "POST", script_.OneOf({"/x", "/y"}), {}, std::string(script_.Below(6), 'r')};
     Policy policy{.traits = 0};
-    for (const Policy::Trait trait :
-         {Policy::kAudited, Policy::kSized, Policy::kUncounted, Policy::kOwnRate}) {
+    for (const Policy::Trait trait : {Policy::kAudited, Policy::kSized, Policy::kUncounted,
+                                      Policy::kOwnRate, Policy::kDiagnosis}) {
       if (script_.Chance(35)) policy.traits |= trait;
     }
     const bool is_preview = script_.Chance(20);
@@ -44,7 +47,8 @@ class GateEpisode final : private edge::ResponseRoom {
         std::ssize(request.body) > limits_.request_bytes)
       expected = kInvalidArgument;
     if (!user.empty() && !policy.Has(Policy::kUncounted) &&
-        !HasCredit(policy.Has(Policy::kOwnRate) ? user + request.target : user, !is_preview))
+        !HasCredit(policy.Has(Policy::kOwnRate) ? user + request.target : user, !is_preview) &&
+        !(policy.Has(Policy::kDiagnosis) && user == "a"))
       expected = kResourceExhausted;
     const bool passes = expected == kOk;
     if (passes && !is_preview)
