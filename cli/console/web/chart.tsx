@@ -10,6 +10,33 @@ interface Props {
   format(value: number): string;
 }
 
+const TICK_SECONDS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1200, 1800, 3600];
+const TICKS_MAX = 3;
+
+/** Round local times between `from` and `to`, in milliseconds. */
+function TimeAxis({ from, to }: { from: number; to: number }) {
+  const step = 1000 * (TICK_SECONDS.find((seconds) => 1000 * seconds * TICKS_MAX > to - from) ?? Math.ceil((to - from) / TICKS_MAX / 3.6e6) * 3600);
+  const zone = 60_000 * new Date(to).getTimezoneOffset();
+  const ticks = [];
+  for (let time = Math.ceil((from - zone) / step) * step + zone; time <= to; time += step) ticks.push(time);
+  return (
+    <div class="axis">
+      {ticks.map((time) => {
+        const percent = (100 * (time - from)) / (to - from);
+        const date = new Date(time);
+        // A label slides along its tick, so that it stays inside the tile at both ends.
+        return (
+          <span key={time} style={{ left: `${percent}%` }}>
+            <time dateTime={date.toISOString()} style={{ translate: `${-percent}%` }}>
+              {date.toTimeString().slice(0, step < 60_000 ? 8 : 5)}
+            </time>
+          </span>
+        );
+      })}
+    </div>
+  );
+}
+
 /** All charts of one `points` share their time axis, also if a series has gaps. */
 export function Chart({ label, points, field, format }: Props) {
   const known = points.filter((point) => point[field] !== undefined);
@@ -28,6 +55,7 @@ export function Chart({ label, points, field, format }: Props) {
           </>
         )}
       </svg>
+      {span > 0 ? <TimeAxis from={points[0].time} to={points[0].time + span} /> : <div class="axis" />}
       <small>{known.length > 0 ? `Peak ${format(peak)}${span > 0 ? ` over ${duration(span / 1000)}` : ""}` : "No samples yet"}</small>
     </Tile>
   );

@@ -198,6 +198,9 @@ await step("the load page ranks clients and prefixes, and its charts open filled
   await page.waitForResponse((response) => response.url().endsWith("history") && response.json().then(({ points }) => points.length > 1));
   await page.reload();
   await see(/Peak (?!0\.0 \/s).* over \d/, region("Requests"));
+  const tick = region("Requests").locator("time").last();
+  await see(/^\d\d:\d\d(:\d\d)?$/, tick);
+  assert.ok(Math.abs(Date.now() - Date.parse(await tick.getAttribute("datetime"))) < 3_600_000, "the axis shows another time");
   await see("3 of 3 members");
   await page.getByText("Slow requests").evaluate((heading) => heading.scrollIntoView());
   await shoot("slow");
