@@ -13,6 +13,7 @@
 #include "framework/node/modules/group_modules.h"
 #include "framework/node/monitoring/malformed_states.h"
 #include "framework/node/safety/rival_watch.h"
+#include "framework/node/storage/storage_watch.h"
 #include "framework/node/timeouts.h"
 #include "framework/telemetry/request_monitor.h"
 
@@ -59,6 +60,14 @@ bool CanUpgrade(const replica::ReplicaStatus& status, const replica::NodeOptions
   return status.agreed_version < options.protocol_version_max ||
          (status.agreed_version >= wire::kStateReportsVersion &&
           status.machine_version < status.highest_machine_version);
+}
+
+std::string SpaceErrorOf(Fiber& fiber, replica::GroupClient& group, MonoTime deadline) {
+  replica::StorageCounts all;
+  if (const auto shards = group.Storage(fiber, deadline); shards.ok()) {
+    for (const replica::StorageCounts& shard : *shards) all.Add(shard);
+  }
+  return AsUtf8(all.space_error);
 }
 
 // This finds the troubles for which there is no check.
@@ -153,6 +162,7 @@ absl::StatusOr<boost::json::object> ReportMember(Fiber& fiber, replica::GroupCli
       {"alarms", std::move(alarms)},
       {"members", MembersAsJson(*list, status, counts, environment.node)},
       {"divergences", DivergencesAsJson(counts)}};
+  if (status.no_space) report["disk_error"] = SpaceErrorOf(fiber, group, deadline);
   for (const Condition& one : modules.Conditions(fiber)) health::AddCondition(one, report);
   for (const replica::HeldEntry& held : replica::HeldEntriesOf(group))
     health::AddCondition(replica::DescribeHold(held), report);

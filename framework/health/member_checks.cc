@@ -1,4 +1,5 @@
 // What is wrong with single members: disks, certificates, clocks, speed and their modules.
+#include <algorithm>
 #include <cstdlib>
 #include <utility>
 
@@ -78,15 +79,32 @@ std::vector<RepairStep> RenewalSteps(const Report::Certificate& certificate) {
 
 void CheckDisk(const Report& report, Findings& findings) {
   if (!report.is_disk_full) return;
+  const std::string directory = ShellWord(report.data_dir);
+  // With a reserve of 0, the last blocks of a full disk may still count as free.
+  constexpr int64_t kFewBytes = int64_t{1} << 20;
+  if (!report.disk_error.empty() &&
+      report.disk_free_bytes >= std::max(report.disk_reserve_bytes, kFewBytes)) {
+    findings.push_back(
+        {kCritical,
+         "disk_full",
+         report.name,
+         absl::StrCat("it cannot write, although its disk has ", ShownBytes(report.disk_free_bytes),
+                      " free: ", report.disk_error),
+         {{"On its host, free what the error names, or raise its limit. For inodes, delete files "
+           "outside the data directory. The member resumes by itself.",
+           "df -i " + directory}}});
+    return;
+  }
   findings.push_back(
       {kCritical,
        "disk_full",
        report.name,
        absl::StrCat("it is out of disk space: ", ShownBytes(report.disk_free_bytes),
-                    " free, with a reserve of ", ShownBytes(report.disk_reserve_bytes)),
+                    " free, with a reserve of ", ShownBytes(report.disk_reserve_bytes),
+                    report.disk_error.empty() ? "" : "; ", report.disk_error),
        {{"On its host, grow this file system or delete files outside the data directory. The "
          "member resumes by itself.",
-         "df -h " + ShellWord(report.data_dir)}}});
+         "df -h " + directory}}});
 }
 
 void CheckCertificates(const Report& report, const AssessOptions& options, Findings& findings) {

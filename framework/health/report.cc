@@ -107,6 +107,7 @@ Report ReportOf(JsonFields fields) {
   report.last_index = fields.Number("last_index");
   report.disk_free_bytes = fields.Number("disk_free_bytes");
   report.disk_reserve_bytes = fields.Number("disk_reserve_bytes");
+  if (fields.Has("disk_error")) report.disk_error = fields.Text("disk_error");
   report.is_disk_full = fields.Flag("disk_full");
   report.has_slow_fsync = fields.Flag("slow_fsync");
   report.lacks_outcomes = fields.Has("lacks_outcomes") && fields.Flag("lacks_outcomes");

@@ -91,6 +91,7 @@ struct Report final {
   int64_t disk_free_bytes = 0;
   int64_t disk_reserve_bytes = 0;
   bool is_disk_full = false;
+  std::string disk_error{};  // of the call that waits for space
   bool has_slow_fsync = false;
   bool lacks_outcomes = false;
   bool awaits_state = false;

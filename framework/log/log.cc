@@ -418,7 +418,7 @@ absl::Status Log::Core::WaitingForSpace(Fiber& fiber, const Operation& operation
       out_of_space_ = !out_of_space_;
       marks::Sometimes(out_of_space_, kMarkLogWaitsForSpace);
       environment_.trace.Emit(runtime::TraceLevel::kWarning, "log.space",
-                              {{"full", int{out_of_space_}}});
+                              {{"full", int{out_of_space_}}, {"error", status.message()}});
     }
     if (!out_of_space_) return status;
     fiber.SleepFor(options_.no_space_pause);

@@ -51,7 +51,7 @@ absl::Status AwaitSpaceForStore(Fiber& fiber, runtime::Environment& environment,
       environment.trace.Emit(runtime::TraceLevel::kWarning, "store.no_space",
                              {{"error", store.health().ToString()},
                               {"advice",
-                               "make room on the disk: nothing is lost, and this node "
+                               "free space or inodes on the disk: nothing is lost, and this node "
                                "goes on by itself"}});
     } else if (!lacks_space && rounds_left == 1) {
       environment.trace.Emit(runtime::TraceLevel::kInfo, "store.has_space", {});

@@ -37,6 +37,10 @@ class Listener final : public BackgroundErrors, public rocksdb::EventListener {
     const Guard guard(mutex_);
     return compaction_lacks_space_;
   }
+  std::string space_error() const override {
+    const Guard guard(mutex_);
+    return space_error_;
+  }
   bool flush_failed() const override {
     const Guard guard(mutex_);
     return flush_failed_;
@@ -53,6 +57,7 @@ class Listener final : public BackgroundErrors, public rocksdb::EventListener {
       if (failure_.ok()) failure_ = FromRocks(*error);
       return;
     }
+    space_error_ = std::string(FromRocks(*error).message());
     const bool is_of_compaction = reason == BackgroundErrorReason::kCompaction;
     (is_of_compaction ? compaction_lacks_space_ : flush_lacks_space_) = true;
     if (!is_of_compaction) flush_failed_ = true;
@@ -80,6 +85,7 @@ class Listener final : public BackgroundErrors, public rocksdb::EventListener {
 
   mutable std::mutex mutex_;  // lint: allow(mutex) see above
   absl::Status failure_;
+  std::string space_error_;
   bool flush_failed_ = false;
   bool flush_lacks_space_ = false;
   bool compaction_lacks_space_ = false;

@@ -4,6 +4,7 @@
 #define LOCKSTEP_FRAMEWORK_STORE_ROCKS_ERRORS_H_
 
 #include <memory>
+#include <string>
 
 #include "absl/status/status.h"
 
@@ -35,6 +36,8 @@ class BackgroundErrors {
   // The same of a compaction, whose files are as they were. (One that is not needed any more never
   // succeeds.)
   virtual bool compaction_lacks_space() const = 0;
+  // The call that failed last for want of space; empty if none has.
+  virtual std::string space_error() const { return ""; }
   // The last flush that was asked for has failed for want of space.
   virtual bool flush_failed() const = 0;
   // Before another one is asked for; or back, if that could not be asked for.

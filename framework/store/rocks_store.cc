@@ -120,7 +120,9 @@ class OpenStore final : public machine::OrderedStore, public machine::PurgeableS
     if (!reader_.failure().ok()) return reader_.failure();
     absl::Status failure = database_->errors->failure();
     if (failure.ok() && (LacksSpace() || merges_without_space_ > 0)) {
-      return absl::ResourceExhaustedError("there is no space for what is in memory");
+      const std::string cause = database_->errors->space_error();
+      return absl::ResourceExhaustedError(absl::StrCat("there is no space for what is in memory",
+                                                       cause.empty() ? "" : ": ", cause));
     }
     return failure;
   }

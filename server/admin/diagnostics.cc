@@ -8,6 +8,8 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_join.h"
+#include "disk/exhausted_resource.h"
+#include "framework/base/errno_status.h"
 #include "framework/base/status_macros.h"
 #include "framework/crypto/primitives.h"
 #include "framework/diagnostics/health_module.h"
@@ -100,6 +102,17 @@ boost::json::array CertificatesAsJson(Fiber& fiber, runtime::Offload& offload,
   return all;
 }
 
+// RocksDB's errors have only the errno's words.
+void NameResource(Fiber& fiber, runtime::Offload& offload, const std::string& data_dir,
+                  boost::json::object& report) {
+  if (!report.contains("disk_error")) return;
+  const std::string error = report["disk_error"].as_string().c_str();
+  const std::string resource = Offloaded(fiber, offload, [&] {
+    return disk::ExhaustedResourceBlocking(base::ErrnoIn(error), data_dir);
+  });
+  if (error.find(resource) == std::string::npos) report["disk_error"] = error + "; " + resource;
+}
+
 Condition ForceIsLeftOn() {
   return {Condition::Severity::kWarning,
           "force_left_on",
@@ -129,6 +142,7 @@ void AddDiagnostics(const ServePlan& plan, const std::shared_ptr<backups::Schedu
                          Fiber& fiber, replica::GroupClient& group,
                          runtime::Environment& environment, boost::json::object& report) {
     report["data_dir"] = data_dir;
+    NameResource(fiber, environment.offload, data_dir, report);
     report["certificates"] = CertificatesAsJson(fiber, environment.offload, ports);
     report["backups"] = SchedulesAsJson(*scheduler, group, environment.clock.Wall());
     for (const Condition& one :

@@ -7,6 +7,7 @@ Each node has a small file system of its own, in memory, which needs a mount nam
 import contextlib
 import json
 import os
+import resource
 import shutil
 import subprocess
 import sys
@@ -194,6 +195,42 @@ def three_nodes_whose_disks_are_full_to_the_last_page_lose_nothing(tools, direct
     filled(tools, directory, 200, ["--disk-reserve-bytes", "0"], is_filled_up=True)
 
 
+def doctor_names_the_call_and_what_it_lacks(tools, directory):
+    def await_finding(node, *words):
+        def is_found():
+            put(tools, node, "k", os.urandom(VALUE_BYTES // 2).hex())
+            findings = json.loads(run([tools.lockstep, "doctor", "-w", "json", "--endpoints", node.client]).stdout)["findings"]
+            return [finding for finding in findings if finding["check"] == "disk_full"]
+        finding, = wait_until("disk_full", is_found, 120)
+        check(all(word in str(finding) for word in ("although its disk has", node.data_dir, *words)), finding)
+
+    def await_writes(node):
+        wait_until("it takes puts again", lambda: put(tools, node, "after", "value").returncode == 0, 60)
+
+    disk = SmallDisk(directory + "/disk", 1024)
+    with contextlib.ExitStack() as stack:
+        stack.callback(disk.unmount)
+        cluster = stack.enter_context(Cluster(tools.serve, 1, directory))
+        node, = cluster.nodes
+        node.data_dir = node.command[node.command.index("--data-dir") + 1] = disk.directory + "/n1"
+        node.start()
+        await_writes(node)
+
+        figures = os.statvfs(disk.directory)
+        used = figures.f_files - figures.f_ffree
+        subprocess.run(["mount", "-o", f"remount,nr_inodes={used}", disk.directory], check=True)
+        refused = run([tools.lockstep, "snapshot", "save", disk.directory + "/file", "--endpoints", node.client])
+        check(f"has used all {used} inodes" in refused.stderr, refused)
+        await_finding(node, "No space left", f"has used all {used} inodes", "df -i")
+        subprocess.run(["mount", "-o", "remount,nr_inodes=10000", disk.directory], check=True)
+        await_writes(node)
+
+        resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE, (MIB, resource.RLIM_INFINITY))
+        await_finding(node, "File too large", f"limits a file to {MIB} bytes")
+        resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE, (resource.RLIM_INFINITY, resource.RLIM_INFINITY))
+        await_writes(node)
+
+
 def partitions_leave_the_reserve_and_outlive_full_disks(tools, directory):
     disks = [SmallDisk(os.path.join(directory, name), 200) for name in ("n1", "n2", "n3")]
     try:
@@ -308,6 +345,7 @@ if __name__ == "__main__":
     enter_mount_namespace()
     main([three_nodes_with_default_flags_on_small_disks_lose_nothing,
           three_nodes_whose_disks_are_full_to_the_last_page_lose_nothing,
+          doctor_names_the_call_and_what_it_lacks,
           partitions_leave_the_reserve_and_outlive_full_disks,
           holds_outlive_the_short_disk_of_the_leader,
           a_split_and_an_incremental_backup_outlive_full_disks])

@@ -3,6 +3,7 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
 
 namespace lockstep::replica {
 namespace {
@@ -16,11 +17,15 @@ const TraceField* Find(absl::Span<const TraceField> fields, std::string_view key
   return nullptr;
 }
 
-bool BeginsWith(absl::Span<const TraceField> fields, std::string_view key,
-                std::string_view beginning) {
+std::string_view TextOf(absl::Span<const TraceField> fields, std::string_view key) {
   const TraceField* field = Find(fields, key);
   const auto* text = field == nullptr ? nullptr : std::get_if<std::string_view>(&field->value);
-  return text != nullptr && text->starts_with(beginning);
+  return text == nullptr ? std::string_view() : *text;
+}
+
+bool BeginsWith(absl::Span<const TraceField> fields, std::string_view key,
+                std::string_view beginning) {
+  return TextOf(fields, key).starts_with(beginning);
 }
 
 bool IsOne(absl::Span<const TraceField> fields, std::string_view key) {
@@ -33,6 +38,7 @@ bool IsOne(absl::Span<const TraceField> fields, std::string_view key) {
 
 void StorageCounts::Add(const StorageCounts& other) {
   for (const StorageCounter& one : StorageCounters()) this->*one.count += other.*one.count;
+  if (space_error.empty()) space_error = other.space_error;
 }
 
 const std::vector<StorageCounter>& StorageCounters() {
@@ -86,7 +92,9 @@ void StorageWatch::Count(std::string_view name, absl::Span<const TraceField> fie
   } else if (name == "log.failed") {
     ++counts_.log_failed;
   } else if (name == "log.space") {
-    counts_.log_full += IsOne(fields, "full") ? 1 : 0;
+    if (!IsOne(fields, "full")) return;
+    ++counts_.log_full;
+    counts_.space_error = TextOf(fields, "error");
   } else if (name == "scrub.store_damaged" || name == "replica.state_malformed") {
     ++counts_.state_damaged;
   } else if (name == "store.set_aside") {
@@ -95,6 +103,8 @@ void StorageWatch::Count(std::string_view name, absl::Span<const TraceField> fie
     ++counts_.state_lost;
   } else if (name == "store.no_space") {
     ++counts_.state_full;
+    counts_.space_error = std::string(
+        absl::StripPrefix(std::string(TextOf(fields, "error")), "RESOURCE_EXHAUSTED: "));
   } else if (name == "disk.short") {
     ++counts_.disk_short;
   } else if (name == "store.taken_back") {

@@ -32,6 +32,7 @@ struct StorageCounts final {
   uint64_t disk_short = 0;        // the disk began to have less left than its reserve
   uint64_t state_taken_back = 0;  // a store that had been given up was whole after all
   uint64_t outcomes_failed = 0;   // the outcome journal could not be read or written
+  std::string space_error{};      // of the call that has last found no space
 
   bool operator==(const StorageCounts&) const = default;
   void Add(const StorageCounts& other);

@@ -37,9 +37,10 @@ absl::StatusOr<bool> StoreCare::Mend(Fiber& fiber, const absl::Status& ended,
   if (lacks_space && !mutant::Enabled(mutant::kM293SpaceCountsAsFailure)) {
     // (Said once, not five times a second.)
     if (!std::exchange(waits_for_space_, true)) {
-      environment_.trace.Emit(TraceLevel::kWarning, "store.no_space",
-                              {{"error", ended.ToString()},
-                               {"advice", "make room on the disk: this node waits for it"}});
+      environment_.trace.Emit(
+          TraceLevel::kWarning, "store.no_space",
+          {{"error", ended.ToString()},
+           {"advice", "free space or inodes on the disk: this node waits for it"}});
     }
     fiber.SleepFor(options_.pause);
     return true;

@@ -25,14 +25,14 @@ std::vector<CountedEvent> CountedEvents() {
           {"files_rewritten", "scrub.file_damaged"},
           {"log_mended", "log.repaired"},
           {"log_failed", "log.failed"},
-          {"log_full", "log.space", {{"full", 1}}},
+          {"log_full", "log.space", {{"full", 1}, {"error", "write log"}}},
           {"", "log.space", {{"full", 0}}},
           {"", "log.space"},
           {"state_damaged", "scrub.store_damaged"},
           {"state_damaged", "replica.state_malformed"},
           {"state_set_aside", "store.set_aside"},
           {"state_lost", "replica.state_lost"},
-          {"state_full", "store.no_space"},
+          {"state_full", "store.no_space", {{"error", "RESOURCE_EXHAUSTED: write state"}}},
           {"state_taken_back", "store.taken_back"},
           {"disk_short", "disk.short"},
           {"outcomes_failed", "replay.journal_failed"},
@@ -68,6 +68,9 @@ class EventsTrial final : public Trial {
     if (level != kDebug) ++counted_[event.counter];
     replica::StorageCounts of_two_shards = counts_;
     of_two_shards.Add(counts_);
+    const std::string counter(event.counter);
+    if (level != kDebug && counter.ends_with("_full"))
+      Equal("the call without space", of_two_shards.space_error + "_full", "write " + counter);
     std::string troubles;
     for (const replica::StorageCounter& one : replica::StorageCounters()) {
       const std::string name(one.name);

@@ -1,0 +1,16 @@
+// Which resource a failed call has run out of. One errno stands for several: ENOSPC also means that
+// a file system with free bytes has no inodes left.
+#ifndef LOCKSTEP_DISK_EXHAUSTED_RESOURCE_H_
+#define LOCKSTEP_DISK_EXHAUSTED_RESOURCE_H_
+
+#include <string>
+
+namespace lockstep::disk {
+
+// A clause such as "its file system has used all 4096 inodes", or "" if `error` is about no
+// resource. `path` need not exist. For ENOSPC, it asks the file system.
+std::string ExhaustedResourceBlocking(int error, const std::string& path);
+
+}  // namespace lockstep::disk
+
+#endif  // LOCKSTEP_DISK_EXHAUSTED_RESOURCE_H_
