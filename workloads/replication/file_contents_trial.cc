@@ -214,8 +214,8 @@ class FileContentsTrial final {
     const sim::InodeRef file = disk_.Find(kContentPath);
     const uint64_t durable = file->image.durable_size();
     const uint64_t unsynced = file->image.size() - durable;
-    const uint64_t lost = trial_.OneOf(
-        std::array{unsynced, std::min<uint64_t>(unsynced, 1), trial_.Below(unsynced + 1)});
+    const std::array losses{unsynced, std::min<uint64_t>(unsynced, 1), trial_.Below(unsynced + 1)};
+    const uint64_t lost = trial_.OneOf(losses);
     const uint64_t kept = file->image.size() - lost;
     CHECK_OK(kept >= sizeof(store::SealedHeader) && trial_.OneIn(2)
                  ? disk_.Write(file, kept, std::string(lost, '\0'))
