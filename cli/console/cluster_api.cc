@@ -17,6 +17,7 @@
 #include "cli/console/service_api.h"
 #include "framework/base/json_text.h"
 #include "framework/base/status_macros.h"
+#include "framework/edge/http/http_streams.h"
 #include "framework/gateway/answers.h"
 #include "framework/gateway/json_values.h"
 #include "kv/gateway/descriptors.h"
@@ -55,14 +56,18 @@ struct OpenWatch final {
   Cluster::NodeRef node;
   std::unique_ptr<edge::GrpcClientStream> stream;
 
-  // One line of JSON; nothing once the watch or the session has ended.
+  // One line of JSON, or a space as a heartbeat; nothing once the watch or the session has ended.
   std::optional<std::string> Next(Fiber& fiber, const gateway::MessageJson& json) const {
-    std::string message;
-    const bool has_message = stream->Read(fiber, &message, fiber.now() + Seconds(1));
-    if (session->expires <= fiber.now()) return std::nullopt;
-    if (!has_message) return stream->is_done() ? std::nullopt : std::optional<std::string>("");
-    const auto line = json.ToJson(fiber, "etcdserverpb.WatchResponse", message);
-    return line.ok() ? std::optional(*line + "\n") : std::nullopt;
+    for (const MonoTime until = fiber.now() + edge::kStreamHeartbeat; fiber.now() < until;) {
+      std::string message;
+      const bool has_message = stream->Read(fiber, &message, fiber.now() + Seconds(1));
+      if (session->expires <= fiber.now() || (!has_message && stream->is_done()))
+        return std::nullopt;
+      if (!has_message) continue;
+      const auto line = json.ToJson(fiber, "etcdserverpb.WatchResponse", message);
+      return line.ok() ? std::optional(*line + "\n") : std::nullopt;
+    }
+    return " ";
   }
 };
 

@@ -10,15 +10,10 @@
 #include "docs-memory/store/portable.h"
 #include "docs-memory/sync/fields.h"
 #include "framework/base/status_macros.h"
+#include "framework/edge/http/http_streams.h"
 
 namespace lockstep::docs {
 namespace {
-
-// A client that is gone is found out by then.
-constexpr int64_t kHeartbeatMs = 10'000;
-constexpr char kComment[] = ":\n\n";
-// When a listener comes back after the end of a connection.
-constexpr char kComeBack[] = "retry: 1000\n\n";
 
 std::string IdLine(uint64_t epoch, uint64_t sequence) {
   return absl::StrCat("id: ", HexOf(epoch), ".", sequence, "\n");
@@ -76,22 +71,15 @@ std::string EventsOf(const HubReply& reply, bool is_plain, PullRequest& pull) {
   pull.epoch = epoch;
   pull.since = checkpoint;
   if (checkpoint > told) absl::StrAppend(&text, IdLine(epoch, checkpoint), "\n");
-  return text.empty() ? kComment : text;
+  return text.empty() ? edge::kEventHeartbeat : text;
 }
 
 }  // namespace
 
-// [HTML 9.2.3] Who is told anything but 200, or another type, never comes back. So whoever only has
-// to wait, for a leader say, gets a stream that ends, with the reason in a comment.
 edge::HttpResponse RefuseListener(const HubReply& reply) {
+  if (reply.status == 429 || reply.status == 503)
+    return edge::PostponedEventStream(RenderJson(reply.body));
   edge::HttpResponse response;
-  const bool passes = reply.status == 429 || reply.status == 503;
-  if (passes) {
-    response.headers.Add("Content-Type", "text/event-stream");
-    response.headers.Add("Cache-Control", "no-store");
-    response.body = absl::StrCat(": ", RenderJson(reply.body), "\n", kComeBack);
-    return response;
-  }
   response.status = reply.status;
   response.headers.Add("Content-Type", kJsonType);
   if (reply.status == 401) response.headers.Add("WWW-Authenticate", "Bearer");
@@ -130,11 +118,9 @@ edge::HttpResponse HubService::Stream(Fiber& fiber, const edge::HttpRequest& req
   const HubReply first = AwaitNews(fiber, call, *pull);
   if (first.status != 200) return refuse(caller.Explain(first));
   Count(first);
-  edge::HttpResponse response;
-  response.headers.Add("Content-Type", "text/event-stream");
-  response.headers.Add("Cache-Control", "no-store");
-  response.body = kComeBack + EventsOf(first, *is_plain, *pull);
-  pull->wait_ms = kHeartbeatMs;
+  edge::HttpResponse response =
+      edge::EventStream(edge::kEventRetry + EventsOf(first, *is_plain, *pull));
+  pull->wait_ms = edge::kStreamHeartbeat / Milliseconds(1);
   // (A std::function wants copies.)
   response.more = [this, is_plain = *is_plain,
                    state = std::make_shared<PullRequest>(*std::move(pull)),

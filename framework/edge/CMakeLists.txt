@@ -18,10 +18,10 @@ lockstep_library(edge
     accept_loop.h connection_limit.h host_names.h group_protocol.h hex_digit.h memory_budget.h mutants.h shared_count.h shared_port.h
     memory_lease.h user_agent.h
     grpc/budgeted_room.h grpc/grpc_budget.h grpc/grpc_client.h grpc/grpc_client_session.h grpc/grpc_connection.h grpc/grpc_counts.h grpc/grpc_health.h
-    grpc/grpc_health_probe.h grpc/read_throttle.h grpc/response_lanes.h grpc/result_forecast.h grpc/slow_start.h
+    grpc/grpc_health_probe.h grpc/quiet_stream.h grpc/read_throttle.h grpc/response_lanes.h grpc/result_forecast.h grpc/slow_start.h
     grpc/grpc_message.h grpc/grpc_method.h grpc/grpc_metrics.h grpc/grpc_server.h grpc/grpc_server_session.h grpc/grpc_service.h
     grpc/grpc_types.h grpc/gzip.h grpc/http2.h grpc/http2_session.h grpc/proto_writer.h grpc/response_overflow.h grpc/stream_places.h
-    http/http_client.h http/http_message.h http/http_registry.h http/http_server.h http/http_types.h http/web_socket.h
+    http/http_client.h http/http_message.h http/http_registry.h http/http_server.h http/http_streams.h http/http_types.h http/web_socket.h
     http/http_url.h http/outside_pool.h http/outside_route.h http/proxy.h http/response_reading.h http/retry_policy.h http/web_socket_session.h
     tls/digest.h tls/signature.h tls/tls_context.h tls/tls_handles.h tls/tls_issuer.h tls/tls_network.h tls/tls_revocation.h
     tls/md5.h tls/tls_bundle.h tls/tls_stream.h tls/tls_verify.h

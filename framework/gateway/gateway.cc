@@ -14,6 +14,7 @@
 #include "framework/edge/group_protocol.h"
 #include "framework/edge/http/web_socket_session.h"
 #include "framework/gateway/answers.h"
+#include "framework/gateway/server_events.h"
 #include "framework/gateway/unary_call.h"
 
 namespace lockstep::gateway {
@@ -84,7 +85,10 @@ HttpResponse Gateway::Handle(Fiber& fiber, const edge::HttpRequest& request) {
   const std::string_view method = *routed;
   if (method.empty()) return edge::PlainText(404, "Not Found\n");
   const bool is_socket = edge::WantsWebSocket(request);
-  if (request.method != "POST" && !is_socket) return edge::PlainText(405, "Method Not Allowed\n");
+  const bool is_listener =
+      api_.has_typed_streams && WantsEvents(request) && json().TypesOf(method).responses_stream;
+  if (request.method != "POST" && !is_socket && !is_listener)
+    return edge::PlainText(405, "Method Not Allowed\n");
   std::optional<CallFacts> facts = FactsOf(fiber, request, method);
   if (!facts) {
     const std::string timeout(request.headers.Find("grpc-timeout").value_or(""));
@@ -94,15 +98,16 @@ HttpResponse Gateway::Handle(Fiber& fiber, const edge::HttpRequest& request) {
   if (server_.registry().Find(facts->method) == nullptr)
     return ErrorAnswer(server_.registry().DescribeMissing(facts->method));
   if (is_socket) return OpenSocket(request, *std::move(facts));
-  return Call(fiber, request.body, *std::move(facts));
+  if (is_listener) return KeepListener(CallForEvents(fiber, request, *std::move(facts)));
+  return Call(fiber, request, *std::move(facts));
 }
 
-HttpResponse Gateway::Call(Fiber& fiber, const std::string& body, CallFacts facts) {
+HttpResponse Gateway::Call(Fiber& fiber, const edge::HttpRequest& request, CallFacts facts) {
   const edge::GrpcMethod& method = *server_.registry().Find(facts.method);
   const MethodTypes types = json().TypesOf(facts.method);
   if (method.unary)
-    return CallUnary(fiber, method, types, body, std::move(facts), /*may_chunk=*/true);
-  return CallStreaming(fiber, method, types, body, std::move(facts));
+    return CallUnary(fiber, method, types, request.body, std::move(facts), /*may_chunk=*/true);
+  return CallStreaming(fiber, method, types, request, std::move(facts));
 }
 
 const MessageJson& Gateway::json() {
@@ -180,13 +185,32 @@ absl::StatusOr<bool> Gateway::PushSome(Fiber& fiber, StreamCall& call, const Met
   return true;
 }
 
+Padding Gateway::PaddingFor(const MethodTypes& types, const CallFacts& facts,
+                            bool is_unframed) const {
+  // Some of etcd's clients parse each chunk as one JSON value.
+  if (!api_.has_typed_streams)
+    return is_unframed && !types.requests_stream ? Padding::kHeartbeat : Padding::kNone;
+  // Released clients do not name themselves, but nobody else has a reason to send a stream both.
+  const bool is_own_client = facts.metadata.Find(edge::kIdempotencyKeyHeader) &&
+                             facts.metadata.Find(edge::kQuorumTimeoutHeader);
+  if (!is_own_client) return Padding::kHeartbeat;
+  return is_unframed ? Padding::kOpenLine : Padding::kSilence;
+}
+
 HttpResponse Gateway::CallStreaming(Fiber& fiber, const edge::GrpcMethod& method,
-                                    const MethodTypes& types, const std::string& body,
+                                    const MethodTypes& types, const edge::HttpRequest& request,
                                     CallFacts facts) {
+  const std::string& body = request.body;
   if (auto refusal = Refusal(fiber, method, body, facts)) return *std::move(refusal);
-  const MonoTime deadline = facts.deadline;
-  const auto call = std::make_shared<StreamCall>(fiber.scheduler(), server_, *json_, types.response,
-                                                 std::move(facts));
+  const bool is_unframed = request.minor_version == 0;
+  const Padding padding = PaddingFor(types, facts, is_unframed);
+  const auto call =
+      std::make_shared<StreamCall>(fiber.scheduler(), server_, *json_, types.response, facts);
+  if (api_.heartbeat_request) {
+    call->set_heartbeat_rule([this, name = facts.method, is_unframed](std::string_view message) {
+      return api_.heartbeat_request(name, message, is_unframed);
+    });
+  }
   // The HTTP server stops counting the body when the answer begins.
   if (!call->charge().Resize(body.size()))
     return ErrorAnswer({GrpcCode::kResourceExhausted, server_.options().limits.busy_text});
@@ -202,7 +226,7 @@ HttpResponse Gateway::CallStreaming(Fiber& fiber, const edge::GrpcMethod& method
     if (!message.ok()) return ErrorAnswer(GrpcStatus::Of(message.status()));
     call->Push(*std::move(message));
   }
-  std::unique_ptr<CallRecord> record = Begin(fiber, method, deadline);
+  std::unique_ptr<CallRecord> record = Begin(fiber, method, facts.deadline);
   if (record == nullptr) return ErrorAnswer(TooLate());
   const bool feeds = types.requests_stream && (!rest.empty() || call->charge().bytes() > 0);
   if (!feeds) call->EndRequests();
@@ -216,10 +240,31 @@ HttpResponse Gateway::CallStreaming(Fiber& fiber, const edge::GrpcMethod& method
       return false;
     });
   }
-  std::optional<std::string> first = call->Take(fiber);
-  HttpResponse answer = JsonAnswer(call->http_status(), first.value_or(""));
-  if (first) answer.more = [call](Fiber& waiting) { return call->Take(waiting); };
-  return answer;
+  return AnswerWithLines(fiber, call, padding);
+}
+
+HttpResponse Gateway::CallForEvents(Fiber& fiber, const edge::HttpRequest& request,
+                                    CallFacts facts) {
+  const edge::GrpcMethod& method = *server_.registry().Find(facts.method);
+  const MethodTypes types = json().TypesOf(facts.method);
+  const absl::StatusOr<EventQuery> query = EventQuery::Of(request);
+  if (!query.ok()) return ErrorAnswer(GrpcStatus::Of(query.status()));
+  if (!query->token.empty() && !facts.metadata.Find("authorization"))
+    facts.metadata.Add("authorization", "Bearer " + query->token);
+  if (auto refusal = Refusal(fiber, method, query->request, facts)) return *std::move(refusal);
+  absl::StatusOr<std::string> message = FirstMessageOf(fiber, types, query->request);
+  const absl::Status is_valid = message.ok()
+                                    ? ResumeAfterLastEvent(request, *json_, types.request, *message)
+                                    : message.status();
+  if (!is_valid.ok()) return ErrorAnswer(GrpcStatus::Of(is_valid));
+  std::unique_ptr<CallRecord> record = Begin(fiber, method, facts.deadline);
+  if (record == nullptr) return ErrorAnswer(TooLate());
+  const auto call = std::make_shared<StreamCall>(fiber.scheduler(), server_, *json_, types.response,
+                                                 std::move(facts));
+  call->Push(*std::move(message));
+  call->EndRequests();
+  call->Start(method.streaming, std::move(record));
+  return AnswerWithEvents(fiber, call, *json_, types.response);
 }
 
 HttpResponse Gateway::OpenSocket(const edge::HttpRequest& request, CallFacts facts) {

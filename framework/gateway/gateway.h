@@ -16,6 +16,7 @@
 #include "framework/edge/http/web_socket_session.h"
 #include "framework/fiber/sync.h"
 #include "framework/gateway/call_record.h"
+#include "framework/gateway/json_lines.h"
 #include "framework/gateway/json_values.h"
 #include "framework/gateway/message_json.h"
 #include "framework/gateway/stream_call.h"
@@ -33,6 +34,12 @@ struct Api final {
   std::function<std::optional<std::string_view>(std::string_view path)> method_at;
   Authorizer authorize{};           // may be null
   bool authorizes_streams = false;  // otherwise only unary calls
+  // The streams are those of a typed service: they have cursors, a GET reads them as server-sent
+  // events, and their clients read by lines.
+  bool has_typed_streams = false;
+  // StreamCall::HeartbeatRule for a POST. `is_unframed`: the answer has no chunks. May be null.
+  std::function<std::string(std::string_view method, std::string_view request, bool is_unframed)>
+      heartbeat_request{};
 };
 
 // Whether a unary call came through a Gateway, and so has passed Api::authorize.
@@ -57,15 +64,17 @@ class Gateway final : public edge::HttpHandler {
   }
 
  private:
-  edge::HttpResponse Call(Fiber& fiber, const std::string& body, CallFacts facts);
+  edge::HttpResponse Call(Fiber& fiber, const edge::HttpRequest& request, CallFacts facts);
   std::optional<edge::HttpResponse> Refusal(Fiber& fiber, const edge::GrpcMethod& method,
                                             const std::string& body, const CallFacts& facts);
   edge::HttpResponse CallUnary(Fiber& fiber, const edge::GrpcMethod& method,
                                const MethodTypes& types, const std::string& body, CallFacts facts,
                                bool may_chunk);
   edge::HttpResponse CallStreaming(Fiber& fiber, const edge::GrpcMethod& method,
-                                   const MethodTypes& types, const std::string& body,
+                                   const MethodTypes& types, const edge::HttpRequest& request,
                                    CallFacts facts);
+  Padding PaddingFor(const MethodTypes& types, const CallFacts& facts, bool is_unframed) const;
+  edge::HttpResponse CallForEvents(Fiber& fiber, const edge::HttpRequest& request, CallFacts facts);
   edge::HttpResponse OpenSocket(const edge::HttpRequest& request, CallFacts facts);
   void ServeSocket(Fiber& fiber, runtime::Stream& stream, const CallFacts& facts);
 

@@ -1,5 +1,6 @@
 #include "framework/gateway/stream_call.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -61,7 +62,7 @@ StreamCall::StreamCall(fiber::Scheduler& scheduler, edge::GrpcServer& server,
     : json_(json),
       response_type_(std::move(response_type)),
       facts_(std::move(facts)),
-      room_(server),
+      room_(server, written_),
       charge_(server.budget()),
       scope_(scheduler) {}
 
@@ -72,6 +73,15 @@ StreamCall::~StreamCall() {
 
 void StreamCall::Push(std::string request) {
   if (requests_ended_ || status_) return;
+  if (heartbeat_rule_ && heartbeat_request_.empty()) heartbeat_request_ = heartbeat_rule_(request);
+  Deliver(std::move(request));
+}
+
+void StreamCall::AskForHeartbeat() {
+  if (!heartbeat_request_.empty() && requests_.empty()) Deliver(heartbeat_request_);
+}
+
+void StreamCall::Deliver(std::string request) {
   requests_.push_back(std::move(request));
   pushed_.WakeAll();
   if (open_ != nullptr) keeper_->OnReadable(*open_);
@@ -154,13 +164,25 @@ void StreamCall::End(GrpcStatus status) {
   read_.WakeAll();
 }
 
-std::optional<std::string> StreamCall::Take(Fiber& fiber) {
+void StreamCall::WaitOnce(Fiber& fiber, MonoTime until) {
+  if (written_.Wait(fiber, std::min(until, facts_.deadline)) || until < facts_.deadline) return;
+  End({GrpcCode::kDeadlineExceeded, "context deadline exceeded"});
+  scope_.Cancel();
+}
+
+bool StreamCall::AwaitAcceptance(Fiber& fiber) {
+  while (!HasNews() && !room_.was_quiet) WaitOnce(fiber, kNoDeadline);
+  return HasNews();
+}
+
+bool StreamCall::AwaitNews(Fiber& fiber, MonoTime until) {
   if (std::exchange(leaving_bytes_, 0) > 0) room_.Hold(queued_bytes_);
-  while (messages_.empty() && !status_) {
-    if (written_.Wait(fiber, facts_.deadline)) continue;
-    End({GrpcCode::kDeadlineExceeded, "context deadline exceeded"});
-    scope_.Cancel();
-  }
+  while (!HasNews() && fiber.now() < until) WaitOnce(fiber, until);
+  return HasNews();
+}
+
+std::optional<std::string> StreamCall::Take(Fiber& fiber) {
+  AwaitNews(fiber, kNoDeadline);
   std::string lines;
   while (!messages_.empty() && lines.size() < kTakenBytesMax()) lines += TakeLine(fiber);
   if (!lines.empty()) return lines;
@@ -177,8 +199,10 @@ std::string StreamCall::TakeLine(Fiber& fiber) {
   room_.Hold(queued_bytes_ + leaving_bytes_);
   taken_.WakeAll();
   if (open_ != nullptr && !IsFull() && open_->TakeWish()) keeper_->OnRoom();
-  const absl::StatusOr<std::string> json = json_.ToJson(fiber, response_type_, message);
-  if (json.ok()) return absl::StrCat(R"({"result":)", *json, "}\n");
+  absl::StatusOr<std::string> json = json_.ToJson(fiber, response_type_, message);
+  if (json.ok() && !format_) return absl::StrCat(R"({"result":)", *json, "}\n");
+  if (json.ok()) json = format_(fiber, message, *json);
+  if (json.ok()) return *std::move(json);
   // The call is of no use any more.
   scope_.Cancel();
   messages_.clear();

@@ -1,4 +1,4 @@
-// StreamCall: a streaming call of the gateway. Its messages leave as lines of JSON.
+// StreamCall: a streaming call of the gateway. Its messages leave as JSON.
 #ifndef LOCKSTEP_FRAMEWORK_GATEWAY_STREAM_CALL_H_
 #define LOCKSTEP_FRAMEWORK_GATEWAY_STREAM_CALL_H_
 
@@ -8,9 +8,13 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
+#include <utility>
 
+#include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
 #include "framework/edge/grpc/grpc_service.h"
+#include "framework/edge/grpc/quiet_stream.h"
 #include "framework/fiber/scheduler.h"
 #include "framework/fiber/sync.h"
 #include "framework/gateway/answer_room.h"
@@ -33,12 +37,26 @@ struct CallFacts final {
 // Invariant: queued_bytes_ is the size of messages_.
 class StreamCall final : public edge::GrpcServerStream {
  public:
+  // The text that is sent for a message and its JSON. May suspend.
+  using Format = std::function<absl::StatusOr<std::string>(Fiber&, std::string_view message,
+                                                           const std::string& json)>;
+  // For a request of the client: a request that the handler answers with a message that this client
+  // takes for a heartbeat, or "".
+  using HeartbeatRule = std::function<std::string(std::string_view request)>;
+
   // Server and JSON are borrowed.
   StreamCall(fiber::Scheduler& scheduler, edge::GrpcServer& server, const MessageJson& json,
              std::string response_type, CallFacts facts);
   StreamCall(const StreamCall&) = delete;
   StreamCall& operator=(const StreamCall&) = delete;
   ~StreamCall() override;
+
+  // Replaces the lines of Take.
+  void set_format(Format format) { format_ = std::move(format); }
+  // REQUIRES: nothing was pushed.
+  void set_heartbeat_rule(HeartbeatRule rule) { heartbeat_rule_ = std::move(rule); }
+  // Passes the handler the request that the rule has found, if any.
+  void AskForHeartbeat();
 
   // The client's messages, and that it sends no more. What comes after the end is dropped.
   void Push(std::string request);
@@ -61,8 +79,17 @@ class StreamCall final : public edge::GrpcServerStream {
   // {"result":{...}} and a newline for what has been written, as soon as there is something. At the
   // end, if the call has failed, why; then nothing. Suspends.
   std::optional<std::string> Take(Fiber& fiber);
+  // Suspends until Take would not wait. False: `until` came first.
+  bool AwaitNews(Fiber& fiber, MonoTime until);
+  // The same without a limit. False: the handler has called NoteQuietStream first.
+  bool AwaitAcceptance(Fiber& fiber);
+  // Whether Take has told the end.
+  bool is_over() const { return is_over_; }
+  // REQUIRES: is_over().
+  const edge::GrpcStatus& status() const { return *status_; }
   // Of the answer that begins with what the first Take has returned.
   int http_status() const;
+  MonoTime deadline() const { return facts_.deadline; }
 
   bool Read(Fiber& fiber, std::string* message) override;
   void Write(Fiber& fiber, absl::string_view message) override;
@@ -71,7 +98,20 @@ class StreamCall final : public edge::GrpcServerStream {
 
  private:
   class Open;
+  struct Room final : AnswerRoom, edge::QuietStreamListener {
+    Room(edge::GrpcServer& server, fiber::WaitQueue& queue) : AnswerRoom(server), waiting(queue) {}
+    void OnQuiet() override {
+      if (!std::exchange(was_quiet, true)) waiting.WakeAll();
+    }
 
+    fiber::WaitQueue& waiting;
+    bool was_quiet = false;
+  };
+
+  bool HasNews() const { return !messages_.empty() || status_; }
+  // Waits for one wake-up, and ends the call at its deadline.
+  void WaitOnce(Fiber& fiber, MonoTime until);
+  void Deliver(std::string request);
   bool IsFull() const;
   void TellOfRoomLater();
   void TakeRequest(std::string* message);
@@ -82,6 +122,9 @@ class StreamCall final : public edge::GrpcServerStream {
   const MessageJson& json_;
   const std::string response_type_;
   const CallFacts facts_;
+  Format format_;
+  HeartbeatRule heartbeat_rule_;
+  std::string heartbeat_request_;
   std::deque<std::string> requests_;
   bool requests_ended_ = false;
   fiber::WaitQueue pushed_;
@@ -94,7 +137,7 @@ class StreamCall final : public edge::GrpcServerStream {
   bool is_over_ = false;                    // and that was told
   fiber::WaitQueue written_;
   fiber::WaitQueue taken_;
-  AnswerRoom room_;
+  Room room_;
   edge::RequestCharge charge_;
   std::unique_ptr<CallRecord> record_;  // from Start on
   // Of a call that goes on when its handler has returned.

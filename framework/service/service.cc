@@ -3,12 +3,15 @@
 #include <algorithm>
 
 #include "absl/strings/escaping.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "framework/access/web_policy.h"
 #include "framework/edge/group_protocol.h"
+#include "framework/edge/host_names.h"
 #include "framework/edge/tls/digest.h"
 #include "framework/gateway/answers.h"
 #include "framework/gateway/gateway.h"
+#include "framework/gateway/server_events.h"
 #include "framework/members/history_keeper.h"
 #include "framework/node/backup/history_calls.h"
 #include "framework/node/node_options.h"
@@ -46,7 +49,22 @@ gateway::Api JsonApiOf(service::Handlers handlers, service::ServiceGate* gate) {
   return {{.descriptors = "", .uses_linked_types = true},
           method_at,
           authorize,
-          /*authorizes_streams=*/true};
+          /*authorizes_streams=*/true,
+          /*has_typed_streams=*/true};
+}
+
+// A browser sends no Origin with a GET to its page's own host, and by DNS rebinding that can be any
+// name in the public DNS. An address cannot be rebound, and neither can a name without a dot.
+bool MayBeRebound(const ClientLimits& limits, const edge::HttpRequest& request) {
+  const std::string host(request.headers.Find("Host").value_or(""));
+  const std::string_view name = edge::WithoutPort(host);
+  if (request.is_encrypted || name.find('.') == name.npos ||
+      name.find_first_not_of("0123456789.") == name.npos ||
+      std::ranges::count(limits.hosts, name) > 0)
+    return false;
+  return std::ranges::none_of(limits.origins, [&](const std::string& origin) {
+    return origin == "*" || absl::EndsWithIgnoreCase(origin, "://" + host);
+  });
 }
 
 // A service may have no authentication, so it refuses pages that --cors does not name.
@@ -54,11 +72,17 @@ class GatewayForPrograms final : public edge::HttpHandler {
  public:
   GatewayForPrograms(service::Handlers handlers, service::ServiceGate* gate,
                      edge::GrpcServer& server, edge::HttpHandler& pages)
-      : origins_(handlers.limits().origins), gateway_(JsonApiOf(handlers, gate), server, pages) {}
+      : limits_(handlers.limits()), gateway_(JsonApiOf(handlers, gate), server, pages) {}
 
   edge::HttpResponse Handle(Fiber& fiber, const edge::HttpRequest& request) override {
-    if (!access::IsFromPage(request)) return Route(fiber, request);
-    if (access::AllowedOrigin(origins_, request).empty()) {
+    if (!access::IsFromPage(request)) {
+      if (!gateway::WantsEvents(request) || !MayBeRebound(limits_, request))
+        return Route(fiber, request);
+      return edge::PlainText(403,
+                             "a web page of this Host cannot read events: name its origin in "
+                             "--cors or the host in --host-whitelist, or use TLS\n");
+    }
+    if (access::AllowedOrigin(limits_.origins, request).empty()) {
       return edge::PlainText(403,
                              "web pages cannot call this service directly: use a proxy that checks "
                              "and removes the Origin header, or name the origin in --cors\n");
@@ -66,8 +90,9 @@ class GatewayForPrograms final : public edge::HttpHandler {
     edge::HttpResponse response;
     if (request.method != "OPTIONS") response = Route(fiber, request);
     constexpr access::Preflight kPreflight{
-        "GET, POST", "Authorization, Content-Type, Idempotency-Key, traceparent, tracestate"};
-    access::AddCorsHeaders(origins_, kPreflight, request, response);
+        "GET, POST",
+        "Authorization, Content-Type, Idempotency-Key, Last-Event-ID, traceparent, tracestate"};
+    access::AddCorsHeaders(limits_.origins, kPreflight, request, response);
     return response;
   }
   edge::HttpResponse Refuse(const edge::HttpRefusal& refusal) override {
@@ -85,7 +110,7 @@ class GatewayForPrograms final : public edge::HttpHandler {
         {edge::GrpcCode::kUnimplemented, "this member's program has no handler for that method"});
   }
 
-  const access::Names& origins_;
+  const ClientLimits& limits_;
   gateway::Gateway gateway_;
 };
 

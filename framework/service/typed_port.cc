@@ -18,6 +18,7 @@
 #include "framework/base/tunable.h"
 #include "framework/calls/routes.h"
 #include "framework/edge/group_protocol.h"
+#include "framework/edge/grpc/quiet_stream.h"
 #include "framework/edge/grpc/result_forecast.h"
 #include "framework/gateway/gateway.h"
 #include "framework/runtime/timeline.h"
@@ -145,6 +146,7 @@ class TypedPort final {
         // A long backlog must not hold the loop.
         fiber.SleepFor(Duration(1));
       } else if (const std::optional<Wait> wait = WaitOf(result)) {
+        edge::NoteQuietStream(request);
         const MonoTime until = fiber.now() + std::min(wait->timeout, kStreamRound);
         RETURN_IF_ERROR(waits_[admitted.slot].Await(fiber, *wait, until, [] {}).status());
       } else {

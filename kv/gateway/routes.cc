@@ -1,6 +1,7 @@
 #include "kv/gateway/routes.h"
 
 #include "kv/gateway/descriptors.h"
+#include "kv/proto/rpc.pb.h"
 
 namespace lockstep::kv {
 namespace {
@@ -80,6 +81,19 @@ std::string_view BehindPrefix(std::string_view path) {
   return {};
 }
 
+// The only heartbeat that etcd's protocol has is a progress notification. A watch gets it if it has
+// asked for those, or comes by HTTP/1.0 and so most likely through nginx. Other clients may take
+// every line for an event, or parse every chunk as a message, and must get nothing.
+std::string HeartbeatRequest(std::string_view method, std::string_view message, bool is_unframed) {
+  etcdserverpb::WatchRequest request;
+  if (method != "/etcdserverpb.Watch/Watch" ||
+      !request.ParseFromArray(message.data(), static_cast<int>(message.size())) ||
+      !(is_unframed || request.create_request().progress_notify()))
+    return "";
+  request.mutable_progress_request();
+  return request.SerializeAsString();
+}
+
 }  // namespace
 
 absl::Span<const Route> Routes() { return kRoutes; }
@@ -99,7 +113,10 @@ gateway::Api GatewayApi(gateway::Authorizer authorize) {
           [](std::string_view path) {
             return IsGatewayPath(path) ? std::optional(MethodAt(path)) : std::nullopt;
           },
-          std::move(authorize)};
+          std::move(authorize),
+          /*authorizes_streams=*/false,
+          /*has_typed_streams=*/false,
+          HeartbeatRequest};
 }
 
 }  // namespace lockstep::kv

@@ -47,8 +47,8 @@ class Page(http.server.BaseHTTPRequestHandler):
         pass
 
 
-def serve_page():
-    server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Page)
+def serve_page(page=Page):
+    server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), page)
     threading.Thread(target=server.serve_forever, daemon=True).start()
     return "http://127.0.0.1:%d" % server.server_port
 

@@ -9,7 +9,7 @@ lockstep_library(service_formats_sim
   DEPS lockstep_calls lockstep_gateway lockstep_service lockstep_sim simulated_defaults_schema simulated_samples_schema
   LIBS Boost::json)
 lockstep_library(service_parts_sim
-  SOURCES call_key_steps.cc gateway_steps.cc test_kit_steps.cc wait_steps.cc
+  SOURCES call_key_steps.cc gateway_steps.cc quiet_stream_steps.cc test_kit_steps.cc wait_steps.cc
   DEPS lockstep_gateway lockstep_service lockstep_sim_scenario simulated_samples_schema)
 lockstep_library(service_model_sim
   SOURCES group_model.cc plan.cc planned_service.cc tables_model.cc

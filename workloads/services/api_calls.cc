@@ -304,6 +304,24 @@ absl::Status ApiCalls::SendInvalidCall(Fiber& fiber) {
       {{}, is_misdirected ? absl::UnavailableError("") : absl::InvalidArgumentError("")});
 }
 
+// A page on the member's own host sends no Origin. The stream is quiet, and starts at once.
+absl::Status ApiCalls::ListenFromOwnPage(Fiber& fiber) {
+  const std::string host = dice_.Pick({"n1", "10.0.0.1:2379", "rebound.example"});
+  const bool allows_all = std::ranges::count(limits_.origins, "*") > 0;
+  int status = host == "rebound.example" && !allows_all ? 403 : 200;
+  if (!limits_.hosts.empty() && limits_.hosts[0] != "*" && host != "n1") status = 421;
+  cluster_.Pace(fiber);
+  ASSIGN_OR_RETURN(const auto stream,
+                   cluster_.environment().network.Dial(fiber, cluster_.AnyAddress(), kNoDeadline));
+  RETURN_IF_ERROR(stream->Write(
+      fiber, absl::StrCat("GET /samples.Notebook/Follow?access_token=ann&request=",
+                          edge::PercentEncoded(R"({"book":"quiet","wait_ms":60000})"),
+                          " HTTP/1.1\r\nHost: ", host, "\r\nAccept: text/event-stream\r\n\r\n")));
+  stream->SetReadDeadline(fiber.now() + kApiTimeout);
+  return cluster_.Same("answer to a listener", ReadUntil(fiber, *stream, "\r\n\r\n").substr(0, 12),
+                       absl::StrCat("HTTP/1.1 ", status));
+}
+
 absl::Status ApiCalls::SendFromPage(Fiber& fiber) {
   const std::string origin = dice_.Pick({"http://page", "http://other"});
   const std::string host = dice_.Pick({"n1", "n1", "unlisted"});
@@ -311,6 +329,7 @@ absl::Status ApiCalls::SendFromPage(Fiber& fiber) {
   const auto lists = [](const auto& names, const std::string& name) {
     return !names.empty() && (names[0] == "*" || names[0] == name);
   };
+  if (dice_.OneIn(3)) return ListenFromOwnPage(fiber);
   int status = verb == "POST" ? 404 : 200;
   if (!lists(limits_.origins, origin)) status = 403;
   if (!limits_.hosts.empty() && !lists(limits_.hosts, host)) status = 421;

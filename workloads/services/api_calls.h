@@ -47,6 +47,7 @@ class ApiCalls final {
   absl::Status ReadAuditLog(Fiber& fiber);
 
  private:
+  absl::Status ListenFromOwnPage(Fiber& fiber);
   bool authenticates() const;
   std::string Unique(const char* prefix) { return absl::StrCat(prefix, ++serial_); }
   Reply Send(Fiber& fiber, const NoteCall& call);

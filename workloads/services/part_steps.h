@@ -9,6 +9,7 @@
 namespace lockstep::services {
 
 std::unique_ptr<Steps> MakeGatewaySteps(const Steps::Setup& setup);
+std::unique_ptr<Steps> MakeQuietStreamSteps(const Steps::Setup& setup);
 std::unique_ptr<Steps> MakeWaitSteps(const Steps::Setup& setup);
 std::unique_ptr<Steps> MakeTestKitSteps(const Steps::Setup& setup);
 

@@ -16,13 +16,13 @@ struct StepKind final {
 
 // A seed runs these one after the other.
 constexpr StepKind kStepKinds[] = {
-    {"machine", MakeMachineSteps, 220}, {"schemas", MakeSchemaSteps, 120},
-    {"mistakes", MakeMistakeSteps, 16}, {"slots", MakeSlotSteps, 10},
-    {"codecs", MakeCodecSteps, 60},     {"JSON", MakeJsonSteps, 30},
-    {"gateway", MakeGatewaySteps, 30},  {"waits", MakeWaitSteps, 60},
-    {"test kit", MakeTestKitSteps, 2},  {"manifest", MakeManifestSteps, 3},
-    {"restores", MakeRestoreSteps, 40}, {"deploys", MakeDeploySteps, 5},
-    {"call keys", MakeCallKeySteps, 40}};
+    {"machine", MakeMachineSteps, 220},  {"schemas", MakeSchemaSteps, 120},
+    {"mistakes", MakeMistakeSteps, 16},  {"slots", MakeSlotSteps, 10},
+    {"codecs", MakeCodecSteps, 60},      {"JSON", MakeJsonSteps, 30},
+    {"gateway", MakeGatewaySteps, 30},   {"waits", MakeWaitSteps, 60},
+    {"test kit", MakeTestKitSteps, 2},   {"manifest", MakeManifestSteps, 3},
+    {"restores", MakeRestoreSteps, 40},  {"deploys", MakeDeploySteps, 5},
+    {"call keys", MakeCallKeySteps, 40}, {"quiet streams", MakeQuietStreamSteps, 30}};
 
 void RunSteps(Fiber& fiber, const StepKind& kind, sim::Draws& draws, sim::RunResult& result) {
   Dice dice(base::KeyedDraw(result.seed, kind.name, 0, 0));

@@ -173,6 +173,9 @@ void HttpServer::Handle(Fiber& fiber, Connection& connection, Call& call) {
     }
     return call.over.Set();
   }
+  // Otherwise nginx passes a response on only when its buffer is full.
+  if (call.is_endless && !response.headers.Find("X-Accel-Buffering"))
+    response.headers.Add("X-Accel-Buffering", "no");
   const bool is_old = request.minor_version == 0;
   HttpFraming framing{.keep_alive = keep_alive && !is_draining_,
                       .is_chunked = response.more && !is_old};

@@ -8,8 +8,9 @@ namespace {
 
 constexpr limits::Tunable<size_t> kReceiveBytes{"http.web_socket_read_bytes", size_t{4} * 1024, 1,
                                                 256};
-// A client that is silent is asked whether it is there, and has as long again to say so.
-constexpr Duration kSilenceMax = Seconds(60);
+// A silent client is pinged so often that proxies keep the connection, and dropped after 120 s.
+constexpr Duration kPingInterval = Seconds(30);
+constexpr int kUnansweredPingsMax = 3;
 // As GrpcServer.
 constexpr Duration kStallMaxIfShort = Seconds(2);
 // As HttpServer.
@@ -38,8 +39,8 @@ std::optional<std::string> WebSocketSession::Read(Fiber& fiber) {
 }
 
 bool WebSocketSession::Receive(Fiber& fiber) {
-  bool was_asked = false;
-  MonoTime silent_until = fiber.now() + kSilenceMax;
+  int pings = 0;
+  MonoTime silent_until = fiber.now() + kPingInterval;
   for (bool has_room = !charge_ || charge_->Resize(reader_.held_bytes()); has_room;) {
     const bool is_charged = charge_ && charge_->bytes() > 0;
     char bytes[kReceiveBytes.usual()];
@@ -52,9 +53,9 @@ bool WebSocketSession::Receive(Fiber& fiber) {
     if (!absl::IsDeadlineExceeded(count.status())) return false;
     has_room = !is_charged || !charge_->is_server_short();
     if (fiber.now() < silent_until) continue;
-    if (std::exchange(was_asked, true)) return false;
+    if (pings++ == kUnansweredPingsMax) return false;
     if (!Send(fiber, EncodeWebSocketMessage(WebSocketKind::kPing, ""))) return false;
-    silent_until = fiber.now() + kSilenceMax;
+    silent_until = fiber.now() + kPingInterval;
   }
   Close(fiber, WebSocketEnd::kTryAgainLater);
   return false;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "framework/edge/grpc/quiet_stream.h"
 #include "kv/api/errors.h"
 #include "kv/proto/election.pb.h"
 
@@ -118,6 +119,7 @@ GrpcStatus ElectionService::Observe(const Call& call, edge::GrpcServerStream& st
       Tell(call, stream, header, *owner);
       read = Follow(call, owner->key(), header.revision(), stream);
     } else {
+      edge::NoteQuietStream(call.request);
       read = AwaitFirst(call, election.name(), header.revision());
     }
     if (!read.ok()) return read;

@@ -139,7 +139,8 @@ TEST(Http, AnAnswerOfUnknownLengthComesInChunksAndKeepsItsConnection) {
   const std::string answer = World().Raw(
       "GET /pieces HTTP/1.1\r\nHost: h\r\n\r\nGET /next HTTP/1.1\r\nConnection: close\r\n\r\n");
   EXPECT_TRUE(absl::StrContains(answer,
-                                "Transfer-Encoding: chunked\r\n\r\n1\r\n0\r\n"
+                                "Transfer-Encoding: chunked\r\nX-Accel-Buffering: no\r\n"
+                                "\r\n1\r\n0\r\n"
                                 "2\r\n,1\r\n2\r\n,2\r\n2\r\n,3\r\n0\r\n\r\nHTTP/1.1 200"))
       << answer;
   EXPECT_FALSE(absl::StrContains(answer.substr(0, answer.find("\r\n\r\n")), "Content-Length"));

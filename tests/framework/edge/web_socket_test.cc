@@ -110,9 +110,9 @@ TEST(WebSocketSession, AnswersPingsAsksTheSilentAndSaysWhyItEnds) {
   std::string said;
   fibers.Spawn("client", [&, own = client.get()](Fiber& fiber) {
     EXPECT_TRUE(own->Write(fiber, {Text("a") + Frame(kLast | 9, "?")}).ok());
-    fiber.SleepFor(Seconds(90));
+    fiber.SleepFor(Seconds(45));
     EXPECT_TRUE(own->Write(fiber, {Frame(kLast | 10, "")}).ok());
-    fiber.SleepFor(Seconds(50));
+    fiber.SleepFor(Seconds(25));
     EXPECT_TRUE(own->Write(fiber, {Text("b") + Frame(kLast | 3, "")}).ok());
     char buffer[100];
     for (;;) {

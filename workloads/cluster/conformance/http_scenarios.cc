@@ -25,8 +25,8 @@ class RawHttp final {
     api_.NoteRequest("HTTP", bytes);
     api_.ExpectOk(stream_->Write(api_.fiber(), bytes));
   }
-  // Reads up to the end of `text`.
-  void Await(const std::string& text, Script::Where where = Script::Where::current()) {
+  // Reads up to the end of `text`, and returns what came before it.
+  std::string Await(const std::string& text, Script::Where where = Script::Where::current()) {
     stream_->SetReadDeadline(api_.fiber().now() + Seconds(2));
     while (!absl::StrContains(unread_, text)) {
       std::string piece(1024, '\0');
@@ -34,7 +34,9 @@ class RawHttp final {
       api_.Require(!piece.empty(), absl::StrCat(text, " in ", unread_), where);
       unread_ += piece;
     }
-    unread_.erase(0, unread_.find(text) + text.size());
+    std::string before = unread_.substr(0, unread_.find(text));
+    unread_.erase(0, before.size() + text.size());
+    return before;
   }
 
  private:
@@ -82,6 +84,29 @@ void GatewayWatches(ApiScript& api) {
   }
   api.Sleep(Seconds(2));
   api.ExpectMetrics({{"debugging_mvcc_watcher_total", 0}});
+}
+
+// Only a client that can take a heartbeat gets one.
+void GatewayHeartbeats(ApiScript& api) {
+  api.Start();
+  const auto post = [](RawHttp& client, const char* line, const std::string& body) {
+    client.Send(absl::StrCat("POST /v3/", line, "\r\nHost: n1\r\nContent-Length: ", body.size(),
+                             "\r\n\r\n", body));
+    client.Await("X-Accel-Buffering: no\r\n\r\n");
+  };
+  RawHttp plain(api), asking(api), proxied(api), observer(api);
+  post(plain, "watch HTTP/1.1", R"({"create_request":{"key":"aw=="}})");
+  post(asking, "watch HTTP/1.1", R"({"create_request":{"key":"aw==","progress_notify":true}})");
+  post(proxied, "watch HTTP/1.0", R"({"create_request":{"key":"aw=="}})");
+  post(observer, "election/observe HTTP/1.0", R"({"name":"ZQ=="})");
+  plain.Await("\"created\":true}}\n");
+  for (int i = 0; i < 2; ++i) {
+    api.Sleep(Seconds(10));
+    for (RawHttp* client : {&asking, &proxied}) client->Await(R"("watch_id":"-1")");
+    observer.Await(" ");
+  }
+  api.Put("k", "v");
+  api.Require(absl::StrContains(plain.Await("}\n"), "events"), "an event as the next line");
 }
 
 void GatewayPaths(ApiScript& api) {
@@ -222,6 +247,7 @@ void StatusAndMetrics(ApiScript& api) {
 std::vector<ApiScenario> HttpScenarios() {
   return {{"gateway", GatewayPaths},
           {"gateway watches", GatewayWatches},
+          {"gateway heartbeats", GatewayHeartbeats},
           {"http access", HttpAccessRules},
           {"metrics", StatusAndMetrics}};
 }

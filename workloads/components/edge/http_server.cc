@@ -142,10 +142,10 @@ class HttpServerTrial final : public Trial {
     for (std::string& piece : pieces) piece = Bytes(Below(3) * 40);
     one.response.more = OneByOne(pieces);
     pieces.push_front(one.response.body);
-    bytes += "\r\n";
-    for (const std::string& piece : pieces) bytes += is_old || piece.empty() ? piece : Chunk(piece);
     const bool breaks = OneIn(5);
     if (breaks || OneIn(2)) one.response.is_complete = [breaks] { return !breaks; };
+    bytes += one.response.is_complete ? "\r\n" : "X-Accel-Buffering: no\r\n\r\n";
+    for (const std::string& piece : pieces) bytes += is_old || piece.empty() ? piece : Chunk(piece);
     one.closes |= breaks;
     return is_old || breaks ? bytes : bytes + Chunk("");
   }
@@ -289,7 +289,9 @@ class HttpServerTrial final : public Trial {
     Lasted("an HTTP shutdown", begun,
            is_endless ? Duration(0) : std::min(work - Seconds(1), Seconds(4)));
     std::string wanted =
-        streams ? StatusLine(200) + "Transfer-Encoding: chunked\r\n\r\n" + Chunk("ok") : "";
+        streams ? Text(StatusLine(200), "Transfer-Encoding: chunked\r\n",
+                       is_endless ? "X-Accel-Buffering: no\r\n" : "", "\r\n", Chunk("ok"))
+                : "";
     if (!is_endless && work < Seconds(5))
       wanted += streams ? Chunk("")
                         : StatusLine(200) + "Connection: close\r\nContent-Length: 2\r\n\r\nok";

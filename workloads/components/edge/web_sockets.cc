@@ -134,9 +134,10 @@ class WebSocketTrial final : public Trial {
     const auto stream = Connect(200, OneIn(2));
     const MonoTime begun = now();
     Receive(fiber_, *stream, Seconds(100), Frame(kPing, ""));
-    Lasted("the silence before a WebSocket ping", begun, Seconds(60));
-    ExpectEnd(*stream, Masked(kPong, ""), Frame(kPing, ""), Seconds(120));
+    Lasted("the silence before a WebSocket ping", begun, Seconds(30));
+    ExpectEnd(*stream, Masked(kPong, ""), ThreePings(), Seconds(120));
   }
+  std::string ThreePings() { return Frame(kPing, "") + Frame(kPing, "") + Frame(kPing, ""); }
 
   // Unfinished messages get 3/4 of the budget, and above a half the server is short.
   void HoldMemory() {
@@ -144,7 +145,7 @@ class WebSocketTrial final : public Trial {
     const auto size = Pick<size_t>({10'000, 10'001, 15'000, 15'001});
     const std::string sent = Masked(kText, Bytes(size));
     const std::string unfinished = sent.substr(0, size);
-    if (size == 10'000) return ExpectEnd(*stream, unfinished, Frame(kPing, ""), Seconds(120));
+    if (size == 10'000) return ExpectEnd(*stream, unfinished, ThreePings(), Seconds(120));
     ExpectEnd(*stream, unfinished, Closing(1013), Seconds(size > 15'000 ? 0 : 2));
   }
 
