@@ -1,5 +1,6 @@
 #include "framework/gateway/gateway.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -53,6 +54,17 @@ std::optional<CallFacts> FactsOf(Fiber& fiber, const edge::HttpRequest& request,
     }
   }
   return facts;
+}
+
+// By default, neither nginx nor haproxy names itself. But nginx speaks HTTP/1.0, and haproxy writes
+// the names of headers in lower case and drops keep-alive.
+bool SeemsProxied(const edge::HttpRequest& request) {
+  const edge::HttpHeaders& headers = request.headers;
+  if (request.minor_version == 0 || headers.Find("Via") || headers.Find("Forwarded") ||
+      headers.Find("X-Forwarded-For"))
+    return true;
+  return headers.Find("Connection") != "keep-alive" &&
+         std::ranges::any_of(headers.all(), [](const auto& one) { return one.first == "host"; });
 }
 
 GrpcStatus TooLate() { return {GrpcCode::kDeadlineExceeded, "context deadline exceeded"}; }
@@ -185,16 +197,16 @@ absl::StatusOr<bool> Gateway::PushSome(Fiber& fiber, StreamCall& call, const Met
   return true;
 }
 
-Padding Gateway::PaddingFor(const MethodTypes& types, const CallFacts& facts,
-                            bool is_unframed) const {
+Padding Gateway::PaddingFor(const edge::HttpRequest& request, const MethodTypes& types,
+                            const CallFacts& facts) const {
   // Some of etcd's clients parse each chunk as one JSON value.
   if (!api_.has_typed_streams)
-    return is_unframed && !types.requests_stream ? Padding::kHeartbeat : Padding::kNone;
+    return SeemsProxied(request) && !types.requests_stream ? Padding::kHeartbeat : Padding::kNone;
   // Released clients do not name themselves, but nobody else has a reason to send a stream both.
   const bool is_own_client = facts.metadata.Find(edge::kIdempotencyKeyHeader) &&
                              facts.metadata.Find(edge::kQuorumTimeoutHeader);
   if (!is_own_client) return Padding::kHeartbeat;
-  return is_unframed ? Padding::kOpenLine : Padding::kSilence;
+  return request.minor_version == 0 ? Padding::kOpenLine : Padding::kSilence;
 }
 
 HttpResponse Gateway::CallStreaming(Fiber& fiber, const edge::GrpcMethod& method,
@@ -202,14 +214,14 @@ HttpResponse Gateway::CallStreaming(Fiber& fiber, const edge::GrpcMethod& method
                                     CallFacts facts) {
   const std::string& body = request.body;
   if (auto refusal = Refusal(fiber, method, body, facts)) return *std::move(refusal);
-  const bool is_unframed = request.minor_version == 0;
-  const Padding padding = PaddingFor(types, facts, is_unframed);
+  const Padding padding = PaddingFor(request, types, facts);
   const auto call =
       std::make_shared<StreamCall>(fiber.scheduler(), server_, *json_, types.response, facts);
   if (api_.heartbeat_request) {
-    call->set_heartbeat_rule([this, name = facts.method, is_unframed](std::string_view message) {
-      return api_.heartbeat_request(name, message, is_unframed);
-    });
+    call->set_heartbeat_rule(
+        [this, name = facts.method, is_proxied = SeemsProxied(request)](std::string_view message) {
+          return api_.heartbeat_request(name, message, is_proxied);
+        });
   }
   // The HTTP server stops counting the body when the answer begins.
   if (!call->charge().Resize(body.size()))

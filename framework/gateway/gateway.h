@@ -37,8 +37,8 @@ struct Api final {
   // The streams are those of a typed service: they have cursors, a GET reads them as server-sent
   // events, and their clients read by lines.
   bool has_typed_streams = false;
-  // StreamCall::HeartbeatRule for a POST. `is_unframed`: the answer has no chunks. May be null.
-  std::function<std::string(std::string_view method, std::string_view request, bool is_unframed)>
+  // StreamCall::HeartbeatRule for a POST. May be null.
+  std::function<std::string(std::string_view method, std::string_view request, bool is_proxied)>
       heartbeat_request{};
 };
 
@@ -73,7 +73,8 @@ class Gateway final : public edge::HttpHandler {
   edge::HttpResponse CallStreaming(Fiber& fiber, const edge::GrpcMethod& method,
                                    const MethodTypes& types, const edge::HttpRequest& request,
                                    CallFacts facts);
-  Padding PaddingFor(const MethodTypes& types, const CallFacts& facts, bool is_unframed) const;
+  Padding PaddingFor(const edge::HttpRequest& request, const MethodTypes& types,
+                     const CallFacts& facts) const;
   edge::HttpResponse CallForEvents(Fiber& fiber, const edge::HttpRequest& request, CallFacts facts);
   edge::HttpResponse OpenSocket(const edge::HttpRequest& request, CallFacts facts);
   void ServeSocket(Fiber& fiber, runtime::Stream& stream, const CallFacts& facts);

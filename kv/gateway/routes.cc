@@ -82,13 +82,13 @@ std::string_view BehindPrefix(std::string_view path) {
 }
 
 // The only heartbeat that etcd's protocol has is a progress notification. A watch gets it if it has
-// asked for those, or comes by HTTP/1.0 and so most likely through nginx. Other clients may take
-// every line for an event, or parse every chunk as a message, and must get nothing.
-std::string HeartbeatRequest(std::string_view method, std::string_view message, bool is_unframed) {
+// asked for those, or if a proxy would close it otherwise. White space would not do: etcd3gw parses
+// every chunk as a message.
+std::string HeartbeatRequest(std::string_view method, std::string_view message, bool is_proxied) {
   etcdserverpb::WatchRequest request;
   if (method != "/etcdserverpb.Watch/Watch" ||
       !request.ParseFromArray(message.data(), static_cast<int>(message.size())) ||
-      !(is_unframed || request.create_request().progress_notify()))
+      !(is_proxied || request.create_request().progress_notify()))
     return "";
   request.mutable_progress_request();
   return request.SerializeAsString();

@@ -135,11 +135,9 @@ def quiet_streams_start_at_once_and_stay_open(tools, directory):
             opened = {"the hub's events": send(to_hub, "/v1/changes?tenant=acme&ns=default&format=plain", None, {**token, **EVENTS}),
                       "JSON lines": send(to_service, "/feeds.Feeds/ByNumber", {"cursor": 1}),
                       "a service's events": send(to_service, "/feeds.Feeds/ByNumber", None, {**SECRET, **EVENTS, "Last-Event-ID": "1"}),
-                      "a watch with progress": send(to_kv, "/v3/watch", {"create_request": {**watch, "progress_notify": True}}, {})}
-            if kind is nginx:
-                opened["a watch"] = send(to_kv, "/v3/watch", {"create_request": watch}, {})
-                opened["an observer"] = send(to_kv, "/v3/election/observe", election, {})
-            else:
+                      "a watch": send(to_kv, "/v3/watch", {"create_request": watch}, {}),
+                      "an observer": send(to_kv, "/v3/election/observe", election, {})}
+            if kind is haproxy:
                 web_socket = stack.enter_context(open_socket(to_kv))
             streams.update({f"{name} through {kind.__name__}": stream for name, stream in opened.items()})
             same(send(to_service, "/feeds.Feeds/ByNumber", {}, {}).status, 401)
@@ -152,9 +150,12 @@ def quiet_streams_start_at_once_and_stay_open(tools, directory):
         succeed(kv.client, "/v3/kv/put", {**watch, "value": "news"}, {})
         succeed(kv.client, "/v3/election/campaign", {**election, "lease": lease, "value": "news"}, {})
         post(service, 2, "news")
-        # Without a proxy, a client that parses each chunk gets what etcd would send.
+        # Some of etcd's clients parse each chunk. Without a proxy, they get what etcd would send.
         direct = streams.pop("a direct watch")
         same([sorted(json.loads(direct.read1())["result"]) for _ in range(2)], [["created", "header"], ["events", "header"]])
+        chunked = streams.pop("a watch through haproxy")
+        while "events" not in json.loads(chunked.read1())["result"]:
+            pass
         for name, stream in streams.items():
             await_line(name, stream, b"news")
         await_bytes(web_socket, b"news")

@@ -95,9 +95,11 @@ void GatewayHeartbeats(ApiScript& api) {
     client.Await("X-Accel-Buffering: no\r\n\r\n");
   };
   RawHttp plain(api), asking(api), proxied(api), observer(api);
+  const char* const through_proxy =
+      api.Chance(50) ? "watch HTTP/1.0" : "watch HTTP/1.1\r\nVia: 1.1 proxy";
   post(plain, "watch HTTP/1.1", R"({"create_request":{"key":"aw=="}})");
   post(asking, "watch HTTP/1.1", R"({"create_request":{"key":"aw==","progress_notify":true}})");
-  post(proxied, "watch HTTP/1.0", R"({"create_request":{"key":"aw=="}})");
+  post(proxied, through_proxy, R"({"create_request":{"key":"aw=="}})");
   post(observer, "election/observe HTTP/1.0", R"({"name":"ZQ=="})");
   plain.Await("\"created\":true}}\n");
   for (int i = 0; i < 2; ++i) {
