@@ -35,7 +35,8 @@ def listens(port):
 
 def nginx(directory, port, upstream):
     places = "".join(f"{kind}_temp_path {directory}/{kind}; " for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
-    return ["-e", "stderr", "-c"], (f"daemon off; master_process off; pid {directory}/{port}.pid; events {{}} http {{ access_log off; {places}"
+    return ["-e", "stderr", "-c"], (f"daemon off; master_process off; pid {directory}/{port}.pid; events {{}}\n"
+                                    f"http {{ access_log off; {places}\n"
                                     f"server {{ listen 127.0.0.1:{port}; location / {{ proxy_pass http://{upstream}; }} }} }}\n")
 
 
@@ -68,7 +69,8 @@ def proxy(kind, tools, directory, node):
 def send(address, path, body=None, headers=SECRET):
     """Returns when the headers have come."""
     connection = http.client.HTTPConnection(address, timeout=40)
-    connection.request("GET" if body is None else "POST", path, None if body is None else json.dumps(body), {"Connection": "close", **headers})
+    method, text = ("GET", None) if body is None else ("POST", json.dumps(body))
+    connection.request(method, path, text, {"Connection": "close", **headers})
     return connection.getresponse()
 
 

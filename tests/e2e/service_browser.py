@@ -98,7 +98,8 @@ def no_page_reads_events_by_default(tools, directory):
             with send(node.client, "/feeds.Feeds/" + method, None, {**SECRET, **EVENTS, **headers}) as response:
                 return response.status
 
-        same([status(), status(Host="feeds:2379"), status(Origin="http://page.example"), status(Host="rebound.example")], [200, 200, 403, 403])
+        same([status(), status(Host="feeds:2379")], [200, 200])
+        same([status(Origin="http://page.example"), status(Host="rebound.example")], [403, 403])
         same([status("Post"), status(Accept="*/*"), status(Authorization="Bearer wrong")], [405, 405, 401])
 
 

@@ -12,11 +12,13 @@
 namespace lockstep::edge {
 namespace {
 
-constexpr limits::Tunable<size_t> kRequestReadBytes{"http.read_bytes", 16 * 1024, 1, 512};
+constexpr limits::Tunable<size_t> kRequestReadBytes{"http.read_bytes", size_t{16} * 1024, 1, 512};
 // What the write timeout is for; a larger answer may take longer.
-constexpr limits::Tunable<size_t> kAnswerWriteBytesMax{"http.write_bytes", 1024 * 1024, 64, 1024};
+constexpr limits::Tunable<size_t> kAnswerWriteBytesMax{"http.write_bytes", size_t{1024} * 1024, 64,
+                                                       1024};
 // A body up to that size is copied behind its header, to be sent with it.
-constexpr limits::Tunable<size_t> kCopiedBytesMax{"http.copied_body_bytes", 64 * 1024, 0, 256};
+constexpr limits::Tunable<size_t> kCopiedBytesMax{"http.copied_body_bytes", size_t{64} * 1024, 0,
+                                                  256};
 // A handler that takes longer ends when its client does.
 constexpr Duration kPatience = Seconds(1);
 // A client that was refused still sends for a moment; a reset would swallow the answer.
