@@ -56,15 +56,36 @@ std::optional<CallFacts> FactsOf(Fiber& fiber, const edge::HttpRequest& request,
   return facts;
 }
 
-// By default, neither nginx nor haproxy names itself. But nginx speaks HTTP/1.0, and haproxy writes
-// the names of headers in lower case and drops keep-alive.
+// nginx writes Host and Content-Length itself, and then its client's headers. HTTP libraries put
+// another header between the two, or none after them.
+bool HasNginxOrder(const edge::HttpHeaders& headers) {
+  std::vector<std::string_view> names;
+  for (const auto& [name, value] : headers.all()) {
+    if (name != "Connection" || value != "close") names.emplace_back(name);
+  }
+  return names.size() > 2 && names[0] == "Host" && names[1] == "Content-Length";
+}
+
+// By default, neither nginx nor haproxy names itself. But nginx before 1.29.7 speaks HTTP/1.0, and
+// haproxy writes the names of headers in lower case and drops keep-alive.
 bool SeemsProxied(const edge::HttpRequest& request) {
   const edge::HttpHeaders& headers = request.headers;
-  if (request.minor_version == 0 || headers.Find("Via") || headers.Find("Forwarded") ||
-      headers.Find("X-Forwarded-For"))
-    return true;
+  if (request.minor_version == 0 || HasNginxOrder(headers)) return true;
+  for (const char* name : {"Via", "Forwarded", "X-Forwarded-For", "X-Real-IP"}) {
+    if (headers.Find(name)) return true;
+  }
   return headers.Find("Connection") != "keep-alive" &&
          std::ranges::any_of(headers.all(), [](const auto& one) { return one.first == "host"; });
+}
+
+// Only a bearer token in the header comes first: a browser also sends a proxy's Basic credentials.
+void AddUrlToken(const std::string& token, edge::Metadata& metadata) {
+  const absl::string_view header = metadata.Find("authorization").value_or("");
+  if (token.empty() || absl::StartsWithIgnoreCase(header, "Bearer ")) return;
+  edge::Metadata all;
+  all.Add("authorization", "Bearer " + token);
+  for (size_t i = 0; i < metadata.size(); ++i) all.Add(metadata.name(i), metadata.value(i));
+  metadata = std::move(all);
 }
 
 GrpcStatus TooLate() { return {GrpcCode::kDeadlineExceeded, "context deadline exceeded"}; }
@@ -261,8 +282,7 @@ HttpResponse Gateway::CallForEvents(Fiber& fiber, const edge::HttpRequest& reque
   const MethodTypes types = json().TypesOf(facts.method);
   const absl::StatusOr<EventQuery> query = EventQuery::Of(request);
   if (!query.ok()) return ErrorAnswer(GrpcStatus::Of(query.status()));
-  if (!query->token.empty() && !facts.metadata.Find("authorization"))
-    facts.metadata.Add("authorization", "Bearer " + query->token);
+  AddUrlToken(query->token, facts.metadata);
   if (auto refusal = Refusal(fiber, method, query->request, facts)) return *std::move(refusal);
   absl::StatusOr<std::string> message = FirstMessageOf(fiber, types, query->request);
   const absl::Status is_valid = message.ok()

@@ -40,6 +40,9 @@ edge::HttpResponse AnswerWithLines(Fiber& fiber, const std::shared_ptr<StreamCal
   std::optional<std::string> first = "";
   if (call->AwaitAcceptance(fiber) || !may_start_empty) first = lines(fiber);
   edge::HttpResponse answer = JsonAnswer(call->http_status(), first.value_or(""));
+  // A cut can also fall between a line and the space. This tells the client to call again even
+  // then.
+  if (padding == Padding::kOpenLine) answer.headers.Add("Lockstep-Unframed", "true");
   if (first) answer.more = std::move(lines);
   return answer;
 }

@@ -1,6 +1,7 @@
 #include "framework/gateway/server_events.h"
 
 #include <google/protobuf/descriptor.h>
+#include <google/protobuf/wire_format_lite.h>
 
 #include <boost/json.hpp>
 #include <optional>
@@ -42,6 +43,20 @@ std::string FieldsOf(const std::string& type, std::string_view message, Keep kee
     message.remove_prefix(field->bytes.size());
   }
   return kept;
+}
+
+// An `optional` cursor that is absent may mean another position than one that is 0 or "".
+std::string ZeroCursorOf(const std::string& type) {
+  using Encoding = google::protobuf::internal::WireFormatLite;
+  const google::protobuf::FieldDescriptor& field = CursorFieldOf(type);
+  const Encoding::WireType wire =
+      Encoding::WireTypeForFieldType(static_cast<Encoding::FieldType>(field.type()));
+  std::string bytes;
+  uint32_t tag = Encoding::MakeTag(field.number(), wire);
+  for (; tag >= 0x80; tag >>= 7) bytes += static_cast<char>(tag | 0x80);
+  bytes += static_cast<char>(tag);
+  if (wire == Encoding::WIRETYPE_FIXED64) return bytes.append(8, '\0');
+  return bytes.append(wire == Encoding::WIRETYPE_FIXED32 ? 4 : 1, '\0');
 }
 
 // `json` is an object with the cursor, or an empty one.
@@ -102,7 +117,10 @@ absl::Status ResumeAfterLastEvent(const edge::HttpRequest& request, const Messag
   const std::string_view id = request.headers.Find("Last-Event-ID").value_or("");
   if (id.empty()) return absl::OkStatus();
   message = FieldsOf(type, message, Keep::kOtherFields);
-  if (id == kIdOfEmptyCursor) return absl::OkStatus();
+  if (id == kIdOfEmptyCursor) {
+    message += ZeroCursorOf(type);
+    return absl::OkStatus();
+  }
   absl::StatusOr<std::string> cursor = edge::PercentDecoded(id);
   if (cursor.ok()) {
     // Protobuf's JSON takes numbers in quotes too.

@@ -18,6 +18,6 @@ add_custom_command(
 find_package(Boost 1.81 REQUIRED COMPONENTS json)
 lockstep_library(kv_gateway
   SOURCES http_access.cc ranges_routes.cc request_summary.cc routes.cc ${descriptors}
-  HEADERS descriptors.h http_access.h ranges_routes.h request_summary.h routes.h
+  HEADERS descriptors.h http_access.h ranges_routes.h request_summary.h routes.h watch_heartbeat.h
   DEPS lockstep_access lockstep_base lockstep_edge lockstep_gateway lockstep_kv_proto lockstep_ranges_proto
   LIBS absl::algorithm_container absl::status absl::statusor absl::strings absl::span protobuf::libprotobuf Boost::json)

@@ -1,6 +1,7 @@
 #include "kv/gateway/routes.h"
 
 #include "kv/gateway/descriptors.h"
+#include "kv/gateway/watch_heartbeat.h"
 #include "kv/proto/rpc.pb.h"
 
 namespace lockstep::kv {
@@ -90,8 +91,7 @@ std::string HeartbeatRequest(std::string_view method, std::string_view message, 
       !request.ParseFromArray(message.data(), static_cast<int>(message.size())) ||
       !(is_proxied || request.create_request().progress_notify()))
     return "";
-  request.mutable_progress_request();
-  return request.SerializeAsString();
+  return WatchHeartbeatRequest();
 }
 
 }  // namespace

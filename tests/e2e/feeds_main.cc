@@ -1,5 +1,5 @@
-// Two streams over the same items, for proxied_streams.py and service_browser.py. They end after
-// the text "~end".
+// Streams over the same items, for proxied_streams.py and service_browser.py. They end after the
+// text "~end".
 #include <string>
 #include <vector>
 
@@ -30,6 +30,13 @@ std::vector<Item> ByNumber(View& view, const Item& after) {
   return {};
 }
 
+std::vector<Item> FromZero(View& view, const Start& start) {
+  if (const auto first = kItems.Get(view, 0); first && !start.has_cursor()) return {*first};
+  Item after;
+  after.set_cursor(start.cursor());
+  return ByNumber(view, after);
+}
+
 // The tests post their texts in ascending order.
 std::vector<Line> ByText(View& view, const Line& after) {
   for (const auto& row : kItems.Scan(view)) {
@@ -48,6 +55,7 @@ class FeedService final : public lockstep::Service {
     Handle(lockstep::Command<Item, Item>{"feeds.Feeds/Post"}, Post);
     Handle(lockstep::ServerStream<Item, Item>{"feeds.Feeds/ByNumber"}, ByNumber);
     Handle(lockstep::ServerStream<Line, Line>{"feeds.Feeds/ByText"}, ByText);
+    Handle(lockstep::ServerStream<Start, Item>{"feeds.Feeds/FromZero"}, FromZero);
   }
 
   absl::Status Authorize(const lockstep::Caller& caller) const override {

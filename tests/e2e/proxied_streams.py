@@ -9,7 +9,9 @@ import os
 import socket
 import subprocess
 import sys
+import threading
 import time
+import types
 from pathlib import Path
 
 from docs_sync import Hub
@@ -33,11 +35,16 @@ def listens(port):
         return probe.connect_ex(("127.0.0.1", port)) == 0
 
 
-def nginx(directory, port, upstream):
+def nginx(directory, port, upstream, version="1.0"):
     places = "".join(f"{kind}_temp_path {directory}/{kind}; " for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
     return ["-e", "stderr", "-c"], (f"daemon off; master_process off; pid {directory}/{port}.pid; events {{}}\n"
-                                    f"http {{ access_log off; {places}\n"
+                                    f"http {{ access_log off; proxy_http_version {version}; {places}\n"
                                     f"server {{ listen 127.0.0.1:{port}; location / {{ proxy_pass http://{upstream}; }} }} }}\n")
+
+
+def nginx_1_30(directory, port, upstream):
+    """HTTP/1.1 is the default from 1.29.7 on."""
+    return nginx(directory, port, upstream, "1.1")
 
 
 def haproxy(_, port, upstream):
@@ -57,7 +64,7 @@ def proxy(kind, tools, directory, node):
     config = Path(directory, f"{port}.conf")
     config.write_text(text)
     libraries = {"LD_LIBRARY_PATH": ":".join(glob.glob(tools.build + "/proxies/**/lib/*-linux-*", recursive=True))}
-    process = subprocess.Popen([os.path.join(fetched.stdout.strip(), kind.__name__), *flags, config], env=libraries)
+    process = subprocess.Popen([os.path.join(fetched.stdout.strip(), kind.__name__.partition("_")[0]), *flags, config], env=libraries)
     try:
         wait_until(kind.__name__, lambda: listens(port))
         yield f"127.0.0.1:{port}"
@@ -132,7 +139,7 @@ def quiet_streams_start_at_once_and_stay_open(tools, directory):
         post(service, 1, "a")
         watch, election = {"key": "aw=="}, {"name": "ZQ=="}
         streams = {"a direct watch": send(kv.client, "/v3/watch", {"create_request": watch}, {})}
-        for kind in (nginx, haproxy):
+        for kind in (nginx, nginx_1_30, haproxy):
             to_hub, to_kv, to_service = (stack.enter_context(proxy(kind, tools, directory, node)) for node in (hub, kv, service))
             opened = {"the hub's events": send(to_hub, "/v1/changes?tenant=acme&ns=default&format=plain", None, {**token, **EVENTS}),
                       "JSON lines": send(to_service, "/feeds.Feeds/ByNumber", {"cursor": 1}),
@@ -178,5 +185,53 @@ def the_python_client_tells_a_crash_behind_nginx_from_the_end(tools, directory):
         same([item["text"] for item in stream], ["b", "~end"])
 
 
+def relay_one_line(listener, address):
+    """Passes each response on up to the end of its first message."""
+    with contextlib.suppress(OSError):
+        while True:
+            with listener.accept()[0] as front, socket.create_connection(address.split(":")) as back:
+                request = b""
+                while not request.endswith(b"}" if request.startswith(b"POST") else b"\r\n\r\n") and (piece := front.recv(4096)):
+                    request += piece
+                back.sendall(request)
+                with back.makefile("rb") as response:
+                    for line in response:
+                        front.sendall(line)
+                        if b'"result"' in line:
+                            break
+
+
+def the_python_client_resumes_after_a_cut_between_two_lines(tools, directory):
+    port, = free_ports(1)
+    relay = types.SimpleNamespace(client=f"127.0.0.1:{port}")
+    with (feeds(tools, directory) as cluster, socket.create_server(("127.0.0.1", port)) as listener,
+          proxy(nginx, tools, directory, relay) as address):
+        node = cluster.nodes[0]
+        node.start()
+        texts = ["a", "b", "~end"]
+        for item in enumerate(texts, 1):
+            post(node, *item)
+        threading.Thread(target=relay_one_line, args=(listener, node.client), daemon=True).start()
+        client = lockstep_client.ServiceClient(address, "feeds.Feeds", token="secret", timeout=60, failover_after=30)
+        same([item["text"] for item in client.stream("ByNumber")], texts)
+
+
+def events_resume_after_cursor_zero_and_behind_a_password(tools, directory):
+    with feeds(tools, directory) as cluster:
+        node = cluster.nodes[0]
+        node.start()
+        post(node, 0, "a")
+        post(node, 1, "~end")
+
+        def ids(**headers):
+            with send(node.client, "/feeds.Feeds/FromZero?access_token=secret", None, {**EVENTS, **headers}) as response:
+                return [line[4:] for line in response.read().decode().splitlines() if line.startswith("id: ")]
+
+        same(ids(), ["*", "1"])
+        same(ids(**{"Last-Event-ID": "*"}), ["1"])
+        same(ids(Authorization="Basic YTpi"), ["*", "1"])
+
+
 if __name__ == "__main__":
-    main([quiet_streams_start_at_once_and_stay_open, the_python_client_tells_a_crash_behind_nginx_from_the_end])
+    main([quiet_streams_start_at_once_and_stay_open, the_python_client_tells_a_crash_behind_nginx_from_the_end,
+          the_python_client_resumes_after_a_cut_between_two_lines, events_resume_after_cursor_zero_and_behind_a_password])

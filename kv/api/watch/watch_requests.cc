@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/tunable.h"
 #include "kv/api/errors.h"
+#include "kv/gateway/watch_heartbeat.h"
 #include "kv/proto/rpc.pb.h"
 
 namespace lockstep::kv {
@@ -70,6 +71,7 @@ void WatchRequests::Serve(Fiber& fiber, WatchStream& stream,
     case etcdserverpb::WatchRequest::kCancelRequest:
       return Cancel(stream, request.cancel_request().watch_id(), head);
     case etcdserverpb::WatchRequest::kProgressRequest:
+      if (stream.watchers().empty() && IsWatchHeartbeat(request)) return;
       return progress_.Ask(stream, head);
     case etcdserverpb::WatchRequest::REQUEST_UNION_NOT_SET:
       return;  // perhaps of a newer client; etcd does nothing either

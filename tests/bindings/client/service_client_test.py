@@ -159,6 +159,13 @@ class BothLanguages:
         self.assertEqual(client.stream("Feed", {"account": "a"}), (entries(*"123456"), END))
         self.assertEqual([request.body for request in self.seen()], [{"account": "a"}] + [{"account": "a", "cursor": c} for c in "2334555"])
 
+    def test_only_an_empty_response_ends_an_unframed_stream(self):
+        def unframed(text):
+            return cut_after(f"HTTP/1.1 200 X\r\nLockstep-Unframed: true\r\nContent-Length: {len(text)}\r\n\r\n{text}".encode())
+
+        client = self.client([unframed(lines("1")), unframed(lines("2")), unframed("")])
+        self.assertEqual(client.stream("Feed", {}), (entries("1", "2"), END))
+
     def test_omitted_cursor_is_zero(self):
         client = self.client([chunks('{"result":{}}\n', then=cut_after()), raw(200, "")])
         self.assertEqual(client.stream("Feed", {"cursor": -1}), ([{}], END))

@@ -38,6 +38,16 @@ class RawHttp final {
     unread_.erase(0, before.size() + text.size());
     return before;
   }
+  // Reads until the node has been silent for a second.
+  std::string Drain() {
+    for (;;) {
+      stream_->SetReadDeadline(api_.fiber().now() + Seconds(1));
+      std::string piece(1024, '\0');
+      piece.resize(stream_->Read(api_.fiber(), absl::MakeSpan(piece)).value_or(0));
+      if (piece.empty()) return std::exchange(unread_, "");
+      unread_ += piece;
+    }
+  }
 
  private:
   ApiScript& api_;
@@ -89,24 +99,29 @@ void GatewayWatches(ApiScript& api) {
 // Only a client that can take a heartbeat gets one.
 void GatewayHeartbeats(ApiScript& api) {
   api.Start();
-  const auto post = [](RawHttp& client, const char* line, const std::string& body) {
+  const auto post = [](RawHttp& client, const char* line, const std::string& body,
+                       const char* more = "") {
     client.Send(absl::StrCat("POST /v3/", line, "\r\nHost: n1\r\nContent-Length: ", body.size(),
-                             "\r\n\r\n", body));
+                             more, "\r\n\r\n", body));
     client.Await("X-Accel-Buffering: no\r\n\r\n");
   };
-  RawHttp plain(api), asking(api), proxied(api), observer(api);
+  RawHttp plain(api), asking(api), proxied(api), new_nginx(api), canceled(api), observer(api);
   const char* const through_proxy =
       api.Chance(50) ? "watch HTTP/1.0" : "watch HTTP/1.1\r\nVia: 1.1 proxy";
   post(plain, "watch HTTP/1.1", R"({"create_request":{"key":"aw=="}})");
   post(asking, "watch HTTP/1.1", R"({"create_request":{"key":"aw==","progress_notify":true}})");
   post(proxied, through_proxy, R"({"create_request":{"key":"aw=="}})");
+  post(new_nginx, "watch HTTP/1.1", R"({"create_request":{"key":"aw=="}})", "\r\nAccept: */*");
+  post(canceled, through_proxy, R"({"create_request":{"key":"aw=="}} {"cancel_request":{}})");
   post(observer, "election/observe HTTP/1.0", R"({"name":"ZQ=="})");
   plain.Await("\"created\":true}}\n");
   for (int i = 0; i < 2; ++i) {
     api.Sleep(Seconds(10));
-    for (RawHttp* client : {&asking, &proxied}) client->Await(R"("watch_id":"-1")");
+    for (RawHttp* client : {&asking, &proxied, &new_nginx}) client->Await(R"("watch_id":"-1")");
     observer.Await(" ");
   }
+  api.Require(!absl::StrContains(canceled.Drain(), R"("watch_id":"-1")"),
+              "no heartbeat without a watch");
   api.Put("k", "v");
   api.Require(absl::StrContains(plain.Await("}\n"), "events"), "an event as the next line");
 }

@@ -97,6 +97,9 @@ export class Attempt {
         this.isServed = true;
         yield message;
       }
+      if (!isFirst && headers["lockstep-unframed"]) {
+        throw this.#node.unavailable("the proxy speaks HTTP/1.0 to the member, so only an empty response shows the end");
+      }
     } finally {
       close();
     }

@@ -70,6 +70,7 @@ class Attempt:
                 raise self._failure(response.status, next(self._lines(response), b""))
             if not response.chunked and response.length is None:
                 raise self._node.unavailable("the response has no length and no chunks, so a cut would look like its end")
+            may_be_cut = False
             for number, line in enumerate(self._lines(response)):
                 answer = parse_object(line)
                 if number == 0 and answer is not None and not line.endswith(b"\n") and not line.startswith(b'{"error":{"grpc_code"'):
@@ -78,6 +79,9 @@ class Attempt:
                     raise self._failure(200, line)
                 self.is_served = True
                 yield answer["result"]
+                may_be_cut = response.getheader("Lockstep-Unframed") is not None
+            if may_be_cut:
+                raise self._node.unavailable("the proxy speaks HTTP/1.0 to the member, so only an empty response shows the end")
 
     def _exchange(self, body: bytes, headers: dict[str, str]) -> contextlib.AbstractContextManager[http.client.HTTPResponse]:
         headers = {**headers, "Grpc-Metadata-Quorum-Timeout": in_milliseconds(self._patience)}
