@@ -1,5 +1,6 @@
 #include "framework/gateway/gateway.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -14,6 +15,7 @@
 #include "framework/edge/group_protocol.h"
 #include "framework/edge/http/web_socket_session.h"
 #include "framework/gateway/answers.h"
+#include "framework/gateway/server_events.h"
 #include "framework/gateway/unary_call.h"
 
 namespace lockstep::gateway {
@@ -54,6 +56,38 @@ std::optional<CallFacts> FactsOf(Fiber& fiber, const edge::HttpRequest& request,
   return facts;
 }
 
+// nginx writes Host and Content-Length itself, and then its client's headers. HTTP libraries put
+// another header between the two, or none after them.
+bool HasNginxOrder(const edge::HttpHeaders& headers) {
+  std::vector<std::string_view> names;
+  for (const auto& [name, value] : headers.all()) {
+    if (name != "Connection" || value != "close") names.emplace_back(name);
+  }
+  return names.size() > 2 && names[0] == "Host" && names[1] == "Content-Length";
+}
+
+// By default, neither nginx nor haproxy names itself. But nginx before 1.29.7 speaks HTTP/1.0, and
+// haproxy writes the names of headers in lower case and drops keep-alive.
+bool SeemsProxied(const edge::HttpRequest& request) {
+  const edge::HttpHeaders& headers = request.headers;
+  if (request.minor_version == 0 || HasNginxOrder(headers)) return true;
+  for (const char* name : {"Via", "Forwarded", "X-Forwarded-For", "X-Real-IP"}) {
+    if (headers.Find(name)) return true;
+  }
+  return headers.Find("Connection") != "keep-alive" &&
+         std::ranges::any_of(headers.all(), [](const auto& one) { return one.first == "host"; });
+}
+
+// Only a bearer token in the header comes first: a browser also sends a proxy's Basic credentials.
+void AddUrlToken(const std::string& token, edge::Metadata& metadata) {
+  const absl::string_view header = metadata.Find("authorization").value_or("");
+  if (token.empty() || absl::StartsWithIgnoreCase(header, "Bearer ")) return;
+  edge::Metadata all;
+  all.Add("authorization", "Bearer " + token);
+  for (size_t i = 0; i < metadata.size(); ++i) all.Add(metadata.name(i), metadata.value(i));
+  metadata = std::move(all);
+}
+
 GrpcStatus TooLate() { return {GrpcCode::kDeadlineExceeded, "context deadline exceeded"}; }
 
 }  // namespace
@@ -84,7 +118,10 @@ HttpResponse Gateway::Handle(Fiber& fiber, const edge::HttpRequest& request) {
   const std::string_view method = *routed;
   if (method.empty()) return edge::PlainText(404, "Not Found\n");
   const bool is_socket = edge::WantsWebSocket(request);
-  if (request.method != "POST" && !is_socket) return edge::PlainText(405, "Method Not Allowed\n");
+  const bool is_listener =
+      api_.has_typed_streams && WantsEvents(request) && json().TypesOf(method).responses_stream;
+  if (request.method != "POST" && !is_socket && !is_listener)
+    return edge::PlainText(405, "Method Not Allowed\n");
   std::optional<CallFacts> facts = FactsOf(fiber, request, method);
   if (!facts) {
     const std::string timeout(request.headers.Find("grpc-timeout").value_or(""));
@@ -94,15 +131,16 @@ HttpResponse Gateway::Handle(Fiber& fiber, const edge::HttpRequest& request) {
   if (server_.registry().Find(facts->method) == nullptr)
     return ErrorAnswer(server_.registry().DescribeMissing(facts->method));
   if (is_socket) return OpenSocket(request, *std::move(facts));
-  return Call(fiber, request.body, *std::move(facts));
+  if (is_listener) return KeepListener(CallForEvents(fiber, request, *std::move(facts)));
+  return Call(fiber, request, *std::move(facts));
 }
 
-HttpResponse Gateway::Call(Fiber& fiber, const std::string& body, CallFacts facts) {
+HttpResponse Gateway::Call(Fiber& fiber, const edge::HttpRequest& request, CallFacts facts) {
   const edge::GrpcMethod& method = *server_.registry().Find(facts.method);
   const MethodTypes types = json().TypesOf(facts.method);
   if (method.unary)
-    return CallUnary(fiber, method, types, body, std::move(facts), /*may_chunk=*/true);
-  return CallStreaming(fiber, method, types, body, std::move(facts));
+    return CallUnary(fiber, method, types, request.body, std::move(facts), /*may_chunk=*/true);
+  return CallStreaming(fiber, method, types, request, std::move(facts));
 }
 
 const MessageJson& Gateway::json() {
@@ -180,13 +218,32 @@ absl::StatusOr<bool> Gateway::PushSome(Fiber& fiber, StreamCall& call, const Met
   return true;
 }
 
+Padding Gateway::PaddingFor(const edge::HttpRequest& request, const MethodTypes& types,
+                            const CallFacts& facts) const {
+  // Some of etcd's clients parse each chunk as one JSON value.
+  if (!api_.has_typed_streams)
+    return SeemsProxied(request) && !types.requests_stream ? Padding::kHeartbeat : Padding::kNone;
+  // Released clients do not name themselves, but nobody else has a reason to send a stream both.
+  const bool is_own_client = facts.metadata.Find(edge::kIdempotencyKeyHeader) &&
+                             facts.metadata.Find(edge::kQuorumTimeoutHeader);
+  if (!is_own_client) return Padding::kHeartbeat;
+  return request.minor_version == 0 ? Padding::kOpenLine : Padding::kSilence;
+}
+
 HttpResponse Gateway::CallStreaming(Fiber& fiber, const edge::GrpcMethod& method,
-                                    const MethodTypes& types, const std::string& body,
+                                    const MethodTypes& types, const edge::HttpRequest& request,
                                     CallFacts facts) {
+  const std::string& body = request.body;
   if (auto refusal = Refusal(fiber, method, body, facts)) return *std::move(refusal);
-  const MonoTime deadline = facts.deadline;
-  const auto call = std::make_shared<StreamCall>(fiber.scheduler(), server_, *json_, types.response,
-                                                 std::move(facts));
+  const Padding padding = PaddingFor(request, types, facts);
+  const auto call =
+      std::make_shared<StreamCall>(fiber.scheduler(), server_, *json_, types.response, facts);
+  if (api_.heartbeat_request) {
+    call->set_heartbeat_rule(
+        [this, name = facts.method, is_proxied = SeemsProxied(request)](std::string_view message) {
+          return api_.heartbeat_request(name, message, is_proxied);
+        });
+  }
   // The HTTP server stops counting the body when the answer begins.
   if (!call->charge().Resize(body.size()))
     return ErrorAnswer({GrpcCode::kResourceExhausted, server_.options().limits.busy_text});
@@ -202,7 +259,7 @@ HttpResponse Gateway::CallStreaming(Fiber& fiber, const edge::GrpcMethod& method
     if (!message.ok()) return ErrorAnswer(GrpcStatus::Of(message.status()));
     call->Push(*std::move(message));
   }
-  std::unique_ptr<CallRecord> record = Begin(fiber, method, deadline);
+  std::unique_ptr<CallRecord> record = Begin(fiber, method, facts.deadline);
   if (record == nullptr) return ErrorAnswer(TooLate());
   const bool feeds = types.requests_stream && (!rest.empty() || call->charge().bytes() > 0);
   if (!feeds) call->EndRequests();
@@ -216,10 +273,30 @@ HttpResponse Gateway::CallStreaming(Fiber& fiber, const edge::GrpcMethod& method
       return false;
     });
   }
-  std::optional<std::string> first = call->Take(fiber);
-  HttpResponse answer = JsonAnswer(call->http_status(), first.value_or(""));
-  if (first) answer.more = [call](Fiber& waiting) { return call->Take(waiting); };
-  return answer;
+  return AnswerWithLines(fiber, call, padding);
+}
+
+HttpResponse Gateway::CallForEvents(Fiber& fiber, const edge::HttpRequest& request,
+                                    CallFacts facts) {
+  const edge::GrpcMethod& method = *server_.registry().Find(facts.method);
+  const MethodTypes types = json().TypesOf(facts.method);
+  const absl::StatusOr<EventQuery> query = EventQuery::Of(request);
+  if (!query.ok()) return ErrorAnswer(GrpcStatus::Of(query.status()));
+  AddUrlToken(query->token, facts.metadata);
+  if (auto refusal = Refusal(fiber, method, query->request, facts)) return *std::move(refusal);
+  absl::StatusOr<std::string> message = FirstMessageOf(fiber, types, query->request);
+  const absl::Status is_valid = message.ok()
+                                    ? ResumeAfterLastEvent(request, *json_, types.request, *message)
+                                    : message.status();
+  if (!is_valid.ok()) return ErrorAnswer(GrpcStatus::Of(is_valid));
+  std::unique_ptr<CallRecord> record = Begin(fiber, method, facts.deadline);
+  if (record == nullptr) return ErrorAnswer(TooLate());
+  const auto call = std::make_shared<StreamCall>(fiber.scheduler(), server_, *json_, types.response,
+                                                 std::move(facts));
+  call->Push(*std::move(message));
+  call->EndRequests();
+  call->Start(method.streaming, std::move(record));
+  return AnswerWithEvents(fiber, call, *json_, types.response);
 }
 
 HttpResponse Gateway::OpenSocket(const edge::HttpRequest& request, CallFacts facts) {

@@ -1,6 +1,8 @@
 #include "kv/gateway/routes.h"
 
 #include "kv/gateway/descriptors.h"
+#include "kv/gateway/watch_heartbeat.h"
+#include "kv/proto/rpc.pb.h"
 
 namespace lockstep::kv {
 namespace {
@@ -80,6 +82,18 @@ std::string_view BehindPrefix(std::string_view path) {
   return {};
 }
 
+// The only heartbeat that etcd's protocol has is a progress notification. A watch gets it if it has
+// asked for those, or if a proxy would close it otherwise. White space would not do: etcd3gw parses
+// every chunk as a message.
+std::string HeartbeatRequest(std::string_view method, std::string_view message, bool is_proxied) {
+  etcdserverpb::WatchRequest request;
+  if (method != "/etcdserverpb.Watch/Watch" ||
+      !request.ParseFromArray(message.data(), static_cast<int>(message.size())) ||
+      !(is_proxied || request.create_request().progress_notify()))
+    return "";
+  return WatchHeartbeatRequest();
+}
+
 }  // namespace
 
 absl::Span<const Route> Routes() { return kRoutes; }
@@ -99,7 +113,10 @@ gateway::Api GatewayApi(gateway::Authorizer authorize) {
           [](std::string_view path) {
             return IsGatewayPath(path) ? std::optional(MethodAt(path)) : std::nullopt;
           },
-          std::move(authorize)};
+          std::move(authorize),
+          /*authorizes_streams=*/false,
+          /*has_typed_streams=*/false,
+          HeartbeatRequest};
 }
 
 }  // namespace lockstep::kv
