@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "disk/directories.h"
 #include "disk/errno_status.h"
+#include "disk/rereading.h"
 
 namespace lockstep::disk {
 namespace {
@@ -30,9 +31,7 @@ std::string ParentOf(const std::string& path) {
   return slash == std::string::npos ? "." : path.substr(0, slash + 1);
 }
 
-}  // namespace
-
-absl::StatusOr<std::string> ReadTextFileBlocking(const std::string& path, size_t bytes_max) {
+absl::StatusOr<std::string> ReadToEnd(const std::string& path, size_t bytes_max) {
   const int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC);
   if (fd < 0) return ErrnoStatus(errno, "open", path);
   const absl::Cleanup closing = [fd] { close(fd); };
@@ -49,6 +48,12 @@ absl::StatusOr<std::string> ReadTextFileBlocking(const std::string& path, size_t
           absl::StrCat("read ", path, ": it has more than ", bytes_max, " bytes"));
     }
   }
+}
+
+}  // namespace
+
+absl::StatusOr<std::string> ReadTextFileBlocking(const std::string& path, size_t bytes_max) {
+  return ReadOrRecallBlocking(path, [&] { return ReadToEnd(path, bytes_max); });
 }
 
 absl::Status CreateTextFileBlocking(const std::string& path, const std::string& text,

@@ -16,6 +16,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "net/bind_probe.h"
 #include "net/dial_race.h"
 #include "net/tcp_stream.h"
 
@@ -84,8 +85,8 @@ bool IsAboutOneConnection(int error) {
          error == ENOPROTOOPT || error == ENONET || error == EOPNOTSUPP;
 }
 
-// A bound and listening socket, or the errno of what failed.
-std::pair<UniqueFd, int> BindAndListen(const SocketAddress& at, bool both_families) {
+// A bound socket, or the errno of what failed.
+std::pair<UniqueFd, int> BindSocket(const SocketAddress& at, bool both_families) {
   UniqueFd fd = NewSocket(at.family());
   if (!fd.valid()) return {UniqueFd(), errno};
   SetOption(fd.get(), SOL_SOCKET, SO_REUSEADDR, 1);
@@ -93,8 +94,13 @@ std::pair<UniqueFd, int> BindAndListen(const SocketAddress& at, bool both_famili
     SetOption(fd.get(), IPPROTO_IPV6, IPV6_V6ONLY, both_families ? 0 : 1);
   SetStreamOptions(fd.get());
   if (bind(fd.get(), at.get(), at.size()) != 0) return {UniqueFd(), errno};
-  if (listen(fd.get(), kBacklog) != 0) return {UniqueFd(), errno};
   return {std::move(fd), 0};
+}
+
+std::pair<UniqueFd, int> BindAndListen(const SocketAddress& at, bool both_families) {
+  auto bound = BindSocket(at, both_families);
+  if (bound.first.valid() && listen(bound.first.get(), kBacklog) != 0) return {UniqueFd(), errno};
+  return bound;
 }
 
 // A process that was killed leaves its socket behind, and nobody could bind the path again.
@@ -241,6 +247,17 @@ absl::StatusOr<std::unique_ptr<runtime::Stream>> TcpListener::Accept(Fiber& fibe
       return absl::ResourceExhaustedError(Describe("cannot accept on", address_, error));
     }
   }
+}
+
+absl::Status ProbeBindingBlocking(const runtime::Address& address) {
+  ASSIGN_OR_RETURN(const HostAndPort parts, SplitAddress(address));
+  ASSIGN_OR_RETURN(const std::vector<SocketAddress> candidates, LocalAddresses(parts));
+  int error = 0;
+  for (const SocketAddress& at : candidates) {
+    error = BindSocket(at, parts.host.empty()).second;
+    if (error == 0 || error == EADDRINUSE) break;
+  }
+  return error == 0 ? absl::OkStatus() : ListenError(address, error);
 }
 
 }  // namespace lockstep::net

@@ -67,6 +67,19 @@ server::ServeSettings SettingsOf(const Node::Options& options) {
   return settings;
 }
 
+absl::StatusOr<server::ServePlan> EmbeddedPlanOf(const std::string& service,
+                                                 const Node::Options& options) {
+  ASSIGN_OR_RETURN(server::ServePlan plan,
+                   server::ServicePlanOf(service, SettingsOf(options),
+                                         {options.admin.token, options.admin.common_names}));
+  if (options.clients.listen.empty()) {
+    plan.config.node.client_listen.clear();
+    plan.config.node.client_urls.clear();
+  }
+  plan.memory.owns_process = false;
+  return plan;
+}
+
 // The thread and those that it starts never take a signal that is meant for the program.
 std::thread StartThreadWithoutSignals(std::function<void()> body) {
   sigset_t blocked;
@@ -220,14 +233,8 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(const NodeService& service,
   const ClientLimits* const limits = service.enforced_limits();
   RETURN_IF_ERROR(
       server::CheckAuditLogConsent(options.encryption, limits != nullptr && limits->audit_log));
-  ASSIGN_OR_RETURN(server::ServePlan plan,
-                   server::ServicePlanOf(service.name(), SettingsOf(options),
-                                         {options.admin.token, options.admin.common_names}));
-  if (options.clients.listen.empty()) {
-    plan.config.node.client_listen.clear();
-    plan.config.node.client_urls.clear();
-  }
-  plan.memory.owns_process = false;
+  ASSIGN_OR_RETURN(server::ServePlan plan, EmbeddedPlanOf(service.name(), options));
+  plan.plan_again = std::bind_front(EmbeddedPlanOf, service.name(), options);
   auto runner = std::make_unique<Runner>(plan, service);
   RETURN_IF_ERROR(runner->AwaitStart());
   return std::unique_ptr<Node>(new Node(std::move(runner)));

@@ -2,10 +2,8 @@
 
 #include <algorithm>
 #include <atomic>
-#include <filesystem>
 #include <latch>
 #include <memory>
-#include <system_error>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -39,6 +37,8 @@
 #include "server/process/long_turns.h"
 #include "server/process/loop_watch.h"
 #include "server/process/process_figures.h"
+#include "server/restart/certificate_gate.h"
+#include "server/restart/running_rehearsal.h"
 #include "server/serve_force.h"
 #include "server/serve_identity.h"
 #include "server/tls_files.h"
@@ -197,25 +197,11 @@ absl::Status LogEnd(const ServePlan& plan, runtime::Trace& trace, absl::Status e
   return was_removed ? absl::OkStatus() : ended;
 }
 
-// A node that began with an empty store beside etcd's data would look as if all keys were lost.
-absl::Status CheckIsNotEtcds(const std::string& data_dir) {
-  std::error_code error;
-  const std::filesystem::path path(data_dir);
-  const bool is_etcds = std::filesystem::exists(path / "member" / "wal", error);
-  if (!is_etcds || std::filesystem::exists(path / replica::ShardPath(ShardId(0)), error)) {
-    return absl::OkStatus();
-  }
-  return absl::FailedPreconditionError(absl::StrCat(
-      "--data-dir ", data_dir,
-      " has the data of an etcd member, which this program does not read: name a new "
-      "directory, and bring the data there with `lockstep snapshot restore`, from a snapshot "
-      "or from this directory's member/snap/db"));
-}
-
-// Settles in `plan` who the node is.
+// Settles in `plan` who the node is. restart/host_rehearsal.h makes the same checks without
+// effects.
 absl::Status ServeWith(const net::JsonTrace::Options& lines, ServePlan& plan,
                        const NodeService& service, NodeOwner& owner) {
-  RETURN_IF_ERROR(CheckIsNotEtcds(plan.data_dir));
+  RETURN_IF_ERROR(CheckIsNotEtcdsBlocking(plan.data_dir));
   RETURN_IF_ERROR(CheckIsRestored(plan.data_dir));
   ASSIGN_OR_RETURN(const auto directory, disk::DataDirectory::LockBlocking(plan.data_dir));
   RETURN_IF_ERROR(CheckMasterKeysBlocking(directory->path(), plan.master_keys));
@@ -247,6 +233,8 @@ absl::Status ServeWith(const net::JsonTrace::Options& lines, ServePlan& plan,
     return absl::InvalidArgumentError("the service's Configure did not set make_machine");
   }
   owner.Adjust(options);
+  GatePeerCertificates(plan.config, options);
+  AddRestartRehearsal(plan, service.name(), *directory, options);
   LongTurns long_turns;
   long_turns.AddHealthCheck(options);
   // HTTP/1.1 is served by shard 0.

@@ -53,6 +53,10 @@ struct ServePlan {
   bool only_checks = false;                            // --check-config
   std::map<std::string, std::string> shared_settings;  // ServeSettings
   std::string backup_key_file;                         // of `backup_schedules.key`
+  bool checks_restart = false;                         // --check-restart; `only_checks` is set
+  // Makes the plan anew from the same flags, and reads what `prepare` does. It changes nothing that
+  // the running node uses, and runs on another thread. Null: the node rehearses no restart.
+  std::function<absl::StatusOr<ServePlan>()> plan_again;
 };
 
 // What differs between a node that owns its process and an embedded one.

@@ -61,26 +61,6 @@ absl::Status BootstrapBlocking(const ClientOptions& cluster, runtime::Trace& tra
   });
 }
 
-// A copy of a running member's directory would speak in that member's name and lock it out.
-absl::Status CheckIsOwnDirectory(const replica::Identity& identity,
-                                 const replica::NodeConfig& config) {
-  // A member that joined may have the name and the address of the initial member that it replaced.
-  const auto owner = std::ranges::find(identity.initial, identity.node, &replica::Member::id);
-  if (owner == identity.initial.end()) return absl::OkStatus();
-  for (const replica::Member& other : identity.initial) {
-    if (other.id == identity.node || other.name != config.node.name ||
-        !std::ranges::equal(other.peers, config.node.peer_advertise, replica::IsSameSocket)) {
-      continue;
-    }
-    return absl::FailedPreconditionError(
-        absl::StrCat("the data directory belongs to member ", owner->name,
-                     ", but --name and --initial-advertise-peer-urls are those of member ",
-                     other.name, ": choose that member's --data-dir, or pass --name ", owner->name,
-                     " if it has moved here"));
-  }
-  return absl::OkStatus();
-}
-
 // The member that is reached where this node is, by whatever order of its shards.
 const replica::Member* FindSelf(const replica::MemberList& list,
                                 const replica::NodeConfig& config) {
@@ -155,6 +135,26 @@ absl::StatusOr<std::optional<replica::Identity>> ReadIdentityBlocking(const std:
     if (failure.ok()) failure = decoded;
   }
   return failure;
+}
+
+// A copy of a running member's directory would speak in that member's name and lock it out.
+absl::Status CheckIsOwnDirectory(const replica::Identity& identity,
+                                 const replica::NodeConfig& config) {
+  // A member that joined may have the name and the address of the initial member that it replaced.
+  const auto owner = std::ranges::find(identity.initial, identity.node, &replica::Member::id);
+  if (owner == identity.initial.end()) return absl::OkStatus();
+  for (const replica::Member& other : identity.initial) {
+    if (other.id == identity.node || other.name != config.node.name ||
+        !std::ranges::equal(other.peers, config.node.peer_advertise, replica::IsSameSocket)) {
+      continue;
+    }
+    return absl::FailedPreconditionError(
+        absl::StrCat("the data directory belongs to member ", owner->name,
+                     ", but --name and --initial-advertise-peer-urls are those of member ",
+                     other.name, ": choose that member's --data-dir, or pass --name ", owner->name,
+                     " if it has moved here"));
+  }
+  return absl::OkStatus();
 }
 
 absl::Status SettleIdentity(const std::string& data_dir, ServePlan& plan, runtime::Trace& trace) {

@@ -14,6 +14,10 @@ namespace lockstep::server {
 // The identity of shard 0; nothing if the directory has no data. DATA_LOSS. Blocks.
 absl::StatusOr<std::optional<replica::Identity>> ReadIdentityBlocking(const std::string& data_dir);
 
+// FAILED_PRECONDITION: the flags are those of another member than the directory's.
+absl::Status CheckIsOwnDirectory(const replica::Identity& identity,
+                                 const replica::NodeConfig& config);
+
 // Fills in cluster, self and members. A data directory that is claimed has them, whatever the
 // --initial flags say. A node without data that joins (--initial-cluster-state existing) asks the
 // other members of --initial-cluster, which must have added it. With --join the node adds itself to

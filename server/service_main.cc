@@ -8,12 +8,18 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cstdio>
+#include <deque>
+#include <filesystem>
+#include <map>
 #include <optional>
+#include <system_error>
+#include <variant>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/substitute.h"
+#include "disk/access_probes.h"
 #include "framework/arguments/arguments.h"
 #include "framework/base/status_macros.h"
 #include "lockstep/serve.h"
@@ -52,6 +58,12 @@ bool IsFlagName(const std::string& name) {
          name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_") == std::string::npos;
 }
 
+std::vector<std::string> TextValuesOf(const Setting& row) {
+  if (const auto* const list = std::get_if<std::vector<std::string>*>(&row.value)) return **list;
+  const auto* const text = std::get_if<std::string*>(&row.value);
+  return text == nullptr || (*text)->empty() ? std::vector<std::string>() : std::vector{**text};
+}
+
 class ServiceCommand final {
  public:
   ServiceCommand(const std::string& program, const NodeService& service,
@@ -84,11 +96,17 @@ class ServiceCommand final {
     AddReplayFlags();
     AddDeployFlags();
     if (const std::optional<int> done = cli::ParseArguments(app_, words)) return *done;
-    const absl::StatusOr<server::ServePlan> plan = Plan();
+    absl::StatusOr<server::ServePlan> plan = Plan();
     if (plan.ok() && !plan->only_checks && is_restore()) return Restore(*plan);
     if (plan.ok() && !plan->only_checks && is_replay()) return Replay(*plan);
     if (plan.ok() && checks_deploy()) return CheckDeploy(*plan);
     if (plan.ok() && prints_manifest_) return PrintManifest(*plan);
+    NoteServiceFiles();
+    if (plan.ok()) {
+      plan->plan_again = [this] {
+        return ServiceCommand(app_.get_name(), service_, options_).PlanLike(*this);
+      };
+    }
     return server::ServeProcess(plan, service_, [this](const std::string& text) { Report(text); });
   }
 
@@ -153,7 +171,8 @@ class ServiceCommand final {
 
   // A released service may have a flag of its own with one of these names, and keeps it.
   bool YieldsToService(const server::ServeFlags::Flag& flag) {
-    return flag.row.name == "zone" || flag.group == "Encryption at rest" ||
+    return flag.row.name == "zone" || flag.row.name == "check-restart" ||
+           flag.group == "Encryption at rest" ||
            std::ranges::any_of(server::DialingTlsTable(flags_.settings()),
                                [&](const Setting& row) { return row.value == flag.row.value; });
   }
@@ -171,6 +190,7 @@ class ServiceCommand final {
     if (std::visit([](auto* value) { return value == nullptr; }, row.value))
       return bad("has no variable");
     flags_.Add("Service", {row});
+    service_rows_.push_back(row);
     return absl::OkStatus();
   }
 
@@ -181,25 +201,70 @@ class ServiceCommand final {
     }
     for (const Setting& row : service_.DeclareSettings())
       RETURN_IF_ERROR(AddServiceFlag("DeclareSettings", row));
-    if (ClientLimits* const limits = service_.enforced_limits()) {
-      for (const Setting& row : server::LimitTable(*limits)) {
-        // A released service may have a flag of its own with this name.
-        if (flags_.Find(row.name) == nullptr) flags_.Add("Client limits", {row});
-      }
-    }
+    if (ClientLimits* const limits = service_.enforced_limits()) AddLimitFlags(*limits);
     return absl::OkStatus();
   }
 
-  absl::StatusOr<server::ServePlan> Plan() {
-    std::vector<std::string> environment;
-    for (char** variable = environ; *variable != nullptr; ++variable)
-      environment.emplace_back(*variable);
+  void AddLimitFlags(ClientLimits& limits) {
+    has_limits_ = true;
+    for (const Setting& row : server::LimitTable(limits)) {
+      // A released service may have a flag of its own with this name.
+      if (flags_.Find(row.name) == nullptr) flags_.Add("Client limits", {row});
+    }
+  }
+
+  // A service does not say which of its flags name files, so those count that name one now.
+  void NoteServiceFiles() {
+    for (const Setting& row : service_rows_) {
+      const auto is_file = [](const std::string& path) {
+        std::error_code ignored;
+        return std::filesystem::is_regular_file(path, ignored) &&
+               disk::ProbeReadingBlocking(path).ok();
+      };
+      if (const auto values = TextValuesOf(row);
+          !values.empty() && std::ranges::all_of(values, is_file))
+        service_files_[row.name] = values;
+    }
+  }
+
+  // The service uses its variables meanwhile, so they have stand-ins here. Its checks may read or
+  // change the variables, and do not run.
+  absl::StatusOr<server::ServePlan> PlanLike(const ServiceCommand& running) {
+    std::deque<std::variant<std::string, int64_t, bool, Duration, std::vector<std::string>>> values;
+    for (const Setting& row : running.service_rows_) {
+      const auto stand_in = [&]<typename T>(T*) -> Setting::Variable {
+        return &std::get<T>(values.emplace_back(std::in_place_type<T>));
+      };
+      RETURN_IF_ERROR(AddServiceFlag("", {row.name, std::visit(stand_in, row.value)}));
+    }
+    ClientLimits limits;
+    if (running.has_limits_) AddLimitFlags(limits);
+    flags_.Retype(running.flags_);
+    RETURN_IF_ERROR(Resolve(running.environment_));
+    for (const auto& [name, files] : running.service_files_) {
+      const server::ServeFlags::Flag& flag = *flags_.Find(name);
+      for (const std::string& file : flag.value ? TextValuesOf(flag.row) : files) {
+        if (const absl::Status read = disk::ProbeReadingBlocking(file); !read.ok())
+          return absl::InvalidArgumentError(absl::StrCat("--", name, ": ", read.message()));
+      }
+    }
+    return server::ServicePlanOf(service_.name(), flags_.settings(), admin_);
+  }
+
+  absl::Status Resolve(const std::vector<std::string>& environment) {
     RETURN_IF_ERROR(flags_.Resolve(environment));
     if (flags_.Find("admin-token-file")->value) {
       // An unset shell variable must not turn authentication off.
       if (token_file_.empty()) return absl::InvalidArgumentError("--admin-token-file is empty");
       ASSIGN_OR_RETURN(admin_.token, server::ReadToken(token_file_));
     }
+    return absl::OkStatus();
+  }
+
+  absl::StatusOr<server::ServePlan> Plan() {
+    for (char** variable = environ; *variable != nullptr; ++variable)
+      environment_.emplace_back(*variable);
+    RETURN_IF_ERROR(Resolve(environment_));
     // The shell may have a member's variables, and these are no members.
     if (is_replay() || checks_deploy() || prints_manifest_)
       flags_.settings().node.initial_cluster.clear();
@@ -295,6 +360,10 @@ class ServiceCommand final {
   CLI::Option* deploy_option_ = nullptr;
   std::string deploy_source_;
   bool prints_manifest_ = false;
+  std::vector<std::string> environment_;
+  std::vector<Setting> service_rows_;
+  std::map<std::string, std::vector<std::string>> service_files_;  // by flag
+  bool has_limits_ = false;
 };
 
 }  // namespace

@@ -151,8 +151,27 @@ absl::StatusOr<server::ServePlan> HubPlanOf(HubServeFlags& flags) {
   return plan;
 }
 
+void DeclareHubFlags(HubServeFlags& flags) {
+  flags.node.Add("Hub", HubTable(flags));
+  flags.node.Add("JWTs", JwtTable(flags));
+  flags.node.Add("Client limits", server::LimitTable(flags.hub.options.limits));
+  flags.node.flag("admin-token-file").overrides_file = true;
+  flags.node.flag("insecure").overrides_file = true;
+  flags.node.flag("data-dir").row.default_text = "NAME.hub";
+  flags.node.flag("disk-reserve-bytes").row.help = "Free disk space below which this node warns";
+}
+
+absl::StatusOr<server::ServePlan> PlanHubAgain(const HubServeFlags& running) {
+  HubServeFlags flags;
+  DeclareHubFlags(flags);
+  flags.node.Retype(running.node);
+  return HubPlanOf(flags);
+}
+
 int RunServe(HubServeFlags& flags) {
-  return server::ServeProcess(HubPlanOf(flags), flags.hub,
+  auto plan = HubPlanOf(flags);
+  if (plan.ok()) plan->plan_again = [&flags] { return PlanHubAgain(flags); };
+  return server::ServeProcess(plan, flags.hub,
                               [](const std::string& text) { PrintError("docs serve", text); });
 }
 
@@ -162,13 +181,7 @@ Command AddDocsServe(CLI::App& docs) {
   CLI::App* const app = docs.add_subcommand("serve", "Run a node of the sync hub");
   app->footer(kHubFooter);
   auto flags = std::make_shared<HubServeFlags>();
-  flags->node.Add("Hub", HubTable(*flags));
-  flags->node.Add("JWTs", JwtTable(*flags));
-  flags->node.Add("Client limits", server::LimitTable(flags->hub.options.limits));
-  flags->node.flag("admin-token-file").overrides_file = true;
-  flags->node.flag("insecure").overrides_file = true;
-  flags->node.flag("data-dir").row.default_text = "NAME.hub";
-  flags->node.flag("disk-reserve-bytes").row.help = "Free disk space below which this node warns";
+  DeclareHubFlags(*flags);
   flags->node.AddTo(*app);
   return {app, [flags] { return RunServe(*flags); }};
 }

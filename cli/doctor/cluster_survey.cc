@@ -10,11 +10,14 @@
 #include "absl/strings/str_join.h"
 #include "framework/health/assessment.h"
 #include "framework/node/admin_service.h"
+#include "framework/node/safety/restart_calls.h"
 
 namespace lockstep::cli::doctor {
 namespace {
 
 constexpr Duration kMetricsPageTimeout = Seconds(1);
+// A rehearsal waits for new connections that may never come.
+constexpr Duration kRehearsalTime = Seconds(6);
 
 class ClientReach final : public health::Reach {
  public:
@@ -32,6 +35,13 @@ class ClientReach final : public health::Reach {
           "it gives no report: it is etcd, an older Lockstep, or not the main client port";
     if (!result.ok() && ReadMetrics(fiber, endpoint)) result.outcome = edge::GrpcOutcome::kAnswered;
     return result;
+  }
+
+  // An older member refuses the request, and reports all the same.
+  void Rehearse(Fiber& fiber, const std::string& endpoint) override {
+    const auto client = Open(fiber, endpoint, given_.command_timeout() + kRehearsalTime);
+    if (client.ok())
+      (*client)->AskOne(fiber, 0, replica::kDiagnoseMethod, replica::kRehearseRestart);
   }
 
   std::vector<std::string> EndpointsOf(const health::Report::Member& member,

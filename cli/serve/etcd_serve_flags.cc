@@ -25,7 +25,7 @@ EtcdServeFlags::EtcdServeFlags() {
   flag("config-file").row.help += "; other flags and variables are then ignored";
 }
 
-void EtcdServeFlags::AddTo(CLI::App& app) {
+void EtcdServeFlags::AddEtcdFlags() {
   kv::KvSettings unused;
   for (const auto& row : kv::KvTable(unused))
     flags_.Accept(row.name, std::holds_alternative<bool*>(row.value));
@@ -40,7 +40,15 @@ void EtcdServeFlags::AddTo(CLI::App& app) {
         "initial-corrupt-check", "compact-hash-check-enabled", "compact-hash-check-time"}) {
     flags_.AddAlias(absl::StrCat("experimental-", name), name);
   }
+}
 
+void EtcdServeFlags::Retype(const EtcdServeFlags& parsed) {
+  AddEtcdFlags();
+  flags_.Retype(parsed.flags_);
+}
+
+void EtcdServeFlags::AddTo(CLI::App& app) {
+  AddEtcdFlags();
   flags_.AddTo(app);
   app.set_version_flag("--version", VersionText(), "Print version information");
 }

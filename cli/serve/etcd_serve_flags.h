@@ -25,6 +25,8 @@ class EtcdServeFlags final {
   }
   // The flags of etcd and of the key-value store that no table has claimed have no effect.
   void AddTo(CLI::App& app);
+  // In place of AddTo and parsing: takes the command line that `parsed` has got.
+  void Retype(const EtcdServeFlags& parsed);
   // Call it once, after parsing. `ending` ends the name of the default data directory.
   // INVALID_ARGUMENT names the flag.
   absl::StatusOr<server::ServePlan> Plan(const std::vector<std::string>& environment,
@@ -32,6 +34,7 @@ class EtcdServeFlags final {
   server::ServeFlags::Flag& flag(std::string_view name) { return *flags_.Find(name); }
 
  private:
+  void AddEtcdFlags();
   absl::Status Settle();
 
   server::ServeFlags flags_{"ETCD_", server::ServeFlags::FileRule::kReplaces};
@@ -40,10 +43,10 @@ class EtcdServeFlags final {
 // The same with the table of the key-value store.
 class KvServeFlags final {
  public:
-  void AddTo(CLI::App& app) {
-    node_.Add("Key-value store", kv::KvTable(kv_));
-    node_.AddTo(app);
-  }
+  KvServeFlags() { node_.Add("Key-value store", kv::KvTable(kv_)); }
+
+  void AddTo(CLI::App& app) { node_.AddTo(app); }
+  void Retype(const KvServeFlags& parsed) { node_.Retype(parsed.node_); }
   absl::StatusOr<server::ServePlan> Plan(const std::vector<std::string>& environment);
   const kv::KvSettings& kv() const { return kv_; }
 

@@ -1,5 +1,6 @@
 #include <CLI/CLI.hpp>
 #include <memory>
+#include <utility>
 
 #include "absl/status/statusor.h"
 #include "cli/command.h"
@@ -55,10 +56,24 @@ class KvNodeService final : public NodeService {
   replica::NodeConfig config_;
 };
 
+absl::StatusOr<server::ServePlan> PlanKvAgain(const KvServeFlags& running,
+                                              const std::vector<std::string>& environment) {
+  KvServeFlags flags;
+  flags.Retype(running);
+  ASSIGN_OR_RETURN(server::ServePlan plan, flags.Plan(environment));
+  KvNodeService service;
+  service.Adopt(flags.kv(), plan);
+  RETURN_IF_ERROR(std::exchange(plan.prepare, nullptr)());
+  return plan;
+}
+
 int RunServe(KvServeFlags& flags, const std::vector<std::string>& environment) {
   KvNodeService service;
   auto plan = flags.Plan(environment);
-  if (plan.ok()) service.Adopt(flags.kv(), *plan);
+  if (plan.ok()) {
+    service.Adopt(flags.kv(), *plan);
+    plan->plan_again = [&] { return PlanKvAgain(flags, environment); };
+  }
   return server::ServeProcess(plan, service,
                               [](const std::string& text) { PrintError("serve", text); });
 }

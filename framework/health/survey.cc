@@ -36,8 +36,11 @@ class Surveyor final {
     probe.is_given = is_given;
     ++running_;
     scope_.Spawn("health.probe", [this, &probe](Fiber& fiber) {
-      for (int i = 0; i < kRequestsPerProbe && probe.error.empty(); ++i)
+      for (int i = 0; i < kRequestsPerProbe && probe.error.empty(); ++i) {
+        // Not first, because a member that hangs would get the longer timeout.
+        if (i == 1) reach_.Rehearse(fiber, probe.endpoint);
         probe.error = ReadReport(fiber, probe);
+      }
       --running_;
       finished_.WakeAll();
     });

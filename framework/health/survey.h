@@ -64,6 +64,8 @@ class Reach {
   // Calls /lockstep.Group/Diagnose. `extra_time` comes on top of the usual timeout. Suspends.
   virtual edge::GrpcResult Diagnose(Fiber& fiber, const std::string& endpoint,
                                     const std::string& request, Duration extra_time) = 0;
+  // Has the member rehearse a restart now. Otherwise it reports its last rehearsal. May suspend.
+  virtual void Rehearse(Fiber& /*fiber*/, const std::string& /*endpoint*/) {}
   // Where to ask a member that the report from `via` has named.
   virtual std::vector<std::string> EndpointsOf(const Report::Member& member,
                                                const std::string& /*via*/) {

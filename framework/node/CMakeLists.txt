@@ -19,7 +19,7 @@ lockstep_library(node
     threads/port_dispatcher.cc threads/relay.cc threads/thread_port.cc threads/view_lender.cc threads/view_source.cc
     monitoring/service_health.cc monitoring/malformed_states.cc
     holds/entry_resolution.cc holds/held_groups.cc holds/hold_calls.cc
-    encryption/record_file.cc encryption/sealed_disk.cc
+    encryption/record_file.cc encryption/sealed_disk.cc safety/restart_calls.cc
   HEADERS
     client_port.h port_budget.h group_client.h group_host.h group_service.h hosted_groups.h main_group_news.h marks.h mutants.h node.h node_networks.h
     node_options.h public_id.h shard.h timeouts.h wildcard_network.h
@@ -43,6 +43,7 @@ lockstep_library(node
     threads/thread_service.h
     holds/entry_resolution.h holds/held_groups.h holds/hold_calls.h
     encryption/node_cipher.h encryption/record_file.h encryption/sealed_directory.h encryption/sealed_disk.h
+    directory/identity_fit.h safety/restart_calls.h
   DEPS lockstep_base lockstep_fiber lockstep_runtime lockstep_machine lockstep_raft lockstep_wire lockstep_edge
           lockstep_metrics lockstep_log lockstep_members lockstep_replica lockstep_telemetry
   LIBS absl::status absl::statusor absl::strings absl::time)

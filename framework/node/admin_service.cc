@@ -22,6 +22,7 @@
 #include "framework/node/monitoring/top_service.h"
 #include "framework/node/safety/giving_way.h"
 #include "framework/node/safety/member_safety.h"
+#include "framework/node/safety/restart_calls.h"
 #include "framework/node/timeouts.h"
 #include "framework/telemetry/log_level.h"
 #include "framework/telemetry/options.h"
@@ -32,6 +33,7 @@ namespace {
 constexpr Duration kAdminTimeout = Seconds(7);
 // Below the default --command-timeout, which a request over HTTP/1.1 does not carry.
 constexpr Duration kCheckTimeout = Milliseconds(4500);
+constexpr Duration kRehearsalTimeout = Seconds(8);
 
 using AdminMessage = edge::ProtoWriter;
 
@@ -111,9 +113,13 @@ class AdminModule final : public Module {
                                               std::string* json) {
       const auto& examine = GroupModules::OfNode(client_).examine_cluster;
       const bool is_of_cluster = examine && request.message == kExamineCluster;
-      if (!request.message.empty() && !is_of_cluster) {
+      if (request.message == kRehearseRestart) {
+        // The report has the result.
+        AskToRehearse(fiber, client_.node_calls(), environment_.node,
+                      edge::AnswerDeadline(fiber.now(), request, kRehearsalTimeout));
+      } else if (!request.message.empty() && !is_of_cluster) {
         return edge::GrpcStatus(edge::GrpcCode::kInvalidArgument,
-                                "the request must be empty or 'cluster'");
+                                "the request must be empty or 'cluster' or 'restart'");
       }
       const auto answer = is_of_cluster ? examine(fiber)
                                         : options_.diagnose(fiber, client_, environment_, options_);

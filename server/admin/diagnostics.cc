@@ -1,5 +1,6 @@
 #include "server/admin/diagnostics.h"
 
+#include <algorithm>
 #include <boost/json.hpp>
 #include <filesystem>
 #include <map>
@@ -11,6 +12,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/crypto/primitives.h"
 #include "framework/diagnostics/health_module.h"
+#include "framework/diagnostics/restart_module.h"
 #include "framework/edge/tls/tls_expiry.h"
 #include "server/admin/key_files.h"
 #include "server/backups/offloaded.h"
@@ -131,8 +133,12 @@ void AddDiagnostics(const ServePlan& plan, const std::shared_ptr<backups::Schedu
     report["data_dir"] = data_dir;
     report["certificates"] = CertificatesAsJson(fiber, environment.offload, ports);
     report["backups"] = SchedulesAsJson(*scheduler, group, environment.clock.Wall());
-    for (const Condition& one :
-         Offloaded(fiber, environment.offload, [&] { return keys.ExamineBlocking(); }))
+    const bool cannot_restart =
+        std::ranges::any_of(report["conditions"].as_array(), [](const boost::json::value& one) {
+          return one.at("check").as_string() == diagnostics::kCannotRestart;
+        });
+    for (const Condition& one : Offloaded(fiber, environment.offload,
+                                          [&] { return keys.ExamineBlocking(cannot_restart); }))
       health::AddCondition(one, report);
     if (is_forced) health::AddCondition(ForceIsLeftOn(), report);
   };

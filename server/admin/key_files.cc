@@ -41,9 +41,9 @@ bool KeyFiles::File::HasChangedBlocking() const {
   return !found || found->bytes() != key->bytes();
 }
 
-std::vector<Condition> KeyFiles::ExamineBlocking() const {
+std::vector<Condition> KeyFiles::ExamineBlocking(bool cannot_restart) const {
   std::vector<Condition> found;
-  if (disk_.HasChangedBlocking()) found.push_back(DiskKeyIsGone(disk_.path));
+  if (cannot_restart && disk_.HasChangedBlocking()) found.push_back(DiskKeyIsGone(disk_.path));
   if (!data_keys_.empty() && !IsRegularFile(data_keys_)) found.push_back(DiskKeyIsGone(data_keys_));
   if (backup_.HasChangedBlocking()) {
     found.push_back({Condition::Severity::kCritical,

@@ -58,6 +58,10 @@ std::string HelpWithDefault(const Setting& row) {
   return absl::StrCat(row.help, " (default: ", usual, ")");
 }
 
+bool IsTyped(const ServeFlags::Flag& flag) {
+  return flag.option != nullptr ? flag.option->count() > 0 : flag.is_retyped;
+}
+
 }  // namespace
 
 absl::Status BadFlag(const std::string& source, const std::string& text) {
@@ -77,6 +81,7 @@ ServeFlags::ServeFlags(std::string variable_prefix, FileRule file_rule)
   Add("Logs and traces", TelemetryTable(settings_.telemetry));
   Add("Backups and recovery", RecoveryTable(settings_));
   Find("check-config")->overrides_file = true;
+  Find("check-restart")->overrides_file = true;
 }
 
 std::string ServeFlags::VariableOf(const std::string& flag) const {
@@ -112,6 +117,16 @@ void ServeFlags::AddTo(CLI::App& app) {
     }
     flag.option->type_name(kSettingTypeNames.at(row.value.index()));
     flag.option->group(row.help.empty() ? "" : flag.group);
+  }
+}
+
+void ServeFlags::Retype(const ServeFlags& parsed) {
+  for (const Flag& typed : parsed.flags_) {
+    Flag* const flag = IsTyped(typed) ? Find(typed.row.name) : nullptr;
+    if (flag == nullptr) continue;
+    flag->typed = typed.typed;
+    flag->typed_list = typed.typed_list;
+    flag->is_retyped = true;
   }
 }
 
@@ -164,7 +179,7 @@ absl::Status ServeFlags::ReadEnvironment(const std::vector<std::string>& environ
     }
     if (named == nullptr) {
       settings_.ignored.push_back(variable);
-    } else if (named->option->count() == 0) {
+    } else if (!IsTyped(*named)) {
       RETURN_IF_ERROR(Set(*named, value, variable));
     }
   }
@@ -192,6 +207,7 @@ absl::Status ServeFlags::ReadConfigFile(const HostInputs& host) {
 // to say (where the data goes, perhaps) would not be so.
 absl::Status ServeFlags::NoteUnknown(const FlagValue& value) {
   std::vector<std::string> known;
+  known.reserve(flags_.size());
   for (const Flag& flag : flags_) known.push_back(flag.row.name);
   const std::string similar = cli::SimilarWord(value.name, known);
   if (!similar.empty()) {
@@ -208,7 +224,7 @@ absl::Status ServeFlags::NoteUnknown(const FlagValue& value) {
 absl::Status ServeFlags::Resolve(const std::vector<std::string>& environment,
                                  const HostInputs& host) {
   Flag* const file = Find("config-file");
-  if (file->option->count() > 0) settings_.config_file = file->typed;
+  if (IsTyped(*file)) settings_.config_file = file->typed;
   for (const std::string& entry : environment) {
     const std::string prefix = VariableOf("config-file") + "=";
     if (settings_.config_file.empty() && absl::StartsWith(entry, prefix)) {
@@ -226,7 +242,7 @@ absl::Status ServeFlags::Resolve(const std::vector<std::string>& environment,
     };
     if (is_replaced && &flag != file && std::ranges::any_of(environment, sets_it))
       settings_.ignored.push_back(variable + " (there is a --config-file)");
-    if (flag.option->count() == 0 || &flag == file) continue;
+    if (!IsTyped(flag) || &flag == file) continue;
     if (!flag.typed_list.empty()) flag.typed = absl::StrJoin(flag.typed_list, ",");
     if (is_replaced && !flag.overrides_file) {
       settings_.ignored.push_back("--" + flag.row.name + " (there is a --config-file)");
@@ -241,7 +257,7 @@ absl::Status ServeFlags::Resolve(const std::vector<std::string>& environment,
       settings_.ignored.push_back("--" + flag.row.name);
   }
   if (const Flag* const key = Find("encryption-key-file");
-      key != nullptr && key->option->count() > 0 && key->typed.empty())
+      key != nullptr && IsTyped(*key) && key->typed.empty())
     return BadFlag("", absl::StrCat("--encryption-key-file: ", kEmptyKeyFileError));
   Settle();
   const Flag* const audit = Find("audit-log");

@@ -32,6 +32,7 @@ class ServeFlags final {
     std::optional<std::string> value{};  // that counts, wherever it stood
     std::string source{};                // where that was; "": on the command line
     CLI::Option* option = nullptr;
+    bool is_retyped = false;
   };
   enum class FileRule {
     kReplaces,   // as in etcd: a file replaces flags and variables, and may have unknown keys
@@ -53,6 +54,8 @@ class ServeFlags final {
   // Null if there is none.
   Flag* Find(std::string_view name);
   void AddTo(CLI::App& app);
+  // In place of AddTo and parsing: takes the command line that `parsed` has got.
+  void Retype(const ServeFlags& parsed);
   // After parsing: sets the variables and runs the checks. INVALID_ARGUMENT names what is wrong.
   absl::Status Resolve(const std::vector<std::string>& environment, const HostInputs& host = {});
   ServeSettings& settings() { return settings_; }

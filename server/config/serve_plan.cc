@@ -171,7 +171,8 @@ absl::StatusOr<ServePlan> PlanOf(const ServeSettings& settings, const std::strin
   RETURN_IF_ERROR(CheckLogger(settings.logger, plan.ignored));
   NoteUnusedAutoTls("", settings.node.client_tls, plan.ignored);
   NoteUnusedAutoTls("peer-", settings.node.peer_tls, plan.ignored);
-  plan.only_checks = settings.check_config;
+  plan.only_checks = settings.check_config || settings.check_restart;
+  plan.checks_restart = settings.check_restart;
   plan.config.node.zone = settings.zone;
   plan.shared_settings = settings.shared;
   plan.forces_new_cluster = settings.force_new_cluster;

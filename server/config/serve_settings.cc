@@ -45,6 +45,9 @@ std::vector<Setting> StartTable(ServeSettings& settings) {
        "inside --data-dir"},
       {"config-file", &settings.config_file, "YAML file with these flags as keys"},
       {"check-config", &settings.check_config, "Validate the configuration and exit"},
+      {"check-restart", &settings.check_restart,
+       "Rehearse a start with these flags, even while the member runs, and exit with 0 if it would "
+       "come back"},
   };
 }
 

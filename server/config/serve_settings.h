@@ -44,6 +44,7 @@ struct ServeSettings final {
   bool force_new_cluster = false;
   bool hold_outbox = false;  // at a restore or with force_new_cluster
   bool check_config = false;
+  bool check_restart = false;
   Node::Options::Backups backups;
   Node::Options::Machine machine;
   // What was given and has no effect here: for one line of the log.

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "disk/text_file.h"
+#include "framework/node/directory/identity.h"
 
 namespace lockstep::server {
 
@@ -21,6 +22,20 @@ absl::Status FenceOutEtcdBlocking(const std::string& data_dir) {
       "This is a Lockstep data directory. This file keeps etcd from serving an empty store here.\n"
       "To go back to etcd, run `lockstep snapshot save` and restore that file with etcd's tools.\n",
       disk::Secrecy::kSecret);
+}
+
+absl::Status CheckIsNotEtcdsBlocking(const std::string& data_dir) {
+  std::error_code error;
+  const std::filesystem::path path(data_dir);
+  const bool is_etcds = std::filesystem::exists(path / "member" / "wal", error);
+  if (!is_etcds || std::filesystem::exists(path / replica::ShardPath(ShardId(0)), error)) {
+    return absl::OkStatus();
+  }
+  return absl::FailedPreconditionError(absl::StrCat(
+      "--data-dir ", data_dir,
+      " has the data of an etcd member, which this program does not read: name a new "
+      "directory, and bring the data there with `lockstep snapshot restore`, from a snapshot "
+      "or from this directory's member/snap/db"));
 }
 
 }  // namespace lockstep::server

@@ -15,6 +15,10 @@ inline constexpr char kEtcdFenceName[] = "member";
 // directory is in the way; nothing is removed. Blocks.
 absl::Status FenceOutEtcdBlocking(const std::string& data_dir);
 
+// FAILED_PRECONDITION: the directory has only etcd's data. A node that began with an empty store
+// beside it would look as if all keys were lost.
+absl::Status CheckIsNotEtcdsBlocking(const std::string& data_dir);
+
 }  // namespace lockstep::server
 
 #endif  // LOCKSTEP_SERVER_DIRECTORY_ETCD_FENCE_H_

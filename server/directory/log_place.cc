@@ -155,17 +155,8 @@ class LogPlace final {
   std::string advice_;  // if that is not where somebody wants it
 };
 
-}  // namespace
-
-absl::Status CheckLogsBlocking(const std::string& data_dir, uint32_t shards) {
-  for (uint32_t shard = 0; shard < shards; ++shard) {
-    RETURN_IF_ERROR(LogPlace(Resolve(data_dir), "", ShardId(shard)).Check());
-  }
-  return absl::OkStatus();
-}
-
-absl::StatusOr<PlacedLogs> PlaceLogsBlocking(const std::string& data_dir,
-                                             const std::string& wal_dir, uint32_t shards) {
+absl::StatusOr<std::vector<LogPlace>> CheckedPlaces(const std::string& data_dir,
+                                                    const std::string& wal_dir, uint32_t shards) {
   const files::path data = Resolve(data_dir);
   const files::path wal = wal_dir.empty() ? files::path() : Resolve(wal_dir);
   if (wal == data) {
@@ -178,6 +169,23 @@ absl::StatusOr<PlacedLogs> PlaceLogsBlocking(const std::string& data_dir,
   places.reserve(shards);
   for (uint32_t shard = 0; shard < shards; ++shard) places.emplace_back(data, wal, ShardId(shard));
   for (const LogPlace& place : places) RETURN_IF_ERROR(place.Check());
+  return places;
+}
+
+}  // namespace
+
+absl::Status CheckLogPlacesBlocking(const std::string& data_dir, const std::string& wal_dir,
+                                    uint32_t shards) {
+  return CheckedPlaces(data_dir, wal_dir, shards).status();
+}
+
+absl::Status CheckLogsBlocking(const std::string& data_dir, uint32_t shards) {
+  return CheckLogPlacesBlocking(data_dir, "", shards);
+}
+
+absl::StatusOr<PlacedLogs> PlaceLogsBlocking(const std::string& data_dir,
+                                             const std::string& wal_dir, uint32_t shards) {
+  ASSIGN_OR_RETURN(const std::vector<LogPlace> places, CheckedPlaces(data_dir, wal_dir, shards));
   PlacedLogs logs;
   for (const LogPlace& place : places) {
     if (logs.advice.empty()) logs.advice = place.advice();

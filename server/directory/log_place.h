@@ -31,6 +31,10 @@ struct PlacedLogs final {
 absl::StatusOr<PlacedLogs> PlaceLogsBlocking(const std::string& data_dir,
                                              const std::string& wal_dir, uint32_t shards);
 
+// Its checks alone.
+absl::Status CheckLogPlacesBlocking(const std::string& data_dir, const std::string& wal_dir,
+                                    uint32_t shards);
+
 // The same for whoever reads the data and changes nothing: the logs are where they were.
 absl::Status CheckLogsBlocking(const std::string& data_dir, uint32_t shards);
 

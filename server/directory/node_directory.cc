@@ -88,16 +88,18 @@ std::string ReadServiceBlocking(const std::string& data_dir) {
   return replica::BodyOf(text.value_or("")).value_or("");
 }
 
-absl::Status ClaimForServiceBlocking(const std::string& data_dir, const std::string& service) {
+absl::Status CheckServiceBlocking(const std::string& data_dir, const std::string& service) {
   const std::string found = ReadServiceBlocking(data_dir);
-  if (found == service) return absl::OkStatus();
-  if (!found.empty()) {
-    return absl::FailedPreconditionError(absl::StrCat(
-        "--data-dir ", data_dir, " belongs to the service '", found, "', not '", service,
-        "': `lockstep serve` runs kv, and `lockstep docs serve` runs a hub. If the record is "
-        "wrong, delete the file ",
-        kServiceFileName));
-  }
+  if (found.empty() || found == service) return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat(
+      "--data-dir ", data_dir, " belongs to the service '", found, "', not '", service,
+      "': `lockstep serve` runs kv, and `lockstep docs serve` runs a hub. If the record is "
+      "wrong, delete the file ",
+      kServiceFileName));
+}
+
+absl::Status ClaimForServiceBlocking(const std::string& data_dir, const std::string& service) {
+  if (!ReadServiceBlocking(data_dir).empty()) return CheckServiceBlocking(data_dir, service);
   // A full disk must not keep a node from starting. The next start writes the file.
   const auto file = disk::OutputFile::CreateBlocking(absl::StrCat(data_dir, "/", kServiceFileName));
   if (file.ok() && (*file)->AppendBlocking(replica::WithSum(service)).ok()) {

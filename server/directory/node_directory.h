@@ -29,8 +29,9 @@ absl::Status RunOnDirectoryBlocking(const std::string& data_dir, NodeId node,
 
 // Returns an empty string if the directory does not name its service. Blocks.
 std::string ReadServiceBlocking(const std::string& data_dir);
-// Records the service unless the directory names one. FAILED_PRECONDITION: it names another.
-// Blocks.
+// FAILED_PRECONDITION: the directory names another service. Blocks.
+absl::Status CheckServiceBlocking(const std::string& data_dir, const std::string& service);
+// The same, and records the service if the directory names none.
 absl::Status ClaimForServiceBlocking(const std::string& data_dir, const std::string& service);
 
 }  // namespace lockstep::server

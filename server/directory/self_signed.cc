@@ -36,9 +36,25 @@ absl::Status Make(const std::string& directory, WallTime now, const replica::Tls
                                       disk::Secrecy::kPublic);
 }
 
-absl::Status NameFiles(const std::string& directory, WallTime now, replica::TlsPort& port) {
+void SetFileNames(const std::string& directory, replica::TlsPort& port) {
   port.certificate_file = absl::StrCat(directory, "/cert.pem");
   port.key_file = absl::StrCat(directory, "/key.pem");
+}
+
+template <typename Visit>
+absl::Status ForEachSelfSigned(const std::string& data_dir, replica::NodeConfig& config,
+                               const Visit& visit) {
+  const auto one = [&](std::optional<replica::TlsPort>& port, const char* directory) {
+    if (!port || !port->self_signed) return absl::OkStatus();
+    return visit(absl::StrCat(data_dir, "/fixtures/", directory), *port);
+  };
+  RETURN_IF_ERROR(one(config.client_tls, "client"));
+  RETURN_IF_ERROR(one(config.peer_dial_tls, "peer"));
+  return one(config.peer_tls, "peer");
+}
+
+absl::Status NameFiles(const std::string& directory, WallTime now, replica::TlsPort& port) {
+  SetFileNames(directory, port);
   if (const int error = disk::CreateDirectories(AT_FDCWD, directory); error != 0) {
     return disk::ErrnoStatus(error, "create directory", directory);
   }
@@ -59,13 +75,19 @@ absl::Status NameFiles(const std::string& directory, WallTime now, replica::TlsP
 
 absl::Status NameSelfSignedBlocking(const std::string& data_dir, WallTime now,
                                     replica::NodeConfig& config) {
-  const auto name_files = [&](std::optional<replica::TlsPort>& port, const char* directory) {
-    if (!port || !port->self_signed) return absl::OkStatus();
-    return NameFiles(absl::StrCat(data_dir, "/fixtures/", directory), now, *port);
-  };
-  RETURN_IF_ERROR(name_files(config.client_tls, "client"));
-  RETURN_IF_ERROR(name_files(config.peer_dial_tls, "peer"));
-  return name_files(config.peer_tls, "peer");
+  return ForEachSelfSigned(data_dir, config, [now](const std::string& directory, auto& port) {
+    return NameFiles(directory, now, port);
+  });
+}
+
+void FindSelfSignedBlocking(const std::string& data_dir, replica::NodeConfig& config) {
+  ForEachSelfSigned(data_dir, config, [](const std::string& directory, replica::TlsPort& port) {
+    SetFileNames(directory, port);
+    if (absl::IsNotFound(
+            ReadCredentialsBlocking(port.certificate_file, port.key_file, "").status()))
+      port.certificate_file = port.key_file = "";
+    return absl::OkStatus();
+  }).IgnoreError();
 }
 
 }  // namespace lockstep::server

@@ -17,6 +17,9 @@ namespace lockstep::server {
 absl::Status NameSelfSignedBlocking(const std::string& data_dir, WallTime now,
                                     replica::NodeConfig& config);
 
+// Names only the files that are there, and makes none. Blocks.
+void FindSelfSignedBlocking(const std::string& data_dir, replica::NodeConfig& config);
+
 }  // namespace lockstep::server
 
 #endif  // LOCKSTEP_SERVER_DIRECTORY_SELF_SIGNED_H_

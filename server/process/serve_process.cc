@@ -1,16 +1,22 @@
 #include "server/process/serve_process.h"
 
+#include <sys/auxv.h>
+#include <unistd.h>
+
 #include <algorithm>
+#include <cerrno>
 #include <csignal>
 #include <cstdio>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "disk/errno_status.h"
 #include "net/connection_capacity.h"
 #include "net/signals.h"
 #include "server/config/serve_plan.h"
 #include "server/process/loop_watch.h"
 #include "server/process/service_manager.h"
+#include "server/restart/check_restart.h"
 
 namespace lockstep::server {
 namespace {
@@ -36,6 +42,32 @@ void SettleConnectionLimit(ServePlan& plan) {
   limit = std::min<size_t>(limit == 0 ? plan.memory.connections() : limit, capacity);
 }
 
+// By the path that started it, which may be a link that an upgrade moves.
+void RehearseFindingProgram(ServePlan& plan) {
+  // NOLINTNEXTLINE(performance-no-int-to-ptr): that is how the kernel passes it
+  const auto* const path = reinterpret_cast<const char*>(getauxval(AT_EXECFN));
+  if (!plan.plan_again || path == nullptr || access(path, X_OK) != 0) return;
+  const std::string program = path;
+  // Such a path names a descriptor.
+  if (program.starts_with("/proc/") || program.starts_with("/dev/fd/")) return;
+  plan.plan_again = [program, again = plan.plan_again]() -> absl::StatusOr<ServePlan> {
+    if (access(program.c_str(), X_OK) == 0) return again();
+    return disk::ErrnoStatus(errno, "execute its program", program);
+  };
+}
+
+int CheckRestart(const ServePlan& plan, const NodeService& service,
+                 const std::function<void(const std::string&)>& report) {
+  const RestartVerdict verdict = CheckRestartBlocking(plan, service.name());
+  for (const std::string& note : verdict.notes) report("warning: " + note);
+  for (const diagnostics::Obstacle& one : verdict.obstacles)
+    report(absl::StrCat("the member would not come back: ", one.cause, ". ", one.way_out));
+  if (!verdict.obstacles.empty()) return kExitNodeFailed;
+  std::printf("%s would come back from a restart with this program and these flags\n",
+              plan.config.node.name.c_str());
+  return 0;
+}
+
 }  // namespace
 
 int ServeProcess(absl::StatusOr<ServePlan> plan, const NodeService& service,
@@ -47,10 +79,12 @@ int ServeProcess(absl::StatusOr<ServePlan> plan, const NodeService& service,
   }
   if (plan->only_checks) {
     PrintOpenPorts(plan->open_ports);
+    if (plan->checks_restart) return CheckRestart(*plan, service, report);
     std::printf("%s", Describe(*plan).c_str());
     return 0;
   }
   SettleConnectionLimit(*plan);
+  RehearseFindingProgram(*plan);
   LoopWatch::TakeSignal();
   ProcessOwner owner;
   const absl::Status served = RunMember(*std::move(plan), service, owner);

@@ -29,11 +29,13 @@ absl::Status OverwriteText(Fiber& fiber, replica::RestoredGroups& groups) {
 int main(int argc, char** argv) {
   lockstep::server::Journal journal;
   bool has_hook = false;
+  std::string notes;
   journal.adjust = [&](lockstep::replica::NodeOptions& options) {
     options.add_pages = lockstep::server::AddTextPage;
     if (has_hook) options.backup.finish_restore = lockstep::server::OverwriteText;
   };
   return lockstep::Serve(argc, argv, journal,
                          {.flags = {{"machine-version", &journal.version, "The highest one"},
+                                    {"notes", &notes, "A file that nothing reads"},
                                     {"restore-hook", &has_hook, "A restore overwrites the text"}}});
 }

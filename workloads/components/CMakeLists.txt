@@ -20,7 +20,7 @@ lockstep_library(server_trials
   SOURCES edge/result_forecast.cc node/events.cc node/flag_rules.cc node/flags.cc node/restarts.cc peers/node_calls.cc
   DEPS lockstep_flag_parser lockstep_node_trials)
 lockstep_library(start_trials
-  SOURCES node/config_files.cc node/first_start.cc node/plans.cc storage/s3_settings.cc
+  SOURCES node/config_files.cc node/first_start.cc node/plans.cc node/rehearsals.cc storage/s3_settings.cc
   DEPS lockstep_server_trials)
 
 lockstep_library(peer_trials SOURCES peers/membership.cc peers/snapshots.cc DEPS lockstep_node lockstep_store lockstep_trial)

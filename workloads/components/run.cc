@@ -43,7 +43,7 @@ constexpr TrialKind kTrials[] = {
     {"components.node_calls", TryNodeCalls},
     {"components.flags", TryFlags, TryPlans},
     {"components.restarts", TryRestarts},
-    {"components.result_forecast", TryResultForecast},
+    {"components.result_forecast", TryResultForecast, TryRehearsals},
 };
 
 // The trials judge errors and delays exactly, so they inject all other faults themselves.

@@ -42,6 +42,7 @@ void TryFlags(const Setup& setup);
 void TryLoad(const Setup& setup);
 void TryPages(const Setup& setup);
 void TryPlans(const Setup& setup);
+void TryRehearsals(const Setup& setup);
 void TryRestarts(const Setup& setup);
 void TryScheduler(const Setup& setup);
 void TrySettings(const Setup& setup);

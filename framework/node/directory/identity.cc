@@ -12,6 +12,7 @@
 #include "framework/base/checksum.h"
 #include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
+#include "framework/node/directory/identity_fit.h"
 #include "framework/node/encryption/node_cipher.h"
 #include "framework/wire/frames.h"
 
@@ -22,39 +23,6 @@ absl::Status Differs(const char* what, uint64_t found, uint64_t expected, const 
   return absl::FailedPreconditionError(
       absl::StrFormat("the data directory belongs to %s %x, this node is configured for %x: %s",
                       what, found, expected, advice));
-}
-
-absl::Status Compare(const Identity& found, const Identity& expected) {
-  RETURN_IF_ERROR(
-      CheckKeyFitsFormat(found.format_version, IsEncryptedFormat(expected.format_version)));
-  if (found.format_version > expected.format_version) {
-    return absl::FailedPreconditionError(
-        absl::StrCat("the data directory has format version ", BaseFormat(found.format_version),
-                     ", this program reads up to ", BaseFormat(expected.format_version),
-                     ": use the newer program"));
-  }
-  if (found.format_version < Identity::kFormatVersionMin) {
-    return absl::FailedPreconditionError(absl::StrCat(
-        "the data directory has format version ", found.format_version,
-        ", this program reads from ", Identity::kFormatVersionMin,
-        " on. It was written before Lockstep 0.2.0 and cannot be upgraded: serve it with the "
-        "program that wrote it, and copy its keys to a new cluster"));
-  }
-  if (found.cluster != expected.cluster && !IsRestoredFrom(found.cluster, expected.cluster)) {
-    return Differs("cluster", found.cluster.value(), expected.cluster.value(),
-                   "check --initial-cluster and --initial-cluster-token, or choose another "
-                   "--data-dir");
-  }
-  if (found.node != expected.node) {
-    return Differs("member", found.node.value(), expected.node.value(),
-                   "check --name and --initial-advertise-peer-urls, or choose another --data-dir");
-  }
-  if (found.shard_count != expected.shard_count) {
-    return absl::FailedPreconditionError(
-        absl::StrCat("the data directory is laid out for ", found.shard_count, " shard(s), not ",
-                     expected.shard_count, ": the number of shards of a node cannot be changed"));
-  }
-  return absl::OkStatus();
 }
 
 std::string BodyFor(const Identity& identity) {
@@ -162,6 +130,39 @@ absl::StatusOr<bool> IsClaimed(Fiber& fiber, runtime::Disk& disk, const std::str
   return disk.Exists(fiber, PathOf(directory));
 }
 
+absl::Status CheckIdentityFits(const Identity& found, const Identity& expected) {
+  RETURN_IF_ERROR(
+      CheckKeyFitsFormat(found.format_version, IsEncryptedFormat(expected.format_version)));
+  if (found.format_version > expected.format_version) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("the data directory has format version ", BaseFormat(found.format_version),
+                     ", this program reads up to ", BaseFormat(expected.format_version),
+                     ": use the newer program"));
+  }
+  if (found.format_version < Identity::kFormatVersionMin) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "the data directory has format version ", found.format_version,
+        ", this program reads from ", Identity::kFormatVersionMin,
+        " on. It was written before Lockstep 0.2.0 and cannot be upgraded: serve it with the "
+        "program that wrote it, and copy its keys to a new cluster"));
+  }
+  if (found.cluster != expected.cluster && !IsRestoredFrom(found.cluster, expected.cluster)) {
+    return Differs("cluster", found.cluster.value(), expected.cluster.value(),
+                   "check --initial-cluster and --initial-cluster-token, or choose another "
+                   "--data-dir");
+  }
+  if (found.node != expected.node) {
+    return Differs("member", found.node.value(), expected.node.value(),
+                   "check --name and --initial-advertise-peer-urls, or choose another --data-dir");
+  }
+  if (found.shard_count != expected.shard_count) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("the data directory is laid out for ", found.shard_count, " shard(s), not ",
+                     expected.shard_count, ": the number of shards of a node cannot be changed"));
+  }
+  return absl::OkStatus();
+}
+
 absl::StatusOr<Identity> ClaimDirectory(Fiber& fiber, runtime::Disk& disk,
                                         const std::string& directory, const Identity& wanted) {
   RETURN_IF_ERROR(disk.CreateDirectory(fiber, directory));
@@ -171,7 +172,7 @@ absl::StatusOr<Identity> ClaimDirectory(Fiber& fiber, runtime::Disk& disk,
   if (claimed) {
     ASSIGN_OR_RETURN(const std::string body, file.Read(fiber));
     RETURN_IF_ERROR(Parse(body, &identity));
-    RETURN_IF_ERROR(Compare(identity, wanted));
+    RETURN_IF_ERROR(CheckIdentityFits(identity, wanted));
     RETURN_IF_ERROR(file.Mend(fiber).status());
   } else {
     CHECK_NE(wanted.directory, 0u);

@@ -17,6 +17,8 @@ enum NodeMethod : uint8_t {
   // The request is a timeout in ms, because a purge may outlast a call's deadline.
   kFilePurgeMethod = 11,
   kHoldMethod = 12,
+  kRehearsalMethod = 13,  // the reply says why the member would not come back from a restart
+  kDialBackMethod = 14,   // the request is the caller's id, or empty to dial nobody
   kSlotCallMethod = 16,
   kSlotReportMethod = 17,
   kRelayPauseMethod = 18,

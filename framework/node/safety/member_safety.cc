@@ -16,6 +16,7 @@
 #include "framework/node/peers/node_methods.h"
 #include "framework/node/safety/copy_report.h"
 #include "framework/node/safety/giving_way.h"
+#include "framework/node/safety/restart_calls.h"
 #include "framework/node/safety/rival_watch.h"
 #include "framework/node/timeouts.h"
 #include "framework/raft/configuration.h"
@@ -196,10 +197,18 @@ absl::StatusOr<Risks> MemberSafety::Check(Fiber& fiber, absl::string_view reques
   if (!stops && !removes) return Assess(fiber, deadline, MissingCopies);
   ASSIGN_OR_RETURN(const auto list, first_.Members(fiber, deadline));
   ASSIGN_OR_RETURN(const NodeId node, FindMemberByNameOrId(*list, std::string(request)));
-  return Assess(fiber, deadline, [&](const Census& census) {
+  // A member that hangs cannot be asked, and a restart may be its cure.
+  std::string obstacles;
+  if (stops && (node == environment_.node || IsAnswering(fiber, first_.node_calls(), node))) {
+    obstacles =
+        AskToRehearse(fiber, first_.node_calls(), node, fiber.now() + (deadline - fiber.now()) / 2);
+  }
+  Risks risks = Assess(fiber, deadline, [&](const Census& census) {
     return stops ? RisksOfStopping(census, node)
                  : RisksOfRemoving(census, {node}, /*hands_over=*/false);
   });
+  if (!obstacles.empty()) risks.insert(risks.begin(), obstacles);
+  return risks;
 }
 
 absl::StatusOr<Risks> MemberSafety::CheckChange(Fiber& fiber, GroupClient& group,

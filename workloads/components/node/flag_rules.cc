@@ -23,7 +23,8 @@ constexpr FlagRule kFlagRules[] = {
      "a b|a/b|a234567890123456789012345678901234567890123456789012345678901234"},
     {"data-dir", "default.lockstep", "/d|/a b"},
     {"wal-dir", "", "|/w"},
-    {"check-config", "0", kSwitch, "yep"},
+    {"check-config", "0", kSwitch, "yep", "check-restart=false"},
+    {"check-restart", "0", kSwitch, "yep"},
     // In MiB: the limit, the log's two sizes, requests, responses and their excess. Then streams.
     {"memory-limit", "1536 12 48 96 32 48 98304",
      "auto>1536 12 48 96 32 48 98304|0>1536 12 48 96 32 48 98304|256MiB>256 4 16 16 8 8 16384|"
@@ -157,6 +158,7 @@ FlagEffects EffectsOfFlags(const ParsedFlags& flags, const replica::NodeOptions&
   effects["data-dir"] = plan.data_dir;
   effects["wal-dir"] = plan.wal_dir;
   effects["check-config"] = StrCat(plan.only_checks);
+  effects["check-restart"] = StrCat(plan.checks_restart);
   effects["memory-limit"] = DescribeBudgets(plan, node);
   effects["client-threads"] = StrCat(plan.client_threads);
   effects["fiber-stack-bytes"] = StrCat(node.fiber_stack_bytes);

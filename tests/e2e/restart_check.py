@@ -1,0 +1,264 @@
+#!/usr/bin/env python3
+"""A member knows whether it would come back from a restart: doctor, `member check`, the gauge and --check-restart."""
+
+import contextlib
+import json
+import os
+import pathlib
+import re
+import shutil
+import socket
+import threading
+
+from any_service import expect, joiner, journal, page, restart, start, use_token
+from doctor import await_finding, await_health, doctor, start_healthy
+from support import Cluster, check, free_ports, main, run, wait_until
+from tls import authority, issue
+
+
+def obstacles(tools, node):
+    findings = json.loads(doctor(tools, node, "-w", "json").stdout)["findings"]
+    return [one["member"] + ": " + one["problem"] for one in findings if one["check"] == "cannot_restart"]
+
+
+def gauge(node):
+    return int(re.search(r"^lockstep_restart_obstacles (\d+)$", page(node, "/metrics"), re.MULTILINE)[1])
+
+
+def member_check(tools, asked, node):
+    return run([tools.lockstep, "member", "check", node.name, "--endpoints", asked.client, *tools.client_flags])
+
+
+def await_obstacle(tools, asked, node, cause):
+    def named():
+        return any(one.startswith(node.name) and cause in one for one in obstacles(tools, asked))
+    wait_until("'%s' in doctor's findings" % cause, named, 40)
+    check(gauge(node) > 0, "the gauge is 0")
+    wait_until("'%s' in member check" % cause, lambda: cause in member_check(tools, asked, node).stderr)
+
+
+def await_safety(tools, asked, node):
+    await_health(tools, asked)
+    wait_until("safe to stop", lambda: member_check(tools, asked, node).returncode == 0)
+    check(gauge(node) == 0, "the gauge is not 0")
+
+
+@contextlib.contextmanager
+def replaced(files):
+    """Gives each path another content, or none."""
+    for path, text in files.items():
+        os.rename(path, f"{path}.kept")
+        if text is not None:
+            pathlib.Path(path).write_text(text)
+    yield
+    for path in files:
+        os.rename(f"{path}.kept", path)
+
+
+def new_key(path):
+    pathlib.Path(path).write_text(os.urandom(32).hex())
+    return path
+
+
+def pair_like(certs, issued):
+    """The files of a member in `certs`, with the content of another pair."""
+    name = os.path.basename(issued)
+    return {f"{certs}/{name}{end}": pathlib.Path(issued + end).read_text() for end in (".pem", "-key.pem")}
+
+
+def with_peer_tls(tools, directory, more=lambda name: []):
+    """Three members, each with its own file of CAs. Their client ports stay in the clear."""
+    certs = authority(tools, directory)
+
+    def flags(name):
+        pair = issue(tools, certs, name)
+        shutil.copyfile(certs + "/ca.pem", pair + "-ca.pem")
+        return [f"--peer-cert-file={pair}.pem", f"--peer-key-file={pair}-key.pem", f"--peer-trusted-ca-file={pair}-ca.pem"] + more(name)
+    cluster = Cluster(tools.serve, 3, directory, scheme="https", extra=flags)
+    for node in cluster.nodes:
+        node.command = [word.replace("https://" + node.client, "http://" + node.client) for word in node.command]
+    return cluster, certs
+
+
+def files_keys_and_certificates(tools, directory):
+    os.mkdir(directory + "/logs")
+    cluster, certs = with_peer_tls(tools, directory, lambda name: [
+        "--encryption-key-file", new_key(f"{directory}/{name}.key"), "--previous-encryption-key-file", new_key(f"{directory}/{name}.old"),
+        f"--log-outputs=stderr,{directory}/logs/{name}", "--auth-token=jwt,sign-method=HS256,priv-key=" + new_key(directory + "/jwt.key")])
+    foreign = issue(tools, authority(tools, directory, "foreign"), "n3")
+    same_ca = directory + "/same"
+    shutil.copytree(certs, same_ca, ignore=shutil.ignore_patterns("n*"))
+    expect([tools.lockstep, "cert", "issue", "n3", "--hosts", "elsewhere.example", "--out", same_ca])
+    with cluster:
+        first, third = start_healthy(tools, cluster), cluster.nodes[2]
+        check("peer.refused" not in first.log(), "a sound member's rehearsal is refused")
+        key, old = f"{directory}/n3.key", f"{directory}/n3.old"
+        for files, cause in (({old: None}, old), ({key: "00" * 32}, "wrong encryption key"), ({directory + "/jwt.key": None}, "jwt.key"),
+                             ({directory + "/logs": None}, "--log-outputs"), ({certs + "/n3-key.pem": "text"}, "no private key"),
+                             (pair_like(certs, foreign), "unknown ca"), (pair_like(certs, same_ca + "/n3"), "not for 127.0.0.1"),
+                             ({third.data_dir + "/shard-0/IDENTITY": None}, "IDENTITY")):
+            with replaced(files):
+                await_obstacle(tools, first, third, cause)
+                done = run(third.command + ["--check-restart"])
+                check(done.returncode in (1, 2) and cause in done.stderr, f"--check-restart and {cause}: {done.stderr}")
+            await_safety(tools, first, third)
+        # An ordinary rotation.
+        os.rename(key, old)
+        new_key(key)
+        await_safety(tools, first, third)
+        check("would come back" in expect(third.command + ["--check-restart"]), "no verdict")
+        restart(tools, third)
+        await_safety(tools, first, third)
+        third.kill()
+        await_finding(tools, first, "member_down", "n3")
+        check(not obstacles(tools, first), "a member that is down is held against the others")
+
+
+def a_refused_certificate_waits_until_peers_trust_it(tools, directory):
+    cluster, certs = with_peer_tls(tools, directory)
+    fresh = authority(tools, directory, "fresh")
+
+    def renew(node):
+        for path, text in {**pair_like(certs, issue(tools, fresh, node.name)),
+                           f"{certs}/{node.name}-ca.pem": pathlib.Path(fresh, "ca.pem").read_text()}.items():
+            pathlib.Path(path + ".new").write_text(text)
+            os.rename(path + ".new", path)
+    with cluster:
+        first, second, third = cluster.nodes
+        start_healthy(tools, cluster)
+        renew(third)
+        wait_until("the refusal in the log", lambda: "the old peer certificate stays in use" in third.log(), 40)
+        restart(tools, second)
+        wait_until("only n3's finding", lambda: {(one["check"], one["member"]) for one in json.loads(
+            doctor(tools, first, "-w", "json").stdout)["findings"]} == {("cannot_restart", "n3")}, 40)
+        # No member has both CAs in its file, and yet none waits for the others.
+        renew(first)
+        renew(second)
+        wait_until("the new certificates", lambda: doctor(tools, first).returncode == 0, 90)
+        restart(tools, third)
+        await_safety(tools, first, third)
+
+
+class Proxy:
+    """Keeps its connections, and passes at most `limit` bytes towards the member on a new one."""
+
+    def __init__(self, port, node):
+        self.limit = float("inf")
+        self.listener = socket.create_server(("127.0.0.1", port))
+        threading.Thread(target=self.serve, args=(node.peer.split(":"),), daemon=True).start()
+
+    def serve(self, target):
+        while True:
+            near = self.listener.accept()[0]
+            try:
+                far = socket.create_connection(target)
+            except OSError:
+                near.close()
+                continue
+            for ends in (near, far, self.limit), (far, near, float("inf")):
+                threading.Thread(target=self.copy, args=ends, daemon=True).start()
+
+    @staticmethod
+    def copy(source, sink, left):
+        with contextlib.suppress(OSError):
+            while (data := source.recv(65536)) and (left := left - len(data)) >= 0:
+                sink.sendall(data)
+        with contextlib.suppress(OSError):
+            sink.shutdown(socket.SHUT_RDWR)
+
+
+def only_the_old_connections_work(tools, directory):
+    with Cluster(tools.serve, 3, directory, is_proxied=True) as cluster:
+        proxies = [Proxy(*one) for one in zip(cluster.advertised, cluster.nodes)]
+        first, third = start_healthy(tools, cluster), cluster.nodes[2]
+        for proxies[2].limit, cause in (0, "n1 cannot open a new connection to it"), (1400, "a small message arrives"):
+            await_obstacle(tools, first, third, cause)
+            await_obstacle(tools, first, first, "a new connection to n3 fails")
+        proxies[2].limit = float("inf")
+        await_safety(tools, first, third)
+
+
+def new_flags_are_tried_beside_the_running_member(tools, directory):
+    with Cluster(tools.serve, 3, directory) as cluster:
+        first, second, third = cluster.nodes
+        start_healthy(tools, cluster)
+
+        def rehearse(flag, value, code, error):
+            command = list(first.command)
+            if flag in command:
+                del command[command.index(flag):command.index(flag) + 2]
+            expect(command + [flag, value, "--check-restart"], code, error)
+        rehearse("--encryption-key-file", new_key(directory + "/key"), 0, "")
+        rehearse("--wal-dir", directory + "/wal", 0, "")
+        rehearse("--data-dir", directory + "/other", 1, "would begin empty")
+        rehearse("--data-dir", second.data_dir, 1, "belongs to member n2")
+        wait_until("the members to agree on a version", lambda: "use the newer program" in run(
+            first.command + ["--max-protocol-version=7", "--check-restart"]).stderr)
+        rehearse("--listen-peer-urls", "http://127.0.0.1:%d" % free_ports(1)[0], 1, "its peers dial " + first.peer)
+        check(not any(map(os.path.exists, (directory + "/other", directory + "/wal", first.data_dir + "/encryption"))), "it has effects")
+        expect([tools.lockstep, "docs", "serve"] + first.command[2:] + ["--check-restart"], 1, "belongs to the service 'kv'")
+        # The first member's files do not know this one.
+        cluster.nodes.append(joiner(tools.serve, directory, "n4", first))
+        cluster.nodes[3].start()
+        wait_until("a fourth member", lambda: [(one["name"], one["examined"]) for one in json.loads(
+            doctor(tools, first, "-w", "json").stdout)["nodes"]].count(("n4", True)), 40)
+        await_health(tools, first)
+        expect(cluster.nodes[3].command + ["--check-restart"])
+        cluster.nodes[3].kill()
+        expect(first.command + ["--check-restart"], 0, "a new connection to n4 fails")
+        third.kill()
+        second.kill()
+        expect(first.command + ["--check-restart"], 1, "no majority")
+
+
+def every_kind_of_node_rehearses(tools, directory):
+    token = use_token(tools, directory)
+    notes = new_key(directory + "/notes")
+    for name, command, files in (("hub", [tools.lockstep, "docs", "serve"], [token[1]]),
+                                 ("journal", journal(tools) + ["--notes", notes], [token[1], notes])):
+        os.mkdir(f"{directory}/{name}")
+        with Cluster(command, 1, f"{directory}/{name}", extra=token) as cluster:
+            tools.client_flags = ["--token-file", shutil.copy(token[1], f"{directory}/{name}")]
+            node = start(tools, cluster)
+            await_health(tools, node)
+            expect(node.command + ["--check-restart"])
+            for file in files:
+                with replaced({file: None}):
+                    check(file in await_finding(tools, node, "cannot_restart", "n1")["problem"], "the file is not named")
+                await_health(tools, node)
+
+
+def self_signed_certificates_are_made_anew(tools, directory):
+    with Cluster(tools.serve, 3, directory, scheme="https", extra=["--auto-tls", "--peer-auto-tls"]) as cluster:
+        node = start_healthy(tools, cluster, ["--insecure-skip-tls-verify"])
+        certificate = node.data_dir + "/fixtures/peer/cert.pem"
+        with replaced({certificate: None}):
+            check(not obstacles(tools, node), "a start would make another")
+        with replaced({certificate: "text"}):
+            await_finding(tools, node, "cannot_restart", "n1")
+
+
+def a_configuration_file_a_pipe_and_the_program(tools, directory):
+    config, pipe, program = (pathlib.Path(directory, name) for name in ("lockstep.yml", "key", "lockstep"))
+    os.mkfifo(pipe)
+    program.symlink_to(tools.lockstep)
+    threading.Thread(target=new_key, args=(pipe,), daemon=True).start()
+    with Cluster(tools.serve, 1, directory, extra=["--encryption-key-file", str(pipe), "--memory-limit", "1GiB"]) as cluster:
+        node = cluster.nodes[0]
+        flags = node.command[len(tools.serve):]
+        config.write_text("".join(f"{name[2:]}: '{value}'\n" for name, value in zip(flags[::2], flags[1::2])))
+        node.command = [str(program), "serve", "--config-file", str(config)]
+        start_healthy(tools, cluster)
+        with socket.create_server(("127.0.0.1", free_ports(1)[0])) as other:
+            taken = "listen-metrics-urls: http://127.0.0.1:%d\n" % other.getsockname()[1]
+            for files, cause in (({config: config.read_text() + "log-level: loud\n"}, "--log-level"), ({program: None}, "its program"),
+                                 ({config: config.read_text() + taken}, "already in use")):
+                with replaced(files):
+                    check(cause in await_finding(tools, node, "cannot_restart", "n1")["problem"], cause + " is not named")
+                await_health(tools, node)
+
+
+if __name__ == "__main__":
+    main([files_keys_and_certificates, a_refused_certificate_waits_until_peers_trust_it, only_the_old_connections_work,
+          new_flags_are_tried_beside_the_running_member, every_kind_of_node_rehearses, self_signed_certificates_are_made_anew,
+          a_configuration_file_a_pipe_and_the_program])
