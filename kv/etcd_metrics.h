@@ -1,5 +1,5 @@
 // A node's figures under the names, units and buckets that etcd has, so that dashboards and alerts
-// which were made for etcd go on working.
+// which were made for etcd go on working. Those that every service has are in member_metrics.h.
 #ifndef LOCKSTEP_KV_ETCD_METRICS_H_
 #define LOCKSTEP_KV_ETCD_METRICS_H_
 

@@ -17,7 +17,7 @@ lockstep_library(node
     storage/scrubber.cc storage/storage_watch.cc storage/store_care.cc storage/store_return.cc
     threads/client_threads.cc threads/forwarded_call.cc threads/forwarded_http.cc threads/forwarded_stream.cc
     threads/port_dispatcher.cc threads/relay.cc threads/thread_port.cc threads/view_lender.cc threads/view_source.cc
-    monitoring/service_health.cc monitoring/malformed_states.cc
+    monitoring/service_health.cc monitoring/malformed_states.cc monitoring/member_metrics.cc
     holds/entry_resolution.cc holds/held_groups.cc holds/hold_calls.cc
     encryption/record_file.cc encryption/sealed_disk.cc
   HEADERS
@@ -30,7 +30,7 @@ lockstep_library(node
     directory/group_records.h directory/identity.h directory/inspect.h directory/outdated.h directory/peer_records.h
     directory/start_records.h directory/twin_file.h
     monitoring/node_health.h monitoring/node_metrics.h monitoring/process_figures.h monitoring/service_health.h monitoring/shard_counts.h
-    monitoring/malformed_states.h monitoring/top_service.h
+    monitoring/malformed_states.h monitoring/member_metrics.h monitoring/top_service.h
     peers/join.h peers/node_members.h peers/peer_admission.h peers/peer_counts.h peers/peer_schemes.h peers/peer_transport.h
     peers/node_calls.h peers/node_methods.h peers/pulse.h peers/clock_report.h
     snapshots/snapshot_exchange.h snapshots/snapshot_rows.h snapshots/snapshot_transfer.h snapshots/snapshot_turns.h

@@ -7,6 +7,7 @@
 #include "framework/edge/grpc/grpc_metrics.h"
 #include "framework/node/backup/backup_scheduler.h"
 #include "framework/node/holds/held_groups.h"
+#include "framework/node/monitoring/member_metrics.h"
 #include "framework/node/node.h"
 #include "framework/node/storage/storage_watch.h"
 #include "framework/node/timeouts.h"
@@ -142,6 +143,7 @@ void NodeMetrics::Write(Fiber& fiber, edge::MetricText& text) {
   if (options_.process) AddProcess(options_.process(), text);
   const auto storage = client_.Storage(fiber, deadline);
   if (storage.ok()) AddStorage(*storage, text);
+  WriteMemberMetrics(fiber, client_, environment_.node, text);
 }
 
 }  // namespace lockstep::replica
