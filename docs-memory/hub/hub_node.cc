@@ -62,9 +62,10 @@ class HubModule final : public Module {
       purger_.Examine(found);
     });
   }
+  void AddPages(edge::HttpRegistry& pages) override { node_pages_ = &pages; }
   std::unique_ptr<edge::HttpHandler> ServeHttp(edge::HttpHandler& /*next*/,
                                                edge::GrpcServer* /*grpc*/) override {
-    auto service = std::make_unique<HubService>(group_, environment_, options_);
+    auto service = std::make_unique<HubService>(group_, environment_, options_, node_pages_);
     service_ = service.get();
     return std::make_unique<PageBudget>(std::move(service), page_bytes_, options_.read_timeout);
   }
@@ -83,6 +84,7 @@ class HubModule final : public Module {
   const size_t page_bytes_;
   const HubServiceOptions options_;
   FilePurger purger_;
+  edge::HttpHandler* node_pages_ = nullptr;
   HubService* service_ =
       nullptr;  // belongs to the client port, through which findings are asked for
 };

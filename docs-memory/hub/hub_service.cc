@@ -51,16 +51,23 @@ PullRequest PulledBySenderOf(const Document& push) {
   return pulled;
 }
 
+bool IsProbe(const edge::HttpRequest& request) {
+  const std::string_view first = request.path().substr(0, request.path().find('/', 1));
+  return request.method == "GET" && (first == "/livez" || first == "/readyz");
+}
+
 }  // namespace
 
 bool HubServiceOptions::IsAdmin(std::string_view token) const {
   return edge::AreEqualSecrets(TokenHash(token), admin_token_hash);
 }
 
-HubService::HubService(Group group, runtime::Environment& environment, HubServiceOptions options)
+HubService::HubService(Group group, runtime::Environment& environment, HubServiceOptions options,
+                       edge::HttpHandler* node_pages)
     : group_(std::move(group)),
       environment_(environment),
       options_(std::move(options)),
+      node_pages_(node_pages),
       waiting_pulls_(environment.scheduler, group_),
       patient_until_(environment.scheduler.now() + kFirstUpgradePatience),
       quota_(environment.scheduler, options_.limits.quota_bytes,
@@ -109,7 +116,8 @@ edge::HttpResponse HubService::Respond(Fiber& fiber, const edge::HttpRequest& re
     response.headers.Add("Allow", MethodsOf(request.path()));
     return response;
   }
-  if (request.path() == "/metrics") return edge::PlainText(200, metrics_.Text(fiber));
+  if (request.path() == "/metrics") return Metrics(fiber);
+  if (node_pages_ != nullptr && IsProbe(request)) return node_pages_->Handle(fiber, request);
   if (WantsEvents(request)) return Stream(fiber, request);
   if (request.path() == "/v1/openapi.json" && request.method == "GET") {
     response.headers.Add("Content-Type", kJsonType);
@@ -138,6 +146,15 @@ edge::HttpResponse HubService::Respond(Fiber& fiber, const edge::HttpRequest& re
     response.body = api.empty() ? RenderJson(reply.body) : ToJson(reply.body) + "\n";
   }
   return response;
+}
+
+// The metrics port leaves out the hub's own, because WriteState reads a row for each store.
+edge::HttpResponse HubService::Metrics(Fiber& fiber) {
+  edge::HttpResponse page = node_pages_ != nullptr
+                                ? node_pages_->Handle(fiber, {"GET", "/metrics", {}, ""})
+                                : edge::PlainText(200, "");
+  page.body += metrics_.Text(fiber);
+  return page;
 }
 
 edge::HttpResponse HubService::Refuse(const edge::HttpRefusal& refusal) {

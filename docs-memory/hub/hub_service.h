@@ -79,7 +79,9 @@ struct HubCounters final {
 // may wait for news. Borrows the environment. Handlers suspend.
 class HubService final : public edge::HttpHandler {
  public:
-  HubService(Group group, runtime::Environment& environment, HubServiceOptions options);
+  // `node_pages` has the node's probes and metrics. It is borrowed, and may be null.
+  HubService(Group group, runtime::Environment& environment, HubServiceOptions options,
+             edge::HttpHandler* node_pages = nullptr);
   HubService(const HubService&) = delete;
   HubService& operator=(const HubService&) = delete;
 
@@ -94,6 +96,7 @@ class HubService final : public edge::HttpHandler {
   static constexpr size_t kConcurrentScansMax = 8;
 
   edge::HttpResponse Respond(Fiber& fiber, const edge::HttpRequest& request);
+  edge::HttpResponse Metrics(Fiber& fiber);
   HubReply Route(Fiber& fiber, const edge::HttpRequest& request, const HubCaller& caller);
   HubReply Push(Fiber& fiber, const edge::HttpRequest& request, const HubCaller& caller);
   // The query "screen" about the push of a token with filters.
@@ -166,6 +169,7 @@ class HubService final : public edge::HttpHandler {
   const Group group_;
   runtime::Environment& environment_;
   const HubServiceOptions options_;
+  edge::HttpHandler* const node_pages_;
   HubCounters counters_;
   edge::MetricRegistry metrics_;
   access::UserRates token_rates_;  // by token hash

@@ -143,7 +143,7 @@ def check_stores(api, directory):
 def check_description(api):
     """Every described operation has worked, and the hub has no other route, method or field."""
     for path in ("/v1/pull", "/v1/changes", "/v1/docs/w/3", "/v1/history/s/a", "/v1/whoami",
-                 "/v1/openapi.json", "/health", "/ready", "/metrics"):
+                 "/v1/openapi.json", "/health", "/ready", "/livez", "/readyz", "/metrics"):
         api.call(path + "?tenant=acme&ns=default")
     for name in ("pull", "changes", "catalog"):
         api.ok(name, **SCOPE)

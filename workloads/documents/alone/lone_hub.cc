@@ -68,6 +68,8 @@ LoneHub::LoneHub(Turns& turns, std::unique_ptr<replica::ShardDirectory> shards)
 
 LoneHub::LoneHub(Turns& turns, uint32_t version)
     : LoneHub(turns, std::make_unique<replica::ShardDirectory>(1)) {
+  for (const char* const path : {"/livez", "/readyz", "/metrics"})
+    node_pages_.AddGet(path, [](Fiber&, const auto&) { return edge::PlainText(200, ""); });
   status.leader = NodeId(1);
   status.agreed_version = UINT32_MAX;
   replica::MemberList list;
@@ -87,7 +89,7 @@ void LoneHub::Serve(HubServiceOptions options) {
   options_ = std::move(options);
   options_.admin_token_hash = TokenHash(kAdmin);
   const Group own(*static_cast<GroupClient*>(this));
-  service_ = std::make_unique<HubService>(own, devices_, options_);
+  service_ = std::make_unique<HubService>(own, devices_, options_, &node_pages_);
   gate_ = MakeHubGate(own, devices_, options_, *service_, *service_);
 }
 

@@ -10,6 +10,7 @@
 #include <string>
 
 #include "docs-memory/hub/hub_service.h"
+#include "framework/edge/http/http_registry.h"
 #include "framework/node/group_client.h"
 #include "framework/store/memory_store.h"
 #include "workloads/documents/alone/turns.h"
@@ -89,6 +90,7 @@ class LoneHub final : private replica::GroupClient, private runtime::Clock {
   int calls_to_failure_ = 0;
   fiber::WaitQueue applied_;
   HubServiceOptions options_;
+  edge::HttpRegistry node_pages_;
   std::unique_ptr<HubService> service_;
   std::unique_ptr<edge::HttpHandler> gate_;
 };

@@ -72,6 +72,8 @@ std::vector<RouteRule> RouteRules() {
       {"/v1/openapi.json", "open", "{}"},
       {"/health", "open", "{}"},
       {"/ready", "open", "{}"},
+      {"/livez", "open", "{}"},
+      {"/readyz", "open", "{}"},
       {"/metrics", "open", "{}"}};
 }
 

@@ -281,6 +281,8 @@ absl::Status HubCaller::CheckMonitoring(Fiber& fiber) {
   const std::string checkpoint = TextIn(page, "checkpoint");
   --requests_;  // only the same node is known to have caught up
   ASSIGN_OR_RETURN(const edge::HttpResponse metrics, Send(fiber, token_, "/metrics", {}));
+  RETURN_IF_ERROR(Expect(absl::StrContains(metrics.body, "\netcd_server_has_leader "),
+                         "the hub's port lacks the node's metrics"));
   const std::string line =
       "\ndocs_hub_sequence " + checkpoint.substr(checkpoint.find('.') + 1) + "\n";
   return Expect(absl::StrContains(metrics.body, line),
