@@ -22,7 +22,8 @@ absl::StatusOr<Authenticator::Answer> Authenticator::Identify(Fiber& fiber, cons
     depends_on_state_ = found.depends_on_state;
     if (found.depends_on_state && !catches_up) continue;
     if (!found.result) return Answer{std::nullopt, catches_up};
-    ASSIGN_OR_RETURN(const std::string_view principal, internal::DecodeResult(*found.result));
+    ASSIGN_OR_RETURN(const std::string_view principal,
+                     groups_.DecodeForClient(fiber, *found.result));
     return Answer{std::string(principal), catches_up};
   }
 }

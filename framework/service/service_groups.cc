@@ -14,6 +14,7 @@
 #include "framework/replica/held_entry.h"
 #include "framework/replica/refusals.h"
 #include "framework/service/service_format.h"
+#include "framework/telemetry/request_monitor.h"
 
 namespace lockstep::service {
 namespace {
@@ -116,6 +117,15 @@ absl::StatusOr<uint32_t> ServiceGroups::SlotOfCall(Fiber& fiber, const CallParts
       edge_handlers_.Run(fiber, {"the key function of", call.method, call.message},
                          [&] { slot = handlers_.SlotOfCall(call.method, call.message); }));
   return slot;
+}
+
+absl::StatusOr<std::string_view> ServiceGroups::DecodeForClient(const Fiber& fiber,
+                                                                std::string_view result) {
+  absl::StatusOr<std::string_view> response = internal::DecodeResult(result);
+  telemetry::RequestMonitor* const monitor = main().client().local().monitor;
+  if (!response.ok() && monitor != nullptr)
+    monitor->NoteHandlerError(fiber, response.status().code());
+  return response;
 }
 
 absl::Status ServiceGroups::ReadMap(Fiber& fiber, bool is_linearizable, MonoTime deadline) {

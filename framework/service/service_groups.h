@@ -8,6 +8,7 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -45,6 +46,10 @@ class ServiceGroups final : private placement::Router {
   // As Handlers::SlotOfCall. INTERNAL: the key function has crashed this member for that request.
   // Does not suspend.
   absl::StatusOr<uint32_t> SlotOfCall(Fiber& fiber, const CallParts& call);
+
+  // As DecodeResult, for the answer to the fiber's client. It tells the monitor that an error is
+  // the handler's own.
+  absl::StatusOr<std::string_view> DecodeForClient(const Fiber& fiber, std::string_view result);
 
   // The newest that was read. It may be replaced while a fiber is suspended.
   const SlotMap& map() const { return map_; }

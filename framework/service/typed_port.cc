@@ -97,8 +97,11 @@ class TypedPort final {
     ASSIGN_OR_RETURN(const auto* handler, handlers_.FindMethod(call.method, is_query));
     ASSIGN_OR_RETURN(Admitted admitted, Admit(fiber, request, call, is_query));
     if (!is_query && IsRpc(call.method)) RETURN_IF_ERROR(CheckRequest(*handler, call.message));
-    return is_query ? Read(fiber, request, admitted)
-                    : Write(fiber, request, std::move(admitted), call.method);
+    Result result = is_query ? Read(fiber, request, admitted)
+                             : Write(fiber, request, std::move(admitted), call.method);
+    // The client decodes it too.
+    if (result.ok()) groups_.DecodeForClient(fiber, *result).IgnoreError();
+    return result;
   }
 
   // Returns the handler's response or error.
@@ -116,7 +119,7 @@ class TypedPort final {
     ASSIGN_OR_RETURN(const std::string result,
                      handler.is_query ? Read(fiber, request, admitted)
                                       : Write(fiber, request, std::move(admitted), method));
-    ASSIGN_OR_RETURN(const std::string_view response, internal::DecodeResult(result));
+    ASSIGN_OR_RETURN(const std::string_view response, groups_.DecodeForClient(fiber, result));
     return std::string(response);
   }
 
@@ -133,7 +136,7 @@ class TypedPort final {
       ASSIGN_OR_RETURN(const Admitted admitted,
                        Admit(fiber, request, {method, message}, /*is_query=*/true));
       ASSIGN_OR_RETURN(const std::string result, Run(fiber, request, admitted.slot, admitted.call));
-      ASSIGN_OR_RETURN(const std::string_view list, internal::DecodeResult(result));
+      ASSIGN_OR_RETURN(const std::string_view list, groups_.DecodeForClient(fiber, result));
       const auto messages = Codec<std::vector<std::string>>::Decode(list);
       if (!messages) return absl::InternalError("a member sent a malformed result");
       if (!messages->empty()) {

@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "framework/edge/group_protocol.h"
@@ -21,6 +22,8 @@ constexpr int kSlowLinesPerWindow = 10;
 constexpr Duration kSlowLineWindow = Seconds(10);
 // nginx's status for a request whose client left before the response.
 constexpr int kClientClosedRequest = 499;
+// A request that is given up sooner says more about its deadline than about the node.
+constexpr Duration kFailingTimeoutMin = Milliseconds(250);
 constexpr auto kWaitStage = static_cast<size_t>(runtime::Stage::kWait);
 
 template <typename Headers>
@@ -45,10 +48,24 @@ RequestReport ReportOf(GroupId group, const edge::HttpRequest& request) {
           .path = request.path()};
 }
 
-bool IsRefusal(edge::GrpcCode code) {
+// kAnswered includes the errors that are the request's own fault.
+enum class Outcome : uint8_t { kAnswered, kLimited, kTimedOut, kFailed };
+
+Outcome OutcomeOfGrpc(edge::GrpcCode code) {
   using enum edge::GrpcCode;
-  return code == kUnavailable || code == kResourceExhausted || code == kDeadlineExceeded ||
-         code == kInternal || code == kDataLoss;
+  if (code == kUnavailable || code == kInternal || code == kDataLoss) return Outcome::kFailed;
+  if (code == kDeadlineExceeded) return Outcome::kTimedOut;
+  return code == kResourceExhausted ? Outcome::kLimited : Outcome::kAnswered;
+}
+
+Outcome OutcomeOfHttp(int status) {
+  if (status == 429 || status == 507) return Outcome::kLimited;
+  return status >= 500 ? Outcome::kFailed : Outcome::kAnswered;
+}
+
+Outcome OutcomeOfHandler(absl::StatusCode code) {
+  const bool is_fault = code == absl::StatusCode::kInternal || code == absl::StatusCode::kDataLoss;
+  return is_fault ? Outcome::kFailed : Outcome::kAnswered;
 }
 
 // What a request has only while tracing is on.
@@ -61,6 +78,7 @@ struct Sampling final {
 bool IsPoll(std::string_view method) {
   constexpr std::string_view kEndings[] = {"/Status",  "/MemberList", "/Top",   "/Diagnose",
                                            "/metrics", "/health",     "/ready", "Health/Check"};
+  if (method.starts_with("GET /livez") || method.starts_with("GET /readyz")) return true;
   const bool is_built_in =
       !method.starts_with('/') || method.starts_with("/lockstep.") || method.starts_with("/grpc.");
   return is_built_in &&
@@ -167,6 +185,20 @@ class RequestMonitor::Reporter final {
     return took - waited > options_.slow_request;
   }
 
+  void CountFailure() { ++failed_requests_; }
+
+  void NoteHandlerError(const runtime::Timeline& request, absl::StatusCode code) {
+    TakeHandlerError(request);
+    handler_errors_.emplace_back(&request, code);
+  }
+  std::optional<absl::StatusCode> TakeHandlerError(const runtime::Timeline& request) {
+    const auto found = std::ranges::find(handler_errors_, &request, &HandlerError::first);
+    if (found == handler_errors_.end()) return std::nullopt;
+    const absl::StatusCode code = found->second;
+    handler_errors_.erase(found);
+    return code;
+  }
+
   void Report(const RequestReport& report, const runtime::Timeline& timeline, bool is_slow) {
     if (timeline.is_sampled()) exporter_->Add(SpansOf(report, timeline, clock().Wall(), random_));
     if (is_slow) OnSlow(report, timeline);
@@ -178,14 +210,17 @@ class RequestMonitor::Reporter final {
 
   RequestTotals totals() const {
     const SpanExporter::Counts spans = exporter_ ? exporter_->counts() : SpanExporter::Counts();
-    return {requests_,      slow_requests_, stage_ns_,
-            spans.exported, spans.dropped,  spans.queued_bytes};
+    return {requests_,     slow_requests_,     stage_ns_,       spans.exported,
+            spans.dropped, spans.queued_bytes, failed_requests_};
   }
 
   void WriteMetrics(edge::MetricText& text, RequestTotals all) const {
     all.Add(totals());
     text.Counter("lockstep_requests_total", "Finished client requests, without long-lived streams",
                  all.requests);
+    text.Counter("lockstep_failed_requests_total",
+                 "Requests that ended with an outage, a timeout or an internal error",
+                 all.failed_requests);
     text.Counter("lockstep_slow_requests_total",
                  "Requests that took longer than --warning-unary-request-duration",
                  all.slow_requests);
@@ -205,6 +240,8 @@ class RequestMonitor::Reporter final {
   runtime::Clock& clock() { return environment_.clock; }
 
  private:
+  using HandlerError = std::pair<const runtime::Timeline*, absl::StatusCode>;
+
   void OnSlow(const RequestReport& report, const runtime::Timeline& timeline) {
     ++slow_requests_;
     if (report.end >= window_end_) {
@@ -223,6 +260,8 @@ class RequestMonitor::Reporter final {
   const Options& options_;
   uint64_t requests_ = 0;
   uint64_t slow_requests_ = 0;
+  uint64_t failed_requests_ = 0;
+  std::vector<HandlerError> handler_errors_;  // few, because their requests are about to end
   // Unsigned, because many long polls add up to an overflow. Prometheus takes that for a reset.
   std::array<uint64_t, runtime::kStageCount> stage_ns_{};
   MonoTime window_end_;
@@ -248,6 +287,7 @@ class RequestMonitor::Call final {
   ~Call() {
     fiber_.set_timeline(outer_);
     if (outer_ == nullptr) fiber_.set_client(0);
+    const std::optional<absl::StatusCode> handler_error = reporter_.TakeHandlerError(timeline_);
     if (code_ == static_cast<int>(edge::kForwardToShard)) return;  // shard 0 reports it
     if (is_stream_ && !timeline_.subject().has_keys) {
       route_.port.meter.Add(LoadOf(std::nullopt));
@@ -256,7 +296,12 @@ class RequestMonitor::Call final {
     // The scheduler's time stands still while a handler computes.
     const MonoTime end = reporter_.clock().Monotonic();
     const bool is_slow = reporter_.Count(end - begin_, timeline_);
-    route_.port.meter.Add(LoadOf(end - begin_ - timeline_.totals()[kWaitStage]));
+    const Duration took = end - begin_ - timeline_.totals()[kWaitStage];
+    const Outcome outcome = handler_error ? OutcomeOfHandler(*handler_error) : OutcomeAfter(took);
+    if (outcome == Outcome::kFailed && !route_.traits.is_poll) reporter_.CountFailure();
+    LoadMeter::Request load = LoadOf(took);
+    load.is_refused = outcome != Outcome::kAnswered;
+    route_.port.meter.Add(load);
     if (is_slow || timeline_.is_sampled()) Report(end, is_slow);
   }
 
@@ -294,6 +339,17 @@ class RequestMonitor::Call final {
                                                      : edge::GrpcCode::kCancelled);
   }
 
+  // `took` leaves out the time that the client asked to wait, as for a lock.
+  Outcome OutcomeAfter(Duration took) const {
+    Outcome outcome = std::holds_alternative<const edge::HttpRequest*>(request_)
+                          ? OutcomeOfHttp(code_)
+                          : OutcomeOfGrpc(static_cast<edge::GrpcCode>(code_));
+    // A stream goes at its client's pace.
+    if (fiber_.cancelled() && !is_stream_) outcome = Outcome::kTimedOut;
+    if (outcome != Outcome::kTimedOut) return outcome;
+    return took < kFailingTimeoutMin ? Outcome::kAnswered : Outcome::kFailed;
+  }
+
   LoadMeter::Request LoadOf(std::optional<Duration> took) const {
     const runtime::Timeline::Subject& subject = timeline_.subject();
     LoadMeter::Request load{.method = route_.name,
@@ -311,7 +367,6 @@ class RequestMonitor::Call final {
       load.bytes += message.size();
       // A client ends most streams by cancelling them.
       load.has_failed = code_ != 0 || (took && fiber_.cancelled());
-      load.is_refused = took && IsRefusal(static_cast<edge::GrpcCode>(code_));
       if (route_.is_generic && route_.port.namer) {
         if (const std::string_view name = route_.port.namer(message); !name.empty())
           load.method = name;
@@ -320,7 +375,6 @@ class RequestMonitor::Call final {
       peer = (*http)->peer;
       load.bytes += (*http)->body.size();
       load.has_failed = code_ >= 400 || fiber_.cancelled();
-      load.is_refused = code_ == 429 || code_ >= 500;
     }
     if (load.client.empty()) {
       load.client = peer.starts_with("unix:") ? "unix" : edge::WithoutPort(peer);
@@ -452,6 +506,10 @@ void RequestMonitor::DescribeMethods(GroupId group, std::string_view prefix, Met
   PortOf(group).traits_by_prefix[std::string(prefix)] = traits;
 }
 
+void RequestMonitor::NoteHandlerError(const Fiber& fiber, absl::StatusCode code) {
+  if (fiber.timeline() != nullptr) reporter_->NoteHandlerError(*fiber.timeline(), code);
+}
+
 std::map<GroupId, Tally> RequestMonitor::TakeTallies() {
   std::map<GroupId, Tally> tallies;
   for (const auto& [group, port] : ports_) tallies.emplace(group, port->meter.Take());
@@ -477,6 +535,7 @@ void RequestMonitor::WriteMetrics(edge::MetricText& text, RequestTotals others) 
 void RequestTotals::Add(const RequestTotals& other) {
   requests += other.requests;
   slow_requests += other.slow_requests;
+  failed_requests += other.failed_requests;
   for (size_t i = 0; i < stage_ns.size(); ++i) stage_ns[i] += other.stage_ns[i];
   exported_spans += other.exported_spans;
   dropped_spans += other.dropped_spans;

@@ -10,6 +10,7 @@
 #include <memory>
 #include <string_view>
 
+#include "absl/status/status.h"
 #include "framework/edge/grpc/grpc_service.h"
 #include "framework/edge/http/http_types.h"
 #include "framework/edge/metric_text.h"
@@ -28,6 +29,7 @@ struct RequestTotals final {
   uint64_t exported_spans = 0;
   uint64_t dropped_spans = 0;
   uint64_t queued_span_bytes = 0;
+  uint64_t failed_requests = 0;
 
   void Add(const RequestTotals& other);
 };
@@ -56,6 +58,9 @@ class RequestMonitor final {
   };
   // For the methods whose names begin with `prefix`. Call it before Observe.
   void DescribeMethods(GroupId group, std::string_view prefix, MethodTraits traits);
+  // Says that a service's own handler has answered the fiber's request with this error. Unless it
+  // is INTERNAL or DATA_LOSS, the node has worked, whatever the code means elsewhere.
+  void NoteHandlerError(const Fiber& fiber, absl::StatusCode code);
   // Returns the load of each port since the last call.
   std::map<GroupId, Tally> TakeTallies();
   // The logs are for shard 0, which adds the tallies of all threads. No log is ever removed.

@@ -265,7 +265,20 @@ absl::Status ApiCalls::MeetFaultyHandler(Fiber& fiber) {
     return Check(fiber, call);
   Reply expected{{}, absl::InternalError("")};
   if (fault == "same cursor") expected.notes = {MakeNote("a", 0)};
-  return Compare(call, Send(fiber, call), expected);
+  if (cluster_.size > 1 || method == kFollow.name || fault != "no index")
+    return Compare(call, Send(fiber, call), expected);
+  const auto count_failures = [&]() -> absl::StatusOr<uint64_t> {
+    ASSIGN_OR_RETURN(const edge::HttpResponse page,
+                     cluster_.Http(fiber, call.address, {"GET", "/metrics", {}, ""}));
+    const std::string series = "\nlockstep_failed_requests_total ";
+    const size_t at = page.body.find(series);
+    RETURN_IF_ERROR(Require(at != std::string::npos, "failed requests are not counted"));
+    return std::stoull(page.body.substr(at + series.size(), 20));
+  };
+  ASSIGN_OR_RETURN(const uint64_t before, count_failures());
+  RETURN_IF_ERROR(Compare(call, Send(fiber, call), expected));
+  ASSIGN_OR_RETURN(const uint64_t after, count_failures());
+  return Require(after > before, "a handler's fault is not counted as a failed request");
 }
 
 absl::Status ApiCalls::Reflect(Fiber& fiber) {

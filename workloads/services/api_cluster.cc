@@ -5,6 +5,7 @@
 #include "framework/edge/http/http_client.h"
 #include "framework/members/member_change.h"
 #include "framework/node/admin_service.h"
+#include "framework/telemetry/options.h"
 #include "lockstep/module.h"
 #include "sim/cluster/simulated_store.h"
 
@@ -78,6 +79,7 @@ void ApiCluster::Member::Deploy(const Service& service) {
   options.open_store = sim::OpenSimulatedRocks(host);
   options.store_reader = sim::ReadSimulatedRocks(host);
   options.store_name = "db";
+  options.telemetry = std::make_shared<telemetry::Options>();
   service.Configure(options);
   diagnostics::AddHealthModel(options, {});
 }

@@ -94,6 +94,7 @@ class TracingTrial final : public Trial {
     std::string verb = "GET";
     std::string parent{};
     std::string state{};
+    std::optional<absl::StatusCode> handler_error{};
 
     std::string ShownKey() const {
       return key.size() > 128 ? key.substr(0, 128) + "..." : key == "\n" ? "\\n" : key;
@@ -101,7 +102,7 @@ class TracingTrial final : public Trial {
     int64_t ms() const { return fsync_ms + wait_ms + other_ms; }
   };
 
-  int Work(Fiber& fiber) const {
+  int Work(Fiber& fiber) {
     runtime::NoteUser(fiber, one_.user);
     for (const std::string& key : {one_.key, std::string("second")})
       runtime::NoteKeys(fiber, key, "z");
@@ -113,6 +114,7 @@ class TracingTrial final : public Trial {
       fiber.SleepFor(Milliseconds(ms));
     }
     fiber.SleepFor(Milliseconds(one_.other_ms));
+    if (one_.handler_error) monitor_.NoteHandlerError(fiber, *one_.handler_error);
     return one_.code;
   }
 
@@ -171,7 +173,7 @@ class TracingTrial final : public Trial {
     const bool has_parent = !OneIn(3);
     const bool is_sampled = has_parent ? !OneIn(4) : options_.tracing->samples_per_million > 0;
     one_ = {is_http,
-            is_http ? Pick({200, 399, 400, 429, 499, 500}) : static_cast<int>(Below(17)),
+            is_http ? Pick({200, 399, 400, 429, 499, 500, 507}) : static_cast<int>(Below(17)),
             Pick({0, 99, 250}),
             Pick({0, 400}),
             Pick({0, 51, 200}),
@@ -187,6 +189,10 @@ class TracingTrial final : public Trial {
                                   "00" + ids + "A1", "00" + ids + "g1",
                                   "00-" + trace + "-0000000000000000-01",
                                   Text("00-", std::string(32, '0'), "-00000000000000a1-01")});
+    // The methods of lockstep.Group carry a handler's error in a successful response.
+    if (!is_http && OneIn(2))
+      one_.handler_error =
+          static_cast<absl::StatusCode>(one_.code != 0 ? one_.code : 1 + Below(16));
     Given(Text(one_.parent, " code ", one_.code));
     const Collector mood = collector_ =
         OneIn(2) ? kAccepts : Pick({kIsBusyOnce, kFails, kRejectsOne, kHangs});
@@ -203,6 +209,7 @@ class TracingTrial final : public Trial {
     metrics_["tracing_dropped_spans_total"] += lost;
     metrics_["tracing_exported_spans_total"] += spans_.size() - lost;
     ++metrics_["requests_total"];
+    metrics_["failed_requests_total"] += HasNodeFailed() ? 1 : 0;
     edge::MetricText text;
     monitor_.WriteMetrics(text);
     for (const auto& [name, value] : metrics_)
@@ -242,13 +249,22 @@ class TracingTrial final : public Trial {
     return std::ranges::count(codes, one_.code) > 0;
   }
 
+  bool HasNodeFailed() const {
+    if (one_.handler_error) {
+      return one_.handler_error == absl::StatusCode::kInternal ||
+             one_.handler_error == absl::StatusCode::kDataLoss;
+    }
+    return IsOneOf({13, 14, 15, 500}) || (one_.code == 4 && one_.ms() - one_.wait_ms >= 250);
+  }
+
   void CheckLoad() {
+    const bool is_limited = !one_.handler_error && IsOneOf({8, 429, 507});
     const telemetry::Tally tally = monitor_.TakeTallies().at(GroupId(4));
-    Equal("a request's load",
-          Text(tally.total.requests, tally.total.bytes, tally.total.failures, tally.traffic.refused,
-               tally.total.micros / 1000),
-          Text(18, !IsOneOf({0, 200, 399}), IsOneOf({4, 8, 13, 14, 15, 429, 500}),
-               one_.ms() - one_.wait_ms));
+    Equal(
+        "a request's load",
+        Text(tally.total.requests, tally.total.bytes, tally.total.failures, tally.traffic.refused,
+             tally.total.micros / 1000),
+        Text(18, !IsOneOf({0, 200, 399}), is_limited || HasNodeFailed(), one_.ms() - one_.wait_ms));
     Equal("its client and method",
           tally.clients.entries().at(0).name + tally.methods.entries().at(0).name,
           Text(one_.user.empty() ? "aclient" : "uann", "m",
@@ -265,7 +281,7 @@ class TracingTrial final : public Trial {
                : one_.verb == "GET" ? "GET"
                                     : "HTTP",
                " kind 2 ", one_.ms(), "ms ", state, " status ",
-               IsOneOf({2, 4, 12, 13, 14, 15, 500}) ? "2" : "",
+               IsOneOf({2, 4, 12, 13, 14, 15, 500, 507}) ? "2" : "",
                one_.is_http
                    ? " http.request.method=" + one_.verb + " url.path=/v1/orders/7 http.response"
                    : " rpc.system=grpc rpc.service=t.S rpc.method=M rpc.grpc",
