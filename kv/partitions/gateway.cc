@@ -1,7 +1,9 @@
 #include "kv/partitions/gateway.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
+#include <vector>
 
 #include "framework/base/status_macros.h"
 #include "framework/edge/grpc/grpc_method.h"
@@ -12,6 +14,29 @@
 #include "kv/partitions/upkeep.h"
 
 namespace lockstep::ranges {
+namespace {
+
+// Well below the time that `lockstep doctor` waits for the metrics.
+constexpr Duration kMetricsPingTimeout = Milliseconds(500);
+
+// Of the partitions on other nodes. While most of a partition's nodes answer, they report it
+// themselves. A ping is needed because a process that hangs keeps its connections.
+uint64_t CountWithoutMajority(Fiber& fiber, Router& router,
+                              const std::vector<const Partition*>& remote) {
+  std::set<NodeId> answering;
+  for (const Partition* const one : remote) answering.insert(one->nodes.begin(), one->nodes.end());
+  const std::vector<NodeId> asked(answering.begin(), answering.end());
+  const MonoTime deadline = fiber.now() + kMetricsPingTimeout;
+  InParallel(fiber, asked.size(), [&](Fiber& own, size_t i) {
+    if (!router.CallAt(own, asked[i], {}, deadline).ok()) answering.erase(asked[i]);
+  });
+  const auto answers = [&](NodeId node) { return answering.contains(node); };
+  return static_cast<uint64_t>(std::ranges::count_if(remote, [&](const Partition* one) {
+    return 2 * std::ranges::count_if(one->nodes, answers) <= std::ssize(one->nodes);
+  }));
+}
+
+}  // namespace
 
 Gateway::Gateway(runtime::Environment& environment, const replica::GroupClient& clock,
                  Partitions::FindMap find_map, IsDiskShort is_disk_short, Duration request_timeout,
@@ -198,10 +223,14 @@ void Gateway::WriteMetrics(Fiber& fiber, edge::MetricText& text) {
   uint64_t votes = 0;
   uint64_t leaderless = 0;
   uint64_t local = 0;
+  std::vector<const Partition*> remote;
   const std::shared_ptr<const PartitionMap> map = partitions_.router().map();
   if (map == nullptr) return;
   for (const Partition& partition : map->partitions()) {
-    if (!partitions_.router().IsLocal(partition.group)) continue;
+    if (!partitions_.router().IsLocal(partition.group)) {
+      remote.push_back(&partition);
+      continue;
+    }
     ++local;
     const auto facts = FactsOf(fiber, partitions_, partition);
     locks += facts.ok() ? facts->locks() : 0;
@@ -210,13 +239,15 @@ void Gateway::WriteMetrics(Fiber& fiber, edge::MetricText& text) {
         partitions_.Group(partition).Status(fiber, fiber.now() + replica::kLocalTimeout);
     leaderless += status.ok() && status->leader != NodeId(0) ? 0 : 1;
   }
+  leaderless += CountWithoutMajority(fiber, partitions_.router(), remote);
   text.Gauge("lockstep_ranges_partitions", "Partitions of the keyspace", map->partitions().size());
   text.Gauge("lockstep_ranges_local_partitions", "Partitions that this node serves", local);
   text.Counter("lockstep_ranges_remote_calls_total", "Calls to partitions on other nodes",
                partitions_.router().remote_calls());
   text.Gauge("lockstep_ranges_partitions_without_leader",
-             "Partitions whose leader this node does not know", leaderless);
-  text.Gauge("lockstep_ranges_open_locks", "Locks in all partitions", locks);
+             "Partitions here without a leader, and others of whose nodes half do not answer",
+             leaderless);
+  text.Gauge("lockstep_ranges_open_locks", "Locks in the partitions that this node serves", locks);
   text.Gauge("lockstep_ranges_unfinished_votes", "Votes that other parts may still need", votes);
   text.Counter("lockstep_ranges_reads_total", "Reads and pages of scans", counts_.reads);
   constexpr char kCommits[] = "lockstep_ranges_commits_total";

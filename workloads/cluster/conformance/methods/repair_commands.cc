@@ -167,6 +167,10 @@ class RepairCommands final {
       api_.Require(absl::StrContains(api_.Http("GET", "/readyz?verbose").body,
                                      "not caught up with partition"),
                    "a node is not ready before its partitions have served");
+    const std::string metrics = api_.Http("GET", "/metrics").body;
+    const std::string gauge = "\nlockstep_ranges_partitions_without_leader ";
+    api_.Require(absl::StrContains(metrics, gauge) && !absl::StrContains(metrics, gauge + "0"),
+                 "the metrics show a lost partition");
     const auto status = cluster_.Ask<admin::v1::StatusResponse>("Status");
     for (const auto& group : status.groups()) {
       if (group.id() == request_.partition())
