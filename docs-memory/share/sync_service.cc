@@ -84,6 +84,7 @@ absl::Status SyncService::Live(Fiber& fiber, const SyncTarget& target) {
 absl::Status SyncService::WithSyncer(Fiber& fiber, const SyncTarget& target,
                                      absl::FunctionRef<absl::Status(Syncer&)> use) {
   is_busy_ = true;
+  if (lags_since_ == MonoTime()) lags_since_ = fiber.now();
   const absl::Cleanup leave = [this] {
     is_busy_ = false;
     running_ = nullptr;
@@ -99,6 +100,9 @@ absl::Status SyncService::WithSyncer(Fiber& fiber, const SyncTarget& target,
   options.missing = target.missing;
   Syncer syncer(store_, environment, tls != nullptr ? *tls : environment.network, options);
   running_ = &syncer;
+  const absl::Cleanup keep_lag = [&] {
+    lags_since_ = std::max(lags_since_, syncer.status().caught_up_at);
+  };
   return use(syncer);
 }
 
@@ -120,8 +124,11 @@ std::string SyncService::Metrics(Fiber& fiber) const {
   const SyncFacts facts = ReadSyncFacts(fiber, *state).value_or(SyncFacts());
   edge::MetricText text;
   WriteMetrics(store_.status(), facts, store_.now_ms(), text);
-  if (is_busy_)
-    WriteSyncMetrics(running_ != nullptr ? running_->status() : SyncStatus(), fiber.now(), text);
+  if (!is_busy_) return text.text();
+  SyncStatus status = running_ != nullptr ? running_->status() : SyncStatus();
+  // The lag must grow also if the hub has been away since the start.
+  status.caught_up_at = std::max(status.caught_up_at, lags_since_);
+  WriteSyncMetrics(status, fiber.now(), text);
   return text.text();
 }
 

@@ -40,6 +40,8 @@ class SyncService final {
   int singles_ = 0;           // calls of Once that wait or run
   absl::Status last_single_;  // the result of the last one
   const Syncer* running_ = nullptr;
+  // When an earlier syncer last caught up, or else when the first one began.
+  MonoTime lags_since_;
   fiber::WaitQueue changed_;
 };
 

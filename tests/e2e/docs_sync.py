@@ -401,6 +401,10 @@ def a_live_sync_serves_its_figures(tools, directory):
             wait_until("failures are counted", lambda: figure("docs_sync_failures_total") > 0)
             wait_until("it says that it may lag", lambda: figure("docs_sync_caught_up") == 0)
             check(ask("/health")[0] == 200, ask("/health"))
+            live.kill()
+            live.wait()
+            live = subprocess.Popen(live.args, stderr=subprocess.DEVNULL)
+            wait_until("the lag of a sync that has never reached its hub", lambda: figure("docs_sync_lag_seconds"), 60)
         finally:
             live.kill()
             live.wait()
