@@ -1,15 +1,20 @@
 #!/usr/bin/env python3
-"""Debian's Prometheus scrapes three nodes: every alert finds what it is about. A full quota, a lost member and a slow disk show."""
+"""Debian's Prometheus and promtool: each alert fires for its trouble in its own job alone, and each kind of node has the series."""
 
 import json
 import os
 import re
+import signal
 import subprocess
 import sys
 import urllib.error
 import urllib.parse
 import urllib.request
 
+from docs_sync import Hub
+from elastic_cluster import ElasticCluster, metric
+from ledger_example import Ledger
+from partition_repair import remove, start_with_two_partitions
 from support import SKIPPED, Cluster, check, free_ports, main, run, wait_until
 from tls import authority, issue
 
@@ -19,6 +24,44 @@ DASHBOARD = os.path.join(SOURCES, "docs", "operations", "dashboard.json")
 # In Prometheus's language, but no metrics.
 WORDS = {"by", "on", "and", "or", "le", "sum", "max", "count", "rate", "increase", "histogram_quantile", "predict_linear",
          "instance", "job", "grpc_service", "grpc_method"}
+# A hub or a typed service without TLS and backups lacks these.
+OPTIONAL = ("etcd_mvcc_", "etcd_server_quota_", "etcd_debugging_", "lockstep_ranges_", "lockstep_backup_", "lockstep_certificate_",
+            "lockstep_health_condition")
+
+
+def all_slow(histogram):
+    return {histogram + '_bucket{le="%s"}' % bound: "0+%dx60" % step for bound, step in ((2, 0), (4, 60), ("+Inf", 60))}
+
+
+# What one member exports during an hour of the alert's trouble.
+TROUBLES = {
+    "HealthCritical": {'lockstep_health_condition{severity="critical",check="disk_full"}': "1+0x60"},
+    "HealthWarning": {'lockstep_health_condition{severity="warning",check="link_down"}': "1+0x60"},
+    "HealthUnknown": {'lockstep_health_status{status="unknown"}': "1+0x60"},
+    "MemberDown": {"up": "0+0x60"},
+    "MemberUnreachable": {"etcd_network_peer_sent_failures_total": "0+60x60", "etcd_server_has_leader": "1+0x60"},
+    "MajorityLost": {"up": "0+0x60"},
+    "MetricsMissing": {"up": "1+0x60"},
+    "NoLeader": {"etcd_server_has_leader": "0+0x60"},
+    "PartitionWithoutLeader": {"lockstep_ranges_partitions_without_leader": "1+0x60"},
+    "ManyElections": {"etcd_server_leader_changes_seen_total": "0+1x60"},
+    "RequestsFail": {"lockstep_failed_requests_total": "0+2x60", "lockstep_requests_total": "0+100x60"},
+    "ManyRequestsFail": {"lockstep_failed_requests_total": "0+6x60", "lockstep_requests_total": "0+100x60"},
+    "RequestsSlow": {"lockstep_slow_requests_total": "0+3x60", "lockstep_requests_total": "0+100x60"},
+    "PeersSlow": all_slow("etcd_network_peer_round_trip_time_seconds"),
+    "ProposalsFail": {"etcd_server_proposals_failed_total": "0+600x60"},
+    "DiskSlow": all_slow("etcd_disk_wal_fsync_duration_seconds"),
+    "DiskVerySlow": all_slow("etcd_disk_wal_fsync_duration_seconds"),
+    "StoreSlow": all_slow("etcd_disk_backend_commit_duration_seconds"),
+    "QuotaNearlyReached": {"etcd_mvcc_db_total_size_in_bytes": "96+0x60", "etcd_server_quota_backend_bytes": "100+0x60"},
+    "QuotaReachedSoon": {"etcd_mvcc_db_total_size_in_bytes": "0+1x60", "etcd_server_quota_backend_bytes": "100+0x60"},
+    "CertificateExpiresSoon": {"lockstep_certificate_expiry_timestamp_seconds": "86400+0x60"},
+    "StoreHalfEmpty": {"etcd_mvcc_db_total_size_in_use_in_bytes": "2e8+0x60", "etcd_mvcc_db_total_size_in_bytes": "5e8+0x60"},
+    "BackupStale": {"lockstep_backup_last_success_timestamp_seconds": "0+0x60", "lockstep_backup_interval_seconds": "60+0x60"},
+    "BackupsFail": {"lockstep_backup_failures_total": "0+1x60"},
+    "AlarmRaised": {"etcd_debugging_server_alarms": "1+0x60"},
+    "ReplicasDiverged": {"lockstep_diverged_groups": "1+0x60"},
+}
 
 
 def prometheus_folder(build):
@@ -75,6 +118,63 @@ def selectors(expression):
     return [one for one in found if one.split("{")[0] not in WORDS and "_" in one or one.startswith("up")]
 
 
+def labelled(series, job="lockstep", instance="n1"):
+    """The series as promtool takes them."""
+    target = '{job="%s",instance="%s"' % (job, instance)
+    return [{"series": name.replace("{", target + ",") if "{" in name else name + target + "}", "values": values}
+            for name, values in series.items()]
+
+
+def alerts_fire_for_their_own_cluster(tools, directory):
+    def scenario(name, series, expected, among=".+", minute=50):
+        firing = 'group by (alertname) (ALERTS{alertstate="firing",alertname=~"%s"})' % among
+        samples = [{"labels": '{alertname="%s"}' % one, "value": 1} for one in expected]
+        return {"name": name, "interval": "1m", "input_series": series,
+                "promql_expr_test": [{"expr": firing, "eval_time": "%dm" % minute, "exp_samples": samples}]}
+
+    def members(values, names=("n1", "n2", "n3")):
+        return [one for name in names for one in labelled({"up": values, "etcd_server_has_leader": values}, instance=name)]
+
+    with open(RULES) as file:
+        check(set(re.findall(r"alert: (\w+)", file.read())) == set(TROUBLES), "TROUBLES needs a row for each alert")
+    healthy, gone = members("1+0x60"), members("1+0x10 stale")
+    refusals = {'grpc_server_handled_total{grpc_code="%s"}' % code: "0+50x60" for code in ("OK", "FailedPrecondition", "ResourceExhausted")}
+    refusals.update(lockstep_requests_total="0+150x60", lockstep_failed_requests_total="0+0x60")
+    rarities = {"lockstep_requests_total": "0+4x60", "lockstep_slow_requests_total": "0+1x60", "lockstep_failed_requests_total": "0+0x44 1+0x15"}
+    tests = [scenario("healthy", healthy, []),
+             scenario("all pods are gone", gone, ["MajorityLost"], minute=15),
+             scenario("they are gone beside another job", gone + labelled({"up": "1+0x60"}, "shop"), ["MajorityLost"]),
+             scenario("no pod has ever run", labelled({"up": "1+0x60"}, "shop"), ["MajorityLost"]),
+             scenario("pods come and go, and none answers", labelled({"up": "0 stale " * 30}), ["MajorityLost"]),
+             scenario("all pods are replaced in two minutes", members("1+0x10 stale _ 1+0x10"), [], minute=13),
+             scenario("the application refuses", healthy + labelled(refusals), []),
+             scenario("a quiet member", healthy + labelled(rarities), [])]
+    for alert, series in TROUBLES.items():
+        # Neither does another job's healthy series hide the trouble.
+        tests.append(scenario(alert, labelled(series) + labelled({"etcd_server_has_leader": "1+0x60"}, "etcd"), [alert], among=alert))
+        tests.append(scenario(alert + " of another job", healthy + labelled(series, "etcd"), []))
+    path = os.path.join(directory, "tests.yml")
+    with open(path, "w") as file:
+        json.dump({"rule_files": [RULES], "tests": tests}, file)
+    done = run([os.path.join(prometheus_folder(tools.build), "promtool"), "test", "rules", path], timeout=200)
+    check(done.returncode == 0, "promtool: " + done.stdout + done.stderr)
+
+
+def await_series(prometheus, targets, except_for):
+    """Every target has each series of the alerts. Returns their expressions by name."""
+    rules = wait_until("all rules are evaluated", lambda: [
+        rule for rule in prometheus.rules() if all(one["health"] == "ok" for one in prometheus.rules())], 60)
+    for rule in rules:
+        wanted = selectors(rule["query"])
+        check(wanted, "no series in " + rule["query"])
+        for one in wanted:
+            check('job="lockstep"' in one, "%s selects other programs' series: %s" % (rule["name"], one))
+            if not one.startswith(except_for):
+                wait_until("%s: all nodes have %s" % (rule["name"], one),
+                           lambda one=one: len(prometheus.query("count by (instance) (%s)" % one)) == targets, 30)
+    return {rule["name"]: rule["query"] for rule in rules}
+
+
 def every_alert_finds_its_series(tools, directory):
     folder = prometheus_folder(tools.build)
     checked = run([os.path.join(folder, "promtool"), "check", "rules", RULES])
@@ -92,17 +192,11 @@ def every_alert_finds_its_series(tools, directory):
         check(tools.put(cluster.nodes[0], "k", "v").returncode == 0, "a put failed")
         with Prometheus(folder, directory, ["127.0.0.1:%d" % port for port in ports.values()], certs + "/ca.pem") as prometheus:
             wait_until("three nodes are scraped", lambda: len(prometheus.query('up{job="lockstep"} == 1')) == 3, 60)
-            rules = wait_until("all rules are evaluated", lambda: [
-                rule for rule in prometheus.rules() if all(one["health"] == "ok" for one in prometheus.rules())], 60)
-            for rule in rules:
-                wanted = selectors(rule["query"])
-                check(wanted, "no series in " + rule["query"])
-                for one in wanted:
-                    if one.startswith(("etcd_debugging_server_alarms", 'lockstep_health_condition{severity="critical"')):
-                        continue  # not all nodes have one
-                    wait_until("%s: all nodes have %s" % (rule["name"], one),
-                               lambda one=one: len(prometheus.query(one)) >= 3, 30)
-            stale = next(rule["query"] for rule in rules if rule["name"] == "BackupStale")
+            done = run([tools.lockstep, "admin", "partitions", "create", "--count=1", "--command-timeout=30s",
+                        "--endpoints", cluster.endpoints()])
+            check(done.returncode == 0, done.stderr)
+            rules = await_series(prometheus, 3, ("etcd_debugging_server_alarms", 'lockstep_health_condition{job="lockstep",severity="critical"'))
+            stale = rules["BackupStale"]
             wait_until("a missing backup shows", lambda: prometheus.query(stale), 30)
             critical = 'ALERTS{alertname="HealthCritical",check="backup_stale"}'
             wait_until("the health model's alert", lambda: prometheus.query(critical), 60)
@@ -161,6 +255,88 @@ def a_lost_peer_shows(cluster, prometheus):
         check(status == 200 and any("is not connected" in one for one in told["warnings"]), told)
 
 
+def status_of(address, path):
+    try:
+        with urllib.request.urlopen("http://" + address + path, timeout=30) as answer:
+            return answer.status
+    except urllib.error.HTTPError as refusal:
+        return refusal.code
+
+
+def a_service_is_monitored(prometheus, nodes, addresses, refuse, write):
+    """`addresses` are the scraped ports of nodes[0]. `refuse` and `write` send that node one request each."""
+    await_series(prometheus, len(addresses), OPTIONAL)
+    for address in addresses:
+        for path in ("/health", "/livez", "/readyz", "/readyz/linearizable_read"):
+            wait_until(address + path, lambda address=address, path=path: status_of(address, path) == 200, 60)
+
+    def refusals_are_no_failures():
+        # On a loaded machine, an election may fail one of them.
+        before = metric(nodes[0], "lockstep_failed_requests_total")
+        return all([refuse() for _ in range(10)]) and metric(nodes[0], "lockstep_failed_requests_total") == before
+
+    def writes_fail():
+        write()
+        return prometheus.query('ALERTS{alertname="ManyRequestsFail"}')
+
+    wait_until("refusals that count as no failure", refusals_are_no_failures, 60)
+    for node in nodes[1:]:
+        node.kill()
+    wait_until("NoLeader", lambda: len(prometheus.query('ALERTS{alertname="NoLeader"}')) == len(addresses), 60)
+    check((status_of(addresses[0], "/livez"), status_of(addresses[0], "/readyz")) == (200, 503), "the probes without a quorum")
+    wait_until("ManyRequestsFail", writes_fail, 120)
+
+
+def a_hub_is_monitored_on_both_ports(tools, directory):
+    with Hub(tools, 3, directory) as hub:
+        first = hub.nodes[0]
+        addresses = [first.client, "127.0.0.1:%d" % free_ports(1)[0]]
+        first.command += ["--listen-metrics-urls", "http://" + addresses[1]]
+        hub.start()
+        with open(hub.token("writer.token", "--perms", "push,pull,read")) as file:
+            headers = {"Authorization": "Bearer " + file.read().strip(), "Content-Type": "application/json"}
+
+        def put(**fields):
+            answer = hub.get(first, "/v1/put", headers, "POST", json.dumps({"coll": "c", "doc": {"_id": 1}, **fields}))
+            return answer and answer[0]
+
+        wait_until("a put", lambda: put() == 200, 60)
+        with Prometheus(prometheus_folder(tools.build), directory, addresses) as prometheus:
+            wait_until("the hub's own series", lambda: prometheus.query("docs_hub_sequence"), 60)
+            a_service_is_monitored(prometheus, hub.nodes, addresses, lambda: put(expect_rev=None) == 409, put)
+
+
+def a_typed_service_is_monitored(tools, directory):
+    with Ledger(tools, directory, 2) as ledger:
+        ledger.open()
+        ledger.must("Open", id="ann", history=[1])
+        first = ledger.nodes[0]
+
+        def overdraw():
+            with ledger.post(first, "Payout", {"account": "ann", "amount": 60}) as answer:
+                return b"insufficient funds" in answer.read()
+
+        with Prometheus(prometheus_folder(tools.build), directory, [first.client]) as prometheus:
+            a_service_is_monitored(prometheus, ledger.nodes, [first.client], overdraw, overdraw)
+
+
+def a_lost_partition_shows(tools, directory):
+    def await_gauges(what, nodes, is_lost):
+        wait_until(what, lambda: all((metric(node, "lockstep_ranges_partitions_without_leader") > 0) == is_lost for node in nodes), 60)
+
+    with ElasticCluster(tools, directory) as cluster:
+        start_with_two_partitions(cluster, 1, {"n1"}, {"n4"})
+        others, holder = cluster.nodes[:3], cluster.nodes[3]
+        await_gauges("all partitions have leaders", cluster.nodes, False)
+        holder.process.send_signal(signal.SIGSTOP)
+        await_gauges("nodes without a replica report one that hangs", others, True)
+        holder.process.send_signal(signal.SIGCONT)
+        await_gauges("the partition is back", cluster.nodes, False)
+        holder.kill()
+        remove(cluster, [holder])
+        await_gauges("the loss outlasts the member's removal", others, True)
+
+
 def a_slow_disk_shows(tools, directory):
     library = os.path.join(tools.build, "tests", "libfailing_files.so")
     if not os.path.exists(library):
@@ -187,4 +363,5 @@ def a_slow_disk_shows(tools, directory):
 
 
 if __name__ == "__main__":
-    main([every_alert_finds_its_series, a_slow_disk_shows])
+    main([alerts_fire_for_their_own_cluster, every_alert_finds_its_series, a_hub_is_monitored_on_both_ports, a_typed_service_is_monitored,
+          a_lost_partition_shows, a_slow_disk_shows])

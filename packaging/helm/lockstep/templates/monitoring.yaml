@@ -19,6 +19,11 @@ spec:
         - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
 {{- end }}
 {{- if $monitoring.prometheusRule }}
+{{- $selector := printf "job=%q" $job }}
+{{- /* The operator labels a ServiceMonitor's targets so, and another namespace may have the same job. */}}
+{{- if $monitoring.serviceMonitor }}
+{{- $selector = printf "%s,namespace=%q" $selector .Release.Namespace }}
+{{- end }}
 {{- $groups := required "files/alerts.yml has no rules: use the packaged chart" (.Files.Get "files/alerts.yml" | fromYaml).groups }}
 ---
 apiVersion: monitoring.coreos.com/v1
@@ -28,5 +33,5 @@ metadata:
   labels: {{ $monitoring.labels | default dict | toJson }}
 spec:
   groups:
-    {{- toYaml $groups | replace "job=\"lockstep\"" (printf "job=%q" $job) | nindent 4 }}
+    {{- toYaml $groups | replace "job=\"lockstep\"" $selector | nindent 4 }}
 {{- end }}
