@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Debian's Prometheus and promtool: each alert fires for its trouble in its own job alone, and each kind of node has the series."""
 
+import concurrent.futures
 import json
 import os
 import re
@@ -140,7 +141,8 @@ def alerts_fire_for_their_own_cluster(tools, directory):
     healthy, gone = members("1+0x60"), members("1+0x10 stale")
     refusals = {'grpc_server_handled_total{grpc_code="%s"}' % code: "0+50x60" for code in ("OK", "FailedPrecondition", "ResourceExhausted")}
     refusals.update(lockstep_requests_total="0+150x60", lockstep_failed_requests_total="0+0x60")
-    rarities = {"lockstep_requests_total": "0+4x60", "lockstep_slow_requests_total": "0+1x60", "lockstep_failed_requests_total": "0+0x44 1+0x15"}
+    rarities = {"lockstep_requests_total": "0+4x60", "lockstep_slow_requests_total": "0+1x60",
+                "lockstep_failed_requests_total": "0+0x44 1+0x15"}
     tests = [scenario("healthy", healthy, []),
              scenario("all pods are gone", gone, ["MajorityLost"], minute=15),
              scenario("they are gone beside another job", gone + labelled({"up": "1+0x60"}, "shop"), ["MajorityLost"]),
@@ -195,7 +197,8 @@ def every_alert_finds_its_series(tools, directory):
             done = run([tools.lockstep, "admin", "partitions", "create", "--count=1", "--command-timeout=30s",
                         "--endpoints", cluster.endpoints()])
             check(done.returncode == 0, done.stderr)
-            rules = await_series(prometheus, 3, ("etcd_debugging_server_alarms", 'lockstep_health_condition{job="lockstep",severity="critical"'))
+            only_on_some = ("etcd_debugging_server_alarms", 'lockstep_health_condition{job="lockstep",severity="critical"')
+            rules = await_series(prometheus, 3, only_on_some)
             stale = rules["BackupStale"]
             wait_until("a missing backup shows", lambda: prometheus.query(stale), 30)
             critical = 'ALERTS{alertname="HealthCritical",check="backup_stale"}'
@@ -276,7 +279,9 @@ def a_service_is_monitored(prometheus, nodes, addresses, refuse, write):
         return all([refuse() for _ in range(10)]) and metric(nodes[0], "lockstep_failed_requests_total") == before
 
     def writes_fail():
-        write()
+        # Each takes until its timeout, and a hub counts the scrapes as requests too.
+        with concurrent.futures.ThreadPoolExecutor(10) as pool:
+            list(pool.map(lambda _: write(), range(10)))
         return prometheus.query('ALERTS{alertname="ManyRequestsFail"}')
 
     wait_until("refusals that count as no failure", refusals_are_no_failures, 60)
