@@ -37,8 +37,11 @@ class Hub(Cluster):
         done = run([tools.lockstep, "cert", "issue", name, "--hosts", "127.0.0.1", "--out", self.certs])
         check(done.returncode == 0, done.stderr)
         pair = os.path.join(self.certs, name)
-        files = lambda prefix: [prefix + "cert-file", pair + ".pem", prefix + "key-file", pair + "-key.pem",
-                                prefix + "trusted-ca-file", os.path.join(self.certs, "ca.pem")]
+
+        def files(prefix):
+            return [prefix + "cert-file", pair + ".pem", prefix + "key-file", pair + "-key.pem",
+                    prefix + "trusted-ca-file", os.path.join(self.certs, "ca.pem")]
+
         return files("--")[:4] + files("--peer-")
 
     def trust(self):
