@@ -34,6 +34,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer"
           description: "Start it again, or replace the member before another one is lost."
+      - alert: CannotRestart
+        expr: lockstep_restart_obstacles{job="lockstep"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} would not come back after a restart"
+          description: "Keep it running. lockstep doctor names each cause as cannot_restart."
       - alert: MemberUnreachable
         expr: rate(etcd_network_peer_sent_failures_total{job="lockstep"}[2m]) > 0.01 and on (instance, job) etcd_server_has_leader{job="lockstep"} == 1
         for: 10m

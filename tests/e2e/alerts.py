@@ -40,6 +40,7 @@ TROUBLES = {
     "HealthWarning": {'lockstep_health_condition{severity="warning",check="link_down"}': "1+0x60"},
     "HealthUnknown": {'lockstep_health_status{status="unknown"}': "1+0x60"},
     "MemberDown": {"up": "0+0x60"},
+    "CannotRestart": {"lockstep_restart_obstacles": "1+0x60"},
     "MemberUnreachable": {"etcd_network_peer_sent_failures_total": "0+60x60", "etcd_server_has_leader": "1+0x60"},
     "MajorityLost": {"up": "0+0x60"},
     "MetricsMissing": {"up": "1+0x60"},
