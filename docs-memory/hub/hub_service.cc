@@ -7,6 +7,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "docs-memory/bson/json.h"
 #include "docs-memory/hub/hub_keys.h"
 #include "docs-memory/hub/hub_request.h"
@@ -54,6 +55,19 @@ PullRequest PulledBySenderOf(const Document& push) {
 bool IsProbe(const edge::HttpRequest& request) {
   const std::string_view first = request.path().substr(0, request.path().find('/', 1));
   return request.method == "GET" && (first == "/livez" || first == "/readyz");
+}
+
+// The port may face the internet, and a reason may name other members and their addresses.
+edge::HttpResponse WithoutReasons(edge::HttpResponse probe) {
+  if (probe.status != 503) return probe;
+  std::string checks;
+  for (const absl::string_view line : absl::StrSplit(probe.body, '\n')) {
+    if (absl::StartsWith(line, "[+]")) absl::StrAppend(&checks, line, "\n");
+    if (absl::StartsWith(line, "[-]"))
+      absl::StrAppend(&checks, line.substr(0, line.find(' ')), " failed: run lockstep doctor\n");
+  }
+  probe.body = std::move(checks);
+  return probe;
 }
 
 }  // namespace
@@ -117,7 +131,8 @@ edge::HttpResponse HubService::Respond(Fiber& fiber, const edge::HttpRequest& re
     return response;
   }
   if (request.path() == "/metrics") return Metrics(fiber);
-  if (node_pages_ != nullptr && IsProbe(request)) return node_pages_->Handle(fiber, request);
+  if (node_pages_ != nullptr && IsProbe(request))
+    return WithoutReasons(node_pages_->Handle(fiber, request));
   if (WantsEvents(request)) return Stream(fiber, request);
   if (request.path() == "/v1/openapi.json" && request.method == "GET") {
     response.headers.Add("Content-Type", kJsonType);

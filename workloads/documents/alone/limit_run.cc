@@ -195,6 +195,10 @@ class LimitTurn final {
     for (const auto& [name, value] : gauges)
       turns_.Expect(absl::StrContains(metrics, absl::StrCat("\ndocs_hub_", name, " ", value, "\n")),
                     "a gauge is wrong", name);
+    const std::string probe =
+        hub_.handler().Handle(turns_.fiber, {"GET", "/readyz/failing", {}, ""}).body;
+    turns_.Expect(probe == "[+]a ok\n[-]b failed: run lockstep doctor\n",
+                  "a probe shows more than its checks", probe);
   }
 
   void DescribeIndex() {

@@ -70,6 +70,9 @@ LoneHub::LoneHub(Turns& turns, uint32_t version)
     : LoneHub(turns, std::make_unique<replica::ShardDirectory>(1)) {
   for (const char* const path : {"/livez", "/readyz", "/metrics"})
     node_pages_.AddGet(path, [](Fiber&, const auto&) { return edge::PlainText(200, ""); });
+  node_pages_.AddGet("/readyz/failing", [](Fiber&, const auto&) {
+    return edge::PlainText(503, "[+]a ok\n[-]b failed: n2 is at\n10.0.0.2\n\n");
+  });
   status.leader = NodeId(1);
   status.agreed_version = UINT32_MAX;
   replica::MemberList list;
