@@ -64,8 +64,11 @@ class HubGate final : public access::Gate, public edge::HttpHandler {
     });
     if (!response) return RefuseForLimit(request, status);
     if (response->status == 401 &&
-        !auth_failures_.Take(std::string(edge::WithoutPort(request.peer)), fiber.now()))
+        !auth_failures_.Take(std::string(edge::WithoutPort(request.peer)), fiber.now())) {
+      // Otherwise anybody could make the node look slow, or failing by hanging up.
+      const runtime::StageTimer penalty(fiber, runtime::Stage::kWait);
       fiber.SleepFor(Seconds(1));
+    }
     return *std::move(response);
   }
   edge::HttpResponse Refuse(const edge::HttpRefusal& refusal) override {

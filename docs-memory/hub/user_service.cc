@@ -10,6 +10,7 @@
 #include "docs-memory/hub/user_erasure.h"
 #include "docs-memory/sync/fields.h"
 #include "framework/access/credentials.h"
+#include "framework/runtime/timeline.h"
 
 namespace lockstep::docs {
 namespace {
@@ -146,6 +147,7 @@ HubReply HubService::AwaitErasure(Fiber& fiber, const HubCall& user, MonoTime un
     if (state == "erased" || (!is_open && fiber.now() >= until))
       return DescribeErasure(user, erasure);
     if (state == "purging") {
+      const runtime::StageTimer long_poll(fiber, runtime::Stage::kWait);
       fiber.SleepFor(kErasurePollPause);
       continue;
     }

@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/http/retry_policy.h"
+#include "framework/runtime/timeline.h"
 
 namespace lockstep::access {
 namespace {
@@ -37,6 +38,8 @@ absl::Status JwtVerifier::Verify(Fiber& fiber, const Jwt& jwt) {
   RETURN_IF_ERROR(CheckClaims(jwt));
   KeySet::Match match = keys_.Check(jwt);
   if (match == KeySet::Match::kNoKey) {
+    // Fetches are spaced out, so anybody could make the node look slow with a made-up key.
+    const runtime::StageTimer next_fetch(fiber, runtime::Stage::kWait);
     // A fetch that has begun may have missed the key.
     const uint64_t awaited = started_ + 1;
     const MonoTime deadline = fiber.now() + kUnknownKeyPatience;

@@ -4,6 +4,7 @@
 import hashlib
 import json
 import pathlib
+import re
 import secrets
 import shutil
 import ssl
@@ -114,6 +115,7 @@ def a_jwt_opens_its_own_namespace_only(tools, directory):
                 (jwt.encode(claims, login.published[0]["n"], "HS256", {"kid": login.key_id}), "wrong signature")):
             answer = who(api, token)
             check(answer.startswith("401 E_AUTH") and reason in answer, "%s: %s" % (reason, answer))
+        check(not re.search(r'stage="wait"} 0$', hub.get(hub.nodes[0], "/metrics")[1], re.M), "an unknown key makes the hub look slow")
         for name, key, kind in (("ES256", ec.generate_private_key(ec.SECP256R1()), "EC"), ("PS256", forged, "RSA"),
                                 ("ES384", ec.generate_private_key(ec.SECP384R1()), "EC"),
                                 ("EdDSA", ed25519.Ed25519PrivateKey.generate(), "OKP")):
