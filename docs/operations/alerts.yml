@@ -59,14 +59,17 @@ groups:
           summary: "Half of the members of {{ $labels.job }} or more do not answer, or all are gone"
           description: "Nothing is written until a majority is back. If the members run, check Prometheus's targets for this job."
       - alert: MetricsMissing
-        expr: up{job="lockstep"} == 1 unless on (instance, job) etcd_server_has_leader{job="lockstep"}
+        # Hubs and services of 0.5.0 have only the second name.
+        expr: >-
+          up{job="lockstep"} == 1
+          unless on (instance, job) (etcd_server_has_leader{job="lockstep"} or lockstep_has_leader{job="lockstep"})
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} answers without the series that the other alerts need"
-          description: "Its main group is not up, or the target is no member, or it is a hub or a service of 0.5.0 or older."
+          description: "Its main group is not up, or the target is no member, or it is the client port of a hub of 0.5.0 or older."
       - alert: NoLeader
-        expr: etcd_server_has_leader{job="lockstep"} == 0
+        expr: etcd_server_has_leader{job="lockstep"} == 0 or lockstep_has_leader{job="lockstep"} == 0
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -202,3 +205,17 @@ groups:
         annotations:
           summary: "The state of {{ $labels.instance }} differs from another member's"
           description: "replica.diverged in its log names the entry. See docs/operations/divergence.md."
+      # Tells ClusterWithoutAlerts, also in other copies, which members this copy watches.
+      - record: lockstep:watched
+        expr: lockstep_up{job="lockstep"}
+  # The only rule that looks beyond the job. The chart leaves it out, because each release chooses
+  # whether it has rules.
+  - name: lockstep-other-jobs
+    rules:
+      - alert: ClusterWithoutAlerts
+        expr: count by (namespace, job) (lockstep_up unless lockstep:watched)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "No alert rules watch {{ $value }} Lockstep members of the job {{ $labels.job }}"
+          description: "Load a copy of alerts.yml that selects this job. See docs/operations/monitoring.md."

@@ -2,6 +2,8 @@
 """Debian's Prometheus and promtool: each alert fires for its trouble in its own job alone, and each kind of node has the series."""
 
 import concurrent.futures
+import contextlib
+import http.client
 import json
 import os
 import re
@@ -77,13 +79,21 @@ def prometheus_folder(build):
 class Prometheus:
     """A server that scrapes every second, and ends with the `with`."""
 
-    def __init__(self, folder, directory, targets, ca_file=None):
+    def __init__(self, folder, directory, targets, ca_file=None, other_jobs=None, copies=()):
+        """`other_jobs`: their targets by name. `copies`: those of them that have rules."""
         self.port = free_ports(1)[0]
         config = os.path.join(directory, "prometheus.yml")
         tls = {"scheme": "https", "tls_config": {"ca_file": ca_file}} if ca_file else {}
+        jobs = [{"job_name": job, "static_configs": [{"targets": its}], **tls}
+                for job, its in {"lockstep": targets, **(other_jobs or {})}.items()]
+        rule_files = [RULES]
+        for job in copies:
+            rule_files.append(os.path.join(directory, job + "-alerts.yml"))
+            with open(RULES) as original, open(rule_files[-1], "w") as file:
+                file.write(original.read().replace('job="lockstep"', 'job="%s"' % job))
         with open(config, "w") as file:
-            json.dump({"global": {"scrape_interval": "1s", "evaluation_interval": "1s"}, "rule_files": [RULES],
-                       "scrape_configs": [{"job_name": "lockstep", "static_configs": [{"targets": targets}], **tls}]}, file)
+            json.dump({"global": {"scrape_interval": "1s", "evaluation_interval": "1s"}, "rule_files": rule_files,
+                       "scrape_configs": jobs}, file)
         self.command = [os.path.join(folder, "prometheus"), "--config.file=" + config,
                         "--storage.tsdb.path=" + os.path.join(directory, "series"),
                         "--web.listen-address=127.0.0.1:%d" % self.port]
@@ -111,7 +121,7 @@ class Prometheus:
 
     def rules(self):
         data = self.get("rules")
-        return data["groups"][0]["rules"] if data and data["groups"] else []
+        return next((one["rules"] for one in data["groups"] if one["name"] == "lockstep"), []) if data else []
 
 
 def selectors(expression):
@@ -138,12 +148,13 @@ def alerts_fire_for_their_own_cluster(tools, directory):
         return [one for name in names for one in labelled({"up": values, "etcd_server_has_leader": values}, instance=name)]
 
     with open(RULES) as file:
-        check(set(re.findall(r"alert: (\w+)", file.read())) == set(TROUBLES), "TROUBLES needs a row for each alert")
+        check(set(re.findall(r"alert: (\w+)", file.read())) == {*TROUBLES, "ClusterWithoutAlerts"}, "TROUBLES needs a row for each alert")
     healthy, gone = members("1+0x60"), members("1+0x10 stale")
     refusals = {'grpc_server_handled_total{grpc_code="%s"}' % code: "0+50x60" for code in ("OK", "FailedPrecondition", "ResourceExhausted")}
     refusals.update(lockstep_requests_total="0+150x60", lockstep_failed_requests_total="0+0x60")
     rarities = {"lockstep_requests_total": "0+4x60", "lockstep_slow_requests_total": "0+1x60",
                 "lockstep_failed_requests_total": "0+0x44 1+0x15"}
+    older = {"up": "1+0x60", "lockstep_up": "1+0x60"}
     tests = [scenario("healthy", healthy, []),
              scenario("all pods are gone", gone, ["MajorityLost"], minute=15),
              scenario("they are gone beside another job", gone + labelled({"up": "1+0x60"}, "shop"), ["MajorityLost"]),
@@ -151,7 +162,10 @@ def alerts_fire_for_their_own_cluster(tools, directory):
              scenario("pods come and go, and none answers", labelled({"up": "0 stale " * 30}), ["MajorityLost"]),
              scenario("all pods are replaced in two minutes", members("1+0x10 stale _ 1+0x10"), [], minute=13),
              scenario("the application refuses", healthy + labelled(refusals), []),
-             scenario("a quiet member", healthy + labelled(rarities), [])]
+             scenario("a quiet member", healthy + labelled(rarities), []),
+             scenario("a hub or a service of 0.5.0", labelled({**older, "lockstep_has_leader": "1+0x60"}), []),
+             scenario("it has no leader", labelled({**older, "lockstep_has_leader": "0+0x60"}), ["NoLeader"]),
+             scenario("a second cluster has no copy of the rules", healthy + labelled(older, "orders"), ["ClusterWithoutAlerts"])]
     for alert, series in TROUBLES.items():
         # Neither does another job's healthy series hide the trouble.
         tests.append(scenario(alert, labelled(series) + labelled({"etcd_server_has_leader": "1+0x60"}, "etcd"), [alert], among=alert))
@@ -312,6 +326,68 @@ def a_hub_is_monitored_on_both_ports(tools, directory):
             a_service_is_monitored(prometheus, hub.nodes, addresses, lambda: put(expect_rev=None) == 409, put)
 
 
+def clusters_share_a_prometheus(tools, directory):
+    def jobs_with(alert):
+        return {one["metric"]["job"] for one in prometheus.query('ALERTS{alertname="%s"}' % alert)}
+
+    with contextlib.ExitStack() as stack:
+        nodes = {}
+        for job in ("lockstep", "orders", "forgotten"):
+            os.mkdir(os.path.join(directory, job))
+            cluster = stack.enter_context(Cluster(tools.serve, 1, os.path.join(directory, job)))
+            cluster.start()
+            nodes[job] = cluster.nodes[0]
+        others = {job: [node.client] for job, node in nodes.items()}
+        prometheus = stack.enter_context(
+            Prometheus(prometheus_folder(tools.build), directory, others.pop("lockstep"), other_jobs=others, copies=["orders"]))
+        wait_until("all are scraped", lambda: len(prometheus.query("lockstep_up")) == 3, 60)
+        wait_until("a warning of the cluster without rules", lambda: jobs_with("ClusterWithoutAlerts") == {"forgotten"}, 60)
+        nodes["orders"].kill()
+        wait_until("the alert of the lost cluster alone", lambda: jobs_with("MajorityLost") == {"orders"}, 60)
+
+
+def strangers_raise_no_alert_on_a_hub(tools, directory):
+    with Hub(tools, 1, directory) as hub:
+        hub.start()
+        node = hub.nodes[0]
+
+        def refuse(_):
+            headers = {"Authorization": "Bearer revoked", "Content-Type": "application/json"}
+            answer = hub.get(node, "/v1/put", headers, "POST", json.dumps({"coll": "c", "doc": {"_id": 1}}))
+            return answer and answer[0]
+
+        def is_delayed():
+            with concurrent.futures.ThreadPoolExecutor(50) as pool:
+                list(pool.map(refuse, range(100)))
+            return metric(node, 'lockstep_request_stage_seconds_total{stage="wait"}') >= 1
+
+        wait_until("a refusal", lambda: refuse(0) == 401, 60)
+        wait_until("delays that count neither as slow nor as failed", is_delayed, 60)
+
+
+def a_hub_hides_its_members_addresses(tools, directory):
+    with Hub(tools, 3, directory) as hub:
+        forced, *majority = hub.nodes
+        private = "127.0.0.1:%d" % free_ports(1)[0]
+        majority[0].command += ["--listen-metrics-urls", "http://" + private]
+        hub.start()
+        hub.token("writer.token", "--perms", "push")
+        wait_until("all have the token", lambda: all(status_of(node.client, "/readyz") == 200 for node in hub.nodes), 60)
+        for node in hub.nodes:
+            node.kill()
+        forced.command += ["--force-new-cluster"]
+        forced.start()
+        wait_until("the forced member", lambda: hub.get(forced, "/readyz") == (200, "ok\n"), 60)
+        for node in majority:
+            node.start()
+        failed = (503, "[-]single_cluster failed: run lockstep doctor\n")
+        wait_until("a check without its reason", lambda: hub.get(majority[0], "/readyz/single_cluster") == failed, 60)
+        check("127.0.0.1" not in hub.get(majority[0], "/metrics")[1], "the metrics name an address")
+        with contextlib.closing(http.client.HTTPConnection(private, timeout=30)) as connection:
+            connection.request("GET", "/readyz/single_cluster")
+            check(forced.client.encode() in connection.getresponse().read(), "the metrics port lacks the reason")
+
+
 def a_typed_service_is_monitored(tools, directory):
     with Ledger(tools, directory, 2) as ledger:
         ledger.open()
@@ -336,8 +412,18 @@ def a_lost_partition_shows(tools, directory):
         await_gauges("all partitions have leaders", cluster.nodes, False)
         holder.process.send_signal(signal.SIGSTOP)
         await_gauges("nodes without a replica report one that hangs", others, True)
+
+        def open_work():
+            return [metric(others[0], "lockstep_ranges_" + name) for name in ("open_locks", "unfinished_votes")]
+
+        def a_transaction_stays_open():
+            cluster.call("ranges", "batch", "put", "a", "2", "put", "y", "2", "--command-timeout", "2s", at=others[:1])
+            return all(open_work())
+
+        wait_until("a lock and a vote that wait for it", a_transaction_stays_open, 60)
         holder.process.send_signal(signal.SIGCONT)
         await_gauges("the partition is back", cluster.nodes, False)
+        wait_until("the transaction's end", lambda: not any(open_work()), 60)
         holder.kill()
         remove(cluster, [holder])
         await_gauges("the loss outlasts the member's removal", others, True)
@@ -369,5 +455,6 @@ def a_slow_disk_shows(tools, directory):
 
 
 if __name__ == "__main__":
-    main([alerts_fire_for_their_own_cluster, every_alert_finds_its_series, a_hub_is_monitored_on_both_ports, a_typed_service_is_monitored,
+    main([alerts_fire_for_their_own_cluster, every_alert_finds_its_series, clusters_share_a_prometheus, a_hub_is_monitored_on_both_ports,
+          strangers_raise_no_alert_on_a_hub, a_hub_hides_its_members_addresses, a_typed_service_is_monitored,
           a_lost_partition_shows, a_slow_disk_shows])

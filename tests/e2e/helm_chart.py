@@ -57,7 +57,8 @@ def bad_values_are_refused(tools, directory):
 def the_alerts_are_those_of_the_manual(tools, directory):
     rules = render(EVERYTHING)["PrometheusRule", "lockstep"]["spec"]
     text = (SOURCE / "docs/operations/alerts.yml").read_text()
-    check(rules == yaml.safe_load(text.replace('job="lockstep"', f'job="shop/kv",namespace="{NAMESPACE}"')), "the rules differ")
+    own, _ = yaml.safe_load(text.replace('job="lockstep"', f'job="shop/kv",namespace="{NAMESPACE}"'))["groups"]
+    check(rules == {"groups": [own]}, "the rules differ")
 
 
 def call(directory, method, path, body=None):

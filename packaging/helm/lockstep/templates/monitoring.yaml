@@ -33,5 +33,6 @@ metadata:
   labels: {{ $monitoring.labels | default dict | toJson }}
 spec:
   groups:
-    {{- toYaml $groups | replace "job=\"lockstep\"" $selector | nindent 4 }}
+    {{- /* The other group would report releases that have chosen no rules, or have an older chart's. */}}
+    {{- toYaml (slice $groups 0 1) | replace "job=\"lockstep\"" $selector | nindent 4 }}
 {{- end }}
