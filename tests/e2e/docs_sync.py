@@ -37,8 +37,11 @@ class Hub(Cluster):
         done = run([tools.lockstep, "cert", "issue", name, "--hosts", "127.0.0.1", "--out", self.certs])
         check(done.returncode == 0, done.stderr)
         pair = os.path.join(self.certs, name)
-        files = lambda prefix: [prefix + "cert-file", pair + ".pem", prefix + "key-file", pair + "-key.pem",
-                                prefix + "trusted-ca-file", os.path.join(self.certs, "ca.pem")]
+
+        def files(prefix):
+            return [prefix + "cert-file", pair + ".pem", prefix + "key-file", pair + "-key.pem",
+                    prefix + "trusted-ca-file", os.path.join(self.certs, "ca.pem")]
+
         return files("--")[:4] + files("--peer-")
 
     def trust(self):
@@ -401,6 +404,10 @@ def a_live_sync_serves_its_figures(tools, directory):
             wait_until("failures are counted", lambda: figure("docs_sync_failures_total") > 0)
             wait_until("it says that it may lag", lambda: figure("docs_sync_caught_up") == 0)
             check(ask("/health")[0] == 200, ask("/health"))
+            live.kill()
+            live.wait()
+            live = subprocess.Popen(live.args, stderr=subprocess.DEVNULL)
+            wait_until("the lag of a sync that has never reached its hub", lambda: figure("docs_sync_lag_seconds"), 60)
         finally:
             live.kill()
             live.wait()
