@@ -8,7 +8,6 @@
 
 #include "absl/status/statusor.h"
 #include "framework/base/status_macros.h"
-#include "framework/members/agreement.h"
 #include "framework/service/duty_failure.h"
 #include "framework/service/service_format.h"
 #include "framework/service/upgrade/patient_leader.h"
@@ -89,26 +88,6 @@ void StoreScanLimit(Fiber& fiber, machine::LeaderContext& leader, size_t bytes_m
   if (AskState(fiber, leader, differs)) ProposeOwn(fiber, leader, kScanLimitCommand, Pack(wanted));
 }
 
-// Any command completes the records, but a service that is only read has none.
-void DriveCompletionOfRecords(Fiber& fiber, machine::LeaderContext& leader, Handlers handlers) {
-  for (;; fiber.SleepFor(kAgreementLookPause)) {
-    const auto is_done = CatchDutyFailure(fiber, leader, [&]() -> absl::StatusOr<bool> {
-      replica::Agreement agreement;
-      {
-        ASSIGN_OR_RETURN(const auto view, leader.View());
-        ASSIGN_OR_RETURN(const uint32_t version, machine::ReadMachineVersion(fiber, *view));
-        const Rows records(fiber, *view, machine::Column::kSystem);
-        if (CompletedRecords(records, handlers, version).empty()) return true;
-        RETURN_IF_ERROR(agreement.Load(fiber, *view));
-      }
-      if (agreement.version() < kFullEntriesVersion) return false;
-      ProposeOwn(fiber, leader, kStartCommand, "");
-      return true;
-    });
-    if (is_done.value_or(false)) return;
-  }
-}
-
 }  // namespace
 
 bool HasStarted(const Rows& own, const RunContext& context, uint32_t version) {
@@ -137,8 +116,6 @@ void RunLeaderDuties(Fiber& fiber, machine::LeaderContext& replica, const RunCon
                [&](Fiber& own) { DriveBackfills(own, leader, context, commands); });
   duties.Spawn("service.scan_limit",
                [&](Fiber& own) { StoreScanLimit(own, leader, context.scan_bytes_max); });
-  duties.Spawn("service.records",
-               [&](Fiber& own) { DriveCompletionOfRecords(own, leader, handlers); });
   LogFailures(fiber, leader, commands.handler_failure(), "handler.failed");
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
 #include "framework/base/costly_checks.h"
@@ -86,8 +87,8 @@ std::vector<Storage> StoragesOf(Handlers::Kind kind) {
   return {};
 }
 
-// The name of a full entry's first node.
-constexpr std::string_view kFullEntryName = "full";
+// The name of a full entry's first node, before the version by which it is ahead.
+constexpr std::string_view kFullEntryName = "full ";
 
 constexpr std::string_view kConvertRows =
     "To change a type, raise the version and convert the rows in Migrate; to abandon rows, call "
@@ -213,7 +214,7 @@ std::optional<Incompatibility> CheckUndeclaredTable(Handlers handlers, const std
   if (!name.empty() && handlers.OmitsTable(name))
     return {{Named(Storage::kTable, name) + " has rows, but is not declared", way_out, true}};
   for (const auto* table = internal::LinkedTable::first; table != nullptr; table = table->next) {
-    if (!ChangeFrom(Storage::kTable, record, table->type)) return std::nullopt;
+    if (!ChangeFrom(Storage::kTable, record, table->type, handlers.version())) return std::nullopt;
   }
   return {{(name.empty() ? "an undeclared table" : Named(Storage::kTable, name)) +
                " was stored with types that no table of this program has",
@@ -234,7 +235,8 @@ std::optional<Incompatibility> CheckHandlersAfter(Handlers handlers, uint32_t ve
   for (const auto& [since, handler] : versions->second) {
     const internal::RowType* const type = handlers.TypeOf(storage, name, since);
     if (since <= version || type == nullptr) continue;
-    if (const std::optional<std::string> change = ChangeFrom(storage, record, *type)) {
+    if (const std::optional<std::string> change =
+            ChangeFrom(storage, record, *type, handlers.version())) {
       return {{absl::StrCat(Named(storage, name), " has another type in version ", since,
                             " than before: its ", *change),
                std::string(RulesOf(storage).way_out)}};
@@ -292,10 +294,10 @@ std::optional<RecordName> NameOfRecord(std::string_view key) {
   return RecordName{storage, std::string(key.substr(prefix.size()))};
 }
 
-std::string TypeEntry(const TypeGraph& writer, bool is_ahead) {
+std::string TypeEntry(const TypeGraph& writer, uint32_t ahead_version) {
   TypeGraph named = writer;
-  named.nodes[0].name = kFullEntryName;
-  return Pack(Pack(is_ahead, named.Encode()));
+  named.nodes[0].name = absl::StrCat(std::string(kFullEntryName), ahead_version);
+  return Pack(Pack(ahead_version > 0, named.Encode()));
 }
 
 std::string ShortTypeEntry(TypeGraph writer, bool is_ahead) {
@@ -314,17 +316,22 @@ std::vector<RecordedType> TypesOfRecord(std::string_view record) {
     Unpack(internal::TakeEscaped(record).value_or(""), is_ahead, bytes);
     std::optional<TypeGraph> graph = TypeGraph::Decode(bytes);
     if (!graph) ThrowMalformed();
-    const bool is_full = !std::exchange(graph->nodes[0].name, "").empty();
-    types.push_back({*std::move(graph), is_ahead, is_full});
+    const std::string name = std::exchange(graph->nodes[0].name, "");
+    const bool is_full = name.starts_with(kFullEntryName);
+    uint32_t ahead_version = is_ahead ? UINT32_MAX : 0;
+    if (is_full && !absl::SimpleAtoi(name.substr(kFullEntryName.size()), &ahead_version))
+      ThrowMalformed();
+    types.push_back({*std::move(graph), ahead_version, is_full});
   }
   return types;
 }
 
 std::optional<std::string> ChangeFrom(Storage storage, std::string_view record,
-                                      internal::RowType reader_type) {
+                                      internal::RowType reader_type, uint32_t program_version) {
   const TypeGraph reader = TypeGraph::Of(reader_type);
-  for (auto& [writer, is_ahead, is_full] : TypesOfRecord(record)) {
-    if (is_ahead) {
+  for (RecordedType& type : TypesOfRecord(record)) {
+    TypeGraph& writer = type.graph;
+    if (type.IsAheadOf(program_version)) {
       // Until its upgrade is finished, a program writes only what its predecessor would write.
       TypeGraph predecessor = reader;
       if (storage == Storage::kCommand && writer.nodes[0].fields.size() == 2)
@@ -332,7 +339,8 @@ std::optional<std::string> ChangeFrom(Storage storage, std::string_view record,
       if (!BreakingChange(predecessor, writer)) continue;
     }
     if (storage == Storage::kCommand) ForgetEmptyParts(writer, reader);
-    const bool is_looked_up = is_full && (storage == Storage::kTable || storage == Storage::kTimer);
+    const bool is_looked_up =
+        type.is_full && (storage == Storage::kTable || storage == Storage::kTimer);
     if (auto change = BreakingChange(writer, reader, is_looked_up))
       return InWordsOf(storage, *change);
   }
@@ -369,9 +377,12 @@ std::optional<std::string> DeclaredRecord(Handlers handlers, uint32_t version,
   if (RulesOf(name.storage).is_function)
     return Encoded(SampleFunction(handlers, *FunctionOf(handlers, version, name), version));
   const internal::RowType type = *handlers.TypeOf(name.storage, name.name, version);
-  std::string record = TypeEntry(TypeGraph::Of(type), /*is_ahead=*/handlers.version() > version);
-  if (base::AreCostlyChecksOn())
-    CHECK(!ChangeFrom(name.storage, record, type)) << "a program would refuse its own record";
+  const bool is_ahead = handlers.version() > version;
+  std::string record = TypeEntry(TypeGraph::Of(type), is_ahead ? handlers.version() : 0);
+  if (base::AreCostlyChecksOn()) {
+    CHECK(!ChangeFrom(name.storage, record, type, handlers.version()))
+        << "a program would refuse its own record";
+  }
   return record;
 }
 
@@ -389,7 +400,8 @@ std::optional<Incompatibility> CheckRecord(Handlers handlers, uint32_t version,
   if (rules.is_function) return CheckFunction(handlers, version, record_name, record);
   if (auto later = CheckHandlersAfter(handlers, version, record_name, record)) return later;
   if (const internal::RowType* type = handlers.TypeOf(storage, name, version)) {
-    const std::optional<std::string> change = ChangeFrom(storage, record, *type);
+    const std::optional<std::string> change =
+        ChangeFrom(storage, record, *type, handlers.version());
     if (!change) return std::nullopt;
     return {{OfAnotherType(storage, name, *change), std::string(rules.way_out)}};
   }
@@ -422,7 +434,7 @@ std::vector<Incompatibility> CheckLaterHandlers(Handlers handlers, uint32_t vers
         const uint32_t from = std::max(since, version);
         const internal::RowType* const type = handlers.TypeOf(storage, name, from);
         if (type == nullptr || from >= versions.rbegin()->first) continue;
-        const std::string record = TypeEntry(TypeGraph::Of(*type), /*is_ahead=*/false);
+        const std::string record = TypeEntry(TypeGraph::Of(*type));
         if (auto one = CheckHandlersAfter(handlers, from, {storage, name}, record)) {
           found.push_back(*std::move(one));
           break;

@@ -60,21 +60,26 @@ std::string RecordKey(internal::Storage storage, std::string_view name);
 // Nothing for a kind that only a later program knows.
 std::optional<RecordName> NameOfRecord(std::string_view key);
 
-// A type's record is a sequence of these.
-std::string TypeEntry(const TypeGraph& writer, bool is_ahead);
+// A type's record is a sequence of these. `ahead_version` is the version of the writing program if
+// the group has not reached it yet, and else 0.
+std::string TypeEntry(const TypeGraph& writer, uint32_t ahead_version = 0);
 // As programs up to 0.5.0 write it: without defaults and the names of enum values.
 std::string ShortTypeEntry(TypeGraph writer, bool is_ahead);
 struct RecordedType final {
+  // Whether a program of that version may be the writer's predecessor, after a rollback.
+  bool IsAheadOf(uint32_t program_version) const { return ahead_version > program_version; }
+
   TypeGraph graph;
-  bool is_ahead = false;
+  uint32_t ahead_version = 0;  // a short entry does not say which, and has the highest
   // Only a full entry forbids other bytes for a key, because 0.5.0 allowed them.
   bool is_full = false;
 };
 // The oldest comes first. Throws StoreFailed.
 std::vector<RecordedType> TypesOfRecord(std::string_view record);
-// Describes how `reader` would misread what a type of the record has written. Throws StoreFailed.
+// Describes how `reader`, in a program of that version, would misread what a type of the record has
+// written. Throws StoreFailed.
 std::optional<std::string> ChangeFrom(internal::Storage storage, std::string_view record,
-                                      internal::RowType reader);
+                                      internal::RowType reader, uint32_t program_version);
 // For messages.
 std::string OfAnotherType(internal::Storage storage, std::string_view name,
                           const std::string& change);

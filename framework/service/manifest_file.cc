@@ -26,8 +26,7 @@ ManifestText::Entry EntryOfDeclared(Handlers handlers, const RecordName& name) {
 }
 
 std::string RecordOfEntry(const ManifestText::Entry& entry, uint32_t version) {
-  if (!RulesOf(entry.name.storage).is_function)
-    return TypeEntry(entry.type.value(), /*is_ahead=*/false);
+  if (!RulesOf(entry.name.storage).is_function) return TypeEntry(entry.type.value());
   return Encoded(FunctionRecord{version, entry.type ? entry.type->Encode() : "", entry.results});
 }
 

@@ -16,8 +16,8 @@
 #include "framework/node/backup/history_calls.h"
 #include "framework/node/node_options.h"
 #include "framework/service/admin_methods.h"
-#include "framework/service/ignored_records.h"
 #include "framework/service/proto_schema.h"
+#include "framework/service/record_upkeep.h"
 #include "framework/service/routing_guard.h"
 #include "framework/service/service_monitor.h"
 #include "framework/service/slots/slot_manager.h"
@@ -156,6 +156,8 @@ class TypedServiceModule final : public Module {
       work.Spawn("service.ignored",
                  [this](Fiber& own) { service::DeleteIgnoredRecords(own, groups_); });
     }
+    work.Spawn("service.records",
+               [this](Fiber& own) { service::RecordDeclaredTypes(own, groups_); });
     if (is_first_group_) upgrades_.Spawn(work);
     if (!setup_.begins_history) return;
     work.Spawn("service.history",

@@ -41,6 +41,46 @@ std::optional<std::string> BoxOf(Storage storage, const machine::Row& row) {
   return std::move(message.outbox);
 }
 
+// A program of 0.5.0 may declare a wider type than its handlers use, and must keep working.
+bool LocksOutLinkedTable(std::string_view record, std::string_view entry,
+                         uint32_t program_version) {
+  // The rules of a full entry would also lock out other tables' types, such as a shorter key.
+  const std::string short_entry =
+      ShortTypeEntry(TypesOfRecord(entry).front().graph, /*is_ahead=*/false);
+  for (const auto* table = internal::LinkedTable::first; table != nullptr; table = table->next) {
+    const auto reads = [&](std::string_view types) {
+      return !ChangeFrom(Storage::kTable, types, table->type, program_version);
+    };
+    if (reads(record) && !reads(short_entry)) return true;
+  }
+  return false;
+}
+
+// The records that lack a full entry for their declared type, by key, with that entry.
+std::map<std::string, std::string> CompletedRecords(const Rows& system_rows, Handlers handlers,
+                                                    uint32_t version) {
+  const auto binds = [&](const RecordedType& type) {
+    return type.is_full && !type.IsAheadOf(handlers.version());
+  };
+  std::map<std::string, std::string> completed;
+  for (const RecordName& name : DeclaredNames(handlers, version)) {
+    if (!RulesOf(name.storage).is_convertible) continue;
+    const std::string key = RecordKey(name.storage, name.name);
+    const std::optional<std::string> record = system_rows.Get(key);
+    if (!record) continue;
+    const std::vector<RecordedType> types = TypesOfRecord(*record);
+    if (std::ranges::any_of(types, binds)) continue;
+    const std::string entry = DeclaredRecord(handlers, version, name).value_or("");
+    // A type that does not fit belongs to an empty table, and its first write replaces the record.
+    if (CheckRecord(handlers, version, name, *record)) continue;
+    if (name.storage == Storage::kTable && std::ranges::none_of(types, &RecordedType::is_full) &&
+        LocksOutLinkedTable(*record, entry, handlers.version()))
+      continue;
+    completed[key] = *record + entry;
+  }
+  return completed;
+}
+
 }  // namespace
 
 std::optional<TypeGraph> StoredTypeOf(const Rows& system_rows, Storage storage,
@@ -49,26 +89,6 @@ std::optional<TypeGraph> StoredTypeOf(const Rows& system_rows, Storage storage,
       TypesOfRecord(system_rows.Get(RecordKey(storage, name)).value_or(""));
   if (types.empty()) return std::nullopt;
   return std::move(types.back().graph);
-}
-
-std::map<std::string, std::string> CompletedRecords(const Rows& system_rows, Handlers handlers,
-                                                    uint32_t version) {
-  const auto binds = [](const RecordedType& type) { return type.is_full && !type.is_ahead; };
-  std::map<std::string, std::string> completed;
-  for (const RecordName& name : DeclaredNames(handlers, version)) {
-    if (!RulesOf(name.storage).is_convertible) continue;
-    const std::string key = RecordKey(name.storage, name.name);
-    const std::optional<std::string> record = system_rows.Get(key);
-    if (!record) continue;
-    const std::vector<RecordedType> types = TypesOfRecord(*record);
-    if (std::ranges::all_of(types, &RecordedType::is_full) || std::ranges::any_of(types, binds))
-      continue;
-    const std::string entry = DeclaredRecord(handlers, version, name).value_or("");
-    // A type that does not fit belongs to an empty table, and its first write replaces the record.
-    if (record->find(entry) == std::string::npos && !CheckRecord(handlers, version, name, *record))
-      completed[key] = *record + entry;
-  }
-  return completed;
 }
 
 std::set<std::string> RecordedTables(const Rows& system_rows) {
@@ -109,6 +129,14 @@ bool SchemaCache::HasDeletions() const {
   return std::ranges::any_of(adopted, [](const auto& one) { return !one.second.record; });
 }
 
+bool SchemaCache::HasMissingEntries(const Rows& system_rows, Handlers handlers,
+                                    uint32_t version) const {
+  for (const auto& [key, one] : adopted) {
+    if (one.record && RulesOf(NameOfRecord(key).value().storage).is_convertible) return true;
+  }
+  return !has_completed_records && !CompletedRecords(system_rows, handlers, version).empty();
+}
+
 StoredSchema::Mismatch StoredSchema::CheckUse(const internal::Stored& stored, bool writes) {
   const SchemaCache::Use use{stored.storage, stored.type, parts_.version, writes};
   const auto known = uses().find(stored.name);
@@ -131,7 +159,8 @@ StoredSchema::Mismatch StoredSchema::CheckRead(const internal::Stored& stored) {
       parts_.cache.adopted.insert({key, {parts_.version, EntryFor(stored, /*may_be_full=*/false)}});
     }
   } else if (!is_migration || !records_.IsChanged(key)) {
-    if (const Mismatch change = ChangeFrom(stored.storage, *record, stored.type)) {
+    if (const Mismatch change =
+            ChangeFrom(stored.storage, *record, stored.type, parts_.handlers.version())) {
       if (!HasRows(stored.storage, stored.name)) return std::nullopt;
       return OfAnotherType(stored.storage, stored.name, *change);
     }
@@ -160,7 +189,7 @@ StoredSchema::Mismatch StoredSchema::CheckWrite(const internal::Stored& stored) 
   }
   const std::string key = RecordKey(storage, name);
   std::string record = records_.Get(key).value_or("");
-  if (const Mismatch change = ChangeFrom(storage, record, type)) {
+  if (const Mismatch change = ChangeFrom(storage, record, type, parts_.handlers.version())) {
     // The other kinds are checked only at the start, so their records never decide a result.
     if (RulesOf(storage).is_convertible) {
       if (parts_.kind == RunKind::kMigration) {
@@ -328,7 +357,7 @@ void StoredSchema::WriteTo(machine::StoreTransaction& store) {
 std::string StoredSchema::EntryFor(const internal::Stored& stored, bool may_be_full) const {
   const bool is_ahead = parts_.handlers.version() > parts_.version;
   if (may_be_full || !RulesOf(stored.storage).is_convertible)
-    return TypeEntry(TypeGraph::Of(stored.type), is_ahead);
+    return TypeEntry(TypeGraph::Of(stored.type), is_ahead ? parts_.handlers.version() : 0);
   return ShortTypeEntry(TypeGraph::Of(stored.type), is_ahead);
 }
 

@@ -42,7 +42,10 @@ struct SchemaCache final {
   void WriteAdopted(Fiber& fiber, machine::StoreTransaction& store, uint32_t version);
   // Whether that would delete a record.
   bool HasDeletions() const;
-  // Writes the result of CompletedRecords, the first time. REQUIRES: kFullEntriesVersion is agreed.
+  // Whether that or CompleteRecords would add an entry for a table, a timer or an outbox.
+  bool HasMissingEntries(const Rows& system_rows, Handlers handlers, uint32_t version) const;
+  // Gives each record a full entry for its declared type, the first time. Otherwise a table that is
+  // no longer written would keep the rules of 0.5.0. REQUIRES: kFullEntriesVersion is agreed.
   void CompleteRecords(Fiber& fiber, machine::StoreTransaction& store, Handlers handlers,
                        uint32_t version);
 
@@ -57,11 +60,6 @@ struct SchemaCache final {
 // The type that has last begun to write these rows.
 std::optional<TypeGraph> StoredTypeOf(const Rows& system_rows, internal::Storage storage,
                                       std::string_view name);
-
-// The records that lack a full entry for their declared type, by key, with that entry. Otherwise a
-// table that is no longer written would keep the rules of 0.5.0. Throws StoreFailed.
-std::map<std::string, std::string> CompletedRecords(const Rows& system_rows, Handlers handlers,
-                                                    uint32_t version);
 
 // The names of those that have a record.
 std::set<std::string> RecordedTables(const Rows& system_rows);

@@ -302,6 +302,10 @@ class TypedMachine final : public machine::StateMachine,
   std::string AnswerOwn(Fiber& fiber, const machine::StoreView& view, uint32_t version,
                         const CallParts& call) {
     if (call.method == kRoutingQuery) return Encoded(StoredRoutes::Read(fiber, view, version));
+    if (call.method == kMissingEntriesQuery) {
+      const Rows records(fiber, view, machine::Column::kSystem);
+      return context_.types.HasMissingEntries(records, handlers_, version) ? "1" : "";
+    }
     if (call.method == kHistoryMarkQuery) return Encoded(RestoreMarks::Read(fiber, view).history);
     if (call.method == kDryRunQuery || call.method == kGrowthQuery)
       return DryRun(fiber, view, version, call);

@@ -78,7 +78,7 @@ absl::Status CheckRowsOfUndeclared(Fiber& fiber, const machine::StoreView& view,
       return absl::FailedPreconditionError(absl::StrCat(renamed->problem, ". ", renamed->way_out));
     const auto type = found.find(table);
     if (type == found.end()) continue;
-    if (const auto change = ChangeFrom(kStorage, record, type->second)) {
+    if (const auto change = ChangeFrom(kStorage, record, type->second, handlers.version())) {
       return absl::FailedPreconditionError(absl::StrCat(
           OfAnotherType(kStorage, table, *change), ". ", std::string(RulesOf(kStorage).way_out)));
     }

@@ -87,7 +87,7 @@ std::optional<Incompatibility> CheckFoundTables(Handlers handlers, const TableTy
       handlers.Find(Handlers::Kind::kBackfill, table) != nullptr)
     return std::nullopt;
   for (const auto& [name, type] : found) {
-    if (recorded.contains(name) || ChangeFrom(kStorage, record, type)) continue;
+    if (recorded.contains(name) || ChangeFrom(kStorage, record, type, handlers.version())) continue;
     return {{absl::StrCat(Named(kStorage, table), " seems to be renamed to ", Quoted(name)),
              "Rows stay under the old name, so keep it. If the service uses both tables, pass all "
              "its tables to Service::Declare"}};

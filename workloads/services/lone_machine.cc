@@ -68,7 +68,7 @@ LoneMachine::Result LoneMachine::Query(const std::string& request) {
   // A twin has not seen what these report, or has a row of another size.
   for (const std::string_view name :
        {service::kMetricsQuery, service::kFailureQuery, service::kMismatchQuery,
-        service::kGrowthQuery, service::kDeletionsQuery}) {
+        service::kGrowthQuery, service::kDeletionsQuery, service::kMissingEntriesQuery}) {
     if (request.starts_with(name)) return machine_->Query(fiber_, request, *rows_->Snapshot());
   }
   return Run(*machine_, kQueriesPerTwin, [&](machine::StateMachine& machine) -> Result {

@@ -142,8 +142,15 @@ class SchemaSteps final : public Steps {
   // One whose upgrade is not finished writes only what its predecessor would.
   struct Writer final {
     const TableType* type;
-    bool is_ahead;
+    uint32_t ahead_version;  // 0 if the group had the writer's version
   };
+
+  uint32_t VersionOf(const TypedProgram& program) {
+    return lone_.position().version + (program.next_type != nullptr ? 1 : 0);
+  }
+  Writer WriterOf(const TableType& type) {
+    return {&type, program_.next_type != nullptr ? VersionOf(program_) : 0};
+  }
 
   absl::Status Start(LoneMachine& lone, const TypedProgram& program) {
     return lone.Start(std::make_shared<TypedService>(program, lone.position().version, act_));
@@ -160,12 +167,14 @@ class SchemaSteps final : public Steps {
                        : result.status().ToString();
   }
 
-  bool ReadsAll(const TableType& type) const {
+  bool ReadsAll(const TableType& type, const TypedProgram& program) {
     return std::ranges::all_of(writers_, [&](const Writer& writer) {
-      return type.Reads(*writer.type) || (writer.is_ahead && writer.type->Reads(type));
+      return type.Reads(*writer.type) ||
+             (writer.ahead_version > VersionOf(program) && writer.type->Reads(type));
     });
   }
-  bool MayUse(const TableType& type) const { return rows_.empty() || ReadsAll(type); }
+  bool ReadsAll(const TableType& type) { return ReadsAll(type, program_); }
+  bool MayUse(const TableType& type) { return rows_.empty() || ReadsAll(type); }
 
   // Mostly one of the family that is in use.
   const TableType& DrawType() {
@@ -185,10 +194,24 @@ class SchemaSteps final : public Steps {
     // A declaration would count as a write; OpenOldRecord checks that.
     if (has_short_record_) next.declaration = Declaration::kNone;
     const bool fits = rows_.empty() || next.declaration == Declaration::kNone ||
-                      (next.declaration == Declaration::kAll && ReadsAll(*next.type));
+                      (next.declaration == Declaration::kAll && ReadsAll(*next.type, next));
     if (fits) program_ = next;
-    return HasCode("start with other types", Start(lone_, next),
-                   fits ? absl::StatusCode::kOk : absl::StatusCode::kFailedPrecondition);
+    RETURN_IF_ERROR(HasCode("start with other types", Start(lone_, next),
+                            fits ? absl::StatusCode::kOk : absl::StatusCode::kFailedPrecondition));
+    return fits ? RecordDeclaredType() : absl::OkStatus();
+  }
+
+  // As RecordDeclaredTypes does. After a rollback, the declaration counts as a write.
+  absl::Status RecordDeclaredType() {
+    const auto binds = [&](const Writer& one) { return one.ahead_version <= VersionOf(program_); };
+    const bool is_missing = program_.declaration == Declaration::kAll && !writers_.empty() &&
+                            std::ranges::none_of(writers_, binds) && ReadsAll(*program_.type);
+    ASSIGN_OR_RETURN(const std::string pending,
+                     lone_.Query(internal::EncodeRequest(service::kMissingEntriesQuery, "")));
+    RETURN_IF_ERROR(Same("a missing entry", !pending.empty(), is_missing));
+    if (!is_missing) return absl::OkStatus();
+    writers_.push_back(WriterOf(*program_.type));
+    return lone_.Apply(internal::EncodeRequest(service::kStartCommand, "")).status();
   }
 
   absl::Status Put() {
@@ -201,7 +224,7 @@ class SchemaSteps final : public Steps {
                          (program_.declaration == Declaration::kAll && program_.type->Reads(type)));
     if (fits && !is_undone) {
       if (!ReadsAll(type)) writers_.clear();
-      writers_.push_back({&type, program_.next_type != nullptr});
+      writers_.push_back(WriterOf(type));
       if (program_.next_type == nullptr) has_short_record_ = false;
       rows_[key] = number;
     }
@@ -254,7 +277,7 @@ class SchemaSteps final : public Steps {
     RETURN_IF_ERROR(Same("outcome of a conversion", has_agreed, fits));
     if (!fits) return absl::OkStatus();
     if (!converted.empty() && !ReadsAll(type)) writers_.clear();
-    if (!converted.empty()) writers_.push_back({&type, false});
+    if (!converted.empty()) writers_.push_back({&type, 0});
     program_.type = std::exchange(program_.next_type, nullptr);
     return GetAs(type);
   }
@@ -272,10 +295,15 @@ class SchemaSteps final : public Steps {
                                   .ignores_type = true}));
     RETURN_IF_ERROR(nothing());
     program_ = {.type = &type, .declaration = dice_.Pick({Declaration::kNone, Declaration::kAll})};
-    writers_ = {{&type, false}};
+    writers_ = {{&type, 0}};
     has_short_record_ = program_.declaration == Declaration::kNone;
     RETURN_IF_ERROR(Start(lone_, program_));
-    if (program_.declaration == Declaration::kAll) return nothing();
+    if (program_.declaration == Declaration::kAll) {
+      ASSIGN_OR_RETURN(const std::string pending,
+                       lone_.Query(internal::EncodeRequest(service::kMissingEntriesQuery, "")));
+      RETURN_IF_ERROR(Require(!pending.empty(), "an idle group would stay without a record"));
+      return nothing();
+    }
     // A type that cannot read the rows is not adopted.
     const auto misread = [](Transaction& tx) { kTypedTable<Empty>.First(tx); };
     RETURN_IF_ERROR(
