@@ -3,6 +3,7 @@
 #include <sys/resource.h>
 #include <sys/statvfs.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdint>
 #include <filesystem>
@@ -55,6 +56,11 @@ std::string ExhaustedResourceBlocking(int error, const std::string& path) {
     default:
       return "";
   }
+}
+
+Inodes CountInodesBlocking(const std::string& path) {
+  const std::optional<struct statvfs> facts = FileSystemOf(path);
+  return facts ? Inodes{facts->f_files, std::min(facts->f_files, facts->f_favail)} : Inodes();
 }
 
 }  // namespace lockstep::disk

@@ -3,6 +3,7 @@
 #ifndef LOCKSTEP_DISK_EXHAUSTED_RESOURCE_H_
 #define LOCKSTEP_DISK_EXHAUSTED_RESOURCE_H_
 
+#include <cstdint>
 #include <string>
 
 namespace lockstep::disk {
@@ -10,6 +11,15 @@ namespace lockstep::disk {
 // A clause such as "its file system has used all 4096 inodes", or "" if `error` is about no
 // resource. `path` need not exist. For ENOSPC, it asks the file system.
 std::string ExhaustedResourceBlocking(int error, const std::string& path);
+
+// Both are 0 if the file system reports none. Invariant: free <= total.
+struct Inodes final {
+  uint64_t total = 0;
+  uint64_t free = 0;
+};
+
+// Of the file system that has `path`.
+Inodes CountInodesBlocking(const std::string& path);
 
 }  // namespace lockstep::disk
 

@@ -13,7 +13,6 @@ namespace {
 
 using enum Condition::Severity;
 
-constexpr uint64_t kQuotaPercentMax = 90;
 constexpr int64_t kLongRevision = 100'000'000'000'000;
 
 Head ReadHeadHere(Fiber& fiber, Caller& caller) {
@@ -57,37 +56,41 @@ std::vector<std::string> NamesOfRaisedAlarms(Fiber& fiber, Caller& caller) {
   return names;
 }
 
-void ExamineKeyspace(Fiber& fiber, Caller& caller, Space& space, const std::string& keyspace,
-                     std::vector<Condition>& conditions) {
-  const std::string where = keyspace.empty() ? "" : " in the keyspace " + keyspace;
-  const std::vector<std::string> alarms = NamesOfRaisedAlarms(fiber, caller);
-  const Head head = ReadHeadHere(fiber, caller);
+void KeyspaceExaminer::Examine(Fiber& fiber, Space& space, std::vector<Condition>& conditions) {
+  const std::string where = keyspace_.empty() ? "" : " in the keyspace " + keyspace_;
+  const std::vector<std::string> alarms = NamesOfRaisedAlarms(fiber, caller_);
+  const Head head = ReadHeadHere(fiber, caller_);
   const uint64_t used = space.UsedBytes(
-      fiber, caller.group().StoreBytes(fiber, Caller::LocalDeadline(fiber)).value_or(0));
-  const int64_t quota = space.quota().bytes_max();
+      fiber, caller_.group().StoreBytes(fiber, Caller::LocalDeadline(fiber)).value_or(0));
+  const auto quota = static_cast<uint64_t>(std::max<int64_t>(0, space.quota().bytes_max()));
+  const base::Forecast forecast = trend_.Note(fiber.now(), used, quota);
+  const bool is_near = base::IsNearLimit(used, quota);
   const bool has_alarm = std::ranges::count(alarms, "NOSPACE") > 0;
-  if (has_alarm || (quota > 0 && used > static_cast<uint64_t>(quota) / 100 * kQuotaPercentMax)) {
-    std::string problem =
-        (has_alarm ? "the NOSPACE alarm blocks puts" : "the quota is nearly used up") + where;
+  if (has_alarm || is_near || forecast.is_soon) {
+    std::string problem = (has_alarm ? "the NOSPACE alarm blocks puts"
+                           : is_near ? "the quota is nearly used up"
+                                     : "the quota is filling up") +
+                          where;
     if (quota > 0) {
       absl::StrAppend(&problem, ": ", health::ShownBytes(static_cast<int64_t>(used)), " of ",
-                      health::ShownBytes(quota));
+                      health::ShownBytes(static_cast<int64_t>(quota)), forecast.clause);
     }
     conditions.push_back({has_alarm ? kCritical : kWarning, "quota", std::move(problem),
-                          QuotaRepair(keyspace, head, has_alarm), /*is_of_cluster=*/true});
+                          QuotaRepair(keyspace_, head, has_alarm), /*is_of_cluster=*/true});
   }
+  ExamineUsers(fiber, conditions);
   // The member's report has the alarms of the main keyspace.
-  if (!keyspace.empty() && std::ranges::count(alarms, "CORRUPT") > 0) {
+  if (!keyspace_.empty() && std::ranges::count(alarms, "CORRUPT") > 0) {
     conditions.push_back(
         {kCritical,
          "divergence",
          "the CORRUPT alarm blocks reads and writes" + where,
          {{"Find the member whose keys differ, and replace it.",
-           "lockstep alarm list --keyspace " + keyspace},
-          {"Then disarm the alarm.", "lockstep alarm disarm --keyspace " + keyspace}},
+           "lockstep alarm list --keyspace " + keyspace_},
+          {"Then disarm the alarm.", "lockstep alarm disarm --keyspace " + keyspace_}},
          /*is_of_cluster=*/true});
   }
-  if (!keyspace.empty() || head.revision < kLongRevision) return;
+  if (!keyspace_.empty() || head.revision < kLongRevision) return;
   conditions.push_back(
       {kWarning,
        "long_revisions",
@@ -95,6 +98,26 @@ void ExamineKeyspace(Fiber& fiber, Caller& caller, Space& space, const std::stri
        {{"If you have such clients, stop all clients, save a snapshot, and restore it with "
          "`lockstep snapshot restore --renumber-revisions`. A snapshot has only one keyspace and "
          "no partitions."}},
+       /*is_of_cluster=*/true});
+}
+
+void KeyspaceExaminer::ExamineUsers(Fiber& fiber, std::vector<Condition>& conditions) {
+  const auto ask = [](Fiber&, replica::Replica& one) {
+    auto* const machine = dynamic_cast<KvMachine*>(&one.machine());
+    return machine != nullptr && !machine->auth().is_on() && !machine->auth().users().empty();
+  };
+  const auto is_unguarded = caller_.group().Ask(fiber, Caller::LocalDeadline(fiber), ask);
+  if (!is_unguarded.ok() || !auth_setup_.IsOverdue(fiber.now(), *is_unguarded)) return;
+  const std::string flag = keyspace_.empty() ? "" : " --keyspace " + keyspace_;
+  conditions.push_back(
+      {kWarning,
+       "auth_disabled",
+       absl::StrCat("users exist", keyspace_.empty() ? "" : " in the keyspace ", keyspace_,
+                    ", but authentication has been off for over an hour: every client has full "
+                    "access"),
+       {{absl::StrCat("Once root exists and all clients log in, run `lockstep auth enable", flag,
+                      "`. If you want no authentication, delete the users."),
+         "lockstep user list" + flag}},
        /*is_of_cluster=*/true});
 }
 

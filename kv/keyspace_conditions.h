@@ -3,17 +3,32 @@
 #define LOCKSTEP_KV_KEYSPACE_CONDITIONS_H_
 
 #include <string>
+#include <utility>
 #include <vector>
 
+#include "framework/base/early_warning.h"
 #include "kv/api/quota/space.h"
 #include "lockstep/health.h"
 
 namespace lockstep::kv {
 
-// Appends what this node sees of the keyspace's quota, alarms and revisions. `keyspace`: its name,
-// or empty for the main one. Suspends.
-void ExamineKeyspace(Fiber& fiber, Caller& caller, Space& space, const std::string& keyspace,
-                     std::vector<Condition>& conditions);
+class KeyspaceExaminer final {
+ public:
+  // Borrows the caller. `keyspace`: its name, or empty for the main one.
+  KeyspaceExaminer(Caller& caller, std::string keyspace)
+      : caller_(caller), keyspace_(std::move(keyspace)) {}
+
+  // Appends what this node sees of the keyspace's quota, alarms, users and revisions. Suspends.
+  void Examine(Fiber& fiber, Space& space, std::vector<Condition>& conditions);
+
+ private:
+  void ExamineUsers(Fiber& fiber, std::vector<Condition>& conditions);
+
+  Caller& caller_;
+  const std::string keyspace_;
+  base::Trend trend_;
+  base::ProcedureTimer auth_setup_;
+};
 
 // "NOSPACE", "CORRUPT"; outdated if this node lags behind. Suspends.
 std::vector<std::string> NamesOfRaisedAlarms(Fiber& fiber, Caller& caller);

@@ -9,7 +9,10 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/str_cat.h"
+#include "framework/base/early_warning.h"
 #include "framework/base/limits.h"
+#include "framework/health/report.h"
 #include "framework/node/group_client.h"
 #include "kv/api/errors.h"
 #include "kv/api/large_reads.h"
@@ -37,6 +40,19 @@ void WriteMemoryBudgets(const KvNodeOptions& kv, edge::MetricText& text) {
   }
 }
 
+void ExamineWatches(size_t bytes, size_t bytes_max, std::vector<Condition>& found) {
+  if (!base::IsNearLimit(bytes, bytes_max)) return;
+  found.push_back(
+      {Condition::Severity::kWarning,
+       "watches_low",
+       absl::StrCat("its clients' watches take ", health::ShownBytes(static_cast<int64_t>(bytes)),
+                    " of ", health::ShownBytes(static_cast<int64_t>(bytes_max)),
+                    ", and it cancels those beyond"),
+       {{"Find the clients that leave watches open, or spread them over more members.",
+         "lockstep top"},
+        {"If they need so many, restart it with a higher --memory-limit.", "", true}}});
+}
+
 class KvModule final : public Module {
  public:
   KvModule(const ModuleHost& host, KvNodeOptions kv)
@@ -45,7 +61,8 @@ class KvModule final : public Module {
   void AddHealthChecks(HealthChecks& checks) override {
     checks.AddAlarms([this](Fiber& fiber) { return NamesOfRaisedAlarms(fiber, caller_); });
     checks.AddConditions([this](Fiber& fiber, std::vector<Condition>& found) {
-      if (services_) ExamineKeyspace(fiber, caller_, services_->space(), "", found);
+      if (services_) examiner_.Examine(fiber, services_->space(), found);
+      ExamineWatches(watch_bytes_->value(), kv_.service.watch_limits.bytes_max, found);
     });
   }
   void AddPages(edge::HttpRegistry& pages) override { kv::AddPages(pages, kv_.service.version); }
@@ -53,7 +70,7 @@ class KvModule final : public Module {
   // With their own guards, which the client threads enforce too.
   void AddMethods(edge::GrpcRegistry& methods) override {
     ServiceOptions service = kv_.service;
-    service.watch_limits.pool = std::make_shared<edge::SharedCount>();
+    service.watch_limits.pool = watch_bytes_;
     service.large_reads =
         std::make_shared<LargeReads>(kv_.streamed_bytes_max, kv_.responses.bytes_max);
     services_.emplace(group_.client(), environment_, kv_.cluster, service).Register(methods);
@@ -99,6 +116,8 @@ class KvModule final : public Module {
   runtime::Environment& environment_;
   const KvNodeOptions kv_;
   Caller caller_{group_.client(), environment_, kv_.cluster, kv_.service};
+  KeyspaceExaminer examiner_{caller_, ""};
+  const std::shared_ptr<edge::SharedCount> watch_bytes_ = std::make_shared<edge::SharedCount>();
   // A group without a client port has neither.
   std::optional<Services> services_;
   const edge::GrpcRegistry* calls_ = nullptr;

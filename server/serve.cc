@@ -34,6 +34,7 @@
 #include "server/directory/self_signed.h"
 #include "server/memory/node_memory.h"
 #include "server/process/build_id.h"
+#include "server/process/host_limits.h"
 #include "server/process/long_turns.h"
 #include "server/process/loop_watch.h"
 #include "server/process/process_figures.h"
@@ -241,6 +242,7 @@ absl::Status ServeWith(const net::JsonTrace::Options& lines, ServePlan& plan,
   owner.Adjust(options);
   GatePeerCertificates(plan.config, options);
   AddRestartRehearsal(plan, service.name(), *directory, options);
+  AddHostLimitChecks(plan, options);
   LongTurns long_turns;
   long_turns.AddHealthCheck(options);
   // HTTP/1.1 is served by shard 0.

@@ -53,6 +53,17 @@ std::string DescribeReleases(const health::Survey& survey) {
   return "Release " + absl::StrJoin(parts, "; ") + ".";
 }
 
+// A learner may be meant to stay one, so this is no finding.
+std::string DescribeLearners(const health::Survey& survey) {
+  std::vector<std::string> names;
+  for (const health::Report::Member& member : survey.members) {
+    if (!member.is_voter) names.push_back(OneLine(survey.NameOf(member.id)));
+  }
+  if (names.empty()) return "";
+  return "Without a vote: " + absl::StrJoin(names, ", ") +
+         "; see lockstep member promote --help.\n";
+}
+
 std::string AssessmentAsText(const health::Survey& survey, const health::Assessment& assessment) {
   const std::vector<health::Finding>& findings = assessment.findings;
   std::string text;
@@ -76,6 +87,7 @@ std::string AssessmentAsText(const health::Survey& survey, const health::Assessm
                   findings.empty() ? "no problems" : absl::StrCat(findings.size(), " finding(s)"),
                   ".\n", OneLine(DescribeReleases(survey)), "\n");
   if (assessment.tolerance) text += OneLine(DescribeTolerance(*assessment.tolerance)) + "\n";
+  text += DescribeLearners(survey);
   if (findings.empty() && survey.examined.front().report->schedules.empty())
     text += "No backups are scheduled; see lockstep backup schedule --help.\n";
   return text;

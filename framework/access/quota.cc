@@ -66,13 +66,18 @@ void Quota::Examine(Fiber& fiber, std::vector<Condition>& conditions) {
   const MonoTime deadline = fiber.now() + kFindingWait;
   while (account.ended < awaited && counted_.Wait(fiber, deadline)) {
   }
-  if (account.used <= bytes_max_ - bytes_max_ / 10) return;
+  const auto used = static_cast<uint64_t>(account.used);
+  const auto limit = static_cast<uint64_t>(bytes_max_);
+  const base::Forecast forecast = trend_.Note(fiber.now(), used, limit);
+  const bool is_near = base::IsNearLimit(used, limit);
+  if (!is_near && !forecast.is_soon) return;
   const bool is_full = account.used >= bytes_max_;
   conditions.push_back({is_full ? Condition::Severity::kCritical : Condition::Severity::kWarning,
                         "quota",
-                        absl::StrCat(is_full ? "the quota blocks writes that add data: "
-                                             : "the quota is nearly used up: ",
-                                     account.used, " of ", bytes_max_, " bytes"),
+                        absl::StrCat(is_full   ? "the quota blocks writes that add data: "
+                                     : is_near ? "the quota is nearly used up: "
+                                               : "the quota is filling up: ",
+                                     account.used, " of ", bytes_max_, " bytes", forecast.clause),
                         {{"Delete data, or raise --quota-backend-bytes on all members."}},
                         /*is_of_cluster=*/true});
 }

@@ -17,6 +17,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
+#include "framework/base/early_warning.h"
 #include "framework/fiber/sync.h"
 #include "framework/machine/ordered_store.h"
 #include "lockstep/health.h"
@@ -47,7 +48,8 @@ class Quota final {
   // `examine`, which must first catch up with the leader, and whose error it returns. Suspends.
   absl::StatusOr<bool> Admit(Fiber& fiber, const std::string& owner, size_t bytes,
                              absl::FunctionRef<absl::StatusOr<Growth>()> examine);
-  // Reports the owner "" if it uses more than 90 %. Waits briefly for a new count. Suspends.
+  // Reports the owner "" if it uses more than 90 %, or will soon use all. Waits briefly for a new
+  // count. Suspends.
   void Examine(Fiber& fiber, std::vector<Condition>& conditions);
   // For a Count of a whole store. Its files hold garbage but are compressed, so the limit is
   // reached when both they and the rows reach it. Until the files do, the rows are not read.
@@ -72,6 +74,7 @@ class Quota final {
   const Count count_;
   std::map<std::string, Account> accounts_;
   std::deque<std::string> queue_;  // of owners to count
+  base::Trend trend_;              // of the owner ""
   fiber::WaitQueue queued_;
   fiber::WaitQueue counted_;
   fiber::Scope worker_;

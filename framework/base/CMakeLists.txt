@@ -1,7 +1,7 @@
 lockstep_library(base
-  SOURCES check.cc checksum.cc errno_status.cc histogram.cc json_text.cc marks.cc random.cc utf8.cc
-  HEADERS bytes.h check.h checksum.h computed_once.h costly_checks.h crc32c.h errno_status.h histogram.h ids.h json_text.h limits.h marks.h mutant.h
-    postponed.h random.h status_macros.h strong_int.h time.h tunable.h utf8.h varint.h
+  SOURCES check.cc checksum.cc early_warning.cc errno_status.cc histogram.cc json_text.cc marks.cc random.cc utf8.cc
+  HEADERS bytes.h check.h checksum.h computed_once.h costly_checks.h crc32c.h early_warning.h errno_status.h histogram.h ids.h json_text.h limits.h
+    marks.h mutant.h postponed.h random.h status_macros.h strong_int.h time.h tunable.h utf8.h varint.h
   LIBS absl::span absl::status absl::statusor absl::strings)
 
 # The same objects everywhere; whether a bug can be planted is decided by which of these is linked.

@@ -12,6 +12,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/diagnostics/group_evidence.h"
 #include "framework/diagnostics/member_report.h"
+#include "framework/diagnostics/warning_module.h"
 #include "framework/health/assessment.h"
 #include "framework/node/admin_service.h"
 #include "framework/node/modules/group_modules.h"
@@ -170,7 +171,9 @@ void AddHealthModel(replica::NodeOptions& node, HealthOptions options) {
     return boost::json::serialize(report);
   };
   AddModule(node, {.start = [shared](const ModuleHost& host) {
-              if (host.is_first_group) host.Start<HealthModule>(shared);
+              if (!host.is_first_group) return;
+              host.Start<HealthModule>(shared);
+              StartWarningModule(host);
             }});
 }
 

@@ -160,6 +160,25 @@ void Controller::ExamineCluster(Fiber& fiber, MonoTime deadline, std::vector<Con
     ExaminePlanner(fiber, deadline, conditions);
 }
 
+void Controller::ExamineNode(MonoTime now, std::vector<Condition>& conditions) {
+  const NodeId self = environment_.node;
+  const Map& map = set_.map();
+  // The planner reports a drain that cannot go on.
+  const bool is_drained =
+      map.Of(self).is_draining && std::ranges::none_of(map.placements, [self](const auto& one) {
+        return one.second.Names(self);
+      });
+  if (!removal_.IsOverdue(now, is_drained)) return;
+  const std::string id = absl::StrCat(absl::Hex(self.value()));
+  conditions.push_back({Condition::Severity::kWarning,
+                        "drain_unfinished",
+                        absl::StrCat("it was drained of its ", set_.wording().naming.noun,
+                                     "s over an hour ago, but is still a member"),
+                        {{absl::StrCat("If it is to leave, run `lockstep member remove ", id,
+                                       "`. Otherwise, let it take replicas again."),
+                          "lockstep admin node undrain " + id}}});
+}
+
 void Controller::ExaminePlanner(Fiber& fiber, MonoTime deadline,
                                 std::vector<Condition>& conditions) {
   std::string advice = "The planner continues by itself once the cause is removed.";

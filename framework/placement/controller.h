@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "framework/base/early_warning.h"
 #include "framework/node/modules/group_manager.h"
 #include "framework/placement/balancer.h"
 
@@ -48,6 +49,8 @@ class Controller final : public replica::GroupManager {
   absl::Status Label(Fiber& fiber, const LabelRequest& request, MonoTime deadline);
   // As GroupSet::Encode made it.
   absl::StatusOr<std::string> Explain(Fiber& fiber, MonoTime deadline);
+  // Reports this member if it was drained long ago. Needs no quorum, and does not suspend.
+  void ExamineNode(MonoTime now, std::vector<Condition>& conditions);
   // That this node has finished.
   uint64_t moves() const { return mover_.moves(); }
 
@@ -75,6 +78,7 @@ class Controller final : public replica::GroupManager {
   const Options options_;
   Mover mover_{set_, environment_.trace};
   Balancer balancer_{environment_, set_, mover_};
+  base::ProcedureTimer removal_;
 };
 
 }  // namespace lockstep::placement

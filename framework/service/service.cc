@@ -138,6 +138,7 @@ class TypedServiceModule final : public Module {
       relay_.Examine(fiber.now(), found);
       routing_.Examine(found);
       upgrades_.Examine(fiber.now(), found);
+      if (slots_) slots_->controller().ExamineNode(fiber.now(), found);
     });
   }
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "framework/node/timeouts.h"
 #include "framework/replica/apply_failure.h"
 #include "framework/service/handler_output.h"
@@ -86,6 +87,19 @@ Condition DescribeMalformedRow(uint32_t slot) {
             "`state` out of each shard-* directory, start it, and let it catch up."}}};
 }
 
+// A method's checks may be off for good, and abandoned rows have no declaration.
+std::vector<std::string> UncheckedDeclarations(const Handlers& handlers) {
+  using enum Handlers::Kind;
+  std::vector<std::string> names;
+  for (const Handlers::Kind kind : {kTable, kTimer, kOutbox, kInbox}) {
+    for (const auto& [name, versions] : handlers.all(kind)) {
+      const bool is_in_use = handlers.Find(kind, name) != nullptr;
+      if (is_in_use && handlers.IgnoresType(name)) names.push_back(Quoted(name));
+    }
+  }
+  return names;
+}
+
 }  // namespace
 
 Backlog ServiceMonitor::ReadBacklog(Fiber& fiber) {
@@ -103,6 +117,18 @@ Backlog ServiceMonitor::ReadBacklog(Fiber& fiber) {
 
 void ServiceMonitor::Examine(Fiber& fiber, std::vector<Condition>& found) {
   ReportBacklog(ReadBacklog(fiber), groups_.handlers().version(), found);
+  const std::vector<std::string> unchecked = UncheckedDeclarations(groups_.handlers());
+  if (type_change_.IsOverdue(fiber.now(), !unchecked.empty())) {
+    found.push_back({Condition::Severity::kWarning,
+                     "type_unchecked",
+                     "IgnoreStoredType has been in the program for over an hour, so no deploy "
+                     "is checked against the stored data of " +
+                         absl::StrJoin(unchecked, ", "),
+                     {{"Once each member has logged service.types_forgotten and any upgrade is "
+                       "finished, deploy without that call. Stop the members with SIGTERM. To keep "
+                       "several types in one table, keep the call and remove its Declare."}},
+                     /*is_of_cluster=*/true});
+  }
   std::string mismatch;
   for (uint32_t slot = 0; slot <= groups_.slots(); ++slot) {
     if (!groups_.IsHere(slot)) continue;

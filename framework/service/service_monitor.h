@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "framework/base/early_warning.h"
 #include "framework/service/backlog.h"
 #include "framework/service/service_groups.h"
 
@@ -27,6 +28,7 @@ class ServiceMonitor final {
   ServiceGroups& groups_;
   Backlog backlog_;
   MonoTime backlog_expires_;
+  base::ProcedureTimer type_change_;
 };
 
 }  // namespace lockstep::service

@@ -68,7 +68,9 @@ void PartitionSpace::Examine(Fiber& fiber, std::vector<Condition>& conditions) {
   // A large value is refused well below the quota.
   const bool has_refused = refused_at_ && fiber.now() - *refused_at_ < kRefusalMemory &&
                            std::cmp_equal(quota_.bytes_max(), quota);
-  if (!has_refused && used <= quota - quota / 10) return;
+  const base::Forecast forecast = trend_.Note(fiber.now(), used, quota);
+  const bool is_near = base::IsNearLimit(used, quota);
+  if (!has_refused && !is_near && !forecast.is_soon) return;
   const bool is_full = has_refused || used >= quota;
   // A small value from one member's mistaken flag must not become the cluster's setting.
   constexpr uint64_t kAdvisedQuotaMin = uint64_t{2} << 30;
@@ -76,10 +78,11 @@ void PartitionSpace::Examine(Fiber& fiber, std::vector<Condition>& conditions) {
   conditions.push_back(
       {is_full ? Condition::Severity::kCritical : Condition::Severity::kWarning,
        "quota",
-       absl::StrCat(is_full ? "the quota of the partitions blocks writes: "
-                            : "the quota of the partitions is nearly used up: ",
+       absl::StrCat(is_full   ? "the quota of the partitions blocks writes: "
+                    : is_near ? "the quota of the partitions is nearly used up: "
+                              : "the quota of the partitions is filling up: ",
                     health::ShownBytes(static_cast<int64_t>(used)), " of ",
-                    health::ShownBytes(static_cast<int64_t>(quota))),
+                    health::ShownBytes(static_cast<int64_t>(quota)), forecast.clause),
        {{absl::StrCat(
              is_from_flag
                  ? "The quota comes from --quota-backend-bytes; correct that if it is a mistake. "

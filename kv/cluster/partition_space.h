@@ -7,6 +7,7 @@
 #include <optional>
 #include <vector>
 
+#include "framework/base/early_warning.h"
 #include "kv/api/quota/quota.h"
 #include "kv/cluster/catalog_follower.h"
 #include "kv/partitions/partitions.h"
@@ -42,6 +43,7 @@ class PartitionSpace final {
   CatalogFollower& follower_;
   const int64_t default_quota_;
   kv::Quota quota_{-1};
+  base::Trend trend_;
   std::optional<MonoTime> refused_at_;  // the last write that did not fit
   std::map<GroupId, uint64_t> swept_;   // the replicas' counters
   std::map<GroupId, uint64_t> held_;    // their sizes on disk

@@ -8,16 +8,19 @@ namespace lockstep::system {
 
 // Keeps the count of the keyspace's bytes, which takes a scan to make anew.
 struct SystemHealth::Keyspace final {
-  Keyspace(const Parts& parts, GroupId group, const kv::ServiceOptions& service)
+  Keyspace(const Parts& parts, const std::string& name, GroupId group,
+           const kv::ServiceOptions& service)
       : options(service),
         client(parts.follower.main().Of(group)),
         caller(client, parts.environment, parts.kv.cluster, options),
-        space(caller, options) {}
+        space(caller, options),
+        examiner(caller, name) {}
 
   const kv::ServiceOptions options;
   replica::GroupClient client;
   kv::Caller caller;
   kv::Space space;
+  kv::KeyspaceExaminer examiner;
 };
 
 SystemHealth::SystemHealth(const Parts& parts) : parts_(parts) {}
@@ -40,9 +43,9 @@ void SystemHealth::ExamineNode(Fiber& fiber, std::vector<Condition>& conditions)
       service.current_quota_bytes = [&follower = parts_.follower, setting = QuotaSetting(name)] {
         return follower.catalog().Setting(setting);
       };
-      keyspace = std::make_unique<Keyspace>(parts_, group, service);
+      keyspace = std::make_unique<Keyspace>(parts_, name, group, service);
     }
-    kv::ExamineKeyspace(fiber, keyspace->caller, keyspace->space, name, conditions);
+    keyspace->examiner.Examine(fiber, keyspace->space, conditions);
   }
   parts_.partition_space.Examine(fiber, conditions);
   const std::set<GroupId>& locked = parts_.partitions.with_old_locks();

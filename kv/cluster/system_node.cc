@@ -87,7 +87,10 @@ class SystemModule final : public Module {
 
   void AddHealthChecks(HealthChecks& checks) override {
     checks.AddReadyCheck("partitions", [this](Fiber& fiber) { return readiness_.Check(fiber); });
-    checks.AddConditions([this](Fiber& fiber, auto& found) { health_.ExamineNode(fiber, found); });
+    checks.AddConditions([this](Fiber& fiber, auto& found) {
+      health_.ExamineNode(fiber, found);
+      controller_.ExamineNode(fiber.now(), found);
+    });
   }
 
   void AddMethods(edge::GrpcRegistry& registry) override {

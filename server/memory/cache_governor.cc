@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "framework/base/time.h"
+#include "framework/fiber/sanitizers.h"
 
 // jemalloc's; null in a program with another allocator.
 extern "C" [[gnu::weak]] int mallctl(const char*, void*, size_t*, void*, size_t);
@@ -25,13 +26,12 @@ constexpr Duration kExceededLogPause = Seconds(60);
 // The rest of the limit absorbs what is allocated between two samples.
 uint64_t HighWaterMark(const MemoryPlan& plan) { return plan.limit / 4 * 3; }
 
-// 0 without /proc.
-uint64_t ReadResidentBytes() {
-  uint64_t mapped = 0;
-  uint64_t resident = 0;
-  std::ifstream("/proc/self/statm") >> mapped >> resident;
-  return resident * static_cast<uint64_t>(sysconf(_SC_PAGESIZE));
-}
+// A sanitizer's shadow memory and quarantine are resident too.
+#if defined(LOCKSTEP_ADDRESS_SANITIZER) || defined(LOCKSTEP_THREAD_SANITIZER)
+constexpr bool kIsSanitized = true;
+#else
+constexpr bool kIsSanitized = false;
+#endif
 
 void ReturnFreePages() {
   if (mallctl != nullptr) {
@@ -44,6 +44,15 @@ void ReturnFreePages() {
 }
 
 }  // namespace
+
+uint64_t ReadResidentBytes() {
+  uint64_t mapped = 0;
+  uint64_t resident = 0;
+  std::ifstream("/proc/self/statm") >> mapped >> resident;
+  return resident * static_cast<uint64_t>(sysconf(_SC_PAGESIZE));
+}
+
+bool IsResidentSizeOurs(const MemoryPlan& plan) { return plan.owns_process && !kIsSanitized; }
 
 uint64_t CacheCapacityFor(const MemoryPlan& plan, uint64_t resident, uint64_t cached) {
   // Below the mark, so that a full cache does not cause a purge at every sample.

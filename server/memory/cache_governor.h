@@ -12,6 +12,11 @@
 
 namespace lockstep::server {
 
+// Of this process. 0 without /proc.
+uint64_t ReadResidentBytes();
+// Whether that says what the node uses.
+bool IsResidentSizeOurs(const MemoryPlan& plan);
+
 // The capacity for a cache that holds `cached` bytes while the process has `resident` bytes.
 uint64_t CacheCapacityFor(const MemoryPlan& plan, uint64_t resident, uint64_t cached);
 

@@ -8,18 +8,10 @@
 #include <utility>
 
 #include "framework/base/limits.h"
-#include "framework/fiber/sanitizers.h"
 #include "lockstep/module.h"
 
 namespace lockstep::server {
 namespace {
-
-// A sanitizer's shadow memory and quarantine are resident too.
-#if defined(LOCKSTEP_ADDRESS_SANITIZER) || defined(LOCKSTEP_THREAD_SANITIZER)
-constexpr bool kResidentSizeIsOurs = false;
-#else
-constexpr bool kResidentSizeIsOurs = true;
-#endif
 
 // Tables get half of the descriptors that client connections leave.
 size_t OpenTablesMax(const MemoryPlan& plan, size_t connections) {
@@ -83,7 +75,7 @@ NodeMemory::NodeMemory(const MemoryPlan& plan, runtime::Trace& trace)
                 {"available_bytes", plan.allowed},
                 {"advice", "give the process more memory, or lower --memory-limit"}});
   }
-  if (!plan.owns_process || !kResidentSizeIsOurs) return;
+  if (!IsResidentSizeOurs(plan)) return;
   governor_.emplace(plan, *cache_, [&trace, limit = plan.limit](uint64_t resident) {
     trace.Emit(runtime::TraceLevel::kWarning, "memory.limit_exceeded",
                {{"limit_bytes", limit},

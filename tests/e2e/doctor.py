@@ -1,10 +1,14 @@
 #!/usr/bin/env python3
 """Produces each problem that `lockstep doctor` knows, runs the commands that it suggests, and expects a healthy cluster."""
 
+import contextlib
 import glob
+import http.client
 import json
 import os
 import pathlib
+import resource
+import shutil
 import signal
 
 from any_service import admin, expect, restart, start, use_token
@@ -161,6 +165,58 @@ def a_slow_leader(tools, directory):
         wait_until("another leader", lambda: tools.leader(cluster.nodes) not in (leader, None))
 
 
+def warnings_come_before_clients_are_refused(tools, directory):
+    rules = pathlib.Path(directory, "rules")
+    rules.write_text("")
+    disk = SmallDisk(directory + "/disk", 1024)
+    try:
+        with Cluster(with_failing_files(tools, rules) + tools.serve, 1, disk.directory, extra=["--max-client-connections=300"]) as cluster:
+            node = start_healthy(tools, cluster)
+
+            def expect_warning(name, words):
+                finding = await_finding(tools, node, name, "n1")
+                check(finding["severity"] == "warning" and words in finding["problem"] and finding["repair"], finding)
+                admin(tools, [node], "put", "k", "v")
+
+            with contextlib.ExitStack() as held:
+                for _ in range(275):
+                    connection = held.enter_context(contextlib.closing(http.client.HTTPConnection(node.client, timeout=20)))
+                    connection.request("GET", "/version")
+                    connection.getresponse().read()
+                expect_warning("connections_low", "of 300 client connections")
+                pid = node.process.pid
+                limits = resource.prlimit(pid, resource.RLIMIT_NOFILE)
+                held.callback(resource.prlimit, pid, resource.RLIMIT_NOFILE, limits)
+                resource.prlimit(pid, resource.RLIMIT_NOFILE, (len(os.listdir("/proc/%d/fd" % pid)) + 20, limits[1]))
+                expect_warning("descriptors_low", "file descriptors open")
+
+            expect(["mount", "-o", "remount,nr_inodes=1000", disk.directory])
+            for number in range(os.statvfs(disk.directory).f_favail - 50):
+                pathlib.Path(disk.directory, "empty%d" % number).touch()
+            expect_warning("inodes_low", "of 1000 inodes free")
+            expect(["mount", "-o", "remount,nr_inodes=100000", disk.directory])
+
+            ballast = pathlib.Path(disk.directory, "ballast")
+            disk.grow(256)
+            ballast.write_bytes(bytes(shutil.disk_usage(disk.directory).free - (76 << 20)))
+            expect_warning("disk_low", "with a reserve of 64.0 MiB")
+            ballast.unlink()
+            await_health(tools, node)
+
+            def report_after_puts():
+                for _ in range(5):
+                    tools.put(node, "k", "v", "20s")
+                report = doctor(tools, node).stdout
+                return "[requests_slow] n1" in report and report
+            rules.write_text("sync */log/*.log SLOW\n")
+            report = wait_until("slow requests", report_after_puts, 120)
+            check("KV/Put, in the stage fsync" in report, report)
+            rules.write_text("")
+            wait_until("the warning's end", lambda: "[requests_slow]" not in doctor(tools, node).stdout, 40)
+    finally:
+        disk.unmount()
+
+
 def a_diverged_member(tools, directory):
     with faulty_cluster(tools, directory) as cluster:
         odd = cluster.nodes[2]
@@ -191,4 +247,4 @@ def a_stale_backup_of_a_hub(tools, directory):
 if __name__ == "__main__":
     enter_mount_namespace()
     main([lost_members_and_a_lost_quorum, a_lost_quorum_shows_with_authentication, a_full_disk, a_full_quota, an_expiring_certificate,
-          a_skewed_clock, a_slow_leader, a_diverged_member, a_stale_backup_of_a_hub])
+          a_skewed_clock, a_slow_leader, warnings_come_before_clients_are_refused, a_diverged_member, a_stale_backup_of_a_hub])

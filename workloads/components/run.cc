@@ -32,7 +32,7 @@ constexpr TrialKind kTrials[] = {
     {"components.membership", TryMembership},
     {"components.snapshots", TrySnapshots},
     {"components.admin", TryAdmin},
-    {"components.doctor", TryDoctor},
+    {"components.doctor", TryDoctor, TryWarnings},
     {"components.load", TryLoad},
     {"components.pages", TryPages},
     {"components.scheduler", TryScheduler},

@@ -48,6 +48,7 @@ void TryScheduler(const Setup& setup);
 void TrySettings(const Setup& setup);
 void TryStoppedNode(const Setup& setup);
 void TryTracing(const Setup& setup);
+void TryWarnings(const Setup& setup);
 
 }  // namespace lockstep::components
 

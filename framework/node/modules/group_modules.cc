@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
+#include "framework/base/early_warning.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/grpc/grpc_metrics.h"
 #include "framework/node/client_port.h"
@@ -38,6 +39,23 @@ class HandlerChain final : public edge::HttpHandler {
   edge::HttpHandler& last_;
   std::vector<std::unique_ptr<edge::HttpHandler>> handlers_;
 };
+
+void ExamineConnections(const edge::ConnectionLimit& limit, std::vector<Condition>& found) {
+  const std::vector<RepairStep> repair = {
+      {"On its host, find the clients that hold them.", "ss -tn state established"},
+      {"If they need so many, restart it with a higher --max-client-connections.", "", true}};
+  if (limit.is_reached()) {
+    found.push_back(
+        {Condition::Severity::kCritical, "connections_exhausted",
+         absl::StrCat("all ", limit.max(), " client connections are in use, so it closes new ones"),
+         repair});
+  } else if (base::IsNearLimit(limit.open(), limit.max())) {
+    found.push_back({Condition::Severity::kWarning, "connections_low",
+                     absl::StrCat(limit.open(), " of ", limit.max(),
+                                  " client connections are in use, and it closes those beyond"),
+                     repair});
+  }
+}
 
 }  // namespace
 
@@ -120,14 +138,7 @@ void GroupModules::AddPages(NodeMetrics& pages) {
   guarded_pages_ = exceptions_.GuardHttp(pages);
   pages.health().modules_ = this;
   AddConditions([&health = pages.health()](Fiber&, std::vector<Condition>& found) {
-    if (health.connections_ == nullptr || !health.connections_->is_reached()) return;
-    found.push_back(
-        {Condition::Severity::kCritical,
-         "connections_exhausted",
-         absl::StrCat("all ", health.connections_->max(),
-                      " client connections are in use, so it closes new ones"),
-         {{"On its host, find the clients that hold them.", "ss -tn state established"},
-          {"If they need so many, restart it with a higher --max-client-connections.", "", true}}});
+    if (health.connections_ != nullptr) ExamineConnections(*health.connections_, found);
   });
   for (const auto& one : modules_) one->AddHealthChecks(*this);
   for (const auto& one : modules_) one->AddPages(pages);

@@ -63,7 +63,8 @@ void Fleet::Start(size_t member, replica::NodeOptions options, uint32_t client_t
   options.client_listen = {own.name() + ":2379"};
   options.client_urls = {"http://" + options.client_listen[0]};
   options.log.segment_bytes = 16 << 10;
-  options.make_machine = [member] { return std::make_unique<TextMachine>(member == 2); };
+  if (!options.make_machine)
+    options.make_machine = [member] { return std::make_unique<TextMachine>(member == 2); };
   sim::UseSealedRocks(own, options);
   members_[member].process = std::make_unique<Process>();
   Process& process = *members_[member].process;

@@ -32,7 +32,7 @@ class Fleet final {
   size_t size() const { return members_.size(); }
   sim::SimNode& host(size_t member) { return *members_[member].host; }
 
-  // Adds the members, their addresses, the store and the machine to `options`.
+  // Adds the members, their addresses, the store and, unless it has one, the machine to `options`.
   void Start(size_t member, replica::NodeOptions options, uint32_t client_threads = 0);
   // Of the member's last start. The store does not use it.
   sim::FailingDisk& disk(size_t member) { return *members_[member].process->disk; }
