@@ -37,7 +37,7 @@ namespace replica {
 class GroupManager;
 }  // namespace replica
 
-// Takes a module's health checks. They run for each request of a monitor, and may suspend.
+// Takes a module's health checks. They run for monitors and every two minutes, and may suspend.
 class HealthChecks {
  public:
   virtual ~HealthChecks() = default;

@@ -66,10 +66,10 @@ std::optional<Duration> Trend::TimeLeft(Sample current, Duration span, uint64_t 
   for (size_t part = 1; part < lows.size(); ++part) {
     if (lows[part - 1]->used <= lows[part]->used + grown / 12) return std::nullopt;
   }
-  // In thousandths of the growth, so that nothing overflows.
+  // These bounds keep the products from overflowing.
   constexpr int64_t kScale = 1000;
-  if (grown < kScale || room / grown >= kScale) return std::nullopt;
-  return (last.time - first.time) / kScale * static_cast<int64_t>(room / (grown / kScale));
+  if (room / grown >= kScale || room > UINT64_MAX / kScale) return std::nullopt;
+  return (last.time - first.time) / kScale * static_cast<int64_t>(room * kScale / grown);
 }
 
 bool ProcedureTimer::IsOverdue(MonoTime now, bool is_unfinished) {

@@ -73,7 +73,7 @@ class WarningsTrial final : public Trial {
   void Run() {
     using Self = WarningsTrial;
     UseProductionLimits();
-    Steps(10, {&Self::GrowRows});
+    Steps(3, {&Self::GrowRows});  // a trial has about 27 hours
     (this->*Pick({&Self::RunPlainNode, &Self::RunPlainNode, &Self::RunLearners, &Self::RunStore,
                   &Self::RunStore, &Self::RunService}))();
     channel_.reset();
