@@ -418,9 +418,14 @@ absl::Status RefuseStart(const Incompatibility& found) {
 }
 
 Incompatibility LacksHandler(Storage storage, std::string_view name) {
-  return {Named(storage, name) + " has pending work, but no handler",
-          "Keep the handler until that work is done, dead letters included; to abandon it, call "
-          "Service::IgnoreStoredType",
+  // A timer without a handler would fail for ever, and no operator's command deletes it.
+  const char* const way_out =
+      storage == Storage::kTimer
+          ? "Keep the handler until those timers have fired; to abandon them, let it only cancel "
+            "its timer"
+          : "Keep the handler until that work is done, dead letters included; to abandon it, call "
+            "Service::IgnoreStoredType";
+  return {Named(storage, name) + " has pending work, but no handler", way_out,
           /*is_removal=*/true};
 }
 

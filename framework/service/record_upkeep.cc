@@ -64,7 +64,11 @@ void DeleteIgnoredRecords(Fiber& fiber, ServiceGroups& groups) {
 }
 
 void RecordDeclaredTypes(Fiber& fiber, ServiceGroups& groups) {
-  for (;;) AwaitMapAfter(fiber, groups, RepeatUntilDone(fiber, groups, RecordDeclaredIn));
+  for (;;) {
+    const uint64_t map_version = RepeatUntilDone(fiber, groups, RecordDeclaredIn);
+    groups.environment().trace.Emit(runtime::TraceLevel::kInfo, "service.types_recorded", {});
+    AwaitMapAfter(fiber, groups, map_version);
+  }
 }
 
 }  // namespace lockstep::service

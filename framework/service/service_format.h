@@ -79,7 +79,7 @@ inline constexpr std::string_view kEventsQuery{"\0events", 7};
 inline constexpr std::string_view kMismatchQuery{"\0mismatch", 9};
 // Not empty if the replica will delete records of the manifest with its next command.
 inline constexpr std::string_view kDeletionsQuery{"\0deletions", 10};
-// Not empty if that command will add an entry for a table, a timer or an outbox.
+// Not empty if that command will add an entry to them.
 inline constexpr std::string_view kMissingEntriesQuery{"\0missing-entries", 16};
 // The latest mistake of a handler in a command, with its details.
 inline constexpr std::string_view kFailureQuery{"\0failure", 8};

@@ -42,14 +42,14 @@ std::optional<std::string> BoxOf(Storage storage, const machine::Row& row) {
 }
 
 // A program of 0.5.0 may declare a wider type than its handlers use, and must keep working.
-bool LocksOutLinkedTable(std::string_view record, std::string_view entry,
-                         uint32_t program_version) {
+bool LocksOutLinkedTable(std::string_view record, std::string_view entry) {
   // The rules of a full entry would also lock out other tables' types, such as a shorter key.
   const std::string short_entry =
       ShortTypeEntry(TypesOfRecord(entry).front().graph, /*is_ahead=*/false);
   for (const auto* table = internal::LinkedTable::first; table != nullptr; table = table->next) {
+    // As the latest of all programs: any narrower type would pass an entry that is ahead.
     const auto reads = [&](std::string_view types) {
-      return !ChangeFrom(Storage::kTable, types, table->type, program_version);
+      return !ChangeFrom(Storage::kTable, types, table->type, UINT32_MAX);
     };
     if (reads(record) && !reads(short_entry)) return true;
   }
@@ -64,7 +64,7 @@ std::map<std::string, std::string> CompletedRecords(const Rows& system_rows, Han
   };
   std::map<std::string, std::string> completed;
   for (const RecordName& name : DeclaredNames(handlers, version)) {
-    if (!RulesOf(name.storage).is_convertible) continue;
+    if (RulesOf(name.storage).is_function) continue;
     const std::string key = RecordKey(name.storage, name.name);
     const std::optional<std::string> record = system_rows.Get(key);
     if (!record) continue;
@@ -74,7 +74,7 @@ std::map<std::string, std::string> CompletedRecords(const Rows& system_rows, Han
     // A type that does not fit belongs to an empty table, and its first write replaces the record.
     if (CheckRecord(handlers, version, name, *record)) continue;
     if (name.storage == Storage::kTable && std::ranges::none_of(types, &RecordedType::is_full) &&
-        LocksOutLinkedTable(*record, entry, handlers.version()))
+        LocksOutLinkedTable(*record, entry))
       continue;
     completed[key] = *record + entry;
   }
@@ -131,9 +131,8 @@ bool SchemaCache::HasDeletions() const {
 
 bool SchemaCache::HasMissingEntries(const Rows& system_rows, Handlers handlers,
                                     uint32_t version) const {
-  for (const auto& [key, one] : adopted) {
-    if (one.record && RulesOf(NameOfRecord(key).value().storage).is_convertible) return true;
-  }
+  if (std::ranges::any_of(adopted, [](const auto& one) { return one.second.record.has_value(); }))
+    return true;
   return !has_completed_records && !CompletedRecords(system_rows, handlers, version).empty();
 }
 

@@ -42,7 +42,7 @@ struct SchemaCache final {
   void WriteAdopted(Fiber& fiber, machine::StoreTransaction& store, uint32_t version);
   // Whether that would delete a record.
   bool HasDeletions() const;
-  // Whether that or CompleteRecords would add an entry for a table, a timer or an outbox.
+  // Whether that or CompleteRecords would add an entry.
   bool HasMissingEntries(const Rows& system_rows, Handlers handlers, uint32_t version) const;
   // Gives each record a full entry for its declared type, the first time. Otherwise a table that is
   // no longer written would keep the rules of 0.5.0. REQUIRES: kFullEntriesVersion is agreed.

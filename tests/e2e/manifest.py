@@ -108,6 +108,21 @@ def an_idle_service_forgets_an_ignored_type(tools, directory):
         wait_until("the new gift", lambda: call(node, "Get", name="bob").get("points") == "7", 60)
 
 
+def an_idle_service_records_a_type_that_is_no_longer_ignored(tools, directory):
+    with BoxOffice(tools, directory) as office:
+        office.start()
+        node = office.nodes[0]
+        call(node, "Give", name="row0", text="bob", points=5)
+        wait_until("a dead letter", lambda: dead_letters(office), 60)
+        same(node.terminate(), 0)
+        for change, event in (("ignored-gift", "service.types_forgotten"), ("", "service.types_recorded")):
+            before = len(node.log())
+            start(node, change)
+            wait_until(event, lambda: event in node.log()[before:], 60)
+            same(node.terminate(), 0)
+        expect_refusal(node, "gift", "the inbox 'gift'")
+
+
 def a_new_member_does_not_route_by_another_key_function(tools, directory):
     with BoxOffice(tools, directory) as office:
         office.start()
@@ -191,5 +206,5 @@ def slots_notice_the_restore_of_an_older_backup(tools, directory):
 
 if __name__ == "__main__":
     main([changed_programs_are_refused, an_idle_service_forgets_an_ignored_type,
-          a_new_member_does_not_route_by_another_key_function, cursors_tokens_and_ids_notice_a_restore,
+          an_idle_service_records_a_type_that_is_no_longer_ignored, a_new_member_does_not_route_by_another_key_function, cursors_tokens_and_ids_notice_a_restore,
           slots_notice_the_restore_of_an_older_backup])
