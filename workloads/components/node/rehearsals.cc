@@ -24,17 +24,22 @@ enum class HostTrouble {
   kDiskHangs,
   kFirewall,
   kRefusedCertificate,
+  kRefusedAfterHandshake,
+  kResetByProxy,
   kSmallMtu
 };
 
-class SmallPacketStream final : public runtime::Stream {
+class TroubledStream final : public runtime::Stream {
  public:
-  explicit SmallPacketStream(std::unique_ptr<runtime::Stream> below) : below_(std::move(below)) {}
+  TroubledStream(std::unique_ptr<runtime::Stream> below, HostTrouble trouble)
+      : below_(std::move(below)), trouble_(trouble) {}
 
   absl::StatusOr<size_t> Read(Fiber& fiber, absl::Span<char> into) override {
+    if (trouble_ == HostTrouble::kRefusedAfterHandshake) return absl::UnavailableError("an alert");
     return below_->Read(fiber, into);
   }
   absl::Status Write(Fiber& fiber, absl::string_view data) override {
+    if (trouble_ == HostTrouble::kResetByProxy) return absl::UnavailableError("reset");
     return data.size() > 1500 ? absl::OkStatus() : below_->Write(fiber, data);
   }
   void CloseWrite() override { below_->CloseWrite(); }
@@ -42,9 +47,11 @@ class SmallPacketStream final : public runtime::Stream {
   void SetReadDeadline(MonoTime deadline) override { below_->SetReadDeadline(deadline); }
   void SetWriteDeadline(MonoTime deadline) override { below_->SetWriteDeadline(deadline); }
   const runtime::Address& peer() const override { return below_->peer(); }
+  bool is_encrypted() const override { return trouble_ != HostTrouble::kResetByProxy; }
 
  private:
   const std::unique_ptr<runtime::Stream> below_;
+  const HostTrouble trouble_;
 };
 
 // Only new connections have the trouble.
@@ -58,7 +65,8 @@ class TroubledDialer final : public runtime::Network {
     if (trouble_ == HostTrouble::kFirewall) return absl::UnavailableError("filtered");
     if (trouble_ == HostTrouble::kRefusedCertificate) return absl::UnavailableError("TLS: bad CA");
     ASSIGN_OR_RETURN(auto stream, below_.Dial(fiber, address, deadline));
-    return std::unique_ptr<runtime::Stream>(std::make_unique<SmallPacketStream>(std::move(stream)));
+    return std::unique_ptr<runtime::Stream>(
+        std::make_unique<TroubledStream>(std::move(stream), trouble_));
   }
   absl::StatusOr<std::unique_ptr<runtime::Listener>> Listen(
       const runtime::Address& address) override {
@@ -151,10 +159,13 @@ class RehearsalsTrial final : public Trial {
       int obstacles;
       const char* cause;
     };
-    const Known known = Pick({Known{HostTrouble::kFileIsGone, 1, "a file is gone"},
-                              Known{HostTrouble::kFirewall, 2, "filtered"},
-                              Known{HostTrouble::kRefusedCertificate, 2, "bad CA"},
-                              Known{HostTrouble::kSmallMtu, 2, "a small message arrives"}});
+    const Known known =
+        Pick({Known{HostTrouble::kFileIsGone, 1, "a file is gone"},
+              Known{HostTrouble::kFirewall, 2, "filtered"},
+              Known{HostTrouble::kRefusedCertificate, 2, "bad CA"},
+              Known{HostTrouble::kRefusedAfterHandshake, 2, "refuses the certificate"},
+              Known{HostTrouble::kResetByProxy, 2, "does not answer: reset"},
+              Known{HostTrouble::kSmallMtu, 2, "a small message arrives"}});
     trouble_ = known.trouble;
     const bool is_asked = OneIn(2);
     if (!is_asked) Sleep(Seconds(30));
