@@ -3,7 +3,10 @@
 #include <sys/stat.h>
 
 #include <map>
+#include <memory>
 #include <mutex>
+
+#include "framework/base/computed_once.h"
 
 namespace lockstep::disk {
 namespace {
@@ -18,8 +21,7 @@ struct DrainedPipes final {
 
 DrainedPipes& Drained() {
   // Never destroyed, because an embedded node may still run at exit.
-  static auto* const pipes = new DrainedPipes();
-  return *pipes;
+  return *base::ComputedOnce([] { return std::make_unique<DrainedPipes>(); });
 }
 
 bool IsPipe(const std::string& path) {

@@ -15,7 +15,7 @@ lockstep_test(premises_test
 
 lockstep_test(sim_store_test
   SOURCES rocks_env_test.cc store_universe.h store_universe.cc
-  DEPS lockstep_sim_interpose
+  DEPS lockstep_sim_interpose lockstep_store
   LIBS RocksDB::rocksdb-shared)
 
 lockstep_test(log_universe_test
@@ -39,7 +39,7 @@ endfunction()
 
 same_in_two_processes(sim_hash_main hash_main.cc toy_universe.h toy_universe.cc)
 same_in_two_processes(sim_store_hash_main store_hash_main.cc store_universe.h store_universe.cc)
-target_link_libraries(sim_store_hash_main PRIVATE RocksDB::rocksdb-shared)
+target_link_libraries(sim_store_hash_main PRIVATE lockstep_store RocksDB::rocksdb-shared)
 
 # The same of the service that is shipped: one default universe, and twenty short ones.
 function(same_universes_in_two_processes name)

@@ -11,6 +11,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
+#include "framework/store/metadata_files.h"
 #include "framework/store/rocks_version.h"
 #include "sim/rocks_env.h"
 #include "sim/sim_network.h"
@@ -69,7 +70,7 @@ class StoreProcess final {
   ~StoreProcess() { Close(); }
 
   bool Open() {
-    const rocksdb::Options options = LightOptions(env_.get());
+    const rocksdb::Options options = LightOptions(guarded_env_.get());
     const rocksdb::Status status =
         rocksdb::DB::Open(options, "db", {{"default", options}, {"entries", options}}, &handles_,
                           store::OutDb(db_).get());
@@ -133,6 +134,9 @@ class StoreProcess final {
   }
 
   std::unique_ptr<rocksdb::Env> env_;
+  // RocksDB alone takes zeros at the end of its manifest for corruption.
+  std::unique_ptr<rocksdb::Env> guarded_env_ =
+      store::WithGuardedMetadata(*env_, env_->GetFileSystem());
   StoreResult& result_;
   uint64_t& persisted_;
   uint64_t next_ = 0;
