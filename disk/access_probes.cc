@@ -10,6 +10,7 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "disk/errno_status.h"
+#include "disk/file_thread.h"
 
 namespace lockstep::disk {
 namespace {
@@ -17,6 +18,7 @@ namespace {
 constexpr size_t kProbeBytes = 4096;
 
 absl::Status ProbeOpening(const std::string& file, int flags) {
+  const FileInUse in_use(file);
   const int fd = open(file.c_str(), flags | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
   if (fd < 0) return ErrnoStatus(errno, "open", file);
   close(fd);
@@ -42,6 +44,7 @@ int CreateNamelessFile(const std::string& directory) {
 absl::Status ProbeReadingBlocking(const std::string& file) { return ProbeOpening(file, O_RDONLY); }
 
 absl::Status ProbeWritingBlocking(const std::string& file) {
+  const FileInUse in_use(file);
   std::error_code ignored;
   const std::filesystem::file_status found = std::filesystem::status(file, ignored);
   // The reader of a pipe would notice that it was opened and closed.

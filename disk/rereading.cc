@@ -5,6 +5,8 @@
 #include <map>
 #include <mutex>
 
+#include "disk/file_thread.h"
+
 namespace lockstep::disk {
 namespace {
 
@@ -41,6 +43,7 @@ absl::StatusOr<std::string> ReadOrRecallBlocking(
     const auto known = Drained().content.find(path);
     if (known != Drained().content.end()) return known->second;
   }
+  const FileInUse in_use(path);
   if (!IsPipe(path)) return read();
   if (is_rereading) return absl::FailedPreconditionError(path + " is no longer a regular file");
   absl::StatusOr<std::string> text = read();

@@ -33,7 +33,7 @@ lockstep_library(server
     memory/cache_governor.h memory/memory_plan.h memory/node_memory.h
     process/long_turns.h process/memory_limit.h process/process_figures.h process/serve_process.h process/service_manager.h directory/encryption_keys.h
     backups/s3_access.h config/dialing_tls.h directory/scratch_directory.h process/loop_watch.h
-    restart/certificate_gate.h restart/check_restart.h restart/host_rehearsal.h restart/running_rehearsal.h restart/tls_trials.h
+    restart/certificate_gate.h restart/check_restart.h restart/host_rehearsal.h restart/rehearsal_loop.h restart/running_rehearsal.h restart/tls_trials.h
   DEPS lockstep_access lockstep_calls lockstep_client lockstep_arguments lockstep_base lockstep_fiber lockstep_runtime lockstep_log lockstep_machine lockstep_replica lockstep_members lockstep_edge lockstep_store
     lockstep_net lockstep_disk lockstep_node lockstep_ciphers lockstep_encryption lockstep_recovery lockstep_backups lockstep_diagnostics lockstep_health lockstep_telemetry lockstep_server_proto
   LIBS absl::cleanup absl::status absl::statusor absl::strings absl::time Boost::json $<BUILD_INTERFACE:CLI11::CLI11> ${yaml_target})

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "disk/data_directory.h"
+#include "disk/file_thread.h"
 #include "disk/posix_disk.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
@@ -314,6 +315,10 @@ absl::Status RunMember(ServePlan plan, const NodeService& service, NodeOwner& ow
   plan.config.node.backup.service = service.name();
   const absl::Status ended = ServeWith(lines, plan, service, owner);
   net::JsonTrace trace(lines, plan.config.self, ShardId(0));
+  if (disk::FileThread::IsAnyLeftAfter(Seconds(1))) {
+    trace.Emit(runtime::TraceLevel::kWarning, "serve.file_abandoned",
+               {{"advice", "look for a network mount that does not answer"}});
+  }
   return LogEnd(plan, trace, ended);
 }
 

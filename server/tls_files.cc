@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "disk/file_thread.h"
 #include "disk/text_file.h"
 #include "framework/base/status_macros.h"
 #include "framework/runtime/environment.h"
@@ -43,11 +44,8 @@ absl::StatusOr<edge::TlsCredentials> ReadCredentialsBlocking(const replica::TlsP
 replica::NodeTls ToNodeTls(const replica::TlsPort& port) {
   replica::NodeTls tls;
   tls.policy = port.policy;
-  tls.load = [port](Fiber& fiber, runtime::Environment& environment) {
-    absl::StatusOr<edge::TlsCredentials> credentials;
-    environment.offload.Run(fiber, runtime::Lane::kGeneral,
-                            [&] { credentials = ReadCredentialsBlocking(port); });
-    return credentials;
+  tls.load = [port, thread = disk::FileThread()](Fiber& fiber, runtime::Environment& environment) {
+    return thread.Run(fiber, environment.offload, [port] { return ReadCredentialsBlocking(port); });
   };
   return tls;
 }

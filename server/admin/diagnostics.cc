@@ -6,10 +6,12 @@
 #include <map>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_join.h"
 #include "disk/exhausted_resource.h"
+#include "disk/file_thread.h"
 #include "framework/base/errno_status.h"
 #include "framework/base/status_macros.h"
 #include "framework/crypto/primitives.h"
@@ -24,6 +26,9 @@ namespace lockstep::server {
 namespace {
 
 using health::AsUtf8;
+
+// A report must still come within the 3 s that its readers wait.
+constexpr Duration kReportFilePatience = Seconds(1);
 
 std::string ShownPath(const std::string& path) {
   std::error_code ignored;
@@ -81,13 +86,12 @@ absl::StatusOr<Expiry> ReadExpiryBlocking(const replica::TlsPort& port) {
   return Expiry{context->valid_until(), edge::AuthorityValidUntil(credentials)};
 }
 
-boost::json::array CertificatesAsJson(Fiber& fiber, runtime::Offload& offload,
-                                      const std::map<std::string, replica::TlsPort>& ports) {
+boost::json::array ReadCertificatesBlocking(const std::map<std::string, replica::TlsPort>& ports) {
   boost::json::array all;
   for (const auto& entry : ports) {
     const std::string& use = entry.first;
     const replica::TlsPort& port = entry.second;
-    const auto expiry = Offloaded(fiber, offload, std::bind_front(ReadExpiryBlocking, port));
+    const auto expiry = ReadExpiryBlocking(port);
     const auto add = [&](const std::string& name, const std::string& file, WallTime until) {
       all.push_back(boost::json::object{{"use", name},
                                         {"file", ShownPath(file)},
@@ -103,6 +107,47 @@ boost::json::array CertificatesAsJson(Fiber& fiber, runtime::Offload& offload,
   }
   return all;
 }
+
+struct FileFacts final {
+  boost::json::array certificates;
+  std::vector<Condition> conditions;
+};
+
+Condition FileHangs(const absl::Status& why) {
+  return {Condition::Severity::kWarning,
+          "file_hangs",
+          AsUtf8(std::string(why.message())),
+          {{"Keep it running. On its host, look for a disk or a network mount that does not "
+            "answer."}}};
+}
+
+// Reports on the certificates and keys in the operator's files.
+class FileExaminer final {
+ public:
+  FileExaminer(std::map<std::string, replica::TlsPort> ports, const ServePlan& plan)
+      : ports_(std::move(ports)), keys_(plan) {}
+
+  void AddFacts(Fiber& fiber, runtime::Offload& offload, boost::json::object& report) const {
+    const bool cannot_restart =
+        std::ranges::any_of(report["conditions"].as_array(), [](const boost::json::value& one) {
+          return one.at("check").as_string() == diagnostics::kCannotRestart;
+        });
+    const auto read = [ports = ports_, keys = keys_,
+                       cannot_restart]() -> absl::StatusOr<FileFacts> {
+      return FileFacts{ReadCertificatesBlocking(ports), keys.ExamineBlocking(cannot_restart)};
+    };
+    const auto facts = ports_.empty() && !keys_.has_files() ? Offloaded(fiber, offload, read)
+                                                            : thread_.Run(fiber, offload, read);
+    if (!facts.ok()) return health::AddCondition(FileHangs(facts.status()), report);
+    report["certificates"] = facts->certificates;
+    for (const Condition& one : facts->conditions) health::AddCondition(one, report);
+  }
+
+ private:
+  std::map<std::string, replica::TlsPort> ports_;  // by use
+  KeyFiles keys_;
+  disk::FileThread thread_{kReportFilePatience};
+};
 
 // RocksDB's errors have only the errno's words.
 void NameResource(Fiber& fiber, runtime::Offload& offload, const std::string& data_dir,
@@ -139,21 +184,14 @@ void AddDiagnostics(const ServePlan& plan, const std::shared_ptr<backups::Schedu
   diagnostics::HealthOptions health{.settings = plan.shared_settings};
   health.settings["encryption-key-file"] = plan.is_encrypted ? "set" : "";
   AddBackupSettings(scheduler->options(), health.settings);
-  health.add_facts = [scheduler, ports, keys = KeyFiles(plan), data_dir = ShownPath(plan.data_dir),
-                      is_forced = plan.forces_new_cluster](
+  health.add_facts = [scheduler, files = FileExaminer(ports, plan),
+                      data_dir = ShownPath(plan.data_dir), is_forced = plan.forces_new_cluster](
                          Fiber& fiber, replica::GroupClient& group,
                          runtime::Environment& environment, boost::json::object& report) {
     report["data_dir"] = data_dir;
     NameResource(fiber, environment.offload, data_dir, report);
-    report["certificates"] = CertificatesAsJson(fiber, environment.offload, ports);
+    files.AddFacts(fiber, environment.offload, report);
     report["backups"] = SchedulesAsJson(*scheduler, group, environment.clock.Wall());
-    const bool cannot_restart =
-        std::ranges::any_of(report["conditions"].as_array(), [](const boost::json::value& one) {
-          return one.at("check").as_string() == diagnostics::kCannotRestart;
-        });
-    for (const Condition& one : Offloaded(fiber, environment.offload,
-                                          [&] { return keys.ExamineBlocking(cannot_restart); }))
-      health::AddCondition(one, report);
     if (is_forced) health::AddCondition(ForceIsLeftOn(), report);
   };
   health.examine_backups = std::bind_front(&backups::Scheduler::Examine, scheduler);

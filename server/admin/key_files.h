@@ -17,6 +17,8 @@ class KeyFiles final {
   // Blocks. Leaves out a key that came from a pipe, which cannot be read twice.
   explicit KeyFiles(const ServePlan& plan);
 
+  bool has_files() const { return disk_.key || backup_.key; }
+
   // One condition for each file that no longer has the key in use. That of the disk may have
   // been rotated, so it counts only if the member `cannot_restart`.
   std::vector<Condition> ExamineBlocking(bool cannot_restart) const;

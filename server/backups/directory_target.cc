@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <memory>
 #include <utility>
 #include <vector>
 
@@ -14,9 +15,9 @@
 #include "absl/strings/strip.h"
 #include "disk/directories.h"
 #include "disk/errno_status.h"
+#include "disk/file_thread.h"
 #include "disk/plain_file.h"
 #include "framework/base/status_macros.h"
-#include "server/backups/offloaded.h"
 
 namespace lockstep::server {
 namespace {
@@ -47,49 +48,77 @@ void DropFromCacheBlocking(const std::string& path) {
   close(fd);
 }
 
+// Closing a file can hang like any other call.
+template <typename File>
+void CloseApart(std::shared_ptr<File> file) {
+  disk::FileThread::Leave([file = std::move(file)]() mutable { file.reset(); });
+}
+
 class FileUpload final : public backups::Upload {
  public:
   FileUpload(runtime::Offload& offload, std::string path, const DiskReserve& reserve,
              std::unique_ptr<disk::OutputFile> file)
       : offload_(offload), path_(std::move(path)), reserve_(reserve), file_(std::move(file)) {}
+  ~FileUpload() override {
+    if (file_ == nullptr) return;
+    CloseApart(std::move(file_));
+    // A command that is interrupted must not exit before the part is deleted.
+    disk::FileThread::IsAnyLeftAfter(Milliseconds(200));
+  }
 
   absl::Status Append(Fiber& fiber, std::string_view bytes) override {
-    return Offloaded(fiber, offload_, [&] {
-      RETURN_IF_ERROR(CheckReserveBlocking(path_ + kUploadSuffix, reserve_, bytes.size()));
-      return file_->AppendBlocking(bytes);
-    });
+    return thread_.Run(
+        fiber, offload_,
+        [file = file_, path = path_, reserve = reserve_, copy = std::string(bytes)] {
+          RETURN_IF_ERROR(CheckReserveBlocking(path + kUploadSuffix, reserve, copy.size()));
+          return file->AppendBlocking(copy);
+        });
   }
   absl::Status Commit(Fiber& fiber) override {
-    return Offloaded(fiber, offload_, [&] {
-      RETURN_IF_ERROR(std::exchange(file_, nullptr)->CommitBlocking());
-      DropFromCacheBlocking(path_);
+    return thread_.Run(fiber, offload_, [file = std::move(file_), path = path_]() mutable {
+      RETURN_IF_ERROR(std::exchange(file, nullptr)->CommitBlocking());
+      DropFromCacheBlocking(path);
       return absl::OkStatus();
     });
   }
   void Abort(Fiber& fiber) override {
-    offload_.Run(fiber, runtime::Lane::kGeneral, [&] { file_.reset(); });
+    auto drop = [file = std::move(file_)]() mutable {
+      file.reset();
+      return absl::OkStatus();
+    };
+    thread_.Run(fiber, offload_, std::move(drop)).IgnoreError();
   }
 
  private:
   runtime::Offload& offload_;
   const std::string path_;
   const DiskReserve& reserve_;
-  std::unique_ptr<disk::OutputFile> file_;
+  const disk::FileThread thread_;
+  std::shared_ptr<disk::OutputFile> file_;
 };
 
 class FileSource final : public runtime::ByteSource {
  public:
   FileSource(runtime::Offload& offload, std::unique_ptr<disk::InputFile> file)
       : offload_(offload), file_(std::move(file)) {}
+  ~FileSource() override { CloseApart(std::move(file_)); }
 
   absl::Status Read(Fiber& fiber, uint64_t offset, absl::Span<char> into) override {
-    return Offloaded(fiber, offload_, [&] { return file_->ReadBlocking(offset, into); });
+    const auto read = [file = file_, offset, size = into.size()]() -> absl::StatusOr<std::string> {
+      std::string bytes(size, '\0');
+      RETURN_IF_ERROR(file->ReadBlocking(offset, absl::MakeSpan(bytes)));
+      return bytes;
+    };
+    ASSIGN_OR_RETURN(const std::string bytes, thread_.Run(fiber, offload_, read));
+    bytes.copy(into.data(), into.size());
+    return absl::OkStatus();
   }
   uint64_t size() const override { return file_->size(); }
 
  private:
   runtime::Offload& offload_;
-  const std::unique_ptr<disk::InputFile> file_;
+  const disk::FileThread thread_;
+  std::shared_ptr<disk::InputFile> file_;
 };
 
 class DirectoryTarget final : public backups::Target {
@@ -99,26 +128,26 @@ class DirectoryTarget final : public backups::Target {
 
   absl::StatusOr<std::unique_ptr<backups::Upload>> Create(Fiber& fiber,
                                                           const std::string& name) override {
-    const auto create = [&] { return disk::OutputFile::CreateBlocking(prefix_ + name); };
-    ASSIGN_OR_RETURN(auto file, Offloaded(fiber, offload_, create));
+    const auto create = [path = prefix_ + name] { return disk::OutputFile::CreateBlocking(path); };
+    ASSIGN_OR_RETURN(auto file, thread_.Run(fiber, offload_, create));
     return std::make_unique<FileUpload>(offload_, prefix_ + name, reserve_, std::move(file));
   }
 
   absl::StatusOr<std::unique_ptr<runtime::ByteSource>> Open(Fiber& fiber,
                                                             const std::string& name) override {
-    const auto open_file = [&] { return disk::InputFile::OpenBlocking(prefix_ + name); };
-    ASSIGN_OR_RETURN(auto file, Offloaded(fiber, offload_, open_file));
+    const auto open_file = [path = prefix_ + name] { return disk::InputFile::OpenBlocking(path); };
+    ASSIGN_OR_RETURN(auto file, thread_.Run(fiber, offload_, open_file));
     return std::make_unique<FileSource>(offload_, std::move(file));
   }
 
   absl::StatusOr<std::vector<std::string>> List(Fiber& fiber, const std::string& prefix) override {
-    return Files(fiber, [&](const std::string& name) {
+    return Files(fiber, [prefix](const std::string& name) {
       return name.starts_with(prefix) && !name.ends_with(kUploadSuffix);
     });
   }
 
   absl::Status Remove(Fiber& fiber, const std::string& name) override {
-    return Offloaded(fiber, offload_, [path = prefix_ + name] {
+    return thread_.Run(fiber, offload_, [path = prefix_ + name] {
       if (unlink(path.c_str()) == 0 || errno == ENOENT) return absl::OkStatus();
       return disk::ErrnoStatus(errno, "remove", path);
     });
@@ -135,24 +164,28 @@ class DirectoryTarget final : public backups::Target {
   }
 
  private:
+  // `is_chosen` must borrow nothing.
   absl::StatusOr<std::vector<std::string>> Files(Fiber& fiber, const NameFilter& is_chosen) {
-    return Offloaded(fiber, offload_, [&]() -> absl::StatusOr<std::vector<std::string>> {
-      std::vector<std::string> names;
-      if (const int error = disk::ListNames(AT_FDCWD, prefix_ + ".", names); error != 0)
-        return disk::ErrnoStatus(error, "list", prefix_);
-      std::erase_if(names, [&](const std::string& name) {
-        struct stat file {};
-        return !is_chosen(name) || stat((prefix_ + name).c_str(), &file) != 0 ||
-               !S_ISREG(file.st_mode);
-      });
-      std::ranges::sort(names);
-      return names;
-    });
+    return thread_.Run(fiber, offload_,
+                       [prefix = prefix_, is_chosen]() -> absl::StatusOr<std::vector<std::string>> {
+                         std::vector<std::string> names;
+                         if (const int error = disk::ListNames(AT_FDCWD, prefix + ".", names);
+                             error != 0)
+                           return disk::ErrnoStatus(error, "list", prefix);
+                         std::erase_if(names, [&](const std::string& name) {
+                           struct stat file {};
+                           return !is_chosen(name) || stat((prefix + name).c_str(), &file) != 0 ||
+                                  !S_ISREG(file.st_mode);
+                         });
+                         std::ranges::sort(names);
+                         return names;
+                       });
   }
 
   runtime::Offload& offload_;
   const std::string prefix_;
   const DiskReserve reserve_;
+  const disk::FileThread thread_;
 };
 
 }  // namespace

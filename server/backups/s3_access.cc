@@ -2,11 +2,11 @@
 
 #include <utility>
 
+#include "disk/file_thread.h"
 #include "disk/text_file.h"
 #include "framework/backups/s3/key_sources.h"
 #include "framework/backups/s3/s3_target.h"
 #include "framework/base/status_macros.h"
-#include "server/backups/offloaded.h"
 #include "server/backups/s3_settings.h"
 
 namespace lockstep::server {
@@ -20,8 +20,8 @@ absl::StatusOr<std::unique_ptr<edge::OutsideRoute>> OpenAwsRoute(
     const edge::HttpUrl& url, const edge::ProxySettings& proxies) {
   std::string trusted;
   if (url.is_https) {
-    const auto read = [&] { return disk::ReadTextFileBlocking(settings.trusted_file); };
-    ASSIGN_OR_RETURN(trusted, Offloaded(fiber, devices.offload, read));
+    const auto read = [file = settings.trusted_file] { return disk::ReadTextFileBlocking(file); };
+    ASSIGN_OR_RETURN(trusted, disk::FileThread().Run(fiber, devices.offload, read));
   }
   return edge::OutsideRoute::Open(fiber, devices.network, url, proxies, trusted);
 }
@@ -31,8 +31,9 @@ absl::StatusOr<backups::KeySource> OpenKeySource(Fiber& fiber, const BackupDevic
   using Source = S3Settings::Source;
   runtime::Offload& offload = devices.offload;
   // A file that fails now was good when the target was opened, so it is probably being replaced.
-  const auto reread = [&offload, settings](auto read, Fiber& own) -> decltype(read(settings, {})) {
-    auto result = Offloaded(own, offload, [&] { return read(settings, {}); });
+  const auto reread = [&offload, settings, thread = disk::FileThread()](
+                          auto read, Fiber& own) -> decltype(read(settings, {})) {
+    auto result = thread.Run(own, offload, [read, settings] { return read(settings, {}); });
     if (result.ok()) return result;
     return absl::UnavailableError(result.status().message());
   };
@@ -60,8 +61,8 @@ absl::StatusOr<std::unique_ptr<backups::Target>> OpenS3Target(Fiber& fiber,
                                                               const BackupDevices& devices,
                                                               const std::string& bucket,
                                                               const std::string& prefix) {
-  const auto read = [&] { return ReadS3SettingsBlocking(bucket, {}); };
-  ASSIGN_OR_RETURN(const S3Settings settings, Offloaded(fiber, devices.offload, read));
+  const auto read = [bucket] { return ReadS3SettingsBlocking(bucket, {}); };
+  ASSIGN_OR_RETURN(const S3Settings settings, disk::FileThread().Run(fiber, devices.offload, read));
   backups::S3Credentials credentials(settings.keys);
   if (settings.source != S3Settings::Source::kKeys) {
     ASSIGN_OR_RETURN(backups::KeySource source, OpenKeySource(fiber, devices, settings));

@@ -11,6 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "disk/errno_status.h"
+#include "disk/file_thread.h"
 #include "net/connection_capacity.h"
 #include "net/signals.h"
 #include "server/config/serve_plan.h"
@@ -42,6 +43,11 @@ void SettleConnectionLimit(ServePlan& plan) {
   limit = std::min<size_t>(limit == 0 ? plan.memory.connections() : limit, capacity);
 }
 
+bool IsExecutableBlocking(const std::string& program) {
+  const disk::FileInUse in_use(program);
+  return access(program.c_str(), X_OK) == 0;
+}
+
 // By the path that started it, which may be a link that an upgrade moves.
 void RehearseFindingProgram(ServePlan& plan) {
   // NOLINTNEXTLINE(performance-no-int-to-ptr): that is how the kernel passes it
@@ -51,7 +57,7 @@ void RehearseFindingProgram(ServePlan& plan) {
   // Such a path names a descriptor.
   if (program.starts_with("/proc/") || program.starts_with("/dev/fd/")) return;
   plan.plan_again = [program, again = plan.plan_again]() -> absl::StatusOr<ServePlan> {
-    if (access(program.c_str(), X_OK) == 0) return again();
+    if (IsExecutableBlocking(program)) return again();
     return disk::ErrnoStatus(errno, "execute its program", program);
   };
 }
@@ -88,9 +94,12 @@ int ServeProcess(absl::StatusOr<ServePlan> plan, const NodeService& service,
   LoopWatch::TakeSignal();
   ProcessOwner owner;
   const absl::Status served = RunMember(*std::move(plan), service, owner);
-  if (served.ok()) return 0;
-  report(std::string(served.message()));
-  return kExitNodeFailed;
+  if (!served.ok()) report(std::string(served.message()));
+  const int code = served.ok() ? 0 : kExitNodeFailed;
+  if (!disk::FileThread::IsAnyLeftAfter(Duration(0))) return code;
+  // A rehearsal that hangs in a file could wake up while the caller destroys the flags.
+  std::fflush(nullptr);
+  _exit(code);
 }
 
 }  // namespace lockstep::server

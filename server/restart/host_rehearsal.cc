@@ -248,9 +248,12 @@ void HostRehearsal::CheckOwnCertificates(Fiber& fiber, const replica::MemberList
     accepts(*config.peer_tls, trials_.TryAsServer(fiber, *serving_, self->peers));
 }
 
+absl::StatusOr<TlsTrials::Context> HostRehearsal::DialingContext(Fiber& fiber) {
+  return dialing_.ok() ? trials_.Load(fiber, *dialing_) : dialing_.status();
+}
+
 std::shared_ptr<runtime::Network> HostRehearsal::PeerDialer(Fiber& fiber) {
-  return trials_.PeerDialer(dialing_.ok() ? trials_.Load(fiber, *dialing_) : dialing_.status(),
-                            plan_.config.peer_tls.has_value());
+  return trials_.PeerDialer(DialingContext(fiber), plan_.config.peer_tls.has_value());
 }
 
 }  // namespace lockstep::server

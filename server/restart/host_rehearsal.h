@@ -30,6 +30,7 @@ class HostRehearsal final {
   // These come after CheckFiles has found nothing.
   // What every peer would refuse, whichever CAs it trusts.
   void CheckOwnCertificates(Fiber& fiber, const replica::MemberList& list);
+  absl::StatusOr<TlsTrials::Context> DialingContext(Fiber& fiber);
   std::shared_ptr<runtime::Network> PeerDialer(Fiber& fiber);
 
  private:

@@ -1,54 +1,66 @@
 #include "server/restart/running_rehearsal.h"
 
 #include <memory>
-#include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "disk/file_thread.h"
 #include "disk/rereading.h"
 #include "framework/base/status_macros.h"
 #include "lockstep/outside_network.h"
 #include "server/backups/offloaded.h"
 #include "server/restart/host_rehearsal.h"
+#include "server/restart/rehearsal_loop.h"
 
 namespace lockstep::server {
 namespace {
 
-class RunningRehearsal final {
- public:
-  RunningRehearsal(const ServePlan& running, std::string service, const disk::DataDirectory& held)
-      : running_(running), service_(std::move(service)), held_(held) {}
+constexpr Duration kRehearsalFilePatience = Seconds(3);
 
-  // The environment is that of shard 0, which stays the same while the node runs.
-  diagnostics::RehearsedStart Run(Fiber& fiber, runtime::Environment& environment,
-                                  const replica::MemberList& list) {
-    if (!trials_) {
-      sockets_ = OutsideNetwork(environment);
-      trials_.emplace(
-          edge::TlsDevices{environment.scheduler, *sockets_, environment.clock, environment.trace},
-          environment.offload);
-    }
-    const absl::StatusOr<ServePlan> plan =
-        Offloaded(fiber, environment.offload, [this] { return PlanAgainBlocking(); });
-    if (!plan.ok()) return {{{std::string(plan.status().message()), kCorrectFilesAdvice}}};
-    diagnostics::RehearsedStart start;
-    HostRehearsal host(*plan, *trials_, environment.offload, start.obstacles);
-    host.CheckFiles(fiber, service_);
-    host.CheckPorts(fiber, &running_.config.node);
-    if (start.obstacles.empty()) host.CheckOwnCertificates(fiber, list);
-    if (!start.obstacles.empty()) return start;
-    start.peers = host.PeerDialer(fiber);
-    start.keeps_peer_port = plan->config.peer_scheme() == running_.config.peer_scheme() &&
-                            plan->config.node.peer_listen == running_.config.node.peer_listen;
-    return start;
+constexpr char kHungFileAdvice[] =
+    "Keep it running. On its host, look for a disk or a network mount that does not answer.";
+
+struct HostVerdict final {
+  diagnostics::RehearsedStart start{};  // without `peers`
+  absl::StatusOr<TlsTrials::Context> dialing{};
+  bool dials_tls = false;
+};
+
+// Runs on a FileThread and may outlive the node, so it borrows nothing from it.
+class DetachedRehearsal final {
+ public:
+  DetachedRehearsal(ServePlan running, std::string service)
+      : running_(std::move(running)), service_(std::move(service)) {}
+
+  absl::StatusOr<HostVerdict> RunBlocking(const replica::MemberList& list, bool has_moved) {
+    const absl::StatusOr<ServePlan> plan = PlanAgainBlocking(has_moved);
+    if (!plan.ok())
+      return HostVerdict{{{{std::string(plan.status().message()), kCorrectFilesAdvice}}}};
+    HostVerdict verdict;
+    loop_.RunBlocking([&](Fiber& fiber) { Check(fiber, *plan, list, verdict); });
+    return verdict;
   }
 
  private:
-  absl::StatusOr<ServePlan> PlanAgainBlocking() const {
+  void Check(Fiber& fiber, const ServePlan& plan, const replica::MemberList& list,
+             HostVerdict& verdict) {
+    diagnostics::RehearsedStart& start = verdict.start;
+    HostRehearsal host(plan, trials_, loop_, start.obstacles);
+    host.CheckFiles(fiber, service_);
+    host.CheckPorts(fiber, &running_.config.node);
+    if (start.obstacles.empty()) host.CheckOwnCertificates(fiber, list);
+    if (!start.obstacles.empty()) return;
+    verdict.dialing = host.DialingContext(fiber);
+    verdict.dials_tls = plan.config.peer_tls.has_value();
+    start.keeps_peer_port = plan.config.peer_scheme() == running_.config.peer_scheme() &&
+                            plan.config.node.peer_listen == running_.config.node.peer_listen;
+  }
+
+  absl::StatusOr<ServePlan> PlanAgainBlocking(bool has_moved) const {
     const disk::Rereading rereading;
     ASSIGN_OR_RETURN(ServePlan plan, running_.plan_again());
     // A copy in its place would pass every other check, and lacks what was written since.
-    if (plan.data_dir == running_.data_dir && held_.CurrentPath().value_or("") != held_.path()) {
+    if (plan.data_dir == running_.data_dir && has_moved) {
       return absl::FailedPreconditionError(
           absl::StrCat("--data-dir ", plan.data_dir,
                        " is no longer the directory that it uses, which was moved, deleted or "
@@ -61,11 +73,40 @@ class RunningRehearsal final {
     return plan;
   }
 
-  const ServePlan& running_;
+  const ServePlan running_;
   const std::string service_;
+  RehearsalLoop loop_;
+  TlsTrials trials_{loop_.devices(), loop_};
+};
+
+class RunningRehearsal final {
+ public:
+  RunningRehearsal(const ServePlan& running, std::string service, const disk::DataDirectory& held)
+      : detached_(std::make_shared<DetachedRehearsal>(running, std::move(service))), held_(held) {}
+
+  // The environment is that of shard 0, which stays the same while the node runs.
+  diagnostics::RehearsedStart Run(Fiber& fiber, runtime::Environment& environment,
+                                  const replica::MemberList& list) {
+    const bool has_moved = Offloaded(fiber, environment.offload, [this] {
+      return held_.CurrentPath().value_or("") != held_.path();
+    });
+    absl::StatusOr<HostVerdict> verdict =
+        thread_.Run(fiber, environment.offload,
+                    std::bind_front(&DetachedRehearsal::RunBlocking, detached_, list, has_moved));
+    if (!verdict.ok()) return {{{std::string(verdict.status().message()), kHungFileAdvice}}};
+    if (!verdict->start.obstacles.empty()) return verdict->start;
+    if (sockets_ == nullptr) sockets_ = OutsideNetwork(environment);
+    TlsTrials trials({environment.scheduler, *sockets_, environment.clock, environment.trace},
+                     environment.offload);
+    verdict->start.peers = trials.PeerDialer(verdict->dialing, verdict->dials_tls);
+    return verdict->start;
+  }
+
+ private:
+  const std::shared_ptr<DetachedRehearsal> detached_;
   const disk::DataDirectory& held_;
+  const disk::FileThread thread_{kRehearsalFilePatience};
   std::unique_ptr<runtime::Network> sockets_;
-  std::optional<TlsTrials> trials_;
 };
 
 }  // namespace

@@ -9,7 +9,7 @@
 
 namespace lockstep::server {
 
-// Does nothing without `plan.plan_again`. The plan and the directory outlive the node.
+// Does nothing without `plan.plan_again`. The directory outlives the node.
 void AddRestartRehearsal(const ServePlan& plan, const std::string& service,
                          const disk::DataDirectory& held, replica::NodeOptions& options);
 

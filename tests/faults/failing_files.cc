@@ -10,7 +10,7 @@
 // CALL: open, direct (open with O_DIRECT), read, write, sync (fsync, fdatasync), range_sync,
 // allocate, truncate, close, rename, remove, mkdir. PATTERN: as fnmatch(3) has it, of the path that
 // was opened; '*' takes slashes, too. Without TIMES it fails for good. SLOW in the place of an
-// errno: the call succeeds, a second and a half later.
+// errno: the call succeeds, a second and a half later. HANG: it waits until the rule is gone.
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <fnmatch.h>
@@ -37,6 +37,7 @@ struct Rule {
 
 constexpr int kRulesMax = 32;
 constexpr int kSlow = -1;  // in the place of an errno
+constexpr int kHang = -2;  // likewise
 Rule rules[kRulesMax];
 int rule_count = 0;
 struct stat rules_file = {};  // as it was when they were read
@@ -51,7 +52,7 @@ int ErrnoNamed(const char* name) {
       {"ENOSPC", ENOSPC}, {"EDQUOT", EDQUOT}, {"EFBIG", EFBIG},   {"EIO", EIO},
       {"EINVAL", EINVAL}, {"EROFS", EROFS},   {"EMFILE", EMFILE}, {"ESTALE", ESTALE},
       {"EPERM", EPERM},   {"ENOSYS", ENOSYS}, {"EACCES", EACCES}, {"EOPNOTSUPP", EOPNOTSUPP},
-      {"SLOW", kSlow},
+      {"SLOW", kSlow},    {"HANG", kHang},
   };
   for (const Named& one : kNames) {
     if (strcmp(one.name, name) == 0) return one.error;
@@ -108,8 +109,7 @@ const char* WithDirectoryName(const char* path, char* buffer, size_t size) {
   return buffer;
 }
 
-// The errno with which the call has to fail; 0: it may go on.
-int FailureOf(const char* call, const char* path) {
+int RuleFor(const char* call, const char* path) {
   if (getenv("FAILING_FILES") == nullptr) return 0;
   pthread_mutex_lock(&rules_mutex);
   const int kept = errno;
@@ -126,6 +126,17 @@ int FailureOf(const char* call, const char* path) {
     error = rule.error;
   }
   pthread_mutex_unlock(&rules_mutex);
+  return error;
+}
+
+// The errno with which the call has to fail; 0: it may go on.
+int FailureOf(const char* call, const char* path) {
+  const int kept = errno;
+  int error = RuleFor(call, path);
+  for (; error == kHang; error = RuleFor(call, path)) {
+    constexpr timespec kLookAgain = {0, 50'000'000};
+    nanosleep(&kLookAgain, nullptr);  // lint: allow(sleep) this is what a hung mount does
+  }
   if (error != kSlow) return error;
   constexpr timespec kPause = {1, 500'000'000};
   nanosleep(&kPause, nullptr);  // lint: allow(sleep) this is what a slow disk does
