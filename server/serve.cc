@@ -25,6 +25,7 @@
 #include "net/system_devices.h"
 #include "net/turn_meter.h"
 #include "server/admin/diagnostics.h"
+#include "server/backups/target_check.h"
 #include "server/config/log_outputs.h"
 #include "server/directory/encryption_keys.h"
 #include "server/directory/etcd_fence.h"
@@ -35,6 +36,7 @@
 #include "server/directory/self_signed.h"
 #include "server/memory/node_memory.h"
 #include "server/process/build_id.h"
+#include "server/process/client_refusals.h"
 #include "server/process/long_turns.h"
 #include "server/process/loop_watch.h"
 #include "server/process/process_figures.h"
@@ -60,21 +62,26 @@ class NodeRun final {
         stops_(runtime.shard_count()),
         running_(runtime.shard_count()) {}
 
-  absl::Status Run(NodeOwner& owner, LongTurns& long_turns) {
+  absl::Status Run(NodeOwner& owner, LongTurns& long_turns, ClientRefusals& refusals) {
     owner.Attach(runtime_.shard(ShardId(0)).loop(), [this] { OnStop(); });
-    runtime_.Run([this, &long_turns](net::ShardRuntime& shard) {
+    runtime_.Run([this, &long_turns, &refusals](net::ShardRuntime& shard) {
       const LoopWatch watch;
       net::TurnMeter meter(shard.loop(), shard.environment().trace, [&] { long_turns.Note(); });
-      if (shard.environment().shard.value() < runtime_.shard_count()) return RunShard(shard);
-      RunClientThread(shard);
+      const runtime::Environment& given = shard.environment();
+      ClientRefusals::Watch trace(given.trace, refusals);
+      runtime::Environment environment{given.node,         given.shard,   given.scheduler,
+                                       given.clock,        given.random,  given.network,
+                                       given.disk,         given.offload, given.mailbox,
+                                       given.fault_points, trace};
+      if (given.shard.value() < runtime_.shard_count()) return RunShard(shard, environment);
+      RunClientThread(shard, environment);
     });
     owner.Detach();
     return result_;
   }
 
  private:
-  void RunShard(net::ShardRuntime& shard) {
-    runtime::Environment& environment = shard.environment();
+  void RunShard(net::ShardRuntime& shard, runtime::Environment& environment) {
     fiber::Scope scope(environment.scheduler);
     scope.Spawn("node", [&](Fiber& fiber) {
       absl::Status ended = replica::CheckLogIsPresent(fiber, environment.disk,
@@ -90,10 +97,9 @@ class NodeRun final {
     scope.Cancel();
   }
 
-  void RunClientThread(net::ShardRuntime& thread) {
-    fiber::Scope scope(thread.environment().scheduler);
-    scope.Spawn("client_thread",
-                [&](Fiber& fiber) { client_threads_.Run(fiber, thread.environment()); });
+  void RunClientThread(net::ShardRuntime& thread, runtime::Environment& environment) {
+    fiber::Scope scope(environment.scheduler);
+    scope.Spawn("client_thread", [&](Fiber& fiber) { client_threads_.Run(fiber, environment); });
     thread.Run();
     scope.Cancel();
     client_threads_ended_.count_down();
@@ -244,6 +250,9 @@ absl::Status ServeWith(const net::JsonTrace::Options& lines, ServePlan& plan,
   AddRestartRehearsal(plan, service.name(), *directory, options);
   LongTurns long_turns;
   long_turns.AddHealthCheck(options);
+  ClientRefusals refusals;
+  refusals.AddHealthCheck(options);
+  AddBackupDirectoryCheck(options);
   // HTTP/1.1 is served by shard 0.
   if (HasNoGrpc(options) && options.groups.empty()) plan.client_threads = 0;
   const auto open_disk =
@@ -266,7 +275,7 @@ absl::Status ServeWith(const net::JsonTrace::Options& lines, ServePlan& plan,
     trace.Emit(runtime::TraceLevel::kWarning, "serve.etcd_not_fenced",
                {{"reason", fenced.message()}});
   }
-  return NodeRun(*runtime, options, plan.client_threads).Run(owner, long_turns);
+  return NodeRun(*runtime, options, plan.client_threads).Run(owner, long_turns, refusals);
 }
 
 }  // namespace

@@ -25,11 +25,14 @@ class ClientReach final : public health::Reach {
 
   edge::GrpcResult Diagnose(Fiber& fiber, const std::string& endpoint, const std::string& request,
                             Duration extra_time) override {
+    const Duration timeout = given_.command_timeout() + extra_time;
     auto& client = clients_[{endpoint, request}];
     if (client.status().code() == absl::StatusCode::kUnknown)
-      client = Open(fiber, endpoint, given_.command_timeout() + extra_time);
+      client = Open(fiber, endpoint, timeout);
     if (!client.ok()) return {.message = std::string(client.status().message()), .response = ""};
-    edge::GrpcResult result = (*client)->AskOne(fiber, 0, replica::kDiagnoseMethod, request);
+    // The client's own deadline may have passed during the rehearsal.
+    edge::GrpcResult result = (*client)->endpoint(0).Call(fiber, replica::kDiagnoseMethod, request,
+                                                          fiber.now() + timeout);
     if (result.code == edge::GrpcCode::kUnimplemented && given_.options().user.empty())
       result.message =
           "it gives no report: it is etcd, an older Lockstep, or not the main client port";
@@ -81,7 +84,7 @@ class ClientReach final : public health::Reach {
   }
 
   Client& given_;
-  // By endpoint and request. The requests to one member share a login and a timeout.
+  // By endpoint and request. The requests to one member share a login.
   std::map<std::pair<std::string, std::string>, absl::StatusOr<std::unique_ptr<Client>>> clients_;
   std::set<std::string> leaderless_;
   std::set<std::string> conflicting_;

@@ -52,6 +52,11 @@ class RestartModule final : public Module {
     checks.AddConditions([this](Fiber& fiber, std::vector<Condition>& found) {
       for (const Obstacle& one : Obstacles(fiber.now()))
         found.push_back({one.severity, kCannotRestart, ProblemOf(one), {{one.way_out}}});
+      if (ended_ >= overdue_) return;
+      found.push_back({Condition::Severity::kUnknown,
+                       "not_examined",
+                       "its rehearsal of a restart has not ended in time",
+                       {{"Run lockstep doctor again."}}});
     });
   }
 
@@ -164,6 +169,7 @@ class RestartModule final : public Module {
     wanted_.Set();
     while (ended_ < awaited && has_ended_.Wait(fiber, until)) {
     }
+    overdue_ = std::max(overdue_, awaited);
     std::vector<std::string> sentences;
     for (const Obstacle& one : Obstacles(fiber.now()))
       sentences.push_back(absl::StrCat(ProblemOf(one), ". ", one.way_out));
@@ -187,6 +193,7 @@ class RestartModule final : public Module {
   std::optional<MonoTime> reads_since_;  // while `rehearse_` runs
   uint64_t begun_ = 0;
   uint64_t ended_ = 0;
+  uint64_t overdue_ = 0;  // the last rehearsal that a request has stopped waiting for
   fiber::Event wanted_;
   fiber::WaitQueue has_ended_;
 };

@@ -17,6 +17,14 @@ constexpr int kRequestsPerProbe = 3;
 // The leader takes a second census if the first one meets an election.
 constexpr Duration kCensusTime = Seconds(6);
 
+// Its first report is from before the rehearsal, and must not count as a healthy one.
+Condition Outdated(const Probe& probe) {
+  return {Condition::Severity::kUnknown,
+          "not_examined",
+          "it gave a first report, but no second one: " + probe.error,
+          {{"Run lockstep doctor again, with a longer --command-timeout."}}};
+}
+
 class Surveyor final {
  public:
   Surveyor(Fiber& fiber, Reach& reach, runtime::Clock& clock)
@@ -40,6 +48,7 @@ class Surveyor final {
         // Not first, because a member that hangs would get the longer timeout.
         if (i == 1) reach_.Rehearse(fiber, probe.endpoint);
         probe.error = ReadReport(fiber, probe);
+        if (i == 1 && !probe.error.empty()) probe.report->conditions.push_back(Outdated(probe));
       }
       --running_;
       finished_.WakeAll();

@@ -12,6 +12,7 @@
 #include "absl/strings/str_join.h"
 #include "disk/exhausted_resource.h"
 #include "disk/file_thread.h"
+#include "disk/rereading.h"
 #include "framework/base/errno_status.h"
 #include "framework/base/status_macros.h"
 #include "framework/crypto/primitives.h"
@@ -134,6 +135,7 @@ class FileExaminer final {
         });
     const auto read = [ports = ports_, keys = keys_,
                        cannot_restart]() -> absl::StatusOr<FileFacts> {
+      const disk::Rereading rereading;
       return FileFacts{ReadCertificatesBlocking(ports), keys.ExamineBlocking(cannot_restart)};
     };
     const auto facts = ports_.empty() && !keys_.has_files() ? Offloaded(fiber, offload, read)

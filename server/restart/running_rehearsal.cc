@@ -38,6 +38,7 @@ class DetachedRehearsal final {
       return HostVerdict{{{{std::string(plan.status().message()), kCorrectFilesAdvice}}}};
     HostVerdict verdict;
     loop_.RunBlocking([&](Fiber& fiber) { Check(fiber, *plan, list, verdict); });
+    trials_.ForgetUnused();
     return verdict;
   }
 

@@ -17,8 +17,6 @@
 namespace lockstep::server {
 namespace {
 
-constexpr size_t kContextsKept = 12;
-
 auto FieldsOf(const edge::TlsPolicy& policy) {
   return std::tie(policy.requires_client_certificate, policy.verifies_server, policy.allowed_names,
                   policy.version_min, policy.version_max, policy.cipher_suites, policy.protocols);
@@ -110,15 +108,21 @@ class TlsDialer final : public runtime::Network {
 
 absl::StatusOr<TlsTrials::Context> TlsTrials::Load(Fiber& fiber, const PortCredentials& port) {
   return Offloaded(fiber, offload_, [&]() -> absl::StatusOr<Context> {
-    for (const Loaded& one : loaded_) {
-      if (one.texts == port.texts && FieldsOf(one.context->policy()) == FieldsOf(port.policy))
-        return one.context;
+    for (Loaded& one : loaded_) {
+      if (one.texts != port.texts || FieldsOf(one.context->policy()) != FieldsOf(port.policy))
+        continue;
+      one.is_used = true;
+      return one.context;
     }
     ASSIGN_OR_RETURN(Context context, edge::TlsContext::Make(port.texts, port.policy));
-    if (loaded_.size() == kContextsKept) loaded_.pop_front();
     loaded_.push_back({port.texts, context});
     return context;
   });
+}
+
+void TlsTrials::ForgetUnused() {
+  std::erase_if(loaded_, [](const Loaded& one) { return !one.is_used; });
+  for (Loaded& one : loaded_) one.is_used = false;
 }
 
 absl::Status TlsTrials::TryAsServer(Fiber& fiber, PortCredentials port,

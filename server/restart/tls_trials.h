@@ -17,7 +17,7 @@ struct PortCredentials final {
   edge::TlsPolicy policy;
 };
 
-// Belongs to one fiber at a time. It keeps the last contexts, because a large file of CAs takes
+// Belongs to one fiber at a time. It keeps its contexts, because a large file of CAs takes
 // long to parse. Methods with a Fiber suspend.
 class TlsTrials final {
  public:
@@ -29,6 +29,9 @@ class TlsTrials final {
 
   // The errors are those of TlsContext::Make.
   absl::StatusOr<Context> Load(Fiber& fiber, const PortCredentials& port);
+
+  // Drops the contexts that no Load has asked for since the last call. A CRL can be large.
+  void ForgetUnused();
 
   // Whether a side that trusts and allows what `port` does accepts the certificate of `port`: from
   // a server that it dials at `addresses`, or from a client.
@@ -43,6 +46,7 @@ class TlsTrials final {
   struct Loaded final {
     edge::TlsCredentials texts;
     Context context;
+    bool is_used = true;
   };
 
   const edge::TlsDevices devices_;

@@ -22,8 +22,8 @@ constexpr Duration kEndsSoon = 14 * kDay;
 // An accepted connection, which reports that its handshake failed.
 class TlsNetwork::Accepted final : public runtime::MovableStream {
  public:
-  Accepted(std::unique_ptr<TlsStream> stream, runtime::Trace& trace)
-      : stream_(std::move(stream)), home_trace_(trace) {}
+  Accepted(std::unique_ptr<TlsStream> stream, runtime::Address listener, runtime::Trace& trace)
+      : stream_(std::move(stream)), listener_(std::move(listener)), home_trace_(trace) {}
 
   absl::StatusOr<size_t> Read(Fiber& fiber, absl::Span<char> into) override {
     RETURN_IF_ERROR(Handshake(fiber));
@@ -53,12 +53,15 @@ class TlsNetwork::Accepted final : public runtime::MovableStream {
     if (!status.ok() && !is_reported_) {
       is_reported_ = true;
       trace_->Emit(runtime::TraceLevel::kWarning, "tls.refused",
-                   {{"peer", stream_->peer()}, {"reason", std::string(status.message())}});
+                   {{"peer", stream_->peer()},
+                    {"reason", std::string(status.message())},
+                    {"listener", listener_}});
     }
     return status;
   }
 
   std::unique_ptr<TlsStream> stream_;
+  const runtime::Address listener_;
   runtime::Trace& home_trace_;
   runtime::Trace* trace_ = &home_trace_;
   bool is_reported_ = false;
@@ -78,7 +81,7 @@ class TlsNetwork::Listener final : public runtime::Listener {
     auto stream = std::make_unique<TlsStream>(std::move(below), network_.context_,
                                               devices.scheduler, devices.clock, options);
     return std::unique_ptr<runtime::Stream>(
-        std::make_unique<Accepted>(std::move(stream), devices.trace));
+        std::make_unique<Accepted>(std::move(stream), address(), devices.trace));
   }
   const runtime::Address& address() const override { return below_->address(); }
 

@@ -1,0 +1,93 @@
+#include "server/backups/target_check.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "disk/access_probes.h"
+#include "disk/errno_status.h"
+#include "disk/file_thread.h"
+#include "framework/backups/scheduler.h"
+#include "framework/base/status_macros.h"
+#include "framework/fiber/parallel.h"
+#include "framework/node/group_client.h"
+#include "framework/node/timeouts.h"
+#include "lockstep/module.h"
+#include "server/backups/locations.h"
+
+namespace lockstep::server {
+namespace {
+
+// A report must still come within the 3 s that its readers wait.
+constexpr Duration kBackupDirectoryPatience = Seconds(1);
+
+// It writes nothing, because every report asks.
+absl::Status ProbeBackupDirectoryBlocking(const std::string& directory) {
+  const disk::FileInUse in_use(directory);
+  RETURN_IF_ERROR(disk::ProbeReadingBlocking(directory));
+  if (faccessat(AT_FDCWD, directory.c_str(), W_OK | X_OK, AT_EACCESS) == 0) return absl::OkStatus();
+  return disk::ErrnoStatus(errno, "create a file in", directory);
+}
+
+class BackupDirectoryCheck final : public Module {
+ public:
+  BackupDirectoryCheck(const ModuleHost& host, backups::Scheduler* scheduler)
+      : scheduler_(*scheduler), group_(host.group.client()), offload_(host.environment.offload) {}
+
+  void AddHealthChecks(HealthChecks& checks) override {
+    checks.AddConditions(std::bind_front(&BackupDirectoryCheck::Examine, this));
+  }
+
+ private:
+  void Examine(Fiber& fiber, std::vector<Condition>& found) {
+    std::set<std::string> used;
+    for (const auto& [name, state] : scheduler_.Refresh(group_)) {
+      if (!state->url.empty() && !IsS3Url(state->url)) used.insert(state->url);
+    }
+    const std::vector<std::string> directories(used.begin(), used.end());
+    if (directories.empty()) return;
+    std::vector<absl::Status> probes(directories.size());
+    fiber::RunInParallel(fiber, "backup.probe", probes.size(), [&](Fiber& own, size_t i) {
+      const auto& thread =
+          threads_.try_emplace(directories[i], kBackupDirectoryPatience).first->second;
+      probes[i] =
+          thread.Run(own, offload_, std::bind_front(ProbeBackupDirectoryBlocking, directories[i]));
+    });
+    const auto status = group_.Status(fiber, fiber.now() + replica::kLocalTimeout);
+    const bool leads = status.ok() && status->role == raft::Role::kLeader;
+    for (const absl::Status& probe : probes) {
+      const bool hangs = absl::IsDeadlineExceeded(probe);
+      // A leader reports the errors of its attempts as backup_failing.
+      if (probe.ok() || (leads && !hangs)) continue;
+      found.push_back({Condition::Severity::kWarning,
+                       hangs ? "file_hangs" : "backup_misconfigured",
+                       absl::StrCat("it cannot write backups when it leads: ", probe.message()),
+                       {{"On its host, mount or create the directory, and let it write there."}}});
+    }
+  }
+
+  backups::Scheduler& scheduler_;
+  replica::GroupClient& group_;
+  runtime::Offload& offload_;
+  std::map<std::string, disk::FileThread> threads_;  // by directory
+};
+
+}  // namespace
+
+void AddBackupDirectoryCheck(replica::NodeOptions& options) {
+  const auto scheduler = std::dynamic_pointer_cast<backups::Scheduler>(options.backup.scheduler);
+  if (scheduler == nullptr || scheduler->options().targets.empty()) return;
+  AddModule(options, {.start = [scheduler](const ModuleHost& host) {
+              if (host.is_first_group) host.Start<BackupDirectoryCheck>(scheduler.get());
+            }});
+}
+
+}  // namespace lockstep::server

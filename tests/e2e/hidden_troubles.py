@@ -1,0 +1,154 @@
+#!/usr/bin/env python3
+"""Troubles that a member does not feel while it serves: doctor must find them, and raise no alarm for what only looks like one."""
+
+import json
+import os
+import pathlib
+import socket
+import time
+
+from backup_schedules import make_target
+from doctor import await_finding, await_health, doctor, start_healthy
+from hung_files import Mount
+from restart_check import member_check, new_key
+from support import Cluster, check, main, run, wait_until
+from tls import authority, issue, made, secured, use_certificate
+
+
+def findings(done):
+    return [(one["check"], one["problem"]) for one in json.loads(done.stdout)["findings"]]
+
+
+def replace(path, text):
+    pathlib.Path(path + ".new").write_text(text)
+    os.rename(path + ".new", path)
+
+
+def the_first_doctor_shows_a_slow_rehearsal(tools, directory):
+    mount, key = Mount(tools, directory), new_key(directory + "/jwt.key")
+    with Cluster(mount.serve, 1, directory, extra=["--auth-token=jwt,sign-method=HS256,priv-key=" + key]) as cluster:
+        node = start_healthy(tools, cluster)
+        # Only the rehearsal reads this key, and it waits as long as doctor does for a report.
+        mount.hang(key)
+        done = doctor(tools, node, "-w", "json")
+        check([name for name, _ in findings(done)] == ["cannot_restart"], "after a slow rehearsal: " + done.stdout)
+        mount.answer()
+        await_health(tools, node)
+        # The rehearsal's file has no name.
+        mount.hang("*(deleted)", ("sync",))
+        done = doctor(tools, node, "-w", "json")
+        check(done.returncode == 4 and "has not ended in time" in done.stdout, "during a rehearsal: " + done.stdout)
+        mount.answer()
+        await_health(tools, node)
+
+
+def repeat_for(seconds, action):
+    end = time.monotonic() + seconds
+
+    def is_over():
+        action()
+        return time.monotonic() > end
+    wait_until("the time to pass", is_over, seconds + 60)
+
+
+def applications_lose_their_ca(tools, directory):
+    certs, apps = authority(tools, directory), authority(tools, directory, "apps")
+    use_certificate(tools, certs)
+    own, bundle = pathlib.Path(certs, "ca.pem").read_text(), directory + "/bundle.pem"
+    both = own + pathlib.Path(apps, "ca.pem").read_text()
+    replace(bundle, both)
+    app, stranger = issue(tools, apps, "app"), directory + "/stranger"
+    made(run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=x", "-out", stranger + ".pem",
+              "-keyout", stranger + "-key.pem"]))
+    with Cluster(tools.serve, 1, directory, scheme="https", extra=secured(tools, certs)) as cluster:
+        node = cluster.nodes[0]
+        node.command[node.command.index("--trusted-ca-file") + 1] = bundle
+        start_healthy(tools, cluster, tools.client_flags)
+
+        def call(pair=None):
+            flags = ["--cert", pair + ".pem", "--key", pair + "-key.pem"] if pair else []
+            return run([tools.lockstep, "get", "k", "--endpoints", node.client, "--cacert", certs + "/ca.pem",
+                        "--command-timeout=300ms", *flags]).returncode
+
+        def noise():
+            call(stranger)
+            call()
+            for greeting in (b"", b"GET / HTTP/1.0\r\n\r\n"):
+                with socket.create_connection(("127.0.0.1", int(node.client.split(":")[1]))) as probe:
+                    probe.sendall(greeting)
+
+        def is_reported():
+            call(app)
+            return "clients_refused" in doctor(tools, node, "-w", "json").stdout
+        wait_until("the application's call", lambda: call(app) == 0)
+        noise()
+        replace(bundle, both + "\n")
+        wait_until("a reload", lambda: "tls.reloaded" in node.log())
+        repeat_for(12, noise)
+        await_health(tools, node)
+        replace(bundle, own)
+        wait_until("a warning", is_reported, 60)
+        check("local issuer" in await_finding(tools, node, "clients_refused", "n1")["problem"], "the reason is missing")
+        replace(bundle, both)
+        await_health(tools, node)
+
+
+def a_follower_loses_its_backup_directory(tools, directory):
+    target, mount = make_target(directory), Mount(tools, directory)
+    flags = ["--backup-target", "backups", "--backup-unencrypted", "--backup-schedule", "hourly:every=1h"]
+    with Cluster(mount.serve, 3, directory, extra=flags) as cluster:
+        # Each member has its own view of one path.
+        for node in cluster.nodes:
+            os.mkdir(node.data_dir + ".host")
+            os.symlink(target, node.data_dir + ".host/backups")
+            node.command = ["env", "-C", node.data_dir + ".host"] + node.command
+        first = start_healthy(tools, cluster)
+        leader = wait_until("a leader", lambda: tools.leader(cluster.nodes))
+        follower = next(node for node in cluster.nodes if node is not leader)
+        os.remove(follower.data_dir + ".host/backups")
+        check("backups/" in await_finding(tools, first, "backup_misconfigured", follower.name)["problem"], "no path")
+        os.symlink(target, follower.data_dir + ".host/backups")
+        await_health(tools, first)
+        mount.hang("backups/*")
+        await_finding(tools, first, "file_hangs", follower.name)
+        mount.answer()
+        await_health(tools, first)
+
+
+def a_key_from_a_pipe_is_no_trouble(tools, directory):
+    certs = authority(tools, directory)
+    use_certificate(tools, certs)
+    with Cluster(tools.serve, 1, directory, scheme="https", extra=secured(tools, certs)) as cluster:
+        node = cluster.nodes[0]
+        at = node.command.index("--peer-key-file")
+        key, others = node.command[at + 1], node.command[:at] + node.command[at + 2:]
+        node.command = ["bash", "-c", 'exec "$@" --peer-key-file <(cat "$0")', key] + others
+        start_healthy(tools, cluster, tools.client_flags)
+
+
+def renewed_revocation_lists_are_not_kept(tools, directory):
+    certs, crl = authority(tools, directory), directory + "/crl"
+    use_certificate(tools, certs)
+    replace(directory + "/index", "".join(f"R\t300101000000Z\t260101000000Z\t1{i:031X}\tunknown\t/CN=x{i}\n" for i in range(100_000)))
+    replace(directory + "/ca.cnf", f"[ca]\ndefault_ca=c\n[c]\ndatabase={directory}/index\ndefault_md=sha256\n"
+            f"certificate={certs}/ca.pem\nprivate_key={certs}/ca-key.pem\n")
+
+    def renew(days):
+        made(run(["openssl", "ca", "-config", directory + "/ca.cnf", "-gencrl", "-crldays", str(days), "-out", crl + ".new"]))
+        os.rename(crl + ".new", crl)
+    renew(30)
+    with Cluster(tools.serve, 1, directory, scheme="https", extra=secured(tools, certs, ["--client-crl-file", crl])) as cluster:
+        node = cluster.nodes[0]
+        cluster.start()
+        tools.await_leader(cluster.nodes)
+        sizes = []
+        for days in range(31, 45):
+            renew(days)
+            member_check(tools, node, node)
+            sizes.append(node.resident_bytes() >> 20)
+        check(min(sizes[-3:]) < max(sizes[:4]) + 60, "resident MiB: %s" % sizes)
+
+
+if __name__ == "__main__":
+    main([the_first_doctor_shows_a_slow_rehearsal, applications_lose_their_ca, a_follower_loses_its_backup_directory,
+          a_key_from_a_pipe_is_no_trouble, renewed_revocation_lists_are_not_kept])
