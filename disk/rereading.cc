@@ -6,6 +6,7 @@
 #include <memory>
 #include <mutex>
 
+#include "disk/file_thread.h"
 #include "framework/base/computed_once.h"
 
 namespace lockstep::disk {
@@ -43,6 +44,7 @@ absl::StatusOr<std::string> ReadOrRecallBlocking(
     const auto known = Drained().content.find(path);
     if (known != Drained().content.end()) return known->second;
   }
+  const FileInUse in_use(path);
   if (!IsPipe(path)) return read();
   if (is_rereading) return absl::FailedPreconditionError(path + " is no longer a regular file");
   absl::StatusOr<std::string> text = read();
