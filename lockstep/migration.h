@@ -15,9 +15,9 @@ namespace lockstep {
 //   Handle(lockstep::Conversion{kOldEntries, kEntries}, Convert, Since{2});
 //
 // `To Convert(const From&)` must depend only on its argument. From that version on, handlers use
-// only the new table, which shows all rows at once. It must be empty before. Its indexes
-// wait for the conversion's end, and those of the old table are then dropped. Handlers call the
-// function when they read, so a correction needs a second Handle with a later Since.
+// only the new table, which shows all rows at once. It must be empty before, and only one
+// table may move into it. The old table's indexes are dropped at the conversion's end. Handlers
+// call the function when they read, so a correction needs a second Handle with a later Since.
 template <typename Key, typename From, typename To>
 struct Conversion final {
   constexpr Conversion(Table<Key, From> old_table, Table<Key, To> new_table)

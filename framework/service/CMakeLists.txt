@@ -2,7 +2,7 @@ lockstep_library(service
   SOURCES
     backfills.cc backlog.cc channels.cc command_runner.cc courier.cc handler_failure.cc handler_output.cc handler_run.cc handlers.cc http_post.cc
     inspector.cc leader_duties.cc outbox.cc own_requests.cc outbox_history.cc receivers.cc row_cache.cc rows.cc stored_schema.cc tables.cc timers.cc typed_machine.cc
-    function_samples.cc manifest.cc manifest_file.cc manifest_text.cc remembered_keys.cc restore_marks.cc routing_guard.cc routing_records.cc sample_values.cc slot_keys.cc
+    function_samples.cc manifest.cc manifest_file.cc manifest_text.cc remembered_keys.cc restore_marks.cc method_guard.cc method_records.cc sample_values.cc slot_keys.cc
     call_keys.cc call_record.cc edge_handlers.cc shard_pools.cc
     record_upkeep.cc routing_evidence.cc sample_crashes.cc undeclared_tables.cc
     request_generator.cc typed_program.cc value_check.cc value_json.cc
@@ -14,7 +14,7 @@ lockstep_library(service
   HEADERS
     backfills.h backlog.h channels.h command_runner.h duty_failure.h handler_failure.h handler_output.h handler_run.h handler_step.h handlers.h inspector.h leader_duties.h outbox.h own_requests.h
     outbox_history.h post_gate.h receivers.h row_cache.h rows.h service_format.h stored_schema.h tables.h timers.h typed_machine.h value_check.h
-    function_samples.h manifest.h manifest_file.h manifest_text.h remembered_keys.h restore_marks.h routing_guard.h routing_records.h sample_values.h slot_keys.h
+    function_samples.h manifest.h manifest_file.h manifest_text.h remembered_keys.h restore_marks.h method_guard.h method_records.h sample_values.h slot_keys.h
     call_keys.h call_record.h edge_handlers.h shard_pools.h
     record_upkeep.h routing_evidence.h sample_crashes.h undeclared_tables.h
     request_generator.h typed_program.h value_json.h

@@ -13,8 +13,8 @@
 #include "framework/replica/apply_failure.h"
 #include "framework/service/channels.h"
 #include "framework/service/handler_step.h"
+#include "framework/service/method_records.h"
 #include "framework/service/own_requests.h"
-#include "framework/service/routing_records.h"
 #include "framework/service/service_format.h"
 #include "framework/service/slots/slot_map.h"
 #include "framework/service/upgrade/patient_leader.h"
@@ -235,7 +235,7 @@ std::string CommandRunner::ApplyOwn(Fiber& fiber, const CallParts& call,
       return Encoded(received);
     });
   }
-  if (call.method == kStartCommand) StoreRoutes(fiber, entry.store(), call.message);
+  if (call.method == kStartCommand) StoreMethodRecords(fiber, entry.store(), call.message);
   if (call.method == kBackfillCommand) return ApplyBackfills(fiber, entry, rows);
   if (call.method == kSlotMapCommand)
     return WithDecoded<SlotMap>(call.message, std::bind_front(ReplaceSlotMap, std::ref(rows)));

@@ -421,8 +421,8 @@ Incompatibility LacksHandler(Storage storage, std::string_view name) {
   // A timer without a handler would fail for ever, and no operator's command deletes it.
   const char* const way_out =
       storage == Storage::kTimer
-          ? "Keep the handler until those timers have fired; to abandon them, let it only cancel "
-            "its timer"
+          ? "Keep the handler until those timers have fired; to abandon them, raise the version, "
+            "and add a handler with Since that only cancels its timer"
           : "Keep the handler until that work is done, dead letters included; to abandon it, call "
             "Service::IgnoreStoredType";
   return {Named(storage, name) + " has pending work, but no handler", way_out,

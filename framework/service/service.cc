@@ -16,9 +16,9 @@
 #include "framework/node/backup/history_calls.h"
 #include "framework/node/node_options.h"
 #include "framework/service/admin_methods.h"
+#include "framework/service/method_guard.h"
 #include "framework/service/proto_schema.h"
 #include "framework/service/record_upkeep.h"
-#include "framework/service/routing_guard.h"
 #include "framework/service/service_monitor.h"
 #include "framework/service/slots/slot_manager.h"
 #include "framework/service/typed_machine.h"
@@ -136,7 +136,7 @@ class TypedServiceModule final : public Module {
     checks.AddConditions([this](Fiber& fiber, std::vector<Condition>& found) {
       monitor_.Examine(fiber, found);
       relay_.Examine(fiber.now(), found);
-      routing_.Examine(found);
+      guard_.Examine(found);
       upgrades_.Examine(fiber.now(), found);
       if (slots_) slots_->controller().ExamineNode(fiber.now(), found);
     });
@@ -144,7 +144,7 @@ class TypedServiceModule final : public Module {
 
   void AddMethods(edge::GrpcRegistry& methods) override {
     (*setup_.gates)[&methods] = &gate_;
-    service::AddTypedMethods(gate_, groups_, routing_, methods);
+    service::AddTypedMethods(gate_, groups_, guard_, methods);
     service::AddAdminMethods(groups_, methods);
     if (slots_) slots_->AddMethods(methods);
     if (is_first_group_) upgrades_.AddMethods(methods);
@@ -152,10 +152,12 @@ class TypedServiceModule final : public Module {
 
   void Spawn(fiber::Scope& work) override {
     relay_.Spawn(work);
-    routing_.Spawn(work);
+    guard_.Spawn(work);
     if (groups_.handlers().IgnoresAnyType()) {
-      work.Spawn("service.ignored",
-                 [this](Fiber& own) { service::DeleteIgnoredRecords(own, groups_); });
+      work.Spawn("service.ignored", [this](Fiber& own) {
+        guard_.AwaitReconciled(own);
+        service::DeleteIgnoredRecords(own, groups_);
+      });
     }
     work.Spawn("service.records",
                [this](Fiber& own) { service::RecordDeclaredTypes(own, groups_); });
@@ -183,7 +185,7 @@ class TypedServiceModule final : public Module {
   service::ServiceGate& gate_;
   service::ServiceGroups groups_;
   service::Relay relay_{groups_};
-  service::RoutingGuard routing_{groups_};
+  service::MethodGuard guard_{groups_};
   service::ServiceMonitor monitor_{groups_};
   service::UpgradeCoordinator upgrades_{groups_};
   std::optional<service::SlotManager> slots_;

@@ -64,7 +64,7 @@ std::map<std::string, std::string> CompletedRecords(const Rows& system_rows, Han
   };
   std::map<std::string, std::string> completed;
   for (const RecordName& name : DeclaredNames(handlers, version)) {
-    if (RulesOf(name.storage).is_function) continue;
+    if (RulesOf(name.storage).is_function || name.storage == Storage::kCursor) continue;
     const std::string key = RecordKey(name.storage, name.name);
     const std::optional<std::string> record = system_rows.Get(key);
     if (!record) continue;
@@ -163,11 +163,6 @@ StoredSchema::Mismatch StoredSchema::CheckRead(const internal::Stored& stored) {
       if (!HasRows(stored.storage, stored.name)) return std::nullopt;
       return OfAnotherType(stored.storage, stored.name, *change);
     }
-    // Clients get cursors of this type from now on, although no command writes one.
-    const std::string entry =
-        stored.storage == Storage::kCursor ? EntryFor(stored, /*may_be_full=*/true) : "";
-    if (!is_migration && record->find(entry) == std::string::npos)
-      parts_.cache.adopted[key] = {parts_.version, *record + entry, /*replaces=*/true};
   }
   Remember(stored, /*writes=*/false);
   return std::nullopt;
@@ -222,8 +217,8 @@ std::optional<Incompatibility> StoredSchema::CheckRecords(bool only_convertible)
     if (!record || (only_convertible && !RulesOf(record->storage).is_convertible)) return false;
     const auto& [storage, name] = *record;
     if (IsForgotten(parts_.handlers, *record, row.value)) {
-      // A route is deleted through the log, so that a new member deletes it too.
-      if (storage != Storage::kRoute)
+      // These are deleted through the log, so that a new member deletes them too.
+      if (storage != Storage::kRoute && storage != Storage::kCursor)
         parts_.cache.adopted[row.key] = {parts_.version, std::nullopt};
     } else if (auto found = CheckRecord(parts_.handlers, parts_.version, *record, row.value);
                found && IsHarmed(storage, name, *found)) {
@@ -307,7 +302,7 @@ StoredSchema::Mismatch StoredSchema::CheckConverted() {
 }
 
 void StoredSchema::RenewReplaced() {
-  for (const Storage storage : {Storage::kCommand, Storage::kCursor, Storage::kSlotKey}) {
+  for (const Storage storage : {Storage::kCommand, Storage::kSlotKey}) {
     for (const auto& [name, versions] : parts_.handlers.all(Handlers::KindOf(storage))) {
       if (!versions.contains(parts_.version) || parts_.handlers.IgnoresType(name)) continue;
       const std::string key = RecordKey(storage, name);
@@ -323,7 +318,7 @@ void StoredSchema::RenewReplaced() {
 
 void StoredSchema::AdoptDeclared() {
   for (const Storage storage :
-       {Storage::kTable, Storage::kTimer, Storage::kOutbox, Storage::kInbox, Storage::kCursor}) {
+       {Storage::kTable, Storage::kTimer, Storage::kOutbox, Storage::kInbox}) {
     for (const auto& [name, versions] : parts_.handlers.all(Handlers::KindOf(storage))) {
       const internal::RowType* const type = parts_.handlers.TypeOf(storage, name, parts_.version);
       if (type != nullptr) CheckUse({storage, name, *type}, /*writes=*/false);

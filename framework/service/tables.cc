@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <set>
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
@@ -224,6 +225,7 @@ std::vector<machine::Row> Tables::ScanIndex(std::string_view name, const RowRang
 }
 
 void Tables::BeginBackfills() {
+  std::set<std::string> filled;  // the new tables of the conversions that begin here
   for (const DeclaredBackfill& one : BackfillsAt(parts_.handlers, parts_.version)) {
     const Phase phase = parts_.own.GetAs<BackfillState>(one.id).phase;
     if (phase == Phase::kRunning || phase == Phase::kDone) continue;
@@ -236,7 +238,8 @@ void Tables::BeginBackfills() {
         last = std::max(last.value_or(""), row.key);
     }
     if (last && one.index.empty() && one.handler->derive &&
-        !ScanTable(rows_, one.handler->table, {.limit = 1}).empty()) {
+        (!filled.insert(one.handler->table).second ||
+         !ScanTable(rows_, one.handler->table, {.limit = 1}).empty())) {
       FailHandler(absl::StrCat("a conversion of ", Quoted(one.table), " would overwrite rows of ",
                                Quoted(one.handler->table),
                                "; merge the two tables with a Backfill"));

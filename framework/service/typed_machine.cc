@@ -19,10 +19,10 @@
 #include "framework/service/channels.h"
 #include "framework/service/inspector.h"
 #include "framework/service/leader_duties.h"
+#include "framework/service/method_records.h"
 #include "framework/service/outbox_history.h"
 #include "framework/service/own_requests.h"
 #include "framework/service/routing_evidence.h"
-#include "framework/service/routing_records.h"
 #include "framework/service/sample_crashes.h"
 #include "framework/service/service_format.h"
 #include "framework/service/slots/slot_map.h"
@@ -301,7 +301,7 @@ class TypedMachine final : public machine::StateMachine,
 
   std::string AnswerOwn(Fiber& fiber, const machine::StoreView& view, uint32_t version,
                         const CallParts& call) {
-    if (call.method == kRoutingQuery) return Encoded(StoredRoutes::Read(fiber, view, version));
+    if (call.method == kRoutingQuery) return Encoded(MethodRecords::Read(fiber, view, version));
     if (call.method == kMissingEntriesQuery) {
       const Rows records(fiber, view, machine::Column::kSystem);
       return context_.types.HasMissingEntries(records, handlers_, version) ? "1" : "";

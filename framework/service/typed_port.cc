@@ -76,11 +76,11 @@ absl::Status WriteMessages(Fiber& fiber, edge::GrpcServerStream& stream,
 
 class TypedPort final {
  public:
-  TypedPort(ServiceGate& gate, ServiceGroups& groups, RoutingGuard& routing)
+  TypedPort(ServiceGate& gate, ServiceGroups& groups, MethodGuard& guard)
       : handlers_(groups.handlers()),
         gate_(gate),
         groups_(groups),
-        routing_(routing),
+        guard_(guard),
         authenticator_(groups) {
     for (uint32_t slot = 0; slot <= groups.slots(); ++slot) {
       waits_.emplace_back(groups.environment().scheduler, groups.link(slot));
@@ -207,7 +207,7 @@ class TypedPort final {
     ASSIGN_OR_RETURN(const Authenticator::Answer who,
                      authenticator_.Identify(fiber, gate_.CallerOf(request, parts.method, is_query),
                                              is_as_stale ? call.staleness_ns : 0, deadline));
-    RETURN_IF_ERROR(routing_.Check(fiber, parts.method, deadline));
+    RETURN_IF_ERROR(guard_.Check(fiber, parts.method, deadline));
     ASSIGN_OR_RETURN(const uint32_t slot, groups_.SlotOfCall(fiber, parts));
     if (slot == 0 && who.has_caught_up) call.staleness_ns.reset();
     if (who.principal) {
@@ -341,7 +341,7 @@ class TypedPort final {
   const Handlers handlers_;
   ServiceGate& gate_;
   ServiceGroups& groups_;
-  RoutingGuard& routing_;
+  MethodGuard& guard_;
   Authenticator authenticator_;
   std::deque<EventWaits> waits_;  // by slot
   // By slot, so that a slot without a quorum holds up no other.
@@ -350,13 +350,13 @@ class TypedPort final {
 
 }  // namespace
 
-void AddTypedMethods(ServiceGate& gate, ServiceGroups& groups, RoutingGuard& routing,
+void AddTypedMethods(ServiceGate& gate, ServiceGroups& groups, MethodGuard& guard,
                      edge::GrpcRegistry& registry) {
   for (const std::string& problem : DescribeUnmarkedStreams(groups.handlers())) {
     groups.environment().trace.Emit(runtime::TraceLevel::kWarning, "stream.cursor_unmarked",
                                     {{"error", problem}});
   }
-  const auto port = std::make_shared<TypedPort>(gate, groups, routing);
+  const auto port = std::make_shared<TypedPort>(gate, groups, guard);
   for (const char* method : {edge::kGroupPropose, edge::kGroupProposeOnce, edge::kGroupQuery}) {
     const auto serve = [port](Fiber& fiber, const edge::GrpcRequest& request, std::string* response,
                               const edge::UnaryHandler&) {

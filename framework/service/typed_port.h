@@ -3,7 +3,7 @@
 #define LOCKSTEP_FRAMEWORK_SERVICE_TYPED_PORT_H_
 
 #include "framework/edge/grpc/grpc_service.h"
-#include "framework/service/routing_guard.h"
+#include "framework/service/method_guard.h"
 #include "framework/service/service_gate.h"
 #include "framework/service/service_groups.h"
 
@@ -11,7 +11,7 @@ namespace lockstep::service {
 
 // Adds the rpcs and reflection, and restricts lockstep.Group's Propose and Query to the service's
 // own methods. Borrows its arguments. REQUIRES: the registry has lockstep.Group.
-void AddTypedMethods(ServiceGate& gate, ServiceGroups& groups, RoutingGuard& routing,
+void AddTypedMethods(ServiceGate& gate, ServiceGroups& groups, MethodGuard& guard,
                      edge::GrpcRegistry& registry);
 
 }  // namespace lockstep::service

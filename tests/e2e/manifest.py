@@ -141,6 +141,21 @@ def a_new_member_does_not_route_by_another_key_function(tools, directory):
         same({code_of(call(joiner, "Book", name=name)) for name in names}, {ALREADY_EXISTS})
 
 
+def a_new_member_does_not_take_another_cursor_for_the_clusters(tools, directory):
+    with BoxOffice(tools, directory) as office:
+        office.tools.serve[1] = "CHANGE=text-cursor"
+        office.start()
+        call(office.nodes[0], "Book", name="row0")
+        office.tools.serve[1] = "CHANGE=short-cursor"
+        office.grow(2, voters=1)
+        wait_until("the doctor's finding", lambda: "the cursor of the stream 'rows'" in office.call("doctor").stdout, 60)
+        joiner = office.nodes[1]
+        joiner.terminate()
+        expect_refusal(joiner, "short-cursor", "the cursor of the stream 'rows'")
+        start(joiner, "text-cursor")
+        same(call(joiner, "Get", name="row0")["name"], "row0")
+
+
 def cursors_tokens_and_ids_notice_a_restore(tools, directory):
     with BoxOffice(tools, directory) as office:
         office.start()
@@ -206,5 +221,6 @@ def slots_notice_the_restore_of_an_older_backup(tools, directory):
 
 if __name__ == "__main__":
     main([changed_programs_are_refused, an_idle_service_forgets_an_ignored_type,
-          an_idle_service_records_a_type_that_is_no_longer_ignored, a_new_member_does_not_route_by_another_key_function, cursors_tokens_and_ids_notice_a_restore,
+          an_idle_service_records_a_type_that_is_no_longer_ignored, a_new_member_does_not_route_by_another_key_function,
+          a_new_member_does_not_take_another_cursor_for_the_clusters, cursors_tokens_and_ids_notice_a_restore,
           slots_notice_the_restore_of_an_older_backup])

@@ -82,6 +82,10 @@ struct Row final {
   uint32_t cursor = 0;
 };
 
+struct NamedRow final {
+  std::string cursor{};
+};
+
 class BoxOffice final : public lockstep::Service {
  public:
   BoxOffice() : Service("seats", HasMigration() ? 2 : 1) {
@@ -99,6 +103,10 @@ class BoxOffice final : public lockstep::Service {
     if (Has("short-cursor") || Has("ignored-cursor")) {
       Handle(lockstep::ServerStream<Row, Row>{"rows"},
              [](View&, const Row&) { return std::vector<Row>(); });
+    }
+    if (Has("text-cursor")) {
+      Handle(lockstep::ServerStream<NamedRow, NamedRow>{"rows"},
+             [](View&, const NamedRow&) { return std::vector<NamedRow>(); });
     }
     if (Has("ignored-cursor")) IgnoreStoredType("rows");
     if (Has("crashing-migration")) {

@@ -9,8 +9,8 @@
 #include "framework/machine/program_notes.h"
 #include "framework/service/channels.h"
 #include "framework/service/manifest_file.h"
+#include "framework/service/method_records.h"
 #include "framework/service/outbox.h"
-#include "framework/service/routing_records.h"
 #include "framework/service/service_format.h"
 #include "workloads/services/changing_service.h"
 #include "workloads/services/lone_machine.h"
@@ -85,7 +85,7 @@ Verdict VerdictOn(Change change, const Past& past) {
     case Change::kLaterCursor:
       return {"news", true, true, true, /*can_be_ignored=*/false};
     case Change::kCursor:
-      return {"news", true, true, true};
+      return {"news", true, false, true};
     case Change::kAnswer:
     case Change::kShiftedEnum:
       return {"payments", false, past.has_answer, true};
@@ -144,20 +144,20 @@ class ManifestSteps final : public Steps {
     return group.Apply(internal::EncodeRequest(name, message)).status();
   }
 
-  absl::StatusOr<service::StoredRoutes> ReadRoutes() {
+  absl::StatusOr<service::MethodRecords> ReadRoutes() {
     ASSIGN_OR_RETURN(const std::string bytes,
                      main_->Query(internal::EncodeRequest(service::kRoutingQuery, "")));
-    return service::Decoded<service::StoredRoutes>(bytes);
+    return service::Decoded<service::MethodRecords>(bytes);
   }
 
-  // As a RoutingGuard does.
+  // As a MethodGuard does.
   absl::Status RecordRoutes(const Service& program) {
     ASSIGN_OR_RETURN(const auto before, ReadRoutes());
     const service::Handlers handlers(program);
     RETURN_IF_ERROR(ApplyOwn(*main_, service::kStartCommand, before.NextChange(handlers)));
     // Another member, which has seen no records, is too late.
-    if (before.routes.empty()) {
-      const auto rival = MakeBuild(Change::kKeyPrefix);
+    if (before.records.empty()) {
+      const auto rival = MakeBuild(dice_.Pick({Change::kKeyPrefix, Change::kCursor}));
       RETURN_IF_ERROR(
           ApplyOwn(*main_, service::kStartCommand, before.NextChange(service::Handlers(*rival))));
     }

@@ -146,7 +146,8 @@ absl::StatusOr<bool> UpgradeAttempt::AreMigrationsOver(const States& states) {
   for (uint32_t slot = 0; slot < states.size(); ++slot) {
     const UpgradeState& state = states[slot];
     if (state.awaited.empty() || state.version > version_) continue;
-    if (state.has_stopped || version_ == first_version_)
+    // In steps, a former leader's attempt may have begun the wait, and goes on after it.
+    if (state.has_stopped || (version_ == first_version_ && !terms_.allows_steps))
       return OfGroup(slot, AwaitedMigrationError(state));
     marks::Reach({"service.upgrade_in_steps"});
     progress_ = absl::StrCat("the cluster is at version ", version_, ", and the next waits for ",

@@ -47,7 +47,8 @@ class UpgradeAttempt final {
   absl::StatusOr<States> Settle(Fiber& fiber);
   absl::Status RaiseProtocolForLaggards(Fiber& fiber);
   absl::Status ExplainLag(Fiber& fiber, uint32_t slot, const UpgradeState& state);
-  // Returns whether the next version can begin. Refuses it unless this attempt has begun the wait.
+  // Returns whether the next version can begin. Refuses to wait for an earlier upgrade's
+  // migration, unless the operator allows steps.
   absl::StatusOr<bool> AreMigrationsOver(const States& states);
   // These two return the version that all groups reach.
   absl::StatusOr<uint32_t> Rehearse(Fiber& fiber, uint32_t protocol);

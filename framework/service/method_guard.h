@@ -1,9 +1,9 @@
-// RoutingGuard: keeps a member from routing calls by other key functions than the cluster's.
+// MethodGuard: keeps a member from using other key functions or cursors than the cluster's.
 //
-// A member checks the records of routing_records.h at its start. One that lacked them then, such as
+// A member checks the records of method_records.h at its start. One that lacked them then, such as
 // a new member, gets them from the log while it runs. It then refuses the methods that differ.
-#ifndef LOCKSTEP_FRAMEWORK_SERVICE_ROUTING_GUARD_H_
-#define LOCKSTEP_FRAMEWORK_SERVICE_ROUTING_GUARD_H_
+#ifndef LOCKSTEP_FRAMEWORK_SERVICE_METHOD_GUARD_H_
+#define LOCKSTEP_FRAMEWORK_SERVICE_METHOD_GUARD_H_
 
 #include <cstdint>
 #include <map>
@@ -12,23 +12,26 @@
 #include <vector>
 
 #include "framework/fiber/sync.h"
-#include "framework/service/routing_records.h"
+#include "framework/service/method_records.h"
 #include "framework/service/service_groups.h"
 #include "lockstep/health.h"
 
 namespace lockstep::service {
 
-// For the fibers of shard 0. Borrows the groups. Does nothing in a service without slots.
-class RoutingGuard final {
+// For the fibers of shard 0. Borrows the groups. Does nothing without slots or streams.
+class MethodGuard final {
  public:
-  explicit RoutingGuard(ServiceGroups& groups) : groups_(groups) {}
+  explicit MethodGuard(ServiceGroups& groups) : groups_(groups) {}
 
   void Spawn(fiber::Scope& work);
   // Call it before a call is routed. Suspends only until the records have first been compared.
   absl::Status Check(Fiber& fiber, std::string_view method, MonoTime deadline);
+  // Suspends until the cluster has the program's records, or has others.
+  void AwaitReconciled(Fiber& fiber) { reconciled_.Wait(fiber); }
   void Examine(std::vector<Condition>& found) const;
 
  private:
+  bool IsGuarded(std::string_view method) const;
   [[noreturn]] void Run(Fiber& fiber);
   // Compares the records with the program, and stores those that the cluster lacks.
   absl::Status Reconcile(Fiber& fiber);
@@ -37,6 +40,7 @@ class RoutingGuard final {
 
   ServiceGroups& groups_;
   fiber::Event compared_;
+  fiber::Event reconciled_;
   std::string read_bytes_;
   uint32_t read_version_ = 0;
   std::map<std::string, Incompatibility, std::less<>> refused_;
@@ -47,4 +51,4 @@ class RoutingGuard final {
 
 }  // namespace lockstep::service
 
-#endif  // LOCKSTEP_FRAMEWORK_SERVICE_ROUTING_GUARD_H_
+#endif  // LOCKSTEP_FRAMEWORK_SERVICE_METHOD_GUARD_H_
