@@ -123,6 +123,24 @@ std::shared_ptr<Service> MakePrices() {
   return prices;
 }
 
+constexpr Table<uint8_t, uint8_t> kMergedTables[] = {Table<uint8_t, uint8_t>{"left"},
+                                                     Table<uint8_t, uint8_t>{"right"}};
+
+// Its command writes into the first `tables` of those. Version 2 converts both into one.
+std::shared_ptr<Service> MakeMerger(uint32_t version, size_t tables) {
+  static constexpr Table<uint8_t, uint16_t> kBoth{"both"};
+  auto merger = std::make_shared<Service>("merger", version);
+  merger->Handle(kActCommand, [tables](Transaction& tx, Empty) {
+    for (size_t i = 0; i < tables; ++i) kMergedTables[i].Put(tx, 1, 1);
+    return std::string();
+  });
+  if (version == 1) return merger;
+  for (const auto& table : kMergedTables)
+    merger->Handle(
+        Conversion{table, kBoth}, [](uint8_t old) { return uint16_t{old}; }, Since{2});
+  return merger;
+}
+
 class SchemaSteps final : public Steps {
  public:
   explicit SchemaSteps(const Setup& setup) : Steps(setup) { CHECK_OK(Start(lone_, program_)); }
@@ -130,7 +148,7 @@ class SchemaSteps final : public Steps {
   absl::Status Step() override {
     if (dice_.OneIn(30)) return dice_.OneIn(3) ? LimitScans() : LimitSizes();
     if (dice_.OneIn(30)) return CheckPendingWork();
-    if (dice_.OneIn(30)) return OpenOldRecord();
+    if (dice_.OneIn(30)) return dice_.OneIn(4) ? MergeByConversions() : OpenOldRecord();
     if (dice_.OneIn(20)) return ForgetTypes();
     return (this->*dice_.Pick({&SchemaSteps::Deploy, &SchemaSteps::Put, &SchemaSteps::Put,
                                &SchemaSteps::Get, &SchemaSteps::Delete, &SchemaSteps::Upgrade}))();
@@ -328,6 +346,17 @@ class SchemaSteps final : public Steps {
     RETURN_IF_ERROR(add_price(is_double));
     return Same("start with a double key", add_price(/*is_double=*/true).ok(),
                 is_double || !is_upgraded);
+  }
+
+  // The second conversion would overwrite the rows of the first.
+  absl::Status MergeByConversions() {
+    LoneMachine lone(fiber_, dice_, 0);
+    const size_t tables = dice_.Below(3);
+    RETURN_IF_ERROR(lone.Start(MakeMerger(1, tables)));
+    RETURN_IF_ERROR(lone.Apply(kActCommand().bytes).status());
+    RETURN_IF_ERROR(lone.Start(MakeMerger(2, tables)));
+    ASSIGN_OR_RETURN(const bool has_agreed, lone.Migrate());
+    return Same("upgrade with two conversions into one table", has_agreed, tables < 2);
   }
 
   // A timer or an outbox may change its type, or go, only while it has no work.

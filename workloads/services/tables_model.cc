@@ -209,11 +209,9 @@ absl::Status TablesModel::BeginJobs() {
     if (index.ExistsAt(version) && plan_->ConversionOf(index.table, version) == nullptr)
       begin({0, index.name}, {&index}, index.table);
   }
-  std::set<size_t> filled;
   for (const Plan::Migration& one : plan_->migrations) {
-    if (one.since > version || !begin(IdOf(one), {nullptr, &one}, one.table) || !one.to) continue;
-    RETURN_IF_ERROR(Require(filled.insert(*one.to).second && stored[*one.to].empty(),
-                            "it would overwrite rows"));
+    if (one.since <= version && begin(IdOf(one), {nullptr, &one}, one.table) && one.to)
+      RETURN_IF_ERROR(Require(stored[*one.to].empty(), "it would overwrite rows"));
   }
   RetireIndexes();
   return absl::OkStatus();
