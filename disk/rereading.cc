@@ -3,7 +3,11 @@
 #include <sys/stat.h>
 
 #include <map>
+#include <memory>
 #include <mutex>
+
+#include "disk/file_thread.h"
+#include "framework/base/computed_once.h"
 
 namespace lockstep::disk {
 namespace {
@@ -18,8 +22,7 @@ struct DrainedPipes final {
 
 DrainedPipes& Drained() {
   // Never destroyed, because an embedded node may still run at exit.
-  static auto* const pipes = new DrainedPipes();
-  return *pipes;
+  return *base::ComputedOnce([] { return std::make_unique<DrainedPipes>(); });
 }
 
 bool IsPipe(const std::string& path) {
@@ -41,6 +44,7 @@ absl::StatusOr<std::string> ReadOrRecallBlocking(
     const auto known = Drained().content.find(path);
     if (known != Drained().content.end()) return known->second;
   }
+  const FileInUse in_use(path);
   if (!IsPipe(path)) return read();
   if (is_rereading) return absl::FailedPreconditionError(path + " is no longer a regular file");
   absl::StatusOr<std::string> text = read();

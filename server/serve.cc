@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "disk/data_directory.h"
+#include "disk/file_thread.h"
 #include "disk/posix_disk.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
@@ -24,6 +25,7 @@
 #include "net/system_devices.h"
 #include "net/turn_meter.h"
 #include "server/admin/diagnostics.h"
+#include "server/backups/target_check.h"
 #include "server/config/log_outputs.h"
 #include "server/directory/encryption_keys.h"
 #include "server/directory/etcd_fence.h"
@@ -34,6 +36,7 @@
 #include "server/directory/self_signed.h"
 #include "server/memory/node_memory.h"
 #include "server/process/build_id.h"
+#include "server/process/client_refusals.h"
 #include "server/process/host_limits.h"
 #include "server/process/long_turns.h"
 #include "server/process/loop_watch.h"
@@ -60,21 +63,26 @@ class NodeRun final {
         stops_(runtime.shard_count()),
         running_(runtime.shard_count()) {}
 
-  absl::Status Run(NodeOwner& owner, LongTurns& long_turns) {
+  absl::Status Run(NodeOwner& owner, LongTurns& long_turns, ClientRefusals& refusals) {
     owner.Attach(runtime_.shard(ShardId(0)).loop(), [this] { OnStop(); });
-    runtime_.Run([this, &long_turns](net::ShardRuntime& shard) {
+    runtime_.Run([this, &long_turns, &refusals](net::ShardRuntime& shard) {
       const LoopWatch watch;
       net::TurnMeter meter(shard.loop(), shard.environment().trace, [&] { long_turns.Note(); });
-      if (shard.environment().shard.value() < runtime_.shard_count()) return RunShard(shard);
-      RunClientThread(shard);
+      const runtime::Environment& given = shard.environment();
+      ClientRefusals::Watch trace(given.trace, refusals);
+      runtime::Environment environment{given.node,         given.shard,   given.scheduler,
+                                       given.clock,        given.random,  given.network,
+                                       given.disk,         given.offload, given.mailbox,
+                                       given.fault_points, trace};
+      if (given.shard.value() < runtime_.shard_count()) return RunShard(shard, environment);
+      RunClientThread(shard, environment);
     });
     owner.Detach();
     return result_;
   }
 
  private:
-  void RunShard(net::ShardRuntime& shard) {
-    runtime::Environment& environment = shard.environment();
+  void RunShard(net::ShardRuntime& shard, runtime::Environment& environment) {
     fiber::Scope scope(environment.scheduler);
     scope.Spawn("node", [&](Fiber& fiber) {
       absl::Status ended = replica::CheckLogIsPresent(fiber, environment.disk,
@@ -90,10 +98,9 @@ class NodeRun final {
     scope.Cancel();
   }
 
-  void RunClientThread(net::ShardRuntime& thread) {
-    fiber::Scope scope(thread.environment().scheduler);
-    scope.Spawn("client_thread",
-                [&](Fiber& fiber) { client_threads_.Run(fiber, thread.environment()); });
+  void RunClientThread(net::ShardRuntime& thread, runtime::Environment& environment) {
+    fiber::Scope scope(environment.scheduler);
+    scope.Spawn("client_thread", [&](Fiber& fiber) { client_threads_.Run(fiber, environment); });
     thread.Run();
     scope.Cancel();
     client_threads_ended_.count_down();
@@ -245,6 +252,9 @@ absl::Status ServeWith(const net::JsonTrace::Options& lines, ServePlan& plan,
   AddHostLimitChecks(plan, options);
   LongTurns long_turns;
   long_turns.AddHealthCheck(options);
+  ClientRefusals refusals;
+  refusals.AddHealthCheck(options);
+  AddBackupDirectoryCheck(options);
   // HTTP/1.1 is served by shard 0.
   if (HasNoGrpc(options) && options.groups.empty()) plan.client_threads = 0;
   const auto open_disk =
@@ -267,7 +277,7 @@ absl::Status ServeWith(const net::JsonTrace::Options& lines, ServePlan& plan,
     trace.Emit(runtime::TraceLevel::kWarning, "serve.etcd_not_fenced",
                {{"reason", fenced.message()}});
   }
-  return NodeRun(*runtime, options, plan.client_threads).Run(owner, long_turns);
+  return NodeRun(*runtime, options, plan.client_threads).Run(owner, long_turns, refusals);
 }
 
 }  // namespace
@@ -316,6 +326,10 @@ absl::Status RunMember(ServePlan plan, const NodeService& service, NodeOwner& ow
   plan.config.node.backup.service = service.name();
   const absl::Status ended = ServeWith(lines, plan, service, owner);
   net::JsonTrace trace(lines, plan.config.self, ShardId(0));
+  if (disk::FileThread::IsAnyLeftAfter(Seconds(1))) {
+    trace.Emit(runtime::TraceLevel::kWarning, "serve.file_abandoned",
+               {{"advice", "look for a network mount that does not answer"}});
+  }
   return LogEnd(plan, trace, ended);
 }
 
