@@ -7,6 +7,7 @@
 #include <set>
 #include <utility>
 
+#include "docs-memory/blocking/older_rows.h"
 #include "docs-memory/blocking/opening.h"
 #include "docs-memory/blocking/store_directory.h"
 #include "docs-memory/bson/error.h"
@@ -24,15 +25,21 @@ absl::Status CheckPassphrase(const BlockingOptions& options) {
 
 class RealRowsFiles final : public RowsFiles {
  public:
-  RealRowsFiles(std::string path, const BlockingOptions& options, runtime::Environment& environment,
+  RealRowsFiles(Fiber& fiber, std::string path, const BlockingOptions& options,
+                runtime::Environment& environment,
                 const std::function<void(uint64_t, uint64_t)>& progress)
-      : path_(std::move(path)), options_(options), environment_(environment), progress_(progress) {}
+      : fiber_(fiber),
+        path_(std::move(path)),
+        options_(options),
+        environment_(environment),
+        progress_(progress) {}
 
   absl::StatusOr<std::unique_ptr<machine::OrderedStore>> Open(
       Fiber& fiber, const runtime::Cipher* cipher) override {
     return store::RocksStore::Open(fiber, RowsOf(path_, options_, environment_, cipher));
   }
   absl::Status Rewrite(const runtime::Cipher* cipher) override {
+    RETURN_IF_ERROR(CheckRowsMayBeWritten(fiber_, environment_, path_, options_, cipher));
     return store::RocksStore::RewriteFiles(RowsOf(path_, options_, environment_, cipher),
                                            progress_);
   }
@@ -41,6 +48,7 @@ class RealRowsFiles final : public RowsFiles {
   }
 
  private:
+  Fiber& fiber_;
   const std::string path_;
   const BlockingOptions& options_;
   runtime::Environment& environment_;
@@ -57,7 +65,7 @@ absl::Status BlockingStore::Rekey(const std::string& directory, const BlockingOp
   const auto opened = disk::OpenDirectory::Open(AT_FDCWD, directory);
   const std::string stable = opened != nullptr ? opened->StablePath(directory) : directory;
   return RunInDirectory(directory, options, [&](Fiber& fiber, runtime::Environment& environment) {
-    RealRowsFiles rows(stable + "/" + kRowsName, options, environment, progress);
+    RealRowsFiles rows(fiber, stable + "/" + kRowsName, options, environment, progress);
     RETURN_IF_ERROR(
         RekeyStore(fiber, environment, rows, kKeysName, *options.passphrase, options.store));
     // Graphs of vector indexes are sealed with the old key. They are built again when needed.

@@ -13,6 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "disk/errno_status.h"
 #include "disk/text_file.h"
+#include "docs-memory/blocking/older_rows.h"
 #include "docs-memory/blocking/opening.h"
 #include "docs-memory/bson/error.h"
 #include "framework/base/status_macros.h"
@@ -132,6 +133,8 @@ absl::StatusOr<std::unique_ptr<machine::OrderedStore>> StoreDirectory::OpenRows(
   // The disk creates it for its owner only. RocksDB would let other users read the documents.
   RETURN_IF_ERROR(environment_.disk.CreateDirectory(fiber, kRowsName));
   RETURN_IF_ERROR(CheckInPlace());
+  RETURN_IF_ERROR(
+      CheckRowsMayBeWritten(fiber, environment_, path_ + "/" + kRowsName, options_, keys));
   auto rows = store::OpenRewritableRocks(fiber, environment_.offload, [this, keys] {
     return RowsOf(path_ + "/" + kRowsName, options_, environment_, keys);
   });

@@ -19,7 +19,7 @@ lockstep_library(node
     threads/port_dispatcher.cc threads/relay.cc threads/thread_port.cc threads/view_lender.cc threads/view_source.cc
     monitoring/service_health.cc monitoring/malformed_states.cc monitoring/member_metrics.cc
     holds/entry_resolution.cc holds/held_groups.cc holds/hold_calls.cc
-    encryption/record_file.cc encryption/sealed_disk.cc safety/restart_calls.cc
+    encryption/record_file.cc encryption/sealed_disk.cc safety/restart_calls.cc storage/older_store.cc
   HEADERS
     client_port.h port_budget.h group_client.h group_host.h group_service.h hosted_groups.h main_group_news.h marks.h mutants.h node.h node_networks.h
     node_options.h public_id.h shard.h timeouts.h wildcard_network.h
@@ -37,7 +37,7 @@ lockstep_library(node
     budgeted_group_service.h freshest_state.h group_calls.h
     safety/census.h safety/copy_report.h safety/member_safety.h safety/rival_watch.h safety/running_members.h
     safety/history_report.h safety/rivalry.h safety/gave_way_file.h safety/giving_way.h peers/refusal_filter.h directory/recorded_history.h
-    storage/file_purge.h storage/lost_tail.h storage/scrubber.h storage/storage_watch.h storage/store_care.h storage/store_reader.h storage/store_return.h
+    storage/file_purge.h storage/lost_tail.h storage/older_store.h storage/scrubber.h storage/storage_watch.h storage/store_care.h storage/store_reader.h storage/store_return.h
     threads/client_threads.h threads/forwarded_call.h threads/forwarded_http.h threads/forwarded_stream.h
     threads/port_dispatcher.h threads/relay.h threads/thread_port.h threads/view_lender.h threads/view_source.h
     threads/thread_service.h

@@ -30,6 +30,7 @@
 #include "framework/node/safety/member_safety.h"
 #include "framework/node/safety/rival_watch.h"
 #include "framework/node/shard.h"
+#include "framework/node/storage/older_store.h"
 #include "framework/node/storage/storage_watch.h"
 #include "framework/node/storage/store_care.h"
 #include "framework/node/storage/store_return.h"
@@ -78,13 +79,7 @@ class NodeShard final {
     ASSIGN_OR_RETURN(groups_, GroupsOf(options_));
     const std::string directory = ShardPath(environment_.shard);
     ASSIGN_OR_RETURN(identity_, Claim(fiber, directory));
-    absl::StatusOr<std::unique_ptr<machine::OrderedStore>> store =
-        options_.open_store(fiber, environment_, directory);
-    if (!store.ok()) {
-      if (!absl::IsResourceExhausted(store.status())) ReadVoters(fiber, directory);
-      return store_failure_ = store.status();
-    }
-    store_ = *std::move(store);
+    RETURN_IF_ERROR(OpenStore(fiber, directory));
     ASSIGN_OR_RETURN(shard_, Shard::Open(fiber, environment_, *store_, ShardOptionsOf(directory),
                                          options_.observer));
     ShowHistory(shard_->admission().members().history());
@@ -224,6 +219,29 @@ class NodeShard final {
                     drawn,
                     InitialMembers(options_.members, options_.names)};
     return ClaimDirectory(fiber, environment_.disk, directory, wanted);
+  }
+
+  absl::Status OpenStore(Fiber& fiber, const std::string& directory) {
+    auto store = OpenStoreIfInDoubt(fiber, environment_, options_);
+    if (store.ok() && *store != nullptr) {
+      const std::unique_ptr<machine::OrderedStore> in_doubt = *std::move(store);
+      ReadVoters(fiber, directory);
+      const ShardInDoubt shard{identity_.cluster, Groups(), has_other_voter_.value_or(false)};
+      if (absl::Status kept =
+              CheckUnlistedFilesMayGo(fiber, environment_, options_, shard, *in_doubt);
+          !kept.ok()) {
+        store_failure_ = in_doubt->health();
+        return kept;
+      }
+      store = nullptr;
+    }
+    if (store.ok()) store = options_.open_store(fiber, environment_, directory);
+    if (!store.ok()) {
+      if (!absl::IsResourceExhausted(store.status())) ReadVoters(fiber, directory);
+      return store_failure_ = store.status();
+    }
+    store_ = *std::move(store);
+    return absl::OkStatus();
   }
 
   void ReadVoters(Fiber& fiber, const std::string& directory) {

@@ -35,6 +35,7 @@
 #include "framework/replica/refusal_notice.h"
 #include "framework/replica/refusals.h"
 #include "framework/replica/replay_check.h"
+#include "framework/replica/state_gap.h"
 #include "framework/replica/store_space.h"
 #include "framework/replica/version_agreement.h"
 #include "framework/replica/well_formed.h"
@@ -241,6 +242,9 @@ absl::StatusOr<std::unique_ptr<Replica>> Replica::Open(Fiber& fiber, Parts parts
 }
 
 absl::Status Replica::Recover(Fiber& fiber, raft::InitialState& initial) {
+  // The applier clears a state that the log does not continue, so a refusal has to come first.
+  RETURN_IF_ERROR(CheckGapCanBeFilled(
+      fiber, {options_.group, id(), initial.snapshot, initial.entries}, *group_store_, snapshots_));
   RETURN_IF_ERROR(applier_->Recover(fiber, initial.snapshot));
   if (agreed_version() > options_.protocol_version_max) {
     return TooOldFor(agreed_version(), options_.protocol_version_max);
@@ -272,18 +276,9 @@ absl::Status Replica::CheckState(raft::InitialState& initial) {
   const raft::SnapshotMeta& applied = applier_->applied();
   const std::string group = absl::StrCat("group ", options_.group.value());
   if (applied.index < initial.snapshot.index) {
+    RETURN_IF_ERROR(CheckVotersFillGap({options_.group, id(), initial.snapshot, initial.entries},
+                                       applied.index));
     const auto is_self = [this](ReplicaId voter) { return voter == id(); };
-    const auto has_other_voter = [&](const raft::Entry& entry) {
-      return entry.kind == raft::EntryKind::kConfiguration &&
-             !std::ranges::all_of(entry.configuration->voters, is_self);
-    };
-    if (std::ranges::all_of(initial.snapshot.configuration.voters, is_self) &&
-        std::ranges::none_of(initial.entries, has_other_voter)) {
-      return absl::DataLossError(absl::StrCat(
-          group, ": the log starts after index ", initial.snapshot.index.value(),
-          " but the state ends at ", applied.index.value(),
-          ", and there is no other voter to fetch it from: restore the data from a backup"));
-    }
     // A replica that has moved away has discarded its state. Only row segments record that.
     const bool has_moved_away =
         options_.newest_placement && applied.index == raft::Index(0) &&

@@ -9,7 +9,7 @@ lockstep_library(store
           rocks_transaction.h sealed_env.h sealed_format.h sealed_pages.h spill_files.h spilled_changes.h table_check.h torn_manifest.h
           background_yield.h deferred_rows.h rocks_view.h hashed_skip_list.h prefetch.h rocks_memtable.h scan_compaction.h write_overlay.h
           fenced_files.h fork_safety.h pinned_files.h rewritable_rocks.h rocks_version.h
-          block_cache.h row_cache.h inline_reads.h tombstone_budget.h tunables.h
+          block_cache.h row_cache.h inline_reads.h tombstone_budget.h tunables.h unlisted_tables.h
   DEPS lockstep_base lockstep_fiber lockstep_machine lockstep_runtime
   LIBS absl::status absl::statusor absl::strings absl::btree absl::cleanup absl::function_ref absl::inlined_vector
        RocksDB::rocksdb-shared)

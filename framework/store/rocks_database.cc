@@ -9,10 +9,12 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
 #include "framework/base/computed_once.h"
@@ -27,11 +29,15 @@
 #include "framework/store/rocks_options.h"
 #include "framework/store/rocks_version.h"
 #include "framework/store/table_check.h"
+#include "framework/store/unlisted_tables.h"
 
 namespace lockstep::store {
 namespace {
 
 using machine::Column;
+
+// RocksDB's minimum, with which it loads only two tables when it opens a database.
+constexpr int kOpenFilesToList = 20;
 
 // In the order of machine::Column.
 const std::vector<std::string>& ColumnNames() {
@@ -77,11 +83,28 @@ rocksdb::Env* Checked(const RocksStoreOptions& options, rocksdb::Env* base, Data
   return database.checked.get();
 }
 
+absl::StatusOr<std::set<std::string>> TablesIn(rocksdb::Env& env, const std::string& path) {
+  std::vector<std::string> names;
+  RETURN_IF_ERROR(FromRocks(env.GetFileSystem()->GetChildren(path, {}, &names, nullptr)));
+  std::erase_if(names, [](const std::string& name) {
+    return !name.ends_with(".sst") || name.starts_with(kSpillPrefix);
+  });
+  return std::set(names.begin(), names.end());
+}
+
 // What RocksDB makes of a damaged CURRENT is a manifest that nobody knows of.
 absl::Status WhyNotOpen(const rocksdb::Status& status, rocksdb::Env& env,
                         const RocksStoreOptions& options) {
   const absl::Status current = CheckCurrentFile(env, options.path, options.seal.cipher != nullptr);
-  return absl::IsDataLoss(current) ? current : FromRocks(status);
+  if (absl::IsDataLoss(current)) return current;
+  if (!status.IsInvalidArgument() ||
+      !absl::StrContains(status.ToString(), "Column family not found"))
+    return FromRocks(status);
+  // A crash may interrupt the creation of the columns, but no table is written before they exist.
+  ASSIGN_OR_RETURN(const std::set<std::string> tables, TablesIn(env, options.path));
+  if (tables.empty()) return absl::NotFoundError(absl::StrCat(options.path, ": there is no store"));
+  return absl::DataLossError(
+      absl::StrCat("the MANIFEST file in ", options.path, " has lost the records of its tables"));
 }
 
 rocksdb::ColumnFamilyDescriptor ColumnToWrite(size_t slot, const rocksdb::Options& rocks,
@@ -100,6 +123,55 @@ rocksdb::ColumnFamilyDescriptor ColumnToWrite(size_t slot, const rocksdb::Option
     if (column == Column::kPrimary) database.flush_markers[slot]();
   }
   return {ColumnNames()[slot], to};
+}
+
+bool ExpectsForks(const RocksStoreOptions& options) {
+  return options.embedded && options.profile == RocksProfile::kProduction;
+}
+
+enum class Reads : uint8_t { kTableList, kRows };
+
+absl::StatusOr<std::unique_ptr<Database>> OpenWithoutWriting(const RocksStoreOptions& options,
+                                                             Reads reads) {
+  auto database = std::make_unique<Database>();
+  rocksdb::Options rocks = ToRocksOptions(options);
+  database->plain = WithPlainErrors(Pinned(options, *database));
+  rocks.env = Checked(options, database->plain.get(), *database);
+  database->memory = rocks.write_buffer_manager;
+  database->errors = WatchErrors().errors;  // there are none
+  const std::string current = options.path + "/CURRENT";
+  if (rocks.env->GetFileSystem()->FileExists(current, {}, nullptr).IsNotFound()) {
+    RETURN_IF_ERROR(CheckCurrentFile(*rocks.env, options.path, options.seal.cipher != nullptr));
+    return absl::NotFoundError(absl::StrCat(options.path, ": there is no store"));
+  }
+  rocks.create_if_missing = false;
+  rocks.create_missing_column_families = false;
+  // A database that is open for reading alone has nobody to delete in the background.
+  rocks.avoid_unnecessary_blocking_io = false;
+  std::vector<rocksdb::ColumnFamilyDescriptor> columns;
+  for (size_t i = 0; i < ColumnNames().size(); ++i) {
+    columns.emplace_back(ColumnNames()[i],
+                         ToColumnOptions(rocks, static_cast<Column>(i), options.embedded));
+  }
+  std::vector<rocksdb::ColumnFamilyHandle*> handles;
+  std::unique_ptr<rocksdb::DB> db;
+  if (reads == Reads::kTableList) {
+    rocks.max_open_files = kOpenFilesToList;
+    rocks.max_file_opening_threads = 1;
+  }
+  const bool keeps_files_open = options.embedded && reads == Reads::kRows;
+  // Another process may compact an embedded store during the read, so all files are kept open. If
+  // they are too many, or one is damaged, they are opened on demand.
+  rocksdb::Options first = rocks;
+  if (keeps_files_open) first.max_open_files = -1;
+  rocksdb::Status status =
+      rocksdb::DB::OpenForReadOnly(first, options.path, columns, &handles, OutDb(db).get());
+  if (!status.ok() && keeps_files_open)
+    status = rocksdb::DB::OpenForReadOnly(rocks, options.path, columns, &handles, OutDb(db).get());
+  if (!status.ok()) return WhyNotOpen(status, *rocks.env, options);
+  database->db = std::move(db);
+  std::copy(handles.begin(), handles.end(), database->handles.begin());
+  return database;
 }
 
 }  // namespace
@@ -122,7 +194,7 @@ Database::~Database() {
 // missing ones in Open costs one each. A crash in between leaves missing ones, which Open then
 // creates.
 absl::Status OpenDatabase(const RocksStoreOptions& options, Database& database) {
-  database.expects_forks = options.embedded && options.profile == RocksProfile::kProduction;
+  database.expects_forks = ExpectsForks(options);
   std::optional<ForkGuard> no_fork;
   if (database.expects_forks) no_fork.emplace();
   rocksdb::Options rocks = ToRocksOptions(options);
@@ -167,40 +239,24 @@ absl::Status OpenDatabase(const RocksStoreOptions& options, Database& database) 
 }
 
 absl::StatusOr<std::unique_ptr<Database>> OpenToRead(const RocksStoreOptions& options) {
-  auto database = std::make_unique<Database>();
-  rocksdb::Options rocks = ToRocksOptions(options);
-  database->plain = WithPlainErrors(Pinned(options, *database));
-  rocks.env = Checked(options, database->plain.get(), *database);
-  database->memory = rocks.write_buffer_manager;
-  database->errors = WatchErrors().errors;  // there are none
-  const std::string current = options.path + "/CURRENT";
-  if (rocks.env->GetFileSystem()->FileExists(current, {}, nullptr).IsNotFound()) {
-    RETURN_IF_ERROR(CheckCurrentFile(*rocks.env, options.path, options.seal.cipher != nullptr));
-    return absl::NotFoundError(absl::StrCat(options.path, ": there is no store"));
-  }
-  rocks.create_if_missing = false;
-  rocks.create_missing_column_families = false;
-  // A database that is open for reading alone has nobody to delete in the background.
-  rocks.avoid_unnecessary_blocking_io = false;
-  std::vector<rocksdb::ColumnFamilyDescriptor> columns;
-  for (size_t i = 0; i < ColumnNames().size(); ++i) {
-    columns.emplace_back(ColumnNames()[i],
-                         ToColumnOptions(rocks, static_cast<Column>(i), options.embedded));
-  }
-  std::vector<rocksdb::ColumnFamilyHandle*> handles;
-  std::unique_ptr<rocksdb::DB> db;
-  // Another process may compact an embedded store during the read, so all files are kept open. If
-  // they are too many, or one is damaged, they are opened on demand.
-  rocksdb::Options first = rocks;
-  if (options.embedded) first.max_open_files = -1;
-  rocksdb::Status status =
-      rocksdb::DB::OpenForReadOnly(first, options.path, columns, &handles, OutDb(db).get());
-  if (!status.ok() && options.embedded)
-    status = rocksdb::DB::OpenForReadOnly(rocks, options.path, columns, &handles, OutDb(db).get());
-  if (!status.ok()) return WhyNotOpen(status, *rocks.env, options);
-  database->db = std::move(db);
-  std::copy(handles.begin(), handles.end(), database->handles.begin());
-  return database;
+  return OpenWithoutWriting(options, Reads::kRows);
+}
+
+absl::StatusOr<bool> HasUnlistedTables(const Database& database, const std::string& path) {
+  ASSIGN_OR_RETURN(std::set<std::string> unlisted, TablesIn(*database.db->GetEnv(), path));
+  std::vector<rocksdb::LiveFileMetaData> listed;
+  database.db->GetLiveFilesMetaData(&listed);
+  for (const rocksdb::LiveFileMetaData& table : listed) unlisted.erase(table.relative_filename);
+  return !unlisted.empty();
+}
+
+absl::StatusOr<bool> HasUnlistedTables(const RocksStoreOptions& options) {
+  std::optional<ForkGuard> no_fork;
+  if (ExpectsForks(options)) no_fork.emplace();
+  const auto database = OpenWithoutWriting(options, Reads::kTableList);
+  if (absl::IsNotFound(database.status())) return false;
+  RETURN_IF_ERROR(database.status());
+  return HasUnlistedTables(**database, options.path);
 }
 
 }  // namespace lockstep::store

@@ -21,6 +21,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 #include "framework/machine/purgeable_store.h"
+#include "framework/machine/unlisted_files.h"
 #include "framework/store/mutants.h"
 #include "framework/store/rocks_database.h"
 #include "framework/store/rocks_errors.h"
@@ -32,6 +33,7 @@
 #include "framework/store/rocks_view.h"
 #include "framework/store/row_cache.h"
 #include "framework/store/tunables.h"
+#include "framework/store/unlisted_tables.h"
 
 namespace lockstep::store {
 namespace {
@@ -81,7 +83,9 @@ struct GroupAccount final {
 //      errors_ says that the flush found no space.
 //   3. At most one flush is under way (rocks_options.h).
 //   4. No group has deferred rows when a flush is asked for, so files hold whole commits.
-class OpenStore final : public machine::OrderedStore, public machine::PurgeableStore {
+class OpenStore final : public machine::OrderedStore,
+                        public machine::PurgeableStore,
+                        public machine::UnlistedFiles {
  public:
   enum class Access { kReadWrite, kReadOnly };
 
@@ -107,6 +111,9 @@ class OpenStore final : public machine::OrderedStore, public machine::PurgeableS
     return files_.VerifyNext(fiber, after);
   }
   absl::Status ReadAgain(Fiber& fiber) override { return files_.ReadAgain(fiber); }
+  absl::StatusOr<bool> HasUnlistedFiles() const override {
+    return HasUnlistedTables(*database_, database_->db->GetName());
+  }
   uint64_t DiskBytes() const override {
     // Not the total, which counts what a compaction reads and what it writes.
     return Property(rocksdb::DB::Properties::kLiveSstFilesSize) + MemtableBytes();

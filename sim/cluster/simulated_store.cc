@@ -6,6 +6,7 @@
 
 #include "framework/base/status_macros.h"
 #include "framework/machine/purgeable_store.h"
+#include "framework/machine/unlisted_files.h"
 #include "framework/store/rocks_store.h"
 #include "sim/cluster/sealed_store.h"
 #include "sim/rocks_env.h"
@@ -17,7 +18,9 @@ namespace {
 constexpr size_t kSmallSpillBytes = 3000;
 
 // A store and the simulated world under it; the store goes first.
-class SimulatedStore final : public machine::OrderedStore, public machine::PurgeableStore {
+class SimulatedStore final : public machine::OrderedStore,
+                             public machine::PurgeableStore,
+                             public machine::UnlistedFiles {
  public:
   SimulatedStore(std::unique_ptr<rocksdb::Env> env, std::unique_ptr<machine::OrderedStore> store)
       : env_(std::move(env)), store_(std::move(store)) {}
@@ -35,6 +38,9 @@ class SimulatedStore final : public machine::OrderedStore, public machine::Purge
     return machine::PurgeStoreFiles(fiber, *store_, deadline);
   }
   absl::Status ReadAgain(Fiber& fiber) override { return store_->ReadAgain(fiber); }
+  absl::StatusOr<bool> HasUnlistedFiles() const override {
+    return machine::StoreHasUnlistedFiles(*store_);
+  }
   uint64_t DiskBytes() const override { return store_->DiskBytes(); }
   absl::Status health() const override { return store_->health(); }
 

@@ -4,9 +4,10 @@
 import json
 import os
 import pathlib
+import shutil
 import struct
 
-from support import Cluster, check, main, run
+from support import Cluster, check, main, run, wait_until
 
 KEY = "--encryption-key-file"
 
@@ -44,6 +45,42 @@ def corruptions(directory):
         yield
         check(manifest.read_bytes() == changed, "a corrupt manifest was changed")
     manifest.write_bytes(content)
+
+
+def lost_ends(directory):
+    """Zeroes or cuts off ever more synced records. Each must end in a refusal that changes no file of the store."""
+    manifest = manifest_of(directory)
+    content = manifest.read_bytes()
+
+    def files():
+        return {path.name: path.read_bytes() for path in manifest.parent.iterdir()}
+    for kept in (len(content) * 2 // 3, len(content) // 2, len(content) // 4):
+        for changed in (content[:kept], content[:kept].ljust(len(content), b"\0")):
+            manifest.write_bytes(changed)
+            before = files()
+            yield
+            check(files() == before, f"a refused start has changed the store, with {kept} of {len(content)} bytes")
+    manifest.write_bytes(content)
+
+
+def restore(tools, node, snapshot, flags):
+    """Afterwards only the tables have the node's keys."""
+    shutil.rmtree(node.data_dir)
+    named = [word for flag in ("--name", "--data-dir", "--initial-cluster", "--initial-advertise-peer-urls")
+             for word in (flag, node.command[node.command.index(flag) + 1])]
+    done = run([tools.lockstep, "snapshot", "restore", snapshot, *named, *flags])
+    check(done.returncode == 0, done)
+
+
+def save_one_key(tools, cluster, directory):
+    cluster.start()
+    leader = tools.await_leader(cluster.nodes) or cluster.nodes[0]
+    check(tools.put(leader, "key", "value").returncode == 0, "no put")
+    snapshot = os.path.join(directory, "snapshot")
+    check(run([tools.lockstep, "snapshot", "save", snapshot, "--endpoints", leader.client]).returncode == 0, "no snapshot")
+    for node in cluster.nodes:
+        node.terminate()
+    return snapshot
 
 
 def new_key(directory, name):
@@ -104,5 +141,47 @@ def a_document_store_opens_and_loses_nothing(tools, directory):
             check(docs("put", "notes", "{}").returncode != 0 and docs("doctor").returncode != 0, "corruption is not noticed")
 
 
+def a_refused_node_keeps_its_tables(tools, directory):
+    for name, flags in (("plain", []), ("encrypted", [KEY, new_key(directory, "key")])):
+        os.mkdir(own := os.path.join(directory, name))
+        with Cluster(tools.serve, 1, own, extra=flags) as cluster:
+            node, = cluster.nodes
+            restore(tools, node, save_one_key(tools, cluster, own), flags)
+            for _ in lost_ends(node.data_dir):
+                done = run(node.command)
+                check(done.returncode == 1 and "MANIFEST" in done.stderr, done)
+            node.start()
+            tools.await_leader([node])
+            check(tools.get(node, "key") == "value", "the key is lost")
+
+
+def a_member_gets_the_state_from_its_peers(tools, directory):
+    with Cluster(tools.serve, 3, directory) as cluster:
+        snapshot = save_one_key(tools, cluster, directory)
+        for node in cluster.nodes:
+            restore(tools, node, snapshot, [])
+        harmed = cluster.nodes[0]
+        manifest = manifest_of(harmed.data_dir)
+        os.truncate(manifest, manifest.stat().st_size // 2)
+        cluster.start()
+        tools.await_leader(cluster.nodes)
+        wait_until("the member has the key", lambda: tools.get(harmed, "key", "s") == "value")
+        check("replica.state_lost" in harmed.log(), "the member has not lost its state")
+
+
+def a_refused_document_store_keeps_its_tables(tools, directory):
+    for name, flags in (("plain", []), ("encrypted", ["--passphrase-file", new_key(directory, "passphrase")])):
+        store = os.path.join(directory, name)
+
+        def docs(command, *words):
+            return run([tools.lockstep, "docs", command, store, *words, *flags])
+        check(docs("init").returncode == 0 and docs("put", "notes", "{}").returncode == 0, "no store")
+        for _ in lost_ends(store):
+            for done in [docs("put", "notes", "{}")] + ([docs("rekey")] if flags else []):
+                check(done.returncode != 0 and "MANIFEST" in done.stderr, done)
+        check(docs("put", "notes", "{}").returncode == 0 and docs("count", "notes").stdout.strip() == "2", "a document is lost")
+
+
 if __name__ == "__main__":
-    main([a_single_node_starts_and_loses_nothing, an_encrypted_node_does_too, a_document_store_opens_and_loses_nothing])
+    main([a_single_node_starts_and_loses_nothing, an_encrypted_node_does_too, a_document_store_opens_and_loses_nothing,
+          a_refused_node_keeps_its_tables, a_member_gets_the_state_from_its_peers, a_refused_document_store_keeps_its_tables])

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "framework/base/status_macros.h"
+#include "framework/machine/unlisted_files.h"
 
 namespace lockstep::replication {
 namespace {
@@ -89,7 +90,7 @@ class CountedGroup final : public machine::GroupStore {
   Countdown& countdown_;
 };
 
-class CountedStore final : public machine::OrderedStore {
+class CountedStore final : public machine::OrderedStore, public machine::UnlistedFiles {
  public:
   CountedStore(std::unique_ptr<OrderedStore> below, Countdown& countdown)
       : below_(std::move(below)), countdown_(countdown) {}
@@ -110,6 +111,9 @@ class CountedStore final : public machine::OrderedStore {
     return below_->VerifyNextFile(fiber, after);
   }
   absl::Status ReadAgain(Fiber& fiber) override { return below_->ReadAgain(fiber); }
+  absl::StatusOr<bool> HasUnlistedFiles() const override {
+    return machine::StoreHasUnlistedFiles(*below_);
+  }
   uint64_t DiskBytes() const override { return below_->DiskBytes(); }
   absl::Status health() const override { return below_->health(); }
 

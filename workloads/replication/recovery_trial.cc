@@ -32,6 +32,15 @@ constexpr Duration kCallLimit = Seconds(20);
 
 void IgnoreReport(const std::string&) {}
 
+absl::StatusOr<std::string> ReadSmallFile(Fiber& fiber, Environment& environment,
+                                          const std::string& path) {
+  ASSIGN_OR_RETURN(const auto file, environment.disk.Open(fiber, path, runtime::OpenMode::kRead));
+  ASSIGN_OR_RETURN(const uint64_t size, file->Size(fiber));
+  std::string bytes(size, '\0');
+  RETURN_IF_ERROR(file->Read(fiber, 0, absl::MakeSpan(bytes)).status());
+  return bytes;
+}
+
 class RecoveryTrial final {
  public:
   explicit RecoveryTrial(Trial& trial) : trial_(trial), host_(trial, trial.OneIn(3) ? 2 : 1) {
@@ -61,6 +70,7 @@ class RecoveryTrial final {
       trial_.OneIn(3) ? Force() : BackUpAndRestore();
       has_recovered_ = true;
       host_.node().PowerLoss();
+      if (!trial_.has_failed() && options_.store_reader.open && trial_.OneIn(2)) LoseManifestEnd();
       if (!trial_.has_failed()) trial_.ExpectOk(Serve(), "a start after a recovery");
     }
     if (has_recovered_ && trial_.NextStep(kRecoveries + 1)) ExpectRefusal();
@@ -188,6 +198,39 @@ class RecoveryTrial final {
       await(fiber, [&] { return node.size() == 0; });
     });
     return status;
+  }
+
+  // Synced records of the manifest are cut off, or read as zeros. The node serves all of its rows,
+  // or refuses to start. Then it gets the manifest back, and the next start must find every table.
+  void LoseManifestEnd() {
+    const std::string store =
+        absl::StrCat("shard-", options_.group.value() % host_.node().shard_count(), "/db/");
+    std::string path;
+    std::string intact;
+    const auto replace = [&](Fiber& fiber, Environment& environment,
+                             const std::string& bytes) -> absl::Status {
+      ASSIGN_OR_RETURN(const auto file,
+                       environment.disk.Open(fiber, path, runtime::OpenMode::kReadWrite));
+      RETURN_IF_ERROR(file->Truncate(fiber, bytes.size()));
+      return file->WriteAndSync(fiber, 0, bytes);
+    };
+    const absl::Status lost = RunTool([&](Fiber& fiber, Environment& environment) -> absl::Status {
+      ASSIGN_OR_RETURN(const std::string current,
+                       ReadSmallFile(fiber, environment, store + "CURRENT"));
+      path = store + current.substr(0, current.find('\n'));
+      ASSIGN_OR_RETURN(intact, ReadSmallFile(fiber, environment, path));
+      std::string bytes = intact.substr(0, 1 + trial_.Below(intact.size() - 1));
+      if (trial_.OneIn(2)) bytes.resize(intact.size());
+      return replace(fiber, environment, bytes);
+    });
+    if (!trial_.ExpectOk(lost, "changing the manifest")) return;
+    const absl::Status served = Serve();
+    if (served.ok()) return;
+    trial_.ExpectCode(served, StatusCode::kDataLoss, "a start without the end of the manifest");
+    trial_.ExpectOk(RunTool([&](Fiber& fiber, Environment& environment) {
+                      return replace(fiber, environment, intact);
+                    }),
+                    "putting the manifest back");
   }
 
   // A lone member that cannot read all of its data must not serve or back up the rest.

@@ -1,6 +1,7 @@
 // Parts of the store against plain models, in states that the random calls of store_trial.cc do
 // not bring about.
 #include <rocksdb/db.h>           // lint: allow(home) this tests what the store gives to RocksDB
+#include <rocksdb/file_system.h>  // lint: allow(home) the same
 #include <rocksdb/listener.h>     // lint: allow(home) the same
 #include <rocksdb/memtablerep.h>  // lint: allow(home) the same
 
@@ -19,6 +20,7 @@
 #include "framework/store/rocks_store.h"
 #include "framework/store/rocks_version.h"
 #include "framework/store/torn_manifest.h"
+#include "framework/store/unlisted_tables.h"
 #include "sim/rocks_env.h"
 #include "workloads/replication/tally_machine.h"
 #include "workloads/replication/trials.h"
@@ -82,6 +84,7 @@ class StorePartsTrial final {
     UseMemtable();
     options_.path = "/" + directory_;
     trial_.ExpectOk(UseStore(), "a call of the store");
+    trial_.ExpectOk(FindUnlistedTable(), "looking for unlisted tables");
     CheckPaddedManifest();
     CheckTornManifest();
     HearOfError();
@@ -201,6 +204,20 @@ class StorePartsTrial final {
       trial_.Expect(read == rows, "a purge disturbs a reader");
     }
     return purge(Seconds(60));
+  }
+
+  absl::Status FindUnlistedTable() {
+    RETURN_IF_ERROR(store::RocksStore::Open(fiber_, options_).status());
+    const bool is_added = trial_.OneIn(2);
+    if (is_added) {
+      trial_.Expect(rocksdb::WriteStringToFile(env_->GetFileSystem().get(), "table",
+                                               options_.path + "/999999.sst")
+                        .ok(),
+                    "a table cannot be written");
+    }
+    ASSIGN_OR_RETURN(const bool is_found, store::HasUnlistedTables(options_));
+    trial_.Expect(is_found == is_added, "a store is wrong about its unlisted tables");
+    return absl::OkStatus();
   }
 
   // Zeros fill the end of a block that has no room for a header.
