@@ -1,5 +1,6 @@
 #include "framework/store/manifest_check.h"
 
+#include <rocksdb/db.h>
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
 
@@ -7,6 +8,7 @@
 #include <memory>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
@@ -36,8 +38,29 @@ rocksdb::Status ReadWhole(rocksdb::FileSystem& files, const std::string& path, s
   return status;
 }
 
+// What a database has synced of a manifest. Empty if that is unknown.
+struct SyncedManifest final {
+  std::string name;
+  uint64_t bytes = 0;
+};
+
+absl::StatusOr<SyncedManifest> SyncedManifestOf(rocksdb::DB& db) {
+  SyncedManifest synced;
+  std::vector<std::string> names;  // with a leading slash
+  RETURN_IF_ERROR(FromRocks(db.GetLiveFiles(names, &synced.bytes, /*flush_memtable=*/false)));
+  for (const std::string& name : names) {
+    if (name.starts_with("/MANIFEST-")) synced.name = name;
+  }
+  return synced;
+}
+
+bool HasRecordsUpTo(std::string_view manifest, uint64_t end) {
+  return manifest.size() >= end && !manifest::FindBadRecord(manifest.substr(0, end));
+}
+
 absl::StatusOr<uint64_t> CheckManifestOnce(rocksdb::Env& env, const std::string& path,
-                                           bool is_sealed, bool reads_as_at_start) {
+                                           bool is_sealed, bool reads_as_at_start,
+                                           const SyncedManifest& synced) {
   RETURN_IF_ERROR(CheckCurrentFile(env, path, is_sealed));
   std::string name;
   RETURN_IF_ERROR(FromRocks(ReadFileToString(&env, path + "/CURRENT", &name)));
@@ -46,17 +69,21 @@ absl::StatusOr<uint64_t> CheckManifestOnce(rocksdb::Env& env, const std::string&
   const rocksdb::Status read = reads_as_at_start
                                    ? ReadFileToString(&env, manifest, &bytes)
                                    : ReadWhole(*env.GetFileSystem(), manifest, &bytes);
-  if (read.ok() && IsManifestIntact(bytes)) return bytes.size();
+  // A new manifest may have replaced the synced one meanwhile.
+  const uint64_t synced_bytes = manifest == path + synced.name ? synced.bytes : 0;
+  if (read.ok() && IsManifestIntact(bytes) && HasRecordsUpTo(bytes, synced_bytes))
+    return bytes.size();
   if (!read.ok() && !read.IsCorruption()) return FromRocks(read);
   return absl::DataLossError(absl::StrCat("the file ", manifest, " is damaged"));
 }
 
 absl::StatusOr<uint64_t> CheckRepeatedly(rocksdb::Env& env, const std::string& path, bool is_sealed,
-                                         bool reads_as_at_start) {
+                                         bool reads_as_at_start,
+                                         const SyncedManifest& synced = {}) {
   absl::StatusOr<uint64_t> checked;
   // What a read returns by mistake, once, is no damage; and a new manifest may take its place.
   for (int attempt = 0; attempt < kAttempts; ++attempt) {
-    checked = CheckManifestOnce(env, path, is_sealed, reads_as_at_start);
+    checked = CheckManifestOnce(env, path, is_sealed, reads_as_at_start, synced);
     if (checked.ok()) break;
   }
   return checked;
@@ -106,6 +133,12 @@ bool IsManifestIntact(std::string_view bytes) {
 absl::StatusOr<uint64_t> CheckManifest(rocksdb::Env& env, const std::string& path, bool is_sealed) {
   // A sealed one was written in pieces of any size, and opens from its beginning only.
   return CheckRepeatedly(env, path, is_sealed, /*reads_as_at_start=*/is_sealed);
+}
+
+absl::StatusOr<uint64_t> CheckOpenManifest(rocksdb::DB& db, bool is_sealed) {
+  ASSIGN_OR_RETURN(const SyncedManifest synced, SyncedManifestOf(db));
+  return CheckRepeatedly(*db.GetEnv(), db.GetName(), is_sealed, /*reads_as_at_start=*/is_sealed,
+                         synced);
 }
 
 absl::Status CheckClosedManifest(rocksdb::Env& env, const std::string& path, bool is_sealed) {

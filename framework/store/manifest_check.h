@@ -11,6 +11,7 @@
 #include "absl/status/statusor.h"
 
 namespace rocksdb {
+class DB;
 class Env;
 class FSSequentialFile;
 }  // namespace rocksdb
@@ -26,6 +27,9 @@ bool IsManifestIntact(std::string_view bytes);
 // that can be had; how many bytes. DATA_LOSS: one of them is damaged, whatever the database in
 // memory says. Changes nothing, blocks. `env`: as RocksDB sees the files.
 absl::StatusOr<uint64_t> CheckManifest(rocksdb::Env& env, const std::string& path, bool is_sealed);
+// The same for a database that is open for writing. It knows how much of its manifest is synced, so
+// none of that may be torn or missing.
+absl::StatusOr<uint64_t> CheckOpenManifest(rocksdb::DB& db, bool is_sealed);
 // The same for a closed database, whose manifest a power loss may have torn (torn_manifest.h).
 absl::Status CheckClosedManifest(rocksdb::Env& env, const std::string& path, bool is_sealed);
 

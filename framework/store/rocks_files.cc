@@ -53,6 +53,18 @@ bool GivesFirstByte(rocksdb::FileSystem& files, const std::string& path) {
          file->Read(0, 1, options.io_options, &read, &byte, nullptr).ok() && !read.empty();
 }
 
+// Blocks. A sealed manifest is read through the cache of the operating system, which hides damage.
+void DropCachedManifests(rocksdb::FileSystem& files, const std::string& directory) {
+  std::vector<std::string> names;
+  if (!files.GetChildren(directory, {}, &names, nullptr).ok()) return;
+  for (const std::string& name : names) {
+    std::unique_ptr<rocksdb::FSRandomAccessFile> file;
+    if (name.starts_with("MANIFEST-") &&
+        files.NewRandomAccessFile(absl::StrCat(directory, "/", name), {}, &file, nullptr).ok())
+      file->InvalidateCache(0, 0).PermitUncheckedError();
+  }
+}
+
 // Whether the medium says that it has lost what was asked for. Whatever else keeps a file from
 // being read (no descriptor, no memory, no permission, a server that is gone, a call that the
 // system does not know) says nothing about its bytes.
@@ -142,7 +154,13 @@ absl::StatusOr<uint64_t> RocksFiles::CheckTheManifest(Fiber& fiber) {
   if (options_.embedded) return uint64_t{0};
   absl::StatusOr<uint64_t> checked;
   Run(fiber, [&] {
-    checked = CheckManifest(*reader_.db().GetEnv(), options_.path, options_.seal.cipher != nullptr);
+    rocksdb::DB& db = reader_.db();
+    const bool is_sealed = options_.seal.cipher != nullptr;
+    if (is_sealed) DropCachedManifests(*options_.env->GetFileSystem(), options_.path);
+    // Only OpenToRead clears that option, and it leaves a torn end in place.
+    checked = db.GetDBOptions().create_if_missing
+                  ? CheckOpenManifest(db, is_sealed)
+                  : CheckManifest(*db.GetEnv(), options_.path, is_sealed);
   });
   // A device that does not answer now may do so in the next pass.
   if (!checked.ok() && !absl::IsDataLoss(checked.status())) return uint64_t{0};

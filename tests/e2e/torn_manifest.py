@@ -74,10 +74,11 @@ def restore(tools, node, snapshot, flags):
 
 def save_one_key(tools, cluster, directory):
     cluster.start()
-    leader = tools.await_leader(cluster.nodes) or cluster.nodes[0]
-    check(tools.put(leader, "key", "value").returncode == 0, "no put")
+    tools.await_leader(cluster.nodes)
+    first = cluster.nodes[0]
+    check(tools.put(first, "key", "value").returncode == 0, "no put")
     snapshot = os.path.join(directory, "snapshot")
-    check(run([tools.lockstep, "snapshot", "save", snapshot, "--endpoints", leader.client]).returncode == 0, "no snapshot")
+    check(run([tools.lockstep, "snapshot", "save", snapshot, "--endpoints", first.client]).returncode == 0, "no snapshot")
     for node in cluster.nodes:
         node.terminate()
     return snapshot
@@ -169,6 +170,25 @@ def a_member_gets_the_state_from_its_peers(tools, directory):
         check("replica.state_lost" in harmed.log(), "the member has not lost its state")
 
 
+def the_scrubber_notices_a_lost_end(tools, directory):
+    for name, flags in (("plain", []), ("encrypted", [KEY, new_key(directory, "key")])):
+        os.mkdir(own := os.path.join(directory, name))
+        with Cluster(tools.serve, 1, own, extra=flags) as cluster:
+            node, = cluster.nodes
+            node.start()
+            tools.await_leader([node])
+            check(tools.put(node, "key", os.urandom(50_000).hex()).returncode == 0, "no put")
+            node.terminate()
+            # The first pass then takes some seconds to come to the manifest.
+            node.command.append("--scrub-rate=20000")
+            node.start()
+            tools.await_leader([node])
+            with open(manifest_of(node.data_dir), "r+b") as manifest:
+                manifest.seek(-20, os.SEEK_END)
+                manifest.write(bytes(20))
+            wait_until("the scrubber notices", lambda: "scrub.store_damaged" in node.log(), 60)
+
+
 def a_refused_document_store_keeps_its_tables(tools, directory):
     for name, flags in (("plain", []), ("encrypted", ["--passphrase-file", new_key(directory, "passphrase")])):
         store = os.path.join(directory, name)
@@ -184,4 +204,5 @@ def a_refused_document_store_keeps_its_tables(tools, directory):
 
 if __name__ == "__main__":
     main([a_single_node_starts_and_loses_nothing, an_encrypted_node_does_too, a_document_store_opens_and_loses_nothing,
-          a_refused_node_keeps_its_tables, a_member_gets_the_state_from_its_peers, a_refused_document_store_keeps_its_tables])
+          a_refused_node_keeps_its_tables, a_member_gets_the_state_from_its_peers, a_refused_document_store_keeps_its_tables,
+          the_scrubber_notices_a_lost_end])

@@ -504,6 +504,26 @@ TEST(RocksStore, ADamagedManifestIsToldBeforeTheNextStart) {
   });
 }
 
+TEST(RocksStore, TheSyncedEndOfAnOpenManifestMayNotBeTorn) {
+  RunInFiber([](Fiber& fiber) {
+    for (const bool is_cut : {false, true}) {
+      for (const size_t lost : {5, 60}) {
+        const RocksStoreOptions options = Options();
+        const auto store = MustOpen(fiber, options);
+        const auto group = store->Group(GroupId(1));
+        Change(fiber, *group, [&](StoreTransaction& t) { t.Put(Column::kPrimary, "a", "v"); });
+        ASSERT_TRUE(store->Flush(fiber).ok());
+        ASSERT_TRUE(VerifyAll(fiber, *store).ok());
+        const std::string manifest = ManifestOf(options.path);
+        const size_t size = std::filesystem::file_size(manifest);
+        std::filesystem::resize_file(manifest, size - lost);
+        if (!is_cut) std::filesystem::resize_file(manifest, size);
+        EXPECT_TRUE(absl::IsDataLoss(VerifyAll(fiber, *store).status())) << is_cut << " " << lost;
+      }
+    }
+  });
+}
+
 TEST(RocksStore, WhatCannotBeReadIsReadAgainUntilItCanOrCountsAsDamage) {
   RunInFiber([](Fiber& fiber) {
     const auto files = std::make_shared<BrokenFiles>();
