@@ -337,6 +337,21 @@ def a_large_answer_is_whole(tools, directory):
         check(status == 200 and [kv["value"] for kv in json.loads(text)["kvs"]] == values, "something else came back")
 
 
+def each_message_of_a_stream_is_one_chunk(tools, directory):
+    """etcd3gw parses each chunk as one message."""
+    with serving(tools.serve, directory, "lockstep") as cluster:
+        address = cluster.nodes[0].client
+        ask(address, "POST", "/v3/kv/put", {"key": b64("k"), "value": b64("v")})
+        watches = json.dumps({"create_request": {"key": b64("k"), "start_revision": 1}}) * 20
+        with socket.create_connection(address.split(":"), timeout=20) as connection, connection.makefile("rb") as response:
+            connection.sendall(f"POST /v3/watch HTTP/1.1\r\nHost: {address}\r\nContent-Length: {len(watches)}\r\n\r\n{watches}".encode())
+            while response.readline().strip():
+                pass
+            for _ in range(40):
+                chunk = response.read(int(response.readline(), 16) + 2)
+                check(chunk.count(b'"result"') == 1 and "result" in json.loads(chunk), chunk)
+
+
 if __name__ == "__main__":
     def answers_of_etcd_and_ours_are_equal(tools, directory):
         tools.etcd, why = fetch_etcd(tools.build)
@@ -344,4 +359,4 @@ if __name__ == "__main__":
             return print("      left out: " + why)
         return every_answer_is_etcds(tools, directory)
     main([answers_of_etcd_and_ours_are_equal, pages_tell_monitors_what_they_want_to_know, curl_is_answered_however_it_asks,
-          flags_say_who_may_ask, bad_bodies_are_refused_and_hurt_nobody, a_large_answer_is_whole])
+          flags_say_who_may_ask, bad_bodies_are_refused_and_hurt_nobody, a_large_answer_is_whole, each_message_of_a_stream_is_one_chunk])

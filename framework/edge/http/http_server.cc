@@ -24,6 +24,17 @@ constexpr Duration kPatience = Seconds(1);
 // A client that was refused still sends for a moment; a reset would swallow the answer.
 constexpr Duration kRefusalLinger = Seconds(1);
 
+// Some of etcd's clients parse each chunk of a stream as one JSON value.
+std::string EncodeChunkPerLine(std::string_view lines) {
+  std::string chunks;
+  while (!lines.empty()) {
+    const size_t size = std::min(lines.find('\n'), lines.size() - 1) + 1;
+    chunks += EncodeChunk(lines.substr(0, size));
+    lines.remove_prefix(size);
+  }
+  return chunks;
+}
+
 }  // namespace
 
 struct HttpServer::Connection final {
@@ -200,7 +211,10 @@ bool HttpServer::Send(Fiber& fiber, Connection& connection, const HttpResponse& 
       return Write(fiber, connection, head) && Write(fiber, connection, body);
     return Write(fiber, connection, head.append(body));
   }
+  const bool has_json_lines =
+      !response.is_complete && response.headers.Find("Content-Type") == "application/json";
   const auto framed = [&](const std::string& piece) {
+    if (framing.is_chunked && has_json_lines) return EncodeChunkPerLine(piece);
     return framing.is_chunked ? EncodeChunk(piece) : piece;
   };
   // (An empty chunk would be the last one.)
