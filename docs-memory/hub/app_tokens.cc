@@ -42,6 +42,15 @@ bool IsSharedSpace(std::string_view space, const std::vector<std::string>& patte
   return is_shared;
 }
 
+// A provider that copies `email` into a custom claim leaves `email_verified` at the top level.
+bool IsUnverified(const access::Jwt& jwt, const std::string& claim) {
+  const std::string last_part = claim.substr(claim.find_last_of("/.:") + 1);
+  if (jwt.IsFalse(claim + "_verified") || jwt.IsFalse(last_part + "_verified")) return true;
+  // The issuer assigns `sub`. Any other claim may be a copy under another name.
+  return claim != "sub" && jwt.String(claim) == jwt.String("email") &&
+         jwt.IsFalse("email_verified");
+}
+
 }  // namespace
 
 bool IsSharedSpacePattern(std::string_view pattern) {
@@ -90,7 +99,7 @@ absl::StatusOr<Claims> AppTokens::ClaimsOf(const access::Jwt& jwt) const {
   if (jwt.String("sts") == "pending")
     return absl::UnauthenticatedError("the JWT's session is pending (sts): finish signing in");
   // Many issuers let anybody sign up with another's address.
-  if (!options_.allows_unverified && jwt.IsFalse(options_.space_claim + "_verified")) {
+  if (!options_.allows_unverified && IsUnverified(jwt, options_.space_claim)) {
     return absl::UnauthenticatedError(
         absl::StrCat("the JWT's claim '", options_.space_claim,
                      "' is not verified, so it may name another user: verify it with the issuer. "

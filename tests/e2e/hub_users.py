@@ -173,6 +173,15 @@ def an_unverified_address_names_nobody(tools, directory):
         same(named(email_verified=False), own)
 
 
+def a_copy_of_an_unverified_address_names_nobody(tools, directory):
+    for number, (claim, more) in enumerate((("https://app.example/email", {}), ("upn", {"email": "ann@example.com"}))):
+        pathlib.Path(own := f"{directory}/{number}").mkdir()
+        with users_hub(tools, 1, own, "--jwt-namespace-claim=" + claim) as (hub, login):
+            claims = {claim: "ann@example.com", **more}
+            good, bad = (who(Api(hub), login.token("1", email_verified=said, **claims)) for said in (True, False))
+            check(good.startswith("sha256-") and "not verified" in bad, (good, bad))
+
+
 def a_jwt_opens_its_own_namespace_only(tools, directory):
     # With peer certificates, because the node's own network would speak TLS to the key server.
     certs = str(pathlib.Path(directory, "certs"))
@@ -683,6 +692,7 @@ if __name__ == "__main__":
     main([a_jwt_opens_its_own_namespace_only, keys_rotate_and_their_server_goes_away, wrong_flags_are_refused,
           keys_come_over_https_once_the_upgrade_is_finished, claims_name_the_tenant_and_the_namespace,
           tokens_have_the_shapes_of_providers, no_subject_opens_a_shared_namespace, an_unverified_address_names_nobody,
+          a_copy_of_an_unverified_address_names_nobody,
           a_live_sync_follows_its_token_file, tokens_are_listed_and_revoked_by_id, a_full_namespace_stops_only_its_user,
           deletions_behind_a_long_queue_free_a_quota, erasure_reaches_all_files_and_devices, a_restored_backup_is_erased_again,
           a_restore_suspends_jwts_and_an_erasure_reaches_later_devices, what_a_user_leaves_behind_is_trimmed,
