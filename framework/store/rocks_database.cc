@@ -16,6 +16,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "framework/base/check.h"
 #include "framework/base/computed_once.h"
 #include "framework/base/status_macros.h"
@@ -92,19 +93,34 @@ absl::StatusOr<std::set<std::string>> TablesIn(rocksdb::Env& env, const std::str
   return std::set(names.begin(), names.end());
 }
 
+absl::Status WithWayOut(const absl::Status& corruption) {
+  // RocksDB also looks for a missing table under LevelDB's name, and reports that one.
+  std::string text = absl::StrReplaceAll(corruption.message(), {{".ldb", ".sst"}});
+  if (absl::StrContains(text, "No such file")) {
+    absl::StrAppend(&text,
+                    "; either that table was deleted, or the MANIFEST file has lost the record "
+                    "that replaced it");
+  }
+  return absl::DataLossError(
+      absl::StrCat(text,
+                   "; put an intact copy of the file back, or restore a backup. A member with "
+                   "peers gets the state from them (docs/operations/storage.md, \"Corruption\")"));
+}
+
 // What RocksDB makes of a damaged CURRENT is a manifest that nobody knows of.
 absl::Status WhyNotOpen(const rocksdb::Status& status, rocksdb::Env& env,
                         const RocksStoreOptions& options) {
   const absl::Status current = CheckCurrentFile(env, options.path, options.seal.cipher != nullptr);
   if (absl::IsDataLoss(current)) return current;
+  if (status.IsCorruption()) return WithWayOut(FromRocks(status));
   if (!status.IsInvalidArgument() ||
       !absl::StrContains(status.ToString(), "Column family not found"))
     return FromRocks(status);
   // A crash may interrupt the creation of the columns, but no table is written before they exist.
   ASSIGN_OR_RETURN(const std::set<std::string> tables, TablesIn(env, options.path));
   if (tables.empty()) return absl::NotFoundError(absl::StrCat(options.path, ": there is no store"));
-  return absl::DataLossError(
-      absl::StrCat("the MANIFEST file in ", options.path, " has lost the records of its tables"));
+  return WithWayOut(absl::DataLossError(
+      absl::StrCat("the MANIFEST file in ", options.path, " has lost the records of its tables")));
 }
 
 rocksdb::ColumnFamilyDescriptor ColumnToWrite(size_t slot, const rocksdb::Options& rocks,

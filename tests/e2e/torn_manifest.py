@@ -156,6 +156,16 @@ def a_refused_node_keeps_its_tables(tools, directory):
             check(tools.get(node, "key") == "value", "the key is lost")
 
 
+def a_missing_table_is_named_with_a_way_out(tools, directory):
+    with Cluster(tools.serve, 1, directory) as cluster:
+        node, = cluster.nodes
+        restore(tools, node, save_one_key(tools, cluster, directory), [])
+        table = max(pathlib.Path(node.data_dir).rglob("*.sst"))
+        table.unlink()
+        done = run(node.command)
+        check(done.returncode == 1 and all(words in done.stderr for words in (table.name, "lost the record", "restore a backup")), done)
+
+
 def a_member_gets_the_state_from_its_peers(tools, directory):
     with Cluster(tools.serve, 3, directory) as cluster:
         snapshot = save_one_key(tools, cluster, directory)
@@ -205,4 +215,4 @@ def a_refused_document_store_keeps_its_tables(tools, directory):
 if __name__ == "__main__":
     main([a_single_node_starts_and_loses_nothing, an_encrypted_node_does_too, a_document_store_opens_and_loses_nothing,
           a_refused_node_keeps_its_tables, a_member_gets_the_state_from_its_peers, a_refused_document_store_keeps_its_tables,
-          the_scrubber_notices_a_lost_end])
+          the_scrubber_notices_a_lost_end, a_missing_table_is_named_with_a_way_out])
