@@ -77,6 +77,31 @@ std::vector<RepairStep> RenewalSteps(const Report::Certificate& certificate) {
                     ".new ", file)}};
 }
 
+// The error is worded by disk/exhausted_resource.cc and the C library.
+RepairStep StepAgainstLimit(const std::string& error, const std::string& directory) {
+  const std::string resumes = " The member resumes by itself.";
+  if (absl::StrContains(error, "quota")) {
+    return {
+        "On its host, raise the quota of the member's user, group or project, or delete other "
+        "files that count against it." +
+        resumes};
+  }
+  if (absl::StrContains(error, "LimitFSIZE")) {
+    return {
+        "On its host, lift the limit with `prlimit --fsize=unlimited --pid PID`, and also where "
+        "the member is started." +
+        resumes};
+  }
+  if (absl::StrContains(error, "File too large"))
+    return {"Stop the member, and move its data to a file system that allows larger files."};
+  if (absl::StrContains(error, "inodes"))
+    return {"On its host, delete files outside the data directory." + resumes,
+            "df -i " + directory};
+  return {
+      "On its host, check the pool or server behind this file system, which may be full." + resumes,
+      "df -h " + directory};
+}
+
 void CheckDisk(const Report& report, Findings& findings) {
   if (!report.is_disk_full) return;
   const std::string directory = ShellWord(report.data_dir);
@@ -90,9 +115,7 @@ void CheckDisk(const Report& report, Findings& findings) {
          report.name,
          absl::StrCat("it cannot write, although its disk has ", ShownBytes(report.disk_free_bytes),
                       " free: ", report.disk_error),
-         {{"On its host, free what the error names, or raise its limit. For inodes, delete files "
-           "outside the data directory. The member resumes by itself.",
-           "df -i " + directory}}});
+         {StepAgainstLimit(report.disk_error, directory)}});
     return;
   }
   findings.push_back(

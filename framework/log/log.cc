@@ -412,6 +412,8 @@ void Log::Core::NoteSyncTime(MonoTime now, Duration took) {
 // sync first (docs/decisions/0037-want-of-space-at-a-data-sync.md).
 template <typename Operation>
 absl::Status Log::Core::WaitingForSpace(Fiber& fiber, const Operation& operation) {
+  constexpr Duration kRepeatPause = Seconds(5);  // the cause may change
+  MonoTime repeat_at = fiber.now() + kRepeatPause;
   for (;;) {
     const absl::Status status = operation();
     if (out_of_space_ != absl::IsResourceExhausted(status)) {
@@ -421,6 +423,11 @@ absl::Status Log::Core::WaitingForSpace(Fiber& fiber, const Operation& operation
                               {{"full", int{out_of_space_}}, {"error", status.message()}});
     }
     if (!out_of_space_) return status;
+    if (fiber.now() >= repeat_at) {
+      repeat_at = fiber.now() + kRepeatPause;
+      environment_.trace.Emit(runtime::TraceLevel::kInfo, "disk.still_full",
+                              {{"error", status.message()}});
+    }
     fiber.SleepFor(options_.no_space_pause);
   }
 }

@@ -58,6 +58,8 @@ absl::Status AwaitSpaceForStore(Fiber& fiber, runtime::Environment& environment,
     }
     rounds_left = lacks_space ? kRoundsOfPeace : std::max(rounds_left - 1, 0);
     if (!lacks_space) continue;
+    environment.trace.Emit(runtime::TraceLevel::kInfo, "disk.still_full",
+                           {{"error", store.health().ToString()}});
     const absl::Status flush = store.StartFlush();
     if (!flush.ok() && LacksSpace(store) && HasRoom(fiber, environment.disk, directory)) {
       return store.health();

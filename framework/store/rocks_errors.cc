@@ -39,7 +39,7 @@ class Listener final : public BackgroundErrors, public rocksdb::EventListener {
   }
   std::string space_error() const override {
     const Guard guard(mutex_);
-    return space_error_;
+    return flush_lacks_space_ || compaction_lacks_space_ ? space_error_ : "";
   }
   bool flush_failed() const override {
     const Guard guard(mutex_);

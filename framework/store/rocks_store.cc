@@ -127,7 +127,8 @@ class OpenStore final : public machine::OrderedStore,
     if (!reader_.failure().ok()) return reader_.failure();
     absl::Status failure = database_->errors->failure();
     if (failure.ok() && (LacksSpace() || merges_without_space_ > 0)) {
-      const std::string cause = database_->errors->space_error();
+      const std::string cause =
+          merges_without_space_ > 0 ? merge_error_ : database_->errors->space_error();
       return absl::ResourceExhaustedError(absl::StrCat("there is no space for what is in memory",
                                                        cause.empty() ? "" : ": ", cause));
     }
@@ -187,6 +188,7 @@ class OpenStore final : public machine::OrderedStore,
   const bool defers_rows_;
   bool is_ingesting_ = false;
   size_t merges_without_space_ = 0;
+  std::string merge_error_;  // of the last of them
   absl::Status failed_;
   rocksdb::WriteBatch batch_;  // reused: a fresh one costs page faults
   rocksdb::SequenceNumber flush_asked_ = 0;
@@ -371,6 +373,7 @@ absl::Status OpenStore::WriteSpilled(Fiber& fiber, RocksTransaction& transaction
     if (failed_.ok()) Fail(std::move(status));
     return RefusalToWrite();
   }
+  merge_error_ = std::string(status.message());
   ++merges_without_space_;
   const absl::Cleanup waited = [this] { --merges_without_space_; };
   fiber.SleepFor(kMergeRetryPause);

@@ -226,7 +226,7 @@ def doctor_names_the_call_and_what_it_lacks(tools, directory):
         await_writes(node)
 
         resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE, (MIB, resource.RLIM_INFINITY))
-        await_finding(node, "File too large", f"limits a file to {MIB} bytes")
+        await_finding(node, "File too large", f"limits a file to {MIB} bytes", "prlimit --fsize")
         resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE, (resource.RLIM_INFINITY, resource.RLIM_INFINITY))
         await_writes(node)
 

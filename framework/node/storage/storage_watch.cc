@@ -34,6 +34,19 @@ bool IsOne(absl::Span<const TraceField> fields, std::string_view key) {
   return number != nullptr && *number == 1;
 }
 
+// Log and store share one error. Whichever still waits after the other has resumed repeats its own
+// with "disk.still_full", which also replaces a cause that has changed.
+void FollowSpaceError(std::string_view name, absl::Span<const TraceField> fields,
+                      std::string& error) {
+  if (name == "log.space" || name == "store.no_space" || name == "disk.still_full") {
+    error = std::string(
+        absl::StripPrefix(std::string(TextOf(fields, "error")), "RESOURCE_EXHAUSTED: "));
+    if (name == "log.space" && !IsOne(fields, "full")) error.clear();
+  } else if (name == "store.has_space" || name == "store.open") {
+    error.clear();
+  }
+}
+
 }  // namespace
 
 void StorageCounts::Add(const StorageCounts& other) {
@@ -76,6 +89,9 @@ std::vector<std::string> DescribeTrouble(const StorageCounts& counts) {
 
 void StorageWatch::Emit(runtime::TraceLevel level, std::string_view name,
                         absl::Span<const TraceField> fields) {
+  FollowSpaceError(name, fields, counts_.space_error);
+  // It comes several times a second, and would not get here at the level debug.
+  if (name == "disk.still_full") level = runtime::TraceLevel::kDebug;
   if (level > runtime::TraceLevel::kDebug) Count(name, fields);
   if (trace_.enabled(level)) trace_.Emit(level, name, fields);
 }
@@ -92,9 +108,7 @@ void StorageWatch::Count(std::string_view name, absl::Span<const TraceField> fie
   } else if (name == "log.failed") {
     ++counts_.log_failed;
   } else if (name == "log.space") {
-    if (!IsOne(fields, "full")) return;
-    ++counts_.log_full;
-    counts_.space_error = TextOf(fields, "error");
+    counts_.log_full += IsOne(fields, "full") ? 1 : 0;
   } else if (name == "scrub.store_damaged" || name == "replica.state_malformed") {
     ++counts_.state_damaged;
   } else if (name == "store.set_aside") {
@@ -103,8 +117,6 @@ void StorageWatch::Count(std::string_view name, absl::Span<const TraceField> fie
     ++counts_.state_lost;
   } else if (name == "store.no_space") {
     ++counts_.state_full;
-    counts_.space_error = std::string(
-        absl::StripPrefix(std::string(TextOf(fields, "error")), "RESOURCE_EXHAUSTED: "));
   } else if (name == "disk.short") {
     ++counts_.disk_short;
   } else if (name == "store.taken_back") {

@@ -42,6 +42,7 @@ absl::StatusOr<bool> StoreCare::Mend(Fiber& fiber, const absl::Status& ended,
           {{"error", ended.ToString()},
            {"advice", "free space or inodes on the disk: this node waits for it"}});
     }
+    environment_.trace.Emit(TraceLevel::kInfo, "disk.still_full", {{"error", ended.ToString()}});
     fiber.SleepFor(options_.pause);
     return true;
   }

@@ -74,6 +74,11 @@ class SpaceLines : public StoreSpaceTest, protected runtime::Trace {
   bool enabled(runtime::TraceLevel) const override { return true; }
   void Emit(runtime::TraceLevel, std::string_view name,
             absl::Span<const runtime::TraceField>) override {
+    // A node's StorageWatch takes the cause from it, and keeps it out of the log.
+    if (name == "disk.still_full") {
+      ++repeats_;
+      return;
+    }
     lines_ += std::string(name) + " ";
   }
   std::string LinesOf(Fiber& fiber, Duration time) {
@@ -87,6 +92,7 @@ class SpaceLines : public StoreSpaceTest, protected runtime::Trace {
                                     plain_.disk,         plain_.offload, plain_.mailbox,
                                     plain_.fault_points, *this};
   std::string lines_;
+  int repeats_ = 0;
 };
 
 TEST_F(SpaceLines, AStoreSaysOnceThatItLacksSpaceAndAfterFiveSecondsThatItHasSome) {
@@ -99,6 +105,7 @@ TEST_F(SpaceLines, AStoreSaysOnceThatItLacksSpaceAndAfterFiveSecondsThatItHasSom
     for (int round = 0; round < 2; ++round) {
       store_.is_full = true;
       EXPECT_EQ(LinesOf(fiber, Seconds(3)), "store.no_space ");
+      EXPECT_EQ(std::exchange(repeats_, 0), 3);
       store_.is_full = false;
       EXPECT_EQ(LinesOf(fiber, Seconds(4)), "");
       EXPECT_EQ(LinesOf(fiber, Seconds(3)), "store.has_space ");

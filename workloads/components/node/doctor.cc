@@ -87,16 +87,23 @@ class DoctorTrial final : public Trial {
     health::Report& report = Any().report;
     report.is_disk_full = OneIn(2);
     report.lacks_outcomes = true;
-    report.disk_error = PickText({"", "open x: no inodes"});
-    const bool has_bytes = !report.disk_error.empty() && OneIn(2);
+    const std::string directory = R"( '/ann'\\''s/)" + report.name.substr(1) + "'\"";
+    const std::vector<std::pair<std::string, std::string>> advised = {
+        {"", ""},
+        {"open x: no inodes", "df -i" + directory},
+        {"write x (its quota of blocks or inodes)", "raise the quota"},
+        {"write x (ulimit -f or LimitFSIZE): File too large", "prlimit --fsize"},
+        {"write x: File too large", "allows larger files"},
+        {"sync x: No space left on device", "df -h" + directory}};
+    const auto [error, advice] = PickFrom(advised);
+    report.disk_error = error;
+    const bool has_bytes = !error.empty() && OneIn(2);
     report.disk_free_bytes = has_bytes ? 2 << 20 : 1023;
-    report.is_disk_full ? Finds("critical disk_full " + report.name,
-                                has_bytes ? "MiB free: open x: no inodes"
-                                          : "1023 B free, with a reserve of 1.5 MiB")
-                        : Finds("warning outcome_journal " + report.name);
-    Says((has_bytes ? "df -i" : "df -h") + std::string(R"( '/ann'\\''s/)") + report.name.substr(1) +
-             "'\"",
-         report.is_disk_full);
+    report.is_disk_full
+        ? Finds("critical disk_full " + report.name,
+                has_bytes ? "MiB free: " + error : "1023 B free, with a reserve of 1.5 MiB")
+        : Finds("warning outcome_journal " + report.name);
+    Says(has_bytes ? advice : "df -h" + directory, report.is_disk_full);
     health::Report alone = report;
     alone.leader = PickText({"", "a0"});
     alone.second_cluster = PickText({"", "rival"});

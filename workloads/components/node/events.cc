@@ -58,6 +58,17 @@ class EventsTrial final : public Trial {
  private:
   using enum runtime::TraceLevel;
 
+  void ChangeAndEndLackOfSpace() {
+    runtime::Trace& watched = watch_;
+    watched.Emit(kInfo, "disk.still_full", {{"error", "a quota"}});
+    Expect("a repeated error is not logged", trace_.Take("disk.still_full").empty(), "");
+    Equal("the call that still finds no space", counts_.space_error, "a quota");
+    const std::string end = PickText({"log.space", "store.has_space", "store.open"});
+    watched.Emit(kInfo, end, {{"full", 0}, {"error", "another"}});
+    trace_.Take(end);
+    Equal("the call without space, afterwards", counts_.space_error, "");
+  }
+
   void ReportStorage() {
     const CountedEvent event = PickFrom(CountedEvents());
     const runtime::TraceLevel level = Pick({kDebug, kInfo, kWarning, kError});
@@ -71,6 +82,7 @@ class EventsTrial final : public Trial {
     const std::string counter(event.counter);
     if (level != kDebug && counter.ends_with("_full"))
       Equal("the call without space", of_two_shards.space_error + "_full", "write " + counter);
+    if (counter.ends_with("_full") && OneIn(2)) ChangeAndEndLackOfSpace();
     std::string troubles;
     for (const replica::StorageCounter& one : replica::StorageCounters()) {
       const std::string name(one.name);
