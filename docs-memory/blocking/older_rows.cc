@@ -21,7 +21,7 @@ absl::Status CheckRowsMayBeWritten(Fiber& fiber, runtime::Environment& environme
     return store::RocksStore::OpenReadOnly(files);
   }();
   RETURN_IF_ERROR(rows.status());
-  const absl::Status opened =
+  absl::Status opened =
       OfflineStore::Open(fiber, environment, **rows, LogOf(options, cipher)).status();
   const store::ForkGuard no_fork;
   rows->reset();

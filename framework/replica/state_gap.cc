@@ -36,8 +36,7 @@ absl::Status CheckGapCanBeFilled(Fiber& fiber, const ReplicaLog& log, machine::G
   ASSIGN_OR_RETURN(const auto row,
                    rows.Snapshot()->Get(fiber, machine::Column::kSystem, kAppliedKey));
   const auto applied = row ? wire::DecodeSnapshotMeta(*row) : raft::SnapshotMeta();
-  const absl::Status gap =
-      applied.ok() ? CheckVotersFillGap(log, applied->index) : applied.status();
+  absl::Status gap = applied.ok() ? CheckVotersFillGap(log, applied->index) : applied.status();
   if (gap.ok()) return gap;
   const absl::Status staged = snapshots.Read(fiber, log.group, log.start.index).status();
   return absl::IsNotFound(staged) ? gap : staged;

@@ -110,7 +110,7 @@ absl::Status WithWayOut(const absl::Status& corruption) {
 // What RocksDB makes of a damaged CURRENT is a manifest that nobody knows of.
 absl::Status WhyNotOpen(const rocksdb::Status& status, rocksdb::Env& env,
                         const RocksStoreOptions& options) {
-  const absl::Status current = CheckCurrentFile(env, options.path, options.seal.cipher != nullptr);
+  absl::Status current = CheckCurrentFile(env, options.path, options.seal.cipher != nullptr);
   if (absl::IsDataLoss(current)) return current;
   if (status.IsCorruption()) return WithWayOut(FromRocks(status));
   if (!status.IsInvalidArgument() ||
