@@ -21,6 +21,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 #include "framework/machine/purgeable_store.h"
+#include "framework/machine/unlisted_files.h"
 #include "framework/store/mutants.h"
 #include "framework/store/rocks_database.h"
 #include "framework/store/rocks_errors.h"
@@ -32,6 +33,7 @@
 #include "framework/store/rocks_view.h"
 #include "framework/store/row_cache.h"
 #include "framework/store/tunables.h"
+#include "framework/store/unlisted_tables.h"
 
 namespace lockstep::store {
 namespace {
@@ -81,7 +83,9 @@ struct GroupAccount final {
 //      errors_ says that the flush found no space.
 //   3. At most one flush is under way (rocks_options.h).
 //   4. No group has deferred rows when a flush is asked for, so files hold whole commits.
-class OpenStore final : public machine::OrderedStore, public machine::PurgeableStore {
+class OpenStore final : public machine::OrderedStore,
+                        public machine::PurgeableStore,
+                        public machine::UnlistedFiles {
  public:
   enum class Access { kReadWrite, kReadOnly };
 
@@ -107,6 +111,9 @@ class OpenStore final : public machine::OrderedStore, public machine::PurgeableS
     return files_.VerifyNext(fiber, after);
   }
   absl::Status ReadAgain(Fiber& fiber) override { return files_.ReadAgain(fiber); }
+  absl::StatusOr<bool> HasUnlistedFiles() const override {
+    return HasUnlistedTables(*database_, database_->db->GetName());
+  }
   uint64_t DiskBytes() const override {
     // Not the total, which counts what a compaction reads and what it writes.
     return Property(rocksdb::DB::Properties::kLiveSstFilesSize) + MemtableBytes();
@@ -120,7 +127,8 @@ class OpenStore final : public machine::OrderedStore, public machine::PurgeableS
     if (!reader_.failure().ok()) return reader_.failure();
     absl::Status failure = database_->errors->failure();
     if (failure.ok() && (LacksSpace() || merges_without_space_ > 0)) {
-      const std::string cause = database_->errors->space_error();
+      const std::string cause =
+          merges_without_space_ > 0 ? merge_error_ : database_->errors->space_error();
       return absl::ResourceExhaustedError(absl::StrCat("there is no space for what is in memory",
                                                        cause.empty() ? "" : ": ", cause));
     }
@@ -180,6 +188,7 @@ class OpenStore final : public machine::OrderedStore, public machine::PurgeableS
   const bool defers_rows_;
   bool is_ingesting_ = false;
   size_t merges_without_space_ = 0;
+  std::string merge_error_;  // of the last of them
   absl::Status failed_;
   rocksdb::WriteBatch batch_;  // reused: a fresh one costs page faults
   rocksdb::SequenceNumber flush_asked_ = 0;
@@ -364,6 +373,7 @@ absl::Status OpenStore::WriteSpilled(Fiber& fiber, RocksTransaction& transaction
     if (failed_.ok()) Fail(std::move(status));
     return RefusalToWrite();
   }
+  merge_error_ = std::string(status.message());
   ++merges_without_space_;
   const absl::Cleanup waited = [this] { --merges_without_space_; };
   fiber.SleepFor(kMergeRetryPause);
