@@ -51,6 +51,11 @@ absl::Status ProbeWritingBlocking(const std::string& file) {
   return MayAccess(parent, W_OK | X_OK) ? absl::OkStatus() : ErrnoStatus(errno, "create", file);
 }
 
+absl::Status ProbeChangingBlocking(const std::string& file) {
+  if (MayAccess(file, R_OK | W_OK) || errno == ENOENT) return absl::OkStatus();
+  return ErrnoStatus(errno, "read and write", file);
+}
+
 absl::Status ProbeNewFileBlocking(const std::string& directory) {
   const int fd = CreateNamelessFile(directory);
   if (fd < 0) return ErrnoStatus(errno, "create a file in", directory);

@@ -234,7 +234,9 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(const NodeService& service,
   RETURN_IF_ERROR(
       server::CheckAuditLogConsent(options.encryption, limits != nullptr && limits->audit_log));
   ASSIGN_OR_RETURN(server::ServePlan plan, EmbeddedPlanOf(service.name(), options));
-  plan.plan_again = std::bind_front(EmbeddedPlanOf, service.name(), options);
+  plan.plan_again = [name = service.name(), options](server::NextProgram) {
+    return EmbeddedPlanOf(name, options);
+  };
   auto runner = std::make_unique<Runner>(plan, service);
   RETURN_IF_ERROR(runner->AwaitStart());
   return std::unique_ptr<Node>(new Node(std::move(runner)));

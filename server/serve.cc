@@ -50,10 +50,11 @@ namespace {
 // thread.
 class NodeRun final {
  public:
-  NodeRun(net::NodeRuntime& runtime, const replica::NodeOptions& options, uint32_t client_threads)
+  NodeRun(net::NodeRuntime& runtime, const replica::NodeOptions& options,
+          replica::NodeShared& shared, uint32_t client_threads)
       : runtime_(runtime),
         options_(options),
-        shared_(runtime.shard_count()),
+        shared_(shared),
         client_threads_(options, shared_.directory, client_threads),
         client_threads_ended_(client_threads),
         stops_(runtime.shard_count()),
@@ -121,7 +122,7 @@ class NodeRun final {
 
   net::NodeRuntime& runtime_;
   const replica::NodeOptions& options_;
-  replica::NodeShared shared_;
+  replica::NodeShared& shared_;
   replica::ClientThreads client_threads_;
   std::latch client_threads_ended_;
   std::vector<fiber::Event> stops_;  // by ShardId, each its shard's
@@ -240,7 +241,8 @@ absl::Status ServeWith(const net::JsonTrace::Options& lines, ServePlan& plan,
   }
   owner.Adjust(options);
   GatePeerCertificates(plan.config, options);
-  AddRestartRehearsal(plan, service.name(), *directory, options);
+  replica::NodeShared shared(plan.config.shards);
+  AddRestartRehearsal(plan, service.name(), *directory, shared.directory, options);
   LongTurns long_turns;
   long_turns.AddHealthCheck(options);
   // HTTP/1.1 is served by shard 0.
@@ -265,7 +267,7 @@ absl::Status ServeWith(const net::JsonTrace::Options& lines, ServePlan& plan,
     trace.Emit(runtime::TraceLevel::kWarning, "serve.etcd_not_fenced",
                {{"reason", fenced.message()}});
   }
-  return NodeRun(*runtime, options, plan.client_threads).Run(owner, long_turns);
+  return NodeRun(*runtime, options, shared, plan.client_threads).Run(owner, long_turns);
 }
 
 }  // namespace

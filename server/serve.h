@@ -20,6 +20,7 @@
 #include "net/loop.h"
 #include "server/admin/admin_guard.h"
 #include "server/admin/client.h"
+#include "server/config/next_program.h"
 #include "server/config/open_ports.h"
 #include "server/memory/memory_plan.h"
 
@@ -56,7 +57,7 @@ struct ServePlan {
   bool checks_restart = false;                         // --check-restart; `only_checks` is set
   // Makes the plan anew from the same flags, and reads what `prepare` does. It changes nothing that
   // the running node uses, and runs on another thread. Null: the node rehearses no restart.
-  std::function<absl::StatusOr<ServePlan>()> plan_again;
+  std::function<absl::StatusOr<ServePlan>(NextProgram)> plan_again;
 };
 
 // What differs between a node that owns its process and an embedded one.

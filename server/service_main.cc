@@ -7,8 +7,8 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <array>
 #include <cstdio>
-#include <deque>
 #include <filesystem>
 #include <map>
 #include <optional>
@@ -64,6 +64,15 @@ std::vector<std::string> TextValuesOf(const Setting& row) {
   return text == nullptr || (*text)->empty() ? std::vector<std::string>() : std::vector{**text};
 }
 
+using SettingValue = std::variant<std::string, int64_t, bool, Duration, std::vector<std::string>>;
+
+// The library's own checks read nothing but their argument, so they can run on any thread.
+bool IsLibraryCheck(const Setting::Check& check) {
+  return std::ranges::any_of(
+      std::array{Setting::Between(0, 0), Setting::NotNegative(), Setting::OneOf({})},
+      [&](const Setting::Check& own) { return own.target_type() == check.target_type(); });
+}
+
 class ServiceCommand final {
  public:
   ServiceCommand(const std::string& program, const NodeService& service,
@@ -92,6 +101,8 @@ class ServiceCommand final {
       Report(std::string(added.message()));
       return server::kExitBadFlags;
     }
+    for (const Setting& row : service_rows_)
+      defaults_.push_back(std::visit([](auto* value) { return SettingValue(*value); }, row.value));
     flags_.AddTo(app_);
     AddReplayFlags();
     AddDeployFlags();
@@ -103,8 +114,8 @@ class ServiceCommand final {
     if (plan.ok() && prints_manifest_) return PrintManifest(*plan);
     NoteServiceFiles();
     if (plan.ok()) {
-      plan->plan_again = [this] {
-        return ServiceCommand(app_.get_name(), service_, options_).PlanLike(*this);
+      plan->plan_again = [this](server::NextProgram next) {
+        return ServiceCommand(app_.get_name(), service_, options_).PlanLike(*this, next);
       };
     }
     return server::ServeProcess(plan, service_, [this](const std::string& text) { Report(text); });
@@ -227,19 +238,22 @@ class ServiceCommand final {
     }
   }
 
-  // The service uses its variables meanwhile, so they have stand-ins here. Its checks may read or
-  // change the variables, and do not run.
-  absl::StatusOr<server::ServePlan> PlanLike(const ServiceCommand& running) {
-    std::deque<std::variant<std::string, int64_t, bool, Duration, std::vector<std::string>>> values;
-    for (const Setting& row : running.service_rows_) {
-      const auto stand_in = [&]<typename T>(T*) -> Setting::Variable {
-        return &std::get<T>(values.emplace_back(std::in_place_type<T>));
-      };
-      RETURN_IF_ERROR(AddServiceFlag("", {row.name, std::visit(stand_in, row.value)}));
+  // The service uses its variables meanwhile, so they have stand-ins here. A check that it has
+  // written itself may read or change the variables, and does not run.
+  absl::StatusOr<server::ServePlan> PlanLike(const ServiceCommand& running,
+                                             server::NextProgram next) {
+    std::vector<SettingValue> values = running.defaults_;
+    for (size_t i = 0; i < values.size(); ++i) {
+      const Setting& row = running.service_rows_[i];
+      Setting stand_in{
+          row.name, std::visit([](auto& value) { return Setting::Variable(&value); }, values[i])};
+      if (next == server::NextProgram::kSame && IsLibraryCheck(row.check))
+        stand_in.check = row.check;
+      RETURN_IF_ERROR(AddServiceFlag("", stand_in));
     }
     ClientLimits limits;
     if (running.has_limits_) AddLimitFlags(limits);
-    flags_.Retype(running.flags_);
+    flags_.Retype(running.flags_, next);
     RETURN_IF_ERROR(Resolve(running.environment_));
     for (const auto& [name, files] : running.service_files_) {
       const server::ServeFlags::Flag& flag = *flags_.Find(name);
@@ -362,6 +376,7 @@ class ServiceCommand final {
   bool prints_manifest_ = false;
   std::vector<std::string> environment_;
   std::vector<Setting> service_rows_;
+  std::vector<SettingValue> defaults_;                             // of `service_rows_`
   std::map<std::string, std::vector<std::string>> service_files_;  // by flag
   bool has_limits_ = false;
 };

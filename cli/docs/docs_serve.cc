@@ -194,16 +194,18 @@ void DeclareHubFlags(HubServeFlags& flags) {
   flags.node.flag("disk-reserve-bytes").row.help = "Free disk space below which this node warns";
 }
 
-absl::StatusOr<server::ServePlan> PlanHubAgain(const HubServeFlags& running) {
+absl::StatusOr<server::ServePlan> PlanHubAgain(const HubServeFlags& running,
+                                               server::NextProgram next) {
   HubServeFlags flags;
   DeclareHubFlags(flags);
-  flags.node.Retype(running.node);
+  flags.node.Retype(running.node, next);
   return HubPlanOf(flags);
 }
 
 int RunServe(HubServeFlags& flags) {
   auto plan = HubPlanOf(flags);
-  if (plan.ok()) plan->plan_again = [&flags] { return PlanHubAgain(flags); };
+  if (plan.ok())
+    plan->plan_again = [&flags](server::NextProgram next) { return PlanHubAgain(flags, next); };
   return server::ServeProcess(plan, flags.hub,
                               [](const std::string& text) { PrintError("docs serve", text); });
 }

@@ -42,9 +42,9 @@ void EtcdServeFlags::AddEtcdFlags() {
   }
 }
 
-void EtcdServeFlags::Retype(const EtcdServeFlags& parsed) {
+void EtcdServeFlags::Retype(const EtcdServeFlags& parsed, server::NextProgram next) {
   AddEtcdFlags();
-  flags_.Retype(parsed.flags_);
+  flags_.Retype(parsed.flags_, next);
 }
 
 void EtcdServeFlags::AddTo(CLI::App& app) {

@@ -26,7 +26,7 @@ class EtcdServeFlags final {
   // The flags of etcd and of the key-value store that no table has claimed have no effect.
   void AddTo(CLI::App& app);
   // In place of AddTo and parsing: takes the command line that `parsed` has got.
-  void Retype(const EtcdServeFlags& parsed);
+  void Retype(const EtcdServeFlags& parsed, server::NextProgram next);
   // Call it once, after parsing. `ending` ends the name of the default data directory.
   // INVALID_ARGUMENT names the flag.
   absl::StatusOr<server::ServePlan> Plan(const std::vector<std::string>& environment,
@@ -46,7 +46,9 @@ class KvServeFlags final {
   KvServeFlags() { node_.Add("Key-value store", kv::KvTable(kv_)); }
 
   void AddTo(CLI::App& app) { node_.AddTo(app); }
-  void Retype(const KvServeFlags& parsed) { node_.Retype(parsed.node_); }
+  void Retype(const KvServeFlags& parsed, server::NextProgram next) {
+    node_.Retype(parsed.node_, next);
+  }
   absl::StatusOr<server::ServePlan> Plan(const std::vector<std::string>& environment);
   const kv::KvSettings& kv() const { return kv_; }
 

@@ -57,9 +57,10 @@ class KvNodeService final : public NodeService {
 };
 
 absl::StatusOr<server::ServePlan> PlanKvAgain(const KvServeFlags& running,
-                                              const std::vector<std::string>& environment) {
+                                              const std::vector<std::string>& environment,
+                                              server::NextProgram next) {
   KvServeFlags flags;
-  flags.Retype(running);
+  flags.Retype(running, next);
   ASSIGN_OR_RETURN(server::ServePlan plan, flags.Plan(environment));
   KvNodeService service;
   service.Adopt(flags.kv(), plan);
@@ -72,7 +73,9 @@ int RunServe(KvServeFlags& flags, const std::vector<std::string>& environment) {
   auto plan = flags.Plan(environment);
   if (plan.ok()) {
     service.Adopt(flags.kv(), *plan);
-    plan->plan_again = [&] { return PlanKvAgain(flags, environment); };
+    plan->plan_again = [&](server::NextProgram next) {
+      return PlanKvAgain(flags, environment, next);
+    };
   }
   return server::ServeProcess(plan, service,
                               [](const std::string& text) { PrintError("serve", text); });

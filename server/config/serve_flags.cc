@@ -123,7 +123,8 @@ void ServeFlags::AddTo(CLI::App& app) {
   }
 }
 
-void ServeFlags::Retype(const ServeFlags& parsed) {
+void ServeFlags::Retype(const ServeFlags& parsed, NextProgram next) {
+  knows_all_keys_ = next == NextProgram::kSame;
   for (const Flag& typed : parsed.flags_) {
     Flag* const flag = IsTyped(typed) ? Find(typed.row.name) : nullptr;
     if (flag == nullptr) continue;
@@ -213,11 +214,11 @@ absl::Status ServeFlags::NoteUnknown(const FlagValue& value) {
   known.reserve(flags_.size());
   for (const Flag& flag : flags_) known.push_back(flag.row.name);
   const std::string similar = cli::SimilarWord(value.name, known);
-  if (!similar.empty()) {
+  if (knows_all_keys_ && !similar.empty()) {
     return BadFlag(value.source,
                    absl::StrCat("unknown key '", value.name, "'; did you mean '", similar, "'?"));
   }
-  if (file_rule_ == FileRule::kUnderlies) {
+  if (knows_all_keys_ && file_rule_ == FileRule::kUnderlies) {
     return BadFlag(value.source, absl::StrCat("unknown key '", value.name, "'; see --help"));
   }
   settings_.ignored.push_back(absl::StrCat(value.name, " (", value.source, ": unknown)"));

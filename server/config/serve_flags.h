@@ -9,6 +9,7 @@
 
 #include "absl/status/status.h"
 #include "server/config/config_file.h"
+#include "server/config/next_program.h"
 #include "server/config/serve_settings.h"
 
 namespace CLI {
@@ -54,8 +55,9 @@ class ServeFlags final {
   // Null if there is none.
   Flag* Find(std::string_view name);
   void AddTo(CLI::App& app);
-  // In place of AddTo and parsing: takes the command line that `parsed` has got.
-  void Retype(const ServeFlags& parsed);
+  // In place of AddTo and parsing: takes the command line that `parsed` has got. For a replaced
+  // program, no key of the file is refused as unknown.
+  void Retype(const ServeFlags& parsed, NextProgram next);
   // After parsing: sets the variables and runs the checks. INVALID_ARGUMENT names what is wrong.
   absl::Status Resolve(const std::vector<std::string>& environment, const HostInputs& host = {});
   ServeSettings& settings() { return settings_; }
@@ -70,6 +72,7 @@ class ServeFlags final {
 
   const std::string variable_prefix_;
   const FileRule file_rule_;
+  bool knows_all_keys_ = true;
   ServeSettings settings_;
   // The variables of the flags without effect.
   bool unused_switch_ = false;

@@ -1,20 +1,18 @@
 #include "server/process/serve_process.h"
 
-#include <sys/auxv.h>
-#include <unistd.h>
-
 #include <algorithm>
-#include <cerrno>
 #include <csignal>
 #include <cstdio>
+#include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "disk/errno_status.h"
+#include "framework/base/status_macros.h"
 #include "net/connection_capacity.h"
 #include "net/signals.h"
 #include "server/config/serve_plan.h"
 #include "server/process/loop_watch.h"
+#include "server/process/program_file.h"
 #include "server/process/service_manager.h"
 #include "server/restart/check_restart.h"
 
@@ -42,23 +40,19 @@ void SettleConnectionLimit(ServePlan& plan) {
   limit = std::min<size_t>(limit == 0 ? plan.memory.connections() : limit, capacity);
 }
 
-// By the path that started it, which may be a link that an upgrade moves.
 void RehearseFindingProgram(ServePlan& plan) {
-  // NOLINTNEXTLINE(performance-no-int-to-ptr): that is how the kernel passes it
-  const auto* const path = reinterpret_cast<const char*>(getauxval(AT_EXECFN));
-  if (!plan.plan_again || path == nullptr || access(path, X_OK) != 0) return;
-  const std::string program = path;
-  // Such a path names a descriptor.
-  if (program.starts_with("/proc/") || program.starts_with("/dev/fd/")) return;
-  plan.plan_again = [program, again = plan.plan_again]() -> absl::StatusOr<ServePlan> {
-    if (access(program.c_str(), X_OK) == 0) return again();
-    return disk::ErrnoStatus(errno, "execute its program", program);
+  const std::optional<ProgramFile> program = ProgramFile::OfThisProcess();
+  if (!plan.plan_again || !program) return;
+  plan.plan_again = [file = *program,
+                     again = plan.plan_again](NextProgram) -> absl::StatusOr<ServePlan> {
+    ASSIGN_OR_RETURN(const NextProgram next, file.Examine());
+    return again(next);
   };
 }
 
 int CheckRestart(const ServePlan& plan, const NodeService& service,
                  const std::function<void(const std::string&)>& report) {
-  const RestartVerdict verdict = CheckRestartBlocking(plan, service.name());
+  const RestartVerdict verdict = CheckRestartBlocking(plan, service);
   for (const std::string& note : verdict.notes) report("warning: " + note);
   for (const diagnostics::Obstacle& one : verdict.obstacles)
     report(absl::StrCat("the member would not come back: ", one.cause, ". ", one.way_out));

@@ -9,10 +9,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/fiber/parallel.h"
-#include "framework/members/peer_address.h"
-#include "net/bind_probe.h"
 #include "server/admin/command_loop.h"
+#include "server/restart/data_check.h"
 #include "server/restart/host_rehearsal.h"
+#include "server/restart/peer_rehearsal.h"
 #include "server/serve_identity.h"
 
 namespace lockstep::server {
@@ -54,21 +54,6 @@ replica::MemberList FindMembers(Fiber& fiber, runtime::Network& network,
   return newest.value_or(known);
 }
 
-// A proxy may stand between the two ports, but then the running process would have the new one.
-void CheckStaysReachable(const replica::NodeConfig& config, const replica::Member& self,
-                         RestartVerdict& verdict) {
-  const std::vector<runtime::Address>& listen = config.node.peer_listen;
-  for (size_t i = 0; i < std::min(listen.size(), self.peers.size()); ++i) {
-    if (listen[i].starts_with("unix:") ||
-        PortOfAddress(listen[i]) == PortOfAddress(self.peers[i]) ||
-        !net::ProbeBindingBlocking(replica::WithoutScheme(listen[i])).ok())
-      continue;
-    verdict.obstacles.push_back(
-        {absl::StrCat("its peers dial ", self.peers[i], ", but it would listen at ", listen[i]),
-         "Correct --listen-peer-urls, or change its URL first with lockstep member update."});
-  }
-}
-
 void CheckPeers(Fiber& fiber, runtime::Network& network, const replica::NodeConfig& config,
                 const replica::MemberList& list, RestartVerdict& verdict) {
   const auto probes = ProbeMembers(fiber, network, list.members, config.node.cluster);
@@ -79,7 +64,7 @@ void CheckPeers(Fiber& fiber, runtime::Network& network, const replica::NodeConf
     const bool is_self = member.id == config.self;
     const bool has_answered = probes[i].failure.empty();
     if (!member.is_learner) margin += is_self || has_answered ? 1 : -1;
-    if (is_self && has_answered) CheckStaysReachable(config, member, verdict);
+    if (is_self && has_answered) CheckStaysReachableBlocking(config, list, verdict.obstacles);
     if (is_self || has_answered) continue;
     (probes[i].is_refusal ? verdict.obstacles : silent)
         .push_back(diagnostics::FailedDial(member, probes[i]));
@@ -104,20 +89,34 @@ void NoteOtherUser(const std::string& data_dir, RestartVerdict& verdict) {
                                        ", who may lack permissions that this check had"));
 }
 
+GroupMachines MachinesOf(const replica::NodeOptions& options) {
+  GroupMachines machines;
+  for (const auto& one :
+       replica::GroupsOf(options).value_or(std::vector<replica::GroupOptions>())) {
+    if (one.make_machine) machines[one.group] = one.make_machine();
+  }
+  return machines;
+}
+
 }  // namespace
 
-RestartVerdict CheckRestartBlocking(ServePlan plan, const std::string& service) {
+RestartVerdict CheckRestartBlocking(ServePlan plan, const NodeService& service) {
   RestartVerdict verdict;
   const auto note = [&](const absl::Status& status) {
     if (!status.ok())
       verdict.obstacles.push_back({std::string(status.message()), kCorrectFilesAdvice});
   };
   NoteOtherUser(plan.data_dir, verdict);
+  if (plan.prepare) note(plan.prepare());
+  // The machines may borrow from the options.
+  const replica::NodeOptions options =
+      verdict.obstacles.empty() ? NodeOptionsOf(plan, service) : replica::NodeOptions();
+  const GroupMachines machines = MachinesOf(options);
   CommandLoop loop;
   TlsTrials trials(loop.devices(), loop.offload());
   HostRehearsal host(plan, trials, loop.offload(), verdict.obstacles);
   loop.Run("restart.check", [&](Fiber& fiber) {
-    host.CheckFiles(fiber, service);
+    host.CheckFiles(fiber, service.name());
     host.CheckPorts(fiber, nullptr);
     if (!verdict.obstacles.empty()) return;
     const auto network = host.PeerDialer(fiber);
@@ -127,11 +126,16 @@ RestartVerdict CheckRestartBlocking(ServePlan plan, const std::string& service) 
                                           "Start it with a new --data-dir and --join."});
     }
     host.CheckOwnCertificates(fiber, list);
-    // A forced start does without the others.
-    if (verdict.obstacles.empty() && !plan.forces_new_cluster)
+    if (!verdict.obstacles.empty()) return;
+    // A forced start does without the others. A list without a version has only the founders, who
+    // may have left long ago.
+    if (!plan.forces_new_cluster) {
       CheckPeers(fiber, *network, plan.config, list, verdict);
+    } else if (list.version > 0) {
+      CheckForcedStart(fiber, loop.offload(), *network, plan, list, verdict.obstacles);
+    }
+    CheckData(fiber, loop.offload(), *network, plan, list, machines, verdict);
   });
-  if (plan.prepare) note(plan.prepare());
   // For a directory with data, this only asks the cluster of --join who it is.
   if (verdict.obstacles.empty() && plan.config.is_restart)
     note(SettleIdentity(plan.data_dir, plan, loop.devices().trace));

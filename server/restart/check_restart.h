@@ -16,7 +16,7 @@ struct RestartVerdict final {
 };
 
 // Changes nothing. Blocks.
-RestartVerdict CheckRestartBlocking(ServePlan plan, const std::string& service);
+RestartVerdict CheckRestartBlocking(ServePlan plan, const NodeService& service);
 
 }  // namespace lockstep::server
 

@@ -10,6 +10,7 @@
 #include "disk/posix_disk.h"
 #include "disk/rereading.h"
 #include "framework/base/status_macros.h"
+#include "framework/log/sync_mark.h"
 #include "framework/members/peer_address.h"
 #include "framework/node/directory/identity_fit.h"
 #include "framework/node/directory/outdated.h"
@@ -30,12 +31,12 @@ namespace lockstep::server {
 const char kCorrectFilesAdvice[] =
     "Keep it running, and put the file back or correct its configuration. If it is to restart with "
     "other flags, try those on its host with --check-restart.";
+const char kDirectoryAdvice[] =
+    "Keep it running, and put its directory back as it was. If that cannot be done, take a backup "
+    "now, and replace the member.";
 
 namespace {
 
-constexpr char kDirectoryAdvice[] =
-    "Keep it running, and put its directory back as it was. If that cannot be done, take a backup "
-    "now, and replace the member.";
 constexpr char kKeyAdvice[] =
     "Keep it running, and put the key back. To rotate, name the old key in "
     "--previous-encryption-key-file. If the key is lost, take a backup now, and replace the "
@@ -84,6 +85,18 @@ absl::Status CheckShard(Fiber& fiber, runtime::Disk& disk, const replica::NodeCo
   RETURN_IF_ERROR(replica::CheckIdentityFits(
       found, {format, config.node.cluster, config.self, config.shards, found.directory, {}}));
   return replica::CheckLogIsPresent(fiber, disk, directory);
+}
+
+// The log writes its files in place, and recycles old segments.
+absl::Status ProbeLogFilesBlocking(const std::string& log) {
+  std::error_code error;
+  for (std::filesystem::directory_iterator it(log, error), end; !error && it != end;
+       it.increment(error)) {
+    const std::string name = it->path().filename();
+    if (name.ends_with(".log") || replica::IsSyncMarkName(name) || name == "LOCK")
+      RETURN_IF_ERROR(disk::ProbeChangingBlocking(it->path()));
+  }
+  return absl::OkStatus();
 }
 
 }  // namespace
@@ -152,6 +165,9 @@ void HostRehearsal::CheckWritingBlocking() {
     if (!is_usable(shard)) return;
     // The log may have a disk of its own, or be about to move to one.
     if (std::filesystem::exists(log, ignored) && !(is_usable(log) && takes_file(log))) return;
+    if (!Passes(ProbeLogFilesBlocking(log), kWritingAdvice) ||
+        !Passes(disk::ProbeChangingBlocking(store + "/LOCK"), kWritingAdvice))
+      return;
     // A member without a store fetches one, but this would be the time to know.
     if (!std::filesystem::exists(store, ignored)) continue;
     if (!is_usable(store) ||

@@ -14,6 +14,8 @@ namespace lockstep::server {
 
 // The way out for a file that a flag names, and for flags that a start refuses.
 extern const char kCorrectFilesAdvice[];
+// The way out for a directory that is not the member's current one.
+extern const char kDirectoryAdvice[];
 
 // One rehearsal. Borrows its arguments, and appends what it finds. Its methods suspend.
 class HostRehearsal final {

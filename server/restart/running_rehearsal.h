@@ -9,9 +9,10 @@
 
 namespace lockstep::server {
 
-// Does nothing without `plan.plan_again`. The plan and the directory outlive the node.
+// Does nothing without `plan.plan_again`. The plan and the directories outlive the node.
 void AddRestartRehearsal(const ServePlan& plan, const std::string& service,
-                         const disk::DataDirectory& held, replica::NodeOptions& options);
+                         const disk::DataDirectory& held, replica::ShardDirectory& shards,
+                         replica::NodeOptions& options);
 
 }  // namespace lockstep::server
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A member knows whether it would come back from a restart: doctor, `member check`, the gauge and --check-restart."""
 
+import base64
 import contextlib
 import json
 import os
@@ -9,8 +10,9 @@ import re
 import shutil
 import socket
 import threading
+import urllib.request
 
-from any_service import expect, joiner, journal, page, restart, start, use_token
+from any_service import admin, expect, joiner, journal, page, restart, start, use_token
 from doctor import await_finding, await_health, doctor, start_healthy
 from support import Cluster, check, free_ports, main, run, wait_until
 from tls import authority, issue
@@ -58,6 +60,20 @@ def replaced(files):
 def new_key(path):
     pathlib.Path(path).write_text(os.urandom(32).hex())
     return path
+
+
+def move_flags_to(config, node, command):
+    flags = node.command[node.command.index("--name"):]
+    config.write_text("".join(f"{name[2:]}: '{value}'\n" for name, value in zip(flags[::2], flags[1::2])))
+    node.command = command + ["--config-file", str(config)]
+    return config.read_text()
+
+
+def fill(node, mebibytes):
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    for _ in range(mebibytes):
+        row = {name: base64.b64encode(os.urandom(size)).decode() for name, size in (("key", 8), ("value", 1 << 20))}
+        opener.open(f"http://{node.client}/v3/kv/put", json.dumps(row).encode(), 30).close()
 
 
 def pair_like(certs, issued):
@@ -245,9 +261,7 @@ def a_configuration_file_a_pipe_and_the_program(tools, directory):
     threading.Thread(target=new_key, args=(pipe,), daemon=True).start()
     with Cluster(tools.serve, 1, directory, extra=["--encryption-key-file", str(pipe), "--memory-limit", "1GiB"]) as cluster:
         node = cluster.nodes[0]
-        flags = node.command[len(tools.serve):]
-        config.write_text("".join(f"{name[2:]}: '{value}'\n" for name, value in zip(flags[::2], flags[1::2])))
-        node.command = [str(program), "serve", "--config-file", str(config)]
+        move_flags_to(config, node, [str(program), "serve"])
         start_healthy(tools, cluster)
         with socket.create_server(("127.0.0.1", free_ports(1)[0])) as other:
             taken = "listen-metrics-urls: http://127.0.0.1:%d\n" % other.getsockname()[1]
@@ -258,7 +272,175 @@ def a_configuration_file_a_pipe_and_the_program(tools, directory):
                 await_health(tools, node)
 
 
+def a_lost_segment_or_table_of_a_sole_member(tools, directory):
+    with Cluster(tools.serve, 1, directory, extra=["--encryption-key-file", new_key(directory + "/key")]) as cluster:
+        node = start_healthy(tools, cluster)
+        shard = pathlib.Path(node.data_dir, "shard-0")
+
+        def lose(file, text, cause, refusal):
+            with replaced({file: text}):
+                await_obstacle(tools, node, node, cause)
+                expect(node.command + ["--check-restart"], 1, refusal)
+            await_health(tools, node)
+            expect(node.command + ["--check-restart"])
+        fill(node, 9)
+        oldest = min(shard.glob("log/0*.log"))
+        lose(oldest, None, oldest.name, "are missing")
+        lose(oldest, "", "truncated", "its log")
+        restart(tools, node)
+        await_health(tools, node)
+        table = max(shard.glob("state/*.sst"), key=os.path.getsize)
+        lose(table, None, table.stem, table.stem)
+        node.terminate()
+        expect(node.command + ["--check-restart"])
+        table.unlink()
+        expect(node.command + ["--check-restart"], 1, "no other member")
+
+
+def a_copy_in_the_place_of_a_directory(tools, directory):
+    with Cluster(tools.serve, 3, directory, extra=lambda name: ["--wal-dir", f"{directory}/{name}.wal"]) as cluster:
+        cluster.set_shards(2)
+        first, third = start_healthy(tools, cluster), cluster.nodes[2]
+        for path, cause in ((directory + "/n3.wal", "the log in --wal-dir"), (directory + "/n3.wal/shard-1", "shard-1/log no longer"),
+                            (directory + "/n3.wal/shard-0", "shard-0/log no longer"), (third.data_dir + "/shard-1/state", "the store")):
+            expect(["cp", "-a", path, path + ".copy"])
+            with replaced({path: None}):
+                os.rename(path + ".copy", path)
+                await_obstacle(tools, first, third, cause)
+                if path.endswith(".wal"):
+                    fill(first, 1)
+                    expect(third.command + ["--check-restart"], 1, "ends at")
+                shutil.rmtree(path)
+            await_safety(tools, first, third)
+        # A stopped member tells nothing, but its outcomes do.
+        wal = directory + "/n3.wal"
+        third.terminate()
+        expect(["cp", "-a", wal, wal + ".copy"])
+        restart(tools, third)
+        fill(first, 1)
+        await_health(tools, first)
+        third.terminate()
+        expect(third.command + ["--check-restart"])
+        shutil.rmtree(wal)
+        os.rename(wal + ".copy", wal)
+        expect(third.command + ["--check-restart"], 1, "has lost its end")
+
+
+def the_advice_for_a_lost_table_works(tools, directory):
+    with Cluster(tools.serve, 3, directory) as cluster:
+        first, third = start_healthy(tools, cluster), cluster.nodes[2]
+        fill(first, 2)
+        await_health(tools, first)
+        restart(tools, third)
+        max(pathlib.Path(third.data_dir).glob("shard-0/state/*.sst"), key=os.path.getsize).unlink()
+        await_obstacle(tools, first, third, "its store")
+        check("restart this member" in member_check(tools, first, third).stderr, "other advice")
+        restart(tools, third)
+        await_safety(tools, first, third)
+
+
+def trimming_and_compaction_raise_no_alarm(tools, directory):
+    with Cluster(tools.serve, 1, directory) as cluster:
+        node = start_healthy(tools, cluster)
+        writer = threading.Thread(target=fill, args=(node, 120))
+        writer.start()
+        try:
+            while writer.is_alive():
+                check(not (found := obstacles(tools, node)), str(found))
+                expect(node.command + ["--check-restart"])
+        finally:
+            writer.join()
+        check(not os.path.exists(node.data_dir + "/shard-0/log/0000000000000001.log"), "the log was not trimmed")
+
+
+def a_log_file_that_cannot_be_written(tools, directory):
+    # Permissions bind root only without this capability.
+    command = ["setpriv", "--bounding-set=-dac_override"] * (os.geteuid() == 0) + tools.serve
+    with Cluster(command, 1, directory) as cluster:
+        node = start_healthy(tools, cluster)
+        for name in ("log/SYNCED.0", "log/0000000000000001.log", "state/LOCK"):
+            file = pathlib.Path(node.data_dir, "shard-0", name)
+            file.chmod(0o400)
+            await_obstacle(tools, node, node, name)
+            expect(node.command + ["--check-restart"], 1, name)
+            file.chmod(0o600)
+            await_health(tools, node)
+
+
+def a_mistyped_peer_url_a_forced_start_and_a_password(tools, directory):
+    config = pathlib.Path(directory, "n3.yml")
+    with Cluster(tools.serve, 3, directory) as cluster:
+        first, second, third = cluster.nodes
+        good = move_flags_to(config, third, tools.serve)
+        start_healthy(tools, cluster)
+
+        def listening_at(address):
+            return good.replace("listen-peer-urls: 'http://" + third.peer, "listen-peer-urls: 'http://" + address)
+        joining = good.replace("initial-cluster:", "#") + "join: http://root:sesame,sesame@" + first.client
+        for text, cause in ((listening_at("127.0.0.1:%d" % free_ports(1)[0]), "its peers dial"),
+                            (listening_at(third.peer.replace(".1:", ".11:")), "its peers dial"),
+                            (good + "force-new-cluster: true\n", "would remove running members"), (joining, "password")):
+            with replaced({config: text}):
+                await_obstacle(tools, first, third, cause)
+                done = run(third.command + ["--check-restart"])
+                check(done.returncode in (1, 2) and cause in done.stderr, f"--check-restart and {cause}: {done.stderr}")
+                check("sesame" not in doctor(tools, first).stdout + done.stderr, "the password shows")
+            await_safety(tools, first, third)
+        with replaced({config: listening_at(third.peer.replace("127.0.0.1", "0.0.0.0"))}):
+            await_safety(tools, first, third)
+        # This is what the flag is for.
+        first.kill()
+        second.kill()
+        with replaced({config: good + "force-new-cluster: true\n"}):
+            expect(third.command + ["--check-restart"])
+
+
+def a_program_that_is_older_than_the_agreed_version(tools, directory):
+    with Cluster(journal(tools), 1, directory) as cluster:
+        node = start_healthy(tools, cluster)
+        older = node.command + ["--check-restart"]
+        restart(tools, node, "--machine-version=2")
+        expect(older)
+        admin(tools, [node], "upgrade", "finish")
+        expect(older, 1, "state machine version 2")
+        expect(node.command + ["--check-restart"])
+        node.terminate()
+        expect(older, 1, "state machine version 2")
+
+
+def a_services_own_flag_and_a_replaced_program(tools, directory):
+    config, program = pathlib.Path(directory, "journal.yml"), pathlib.Path(directory, "journal")
+    program.symlink_to(journal(tools)[0])
+    whole = program.read_bytes()
+    with Cluster([str(program)], 1, directory) as cluster:
+        node = cluster.nodes[0]
+        good = move_flags_to(config, node, [str(program)])
+        start_healthy(tools, cluster)
+        with replaced({config: good + "percent: 100\n"}):
+            await_health(tools, node)
+        for line, cause in ("percent: 101\n", "not between 1 and 100"), ("retries: 3\n", "unknown key"):
+            with replaced({config: good + line}):
+                await_obstacle(tools, node, node, cause)
+                with replaced({program: ""}):
+                    program.write_bytes(whole)
+                    program.chmod(0o755)
+                    await_health(tools, node)
+        half = whole[:len(whole) // 2]
+        with replaced({program: ""}):
+            program.chmod(0o755)
+            for content, cause in ((b"", "incomplete"), (half, "incomplete"), (half + bytes(len(whole) - len(half)), "incomplete"),
+                                   (b"<html>Not Found</html>" * 9, "neither"), (whole[:18] + b"\x02\0" + whole[20:], "processor")):
+                program.write_bytes(content)
+                await_obstacle(tools, node, node, cause)
+                program.write_text(f"#!/bin/sh\ntouch {directory}/ran\n")
+                await_health(tools, node)
+        check(not os.path.exists(directory + "/ran"), "it has executed the new program")
+
+
 if __name__ == "__main__":
     main([files_keys_and_certificates, a_refused_certificate_waits_until_peers_trust_it, only_the_old_connections_work,
           new_flags_are_tried_beside_the_running_member, every_kind_of_node_rehearses, self_signed_certificates_are_made_anew,
-          a_configuration_file_a_pipe_and_the_program])
+          a_configuration_file_a_pipe_and_the_program, a_lost_segment_or_table_of_a_sole_member, a_copy_in_the_place_of_a_directory,
+          the_advice_for_a_lost_table_works, trimming_and_compaction_raise_no_alarm, a_log_file_that_cannot_be_written,
+          a_mistyped_peer_url_a_forced_start_and_a_password, a_program_that_is_older_than_the_agreed_version,
+          a_services_own_flag_and_a_replaced_program])

@@ -23,18 +23,30 @@ absl::Status OverwriteText(Fiber& fiber, replica::RestoredGroups& groups) {
   return replica::CommitWaiting(fiber, groups.Rows(GroupId(1)), std::move(transaction));
 }
 
+struct JournalWithRange final : NodeService {
+  std::string name() const override { return journal.name(); }
+  void Configure(replica::NodeOptions& options) const override { journal.Configure(options); }
+  std::vector<Setting> DeclareSettings() const override {
+    return {{"percent", &percent, "A number that nothing reads", Setting::Between(1, 100)}};
+  }
+
+  Journal journal;
+  mutable int64_t percent = 50;
+};
+
 }  // namespace
 }  // namespace lockstep::server
 
 int main(int argc, char** argv) {
-  lockstep::server::Journal journal;
+  lockstep::server::JournalWithRange service;
+  lockstep::server::Journal& journal = service.journal;
   bool has_hook = false;
   std::string notes;
   journal.adjust = [&](lockstep::replica::NodeOptions& options) {
     options.add_pages = lockstep::server::AddTextPage;
     if (has_hook) options.backup.finish_restore = lockstep::server::OverwriteText;
   };
-  return lockstep::Serve(argc, argv, journal,
+  return lockstep::Serve(argc, argv, service,
                          {.flags = {{"machine-version", &journal.version, "The highest one"},
                                     {"notes", &notes, "A file that nothing reads"},
                                     {"restore-hook", &has_hook, "A restore overwrites the text"}}});

@@ -19,6 +19,14 @@ namespace {
 
 constexpr absl::string_view kUnixAddress = "unix:";
 
+// Errors reach logs and doctor, so they must not quote such a URL.
+absl::Status CheckHasNoUser(const std::string& url) {
+  const bool has_user = !absl::StartsWith(url, kUnix) && absl::StrContains(url, '@');
+  return has_user ? absl::InvalidArgumentError(
+                        "URL must not contain a user or a password; write http://HOST:PORT")
+                  : absl::OkStatus();
+}
+
 }  // namespace
 
 std::string WithPlainScheme(absl::string_view url) {
@@ -38,8 +46,11 @@ Urls SplitUrls(const std::string& list, const char* if_empty) {
 absl::StatusOr<std::vector<runtime::Address>> AddressesOf(const char* flag, const Urls& urls) {
   std::vector<runtime::Address> addresses;
   std::set<std::string> seen;
+  // A comma cuts a password in two, and only the second part has the '@'.
+  absl::Status has_no_user;
+  for (const std::string& url : urls) has_no_user.Update(CheckHasNoUser(url));
   for (const std::string& url : urls) {
-    const auto address = ParseUrlWithAnyPort(url);
+    const auto address = has_no_user.ok() ? ParseUrlWithAnyPort(url) : has_no_user;
     if (!address.ok())
       return absl::InvalidArgumentError(absl::StrCat(flag, ": ", address.status().message()));
     if (!seen.insert(*address).second) {
@@ -108,13 +119,14 @@ absl::StatusOr<runtime::Address> AddressInUrl(const std::string& url, int port_m
   if (absl::StartsWith(url, kUnix) && url.size() > kUnix.size()) {
     return absl::StrCat(kUnixAddress, url.substr(kUnix.size()));
   }
+  RETURN_IF_ERROR(CheckHasNoUser(url));
   const absl::string_view scheme = IsHttps(url) ? kHttps : kHttp;
   if (!absl::StartsWith(url, scheme)) {
     return absl::InvalidArgumentError(absl::StrCat("URL scheme must be http, https or unix: '", url,
                                                    "'; write http://HOST:PORT"));
   }
   std::string address = url.substr(scheme.size());
-  if (address.find_first_of("/?#@ ") != std::string::npos) {
+  if (address.find_first_of("/?# ") != std::string::npos) {
     return absl::InvalidArgumentError(
         absl::StrCat("URL must not contain a path: '", url, "'; write http://HOST:PORT"));
   }

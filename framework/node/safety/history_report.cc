@@ -41,6 +41,7 @@ std::string EncodeHistoryReport(const HistoryReport& report) {
     out.U64(group.applied.value());
     out.U64(static_cast<uint64_t>(group.last_time.ns));
     EncodeLineage(group.lineage, out);
+    out.U64(group.machine_version);
   }
   return out.Take();
 }
@@ -62,6 +63,7 @@ absl::StatusOr<HistoryReport> DecodeHistoryReport(std::string_view bytes) {
     group.applied = raft::Index(in.U64());
     group.last_time = {static_cast<int64_t>(in.U64())};
     group.lineage = DecodeLineage(in);
+    group.machine_version = static_cast<uint32_t>(in.U64());
   });
   if (!in.done()) return absl::InvalidArgumentError("malformed report of a history");
   return report;

@@ -18,6 +18,7 @@ struct HistoryReport final {
     raft::Index applied;
     WallTime last_time;
     Lineage lineage;
+    uint32_t machine_version = 0;  // the agreed one, for --check-restart
   };
 
   // Only this comes from a member of a release before 0.6.0.

@@ -9,6 +9,7 @@
 #include "absl/cleanup/cleanup.h"
 #include "framework/base/status_macros.h"
 #include "framework/fiber/parallel.h"
+#include "framework/machine/machine_version.h"
 #include "framework/members/keys.h"
 #include "framework/members/peer_address.h"
 #include "framework/node/backup/history_calls.h"
@@ -50,7 +51,10 @@ absl::StatusOr<HistoryReport::Group> ReportLineage(Fiber& fiber, Replica& replic
   if (!row) return absl::UnavailableError("nothing is applied yet");
   ASSIGN_OR_RETURN(const raft::SnapshotMeta applied, wire::DecodeSnapshotMeta(*row));
   ASSIGN_OR_RETURN(Lineage lineage, ReadLineage(fiber, *view));
-  return HistoryReport::Group{applied.index, {applied.timestamp_ns}, std::move(lineage)};
+  return HistoryReport::Group{applied.index,
+                              {applied.timestamp_ns},
+                              std::move(lineage),
+                              machine::ReadMachineVersion(fiber, *view).value_or(0)};
 }
 
 }  // namespace

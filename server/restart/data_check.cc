@@ -1,0 +1,129 @@
+#include "server/restart/data_check.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "framework/base/status_macros.h"
+#include "framework/fiber/parallel.h"
+#include "framework/machine/machine_version.h"
+#include "framework/node/peers/report_request.h"
+#include "framework/node/safety/history_report.h"
+#include "framework/replica/apply_failure.h"
+#include "server/backups/offloaded.h"
+#include "server/restart/host_rehearsal.h"
+#include "server/restart/stored_data.h"
+#include "server/serve_identity.h"
+
+namespace lockstep::server {
+namespace {
+
+constexpr Duration kDataReportTimeout = Seconds(2);
+// Rules out a write that was still on its way to the log.
+constexpr Duration kLogLagMax = Seconds(2);
+
+class DataCheck final {
+ public:
+  DataCheck(const ServePlan& plan, const replica::MemberList& list, const GroupMachines& machines,
+            RestartVerdict& verdict)
+      : plan_(plan), list_(list), machines_(machines), verdict_(verdict) {}
+
+  // A store has the agreed version only after a flush.
+  void AskMembers(Fiber& fiber, runtime::Network& peers, ClusterId cluster) {
+    fiber::RunInParallel(fiber, "restart.report", list_.members.size(), [&](Fiber& own, size_t i) {
+      const replica::Member& member = list_.members[i];
+      const bool is_self = member.id == plan_.config.self;
+      if (member.peers.empty() || (plan_.forces_new_cluster && !is_self)) return;
+      const auto report = replica::DecodeHistoryReport(
+          replica::AskForReport(own, peers, member.peers.front(), own.now() + kDataReportTimeout)
+              .value_or(""));
+      if (!report.ok() || report->cluster.cluster != cluster) return;
+      for (const auto& [id, group] : report->groups) {
+        NoteAgreed(id, group.machine_version);
+        if (is_self) applied_[id] = group.applied;
+      }
+    });
+  }
+
+  void ReadShard(Fiber& fiber, StoredData& data, ShardId shard) {
+    const absl::Status opened = data.ReadStore(fiber, shard, [&](machine::OrderedStore& store) {
+      for (const auto& one : machines_) {
+        const auto rows = store.Group(one.first);
+        NoteAgreed(one.first, machine::ReadMachineVersion(fiber, *rows->Snapshot()).value_or(0));
+      }
+    });
+    Note(opened);
+    absl::Status log = CheckLog(fiber, data, shard);
+    if (absl::IsOutOfRange(log)) {
+      fiber.SleepFor(kLogLagMax);
+      log = CheckLog(fiber, data, shard);
+    }
+    Note(log);
+  }
+
+  void CheckMachines() {
+    for (const auto& [id, machine] : machines_) {
+      const absl::Status fits = replica::CheckMachineSupports(*machine, id, agreed_[id]);
+      if (fits.ok()) continue;
+      return verdict_.obstacles.push_back(
+          {std::string(fits.message()), "A finished upgrade cannot be rolled back."});
+    }
+  }
+
+ private:
+  void NoteAgreed(GroupId group, uint32_t version) {
+    agreed_[group] = std::max(agreed_[group], version);
+  }
+
+  // OUT_OF_RANGE: the log is older than the running member's.
+  absl::Status CheckLog(Fiber& fiber, StoredData& data, ShardId shard) const {
+    const bool has_peers = !plan_.forces_new_cluster && HasOtherVoterIn(list_, plan_.config.self);
+    ASSIGN_OR_RETURN(const auto ends, data.ReadLog(fiber, shard, has_peers));
+    for (const auto& [id, end] : ends) {
+      const auto applied = applied_.find(id);
+      if (applied == applied_.end() || applied->second <= end) continue;
+      return absl::OutOfRangeError(absl::StrCat(
+          "the log that --data-dir ", plan_.data_dir, " leads to is out of date: group ",
+          id.value(), " ends at entry ", end.value(), ", and the running member has applied ",
+          applied->second.value()));
+    }
+    return absl::OkStatus();
+  }
+
+  void Note(const absl::Status& read) {
+    if (absl::IsAborted(read)) {
+      verdict_.notes.emplace_back(read.message());
+    } else if (absl::IsOutOfRange(read) || absl::IsFailedPrecondition(read)) {
+      verdict_.obstacles.push_back({std::string(read.message()), kDirectoryAdvice});
+    } else if (!read.ok()) {
+      verdict_.obstacles.push_back(LostData(read, list_, plan_.config.self));
+    }
+  }
+
+  const ServePlan& plan_;
+  const replica::MemberList& list_;
+  const GroupMachines& machines_;
+  RestartVerdict& verdict_;
+  std::map<GroupId, uint32_t> agreed_;
+  std::map<GroupId, raft::Index> applied_;  // by the running process, before its log was read
+};
+
+}  // namespace
+
+void CheckData(Fiber& fiber, runtime::Offload& offload, runtime::Network& peers,
+               const ServePlan& plan, const replica::MemberList& list,
+               const GroupMachines& machines, RestartVerdict& verdict) {
+  DataCheck check(plan, list, machines, verdict);
+  const auto identity =
+      Offloaded(fiber, offload, [&] { return ReadIdentityBlocking(plan.data_dir); });
+  if (identity.ok() && identity->has_value()) check.AskMembers(fiber, peers, (*identity)->cluster);
+  absl::StatusOr<StoredData> data = StoredData::Unlock(fiber, plan, offload);
+  if (!data.ok())
+    verdict.notes.push_back(absl::StrCat("its data was not read: ", data.status().message()));
+  for (ShardId shard(0); data.ok() && shard.value() < plan.config.shards; ++shard)
+    check.ReadShard(fiber, *data, shard);
+  check.CheckMachines();
+}
+
+}  // namespace lockstep::server

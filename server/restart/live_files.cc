@@ -1,0 +1,158 @@
+#include "server/restart/live_files.h"
+
+#include <fcntl.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <map>
+#include <system_error>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "framework/base/status_macros.h"
+#include "framework/log/log_names.h"
+#include "framework/node/directory/identity.h"
+#include "server/backups/offloaded.h"
+#include "server/restart/host_rehearsal.h"
+#include "server/restart/stored_data.h"
+
+namespace lockstep::server {
+namespace {
+
+constexpr Duration kLiveFilesTimeout = Seconds(1);
+
+std::string PathInShard(const std::string& data_dir, ShardId shard, const std::string& name) {
+  return absl::StrCat(data_dir, "/", replica::ShardPath(shard), "/", name);
+}
+
+// Empty if it cannot be listed.
+std::string ListWithTimesBlocking(const std::string& directory) {
+  std::string listing;
+  std::error_code error;
+  for (std::filesystem::directory_iterator it(directory, error), end; !error && it != end;
+       it.increment(error)) {
+    std::error_code ignored;
+    absl::StrAppend(&listing, it->path().filename().string(), " ", it->file_size(ignored), " ",
+                    it->last_write_time(ignored).time_since_epoch().count(), "\n");
+  }
+  return error ? "" : listing;
+}
+
+absl::Status CheckSegmentBlocking(const std::string& log, const replica::SegmentExtent& segment) {
+  const std::string path = replica::PathIn(log, replica::SegmentName(segment.sequence));
+  std::error_code error;
+  const uint64_t bytes = std::filesystem::file_size(path, error);
+  if (!error && bytes >= segment.used_bytes) return absl::OkStatus();
+  return absl::DataLossError(absl::StrCat("its log needs the segment ", path, ": ",
+                                          error ? error.message() : "the file was truncated"));
+}
+
+}  // namespace
+
+LiveFiles::LiveFiles(const std::string& data_dir, replica::ShardDirectory& shards,
+                     replica::NodeOptions& options)
+    : directory_(shards), shards_(shards.shard_count()) {
+  for (ShardId id(0); id.value() < shards_.size(); ++id)
+    shards_[id.value()].log = disk::OpenDirectory::Open(AT_FDCWD, PathInShard(data_dir, id, "log"));
+  // A node that sets a damaged store aside opens another directory.
+  options.open_store = [this, data_dir, name = options.store_name, open = options.open_store](
+                           Fiber& fiber, runtime::Environment& environment,
+                           const std::string& directory) {
+    auto opened = open(fiber, environment, directory);
+    if (!opened.ok() || directory != replica::ShardPath(environment.shard)) return opened;
+    shards_[environment.shard.value()].store = Offloaded(fiber, environment.offload, [&] {
+      return disk::OpenDirectory::Open(AT_FDCWD, PathInShard(data_dir, environment.shard, name));
+    });
+    return opened;
+  };
+}
+
+std::optional<LiveFiles::InUse> LiveFiles::AskShard(Fiber& fiber, runtime::Environment& environment,
+                                                    ShardId shard) {
+  struct Answer final {
+    InUse in_use;
+    fiber::Event has_arrived;
+  };
+  const auto answer = std::make_shared<Answer>();
+  environment.mailbox.Post(shard, [this, shard, answer] {
+    replica::Shard* const running = directory_.slot(shard).shard;
+    if (running == nullptr) return;
+    answer->in_use = {shards_[shard.value()].store, running->log().segments()};
+    running->environment().mailbox.Post(ShardId(0), [answer] { answer->has_arrived.Set(); });
+  });
+  if (!answer->has_arrived.Wait(fiber, fiber.now() + kLiveFilesTimeout)) return std::nullopt;
+  return answer->in_use;
+}
+
+std::optional<diagnostics::Obstacle> LiveFiles::Check(Fiber& fiber,
+                                                      runtime::Environment& environment,
+                                                      const ServePlan& plan,
+                                                      const replica::MemberList& list) {
+  for (ShardId shard(0); shard.value() < shards_.size(); ++shard) {
+    const std::optional<InUse> in_use = AskShard(fiber, environment, shard);
+    if (!in_use) continue;
+    const absl::Status placed = Offloaded(
+        fiber, environment.offload, [&] { return CheckDirectoriesBlocking(plan, shard, *in_use); });
+    if (!placed.ok()) return diagnostics::Obstacle{std::string(placed.message()), kDirectoryAdvice};
+    absl::Status whole = CheckSegments(fiber, environment, plan, shard, *in_use);
+    if (whole.ok() && in_use->store != nullptr)
+      whole = CheckTables(fiber, environment.offload, plan, shard);
+    if (!whole.ok()) return LostData(whole, list, environment.node);
+  }
+  return std::nullopt;
+}
+
+// A copy in the place of one passes every other check, and lacks what was written since.
+absl::Status LiveFiles::CheckDirectoriesBlocking(const ServePlan& plan, ShardId shard,
+                                                 const InUse& in_use) {
+  const auto check = [](const char* what, const Pin& pin, const std::string& path) {
+    if (pin == nullptr || pin->IsAt(path)) return absl::OkStatus();
+    return absl::FailedPreconditionError(
+        absl::StrCat(path, " no longer leads to the ", what,
+                     " that it uses, which was moved, deleted or covered by a mount"));
+  };
+  const std::string log = PathInShard(plan.data_dir, shard, "log");
+  Pin& pin = shards_[shard.value()].log;
+  // A new member creates the directory while it starts.
+  if (pin == nullptr) pin = disk::OpenDirectory::Open(AT_FDCWD, log);
+  RETURN_IF_ERROR(check(plan.wal_dir.empty() ? "log" : "log in --wal-dir", pin, log));
+  return check("store", in_use.store,
+               PathInShard(plan.data_dir, shard, plan.config.node.store_name));
+}
+
+absl::Status LiveFiles::CheckSegments(Fiber& fiber, runtime::Environment& environment,
+                                      const ServePlan& plan, ShardId shard, const InUse& in_use) {
+  std::map<uint64_t, absl::Status> lost;
+  environment.offload.Run(fiber, runtime::Lane::kGeneral, [&] {
+    const std::string log = PathInShard(plan.data_dir, shard, "log");
+    for (const replica::SegmentExtent& segment : in_use.segments) {
+      if (absl::Status found = CheckSegmentBlocking(log, segment); !found.ok())
+        lost[segment.sequence] = std::move(found);
+    }
+  });
+  if (lost.empty()) return absl::OkStatus();
+  // The log forgets a segment before it deletes the file.
+  const InUse later = AskShard(fiber, environment, shard).value_or(InUse());
+  for (const replica::SegmentExtent& segment : later.segments) {
+    if (lost.contains(segment.sequence)) return lost.at(segment.sequence);
+  }
+  return absl::OkStatus();
+}
+
+absl::Status LiveFiles::CheckTables(Fiber& fiber, runtime::Offload& offload, const ServePlan& plan,
+                                    ShardId shard) {
+  const std::string store = PathInShard(plan.data_dir, shard, plan.config.node.store_name);
+  std::string listing = Offloaded(fiber, offload, [&] { return ListWithTimesBlocking(store); });
+  // An idle node does not replay its manifest again and again.
+  std::string& opened_files = shards_[shard.value()].opened_files;
+  if (!listing.empty() && listing == opened_files) return absl::OkStatus();
+  if (listing.empty())
+    return absl::DataLossError(absl::StrCat("its store ", store, " has no files"));
+  absl::StatusOr<StoredData> data = StoredData::Unlock(fiber, plan, offload);
+  if (!data.ok()) return absl::OkStatus();  // HostRehearsal judges the keys
+  const absl::Status opened = data->ReadStore(fiber, shard);
+  if (opened.ok()) opened_files = std::move(listing);
+  return absl::IsAborted(opened) ? absl::OkStatus() : opened;
+}
+
+}  // namespace lockstep::server

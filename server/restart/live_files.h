@@ -1,0 +1,56 @@
+// Whether a start would find the directories, log segments and tables that the node is using.
+#ifndef LOCKSTEP_SERVER_RESTART_LIVE_FILES_H_
+#define LOCKSTEP_SERVER_RESTART_LIVE_FILES_H_
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "disk/open_directory.h"
+#include "framework/diagnostics/restart_module.h"
+#include "server/serve.h"
+
+namespace lockstep::server {
+
+// An open file or directory goes on working after it was deleted, replaced or covered by a mount.
+class LiveFiles final {
+ public:
+  // Call it before the node runs, whose `options.open_store` then tells this object of each store.
+  // The node must not outlive this object or `shards`. Blocks.
+  LiveFiles(const std::string& data_dir, replica::ShardDirectory& shards,
+            replica::NodeOptions& options);
+  LiveFiles(const LiveFiles&) = delete;
+  LiveFiles& operator=(const LiveFiles&) = delete;
+
+  // On shard 0, one call at a time. Skips a shard that is opening its store again. Suspends.
+  std::optional<diagnostics::Obstacle> Check(Fiber& fiber, runtime::Environment& environment,
+                                             const ServePlan& plan,
+                                             const replica::MemberList& list);
+
+ private:
+  using Pin = std::shared_ptr<const disk::OpenDirectory>;
+  struct InUse final {
+    Pin store;
+    std::vector<replica::SegmentExtent> segments;
+  };
+  struct OfShard final {
+    Pin store;  // only the shard's own thread uses it
+    Pin log;
+    std::string opened_files;  // the store's listing when it last opened
+  };
+
+  std::optional<InUse> AskShard(Fiber& fiber, runtime::Environment& environment, ShardId shard);
+  absl::Status CheckDirectoriesBlocking(const ServePlan& plan, ShardId shard, const InUse& in_use);
+  absl::Status CheckSegments(Fiber& fiber, runtime::Environment& environment, const ServePlan& plan,
+                             ShardId shard, const InUse& in_use);
+  absl::Status CheckTables(Fiber& fiber, runtime::Offload& offload, const ServePlan& plan,
+                           ShardId shard);
+
+  replica::ShardDirectory& directory_;
+  std::vector<OfShard> shards_;
+};
+
+}  // namespace lockstep::server
+
+#endif  // LOCKSTEP_SERVER_RESTART_LIVE_FILES_H_

@@ -1,0 +1,126 @@
+#include "server/restart/stored_data.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/functional/function_ref.h"
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_cat.h"
+#include "disk/posix_disk.h"
+#include "framework/base/status_macros.h"
+#include "framework/log/log_recovery.h"
+#include "framework/log/sync_mark.h"
+#include "framework/node/directory/identity.h"
+#include "framework/node/storage/lost_tail.h"
+#include "framework/store/real_env.h"
+#include "framework/store/rocks_store.h"
+#include "server/backups/offloaded.h"
+
+namespace lockstep::server {
+namespace {
+
+constexpr int kStoredDataAttempts = 8;
+constexpr int kEqualFailures = 3;
+constexpr Duration kStoredDataPause = Milliseconds(20);
+constexpr size_t kReadOnlyStoreBytes = size_t{64} * 1024;
+
+// Compaction and trimming delete a file only after they have recorded that it is not needed, and
+// never use its name again. So an attempt that raced with them does not fail the same way twice.
+absl::Status ReadBesideWriter(Fiber& fiber, absl::FunctionRef<absl::Status()> read) {
+  absl::Status last;
+  for (int attempt = 0, equal = 0; attempt < kStoredDataAttempts; ++attempt) {
+    const absl::Status status = read();
+    equal = status == std::exchange(last, status) ? equal + 1 : 1;
+    if (status.ok() || equal == kEqualFailures) return last;
+    fiber.SleepFor(kStoredDataPause);
+  }
+  return absl::AbortedError(
+      absl::StrCat("its files changed while they were read: ", last.message()));
+}
+
+}  // namespace
+
+absl::StatusOr<StoredData> StoredData::Unlock(Fiber& fiber, const ServePlan& plan,
+                                              runtime::Offload& offload) {
+  StoredData data(plan, offload);
+  ASSIGN_OR_RETURN(data.disk_, Offloaded(fiber, offload, [&] {
+                     return disk::PosixDisk::OpenBlocking(offload, plan.data_dir, "none");
+                   }));
+  ASSIGN_OR_RETURN(data.cipher_, encryption::UnlockForReading(fiber, *data.disk_, plan.master_keys,
+                                                              plan.config.node.store_name));
+  return data;
+}
+
+absl::Status StoredData::ReadStore(Fiber& fiber, ShardId shard, const UseStore& use) {
+  const std::string path =
+      absl::StrCat(replica::ShardPath(shard), "/", plan_.config.node.store_name);
+  ASSIGN_OR_RETURN(const bool exists, disk_->Exists(fiber, path));
+  if (!exists) return absl::OkStatus();
+  store::RocksStoreOptions rocks;
+  rocks.env = store::RealEnv();
+  rocks.path = absl::StrCat(plan_.data_dir, "/", path);
+  rocks.seal.cipher = cipher_.get();
+  rocks.cache_bytes = rocks.write_buffer_bytes = kReadOnlyStoreBytes;
+  rocks.scattered = true;  // so that it loads the indexes of hardly any table
+  return ReadBesideWriter(fiber, [&] {
+    auto opened =
+        Offloaded(fiber, offload_, [&] { return store::RocksStore::OpenReadOnly(rocks); });
+    if (!opened.ok()) {
+      // A start creates a store in an empty directory.
+      if (!disk_->Exists(fiber, path + "/CURRENT").value_or(true) &&
+          absl::IsNotFound(opened.status()))
+        return absl::OkStatus();
+      return absl::DataLossError(
+          absl::StrCat("its store ", rocks.path,
+                       " does not open: ", absl::StripAsciiWhitespace(opened.status().message())));
+    }
+    if (use) use(**opened);
+    offload_.Run(fiber, runtime::Lane::kGeneral, [&] { opened->reset(); });
+    return absl::OkStatus();
+  });
+}
+
+absl::StatusOr<std::map<GroupId, raft::Index>> StoredData::ReadLog(Fiber& fiber, ShardId shard,
+                                                                   bool has_peers) {
+  const std::string directory = replica::ShardPath(shard);
+  ASSIGN_OR_RETURN(const replica::Identity identity,
+                   replica::ReadIdentity(fiber, *disk_, directory));
+  std::map<GroupId, raft::Index> ends;
+  // CheckLogIsPresent says whether there has to be one.
+  ASSIGN_OR_RETURN(const bool exists, disk_->Exists(fiber, directory + "/log"));
+  if (!exists) return ends;
+  const replica::LogIdentity owner{identity.cluster, identity.node, shard};
+  // As in ReconcileLogEnd, the outcomes vouch for the end of a log whose sync mark cannot.
+  const replica::SyncMark mark = replica::ReadSyncMark(fiber, *disk_, directory + "/log", owner);
+  replica::ShardOutcomes outcomes;
+  if (mark.is_copy ? has_peers : mark.batch == 0)
+    replica::ReadOutcomeJournal(fiber, *disk_, directory, outcomes).IgnoreError();
+  RETURN_IF_ERROR(ReadBesideWriter(fiber, [&] {
+    const auto log = replica::ExamineLog(fiber, *disk_, directory + "/log", owner, cipher_.get());
+    if (!log.ok()) {
+      return absl::DataLossError(absl::StrCat("its log ", plan_.data_dir, "/", directory,
+                                              "/log does not open: ", log.status().message()));
+    }
+    for (const auto& [id, group] : log->groups)
+      ends[id] = group.entries.empty() ? group.snapshot.index : group.entries.back().index;
+    return replica::CheckLogCoversOutcomes(log->groups, outcomes, directory);
+  }));
+  return ends;
+}
+
+bool HasOtherVoterIn(const replica::MemberList& list, NodeId self) {
+  return std::ranges::any_of(
+      list.members, [&](const replica::Member& one) { return one.id != self && !one.is_learner; });
+}
+
+diagnostics::Obstacle LostData(const absl::Status& loss, const replica::MemberList& list,
+                               NodeId self) {
+  return {std::string(loss.message()),
+          HasOtherVoterIn(list, self)
+              ? "Put the file back. If it is lost, restart this member while all others are "
+                "healthy: it can only fetch its data from them."
+              : "Keep it running, and put the file back. If it is lost, take a backup now, and "
+                "restore that: no other member has the data."};
+}
+
+}  // namespace lockstep::server

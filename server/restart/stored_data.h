@@ -1,0 +1,48 @@
+// Reads a member's logs and stores with the code of a start, while their owner may be writing.
+#ifndef LOCKSTEP_SERVER_RESTART_STORED_DATA_H_
+#define LOCKSTEP_SERVER_RESTART_STORED_DATA_H_
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "framework/diagnostics/restart_module.h"
+#include "server/serve.h"
+
+namespace lockstep::server {
+
+// Changes nothing. Borrows its arguments. Its methods suspend, and return ABORTED if the files
+// changed too quickly for a verdict.
+class StoredData final {
+ public:
+  using UseStore = std::function<void(machine::OrderedStore&)>;
+
+  // Fails while a change of the encryption is unfinished, which only a start can read.
+  static absl::StatusOr<StoredData> Unlock(Fiber& fiber, const ServePlan& plan,
+                                           runtime::Offload& offload);
+
+  // Opens the store, which proves that each file of its manifest is there. OK if there is none.
+  absl::Status ReadStore(Fiber& fiber, ShardId shard, const UseStore& use = nullptr);
+  // Reads the whole log, and returns the last index of each group.
+  absl::StatusOr<std::map<GroupId, raft::Index>> ReadLog(Fiber& fiber, ShardId shard,
+                                                         bool has_peers);
+
+ private:
+  StoredData(const ServePlan& plan, runtime::Offload& offload) : plan_(plan), offload_(offload) {}
+
+  const ServePlan& plan_;
+  runtime::Offload& offload_;
+  std::unique_ptr<runtime::Disk> disk_;
+  encryption::DirectoryCipher cipher_;
+};
+
+bool HasOtherVoterIn(const replica::MemberList& list, NodeId self);
+
+// For a file of the log or the store that is missing or damaged.
+diagnostics::Obstacle LostData(const absl::Status& loss, const replica::MemberList& list,
+                               NodeId self);
+
+}  // namespace lockstep::server
+
+#endif  // LOCKSTEP_SERVER_RESTART_STORED_DATA_H_
