@@ -54,10 +54,11 @@ namespace {
 // thread.
 class NodeRun final {
  public:
-  NodeRun(net::NodeRuntime& runtime, const replica::NodeOptions& options, uint32_t client_threads)
+  NodeRun(net::NodeRuntime& runtime, const replica::NodeOptions& options,
+          replica::NodeShared& shared, uint32_t client_threads)
       : runtime_(runtime),
         options_(options),
-        shared_(runtime.shard_count()),
+        shared_(shared),
         client_threads_(options, shared_.directory, client_threads),
         client_threads_ended_(client_threads),
         stops_(runtime.shard_count()),
@@ -129,7 +130,7 @@ class NodeRun final {
 
   net::NodeRuntime& runtime_;
   const replica::NodeOptions& options_;
-  replica::NodeShared shared_;
+  replica::NodeShared& shared_;
   replica::ClientThreads client_threads_;
   std::latch client_threads_ended_;
   std::vector<fiber::Event> stops_;  // by ShardId, each its shard's
@@ -248,7 +249,8 @@ absl::Status ServeWith(const net::JsonTrace::Options& lines, ServePlan& plan,
   }
   owner.Adjust(options);
   GatePeerCertificates(plan.config, options);
-  AddRestartRehearsal(plan, service.name(), *directory, options);
+  replica::NodeShared shared(plan.config.shards);
+  AddRestartRehearsal(plan, service.name(), *directory, shared.directory, options);
   AddHostLimitChecks(plan, options);
   LongTurns long_turns;
   long_turns.AddHealthCheck(options);
@@ -277,7 +279,7 @@ absl::Status ServeWith(const net::JsonTrace::Options& lines, ServePlan& plan,
     trace.Emit(runtime::TraceLevel::kWarning, "serve.etcd_not_fenced",
                {{"reason", fenced.message()}});
   }
-  return NodeRun(*runtime, options, plan.client_threads).Run(owner, long_turns, refusals);
+  return NodeRun(*runtime, options, shared, plan.client_threads).Run(owner, long_turns, refusals);
 }
 
 }  // namespace

@@ -1,5 +1,6 @@
 #include "server/restart/running_rehearsal.h"
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 
@@ -10,6 +11,8 @@
 #include "lockstep/outside_network.h"
 #include "server/backups/offloaded.h"
 #include "server/restart/host_rehearsal.h"
+#include "server/restart/live_files.h"
+#include "server/restart/peer_rehearsal.h"
 #include "server/restart/rehearsal_loop.h"
 
 namespace lockstep::server {
@@ -24,6 +27,7 @@ struct HostVerdict final {
   diagnostics::RehearsedStart start{};  // without `peers`
   absl::StatusOr<TlsTrials::Context> dialing{};
   bool dials_tls = false;
+  std::shared_ptr<const ServePlan> plan{};
 };
 
 // Runs on a FileThread and may outlive the node, so it borrows nothing from it.
@@ -39,6 +43,7 @@ class DetachedRehearsal final {
     HostVerdict verdict;
     loop_.RunBlocking([&](Fiber& fiber) { Check(fiber, *plan, list, verdict); });
     trials_.ForgetUnused();
+    verdict.plan = std::make_shared<ServePlan>(*plan);
     return verdict;
   }
 
@@ -59,7 +64,7 @@ class DetachedRehearsal final {
 
   absl::StatusOr<ServePlan> PlanAgainBlocking(bool has_moved) const {
     const disk::Rereading rereading;
-    ASSIGN_OR_RETURN(ServePlan plan, running_.plan_again());
+    ASSIGN_OR_RETURN(ServePlan plan, running_.plan_again(NextProgram::kSame));
     // A copy in its place would pass every other check, and lacks what was written since.
     if (plan.data_dir == running_.data_dir && has_moved) {
       return absl::FailedPreconditionError(
@@ -82,8 +87,12 @@ class DetachedRehearsal final {
 
 class RunningRehearsal final {
  public:
-  RunningRehearsal(const ServePlan& running, std::string service, const disk::DataDirectory& held)
-      : detached_(std::make_shared<DetachedRehearsal>(running, std::move(service))), held_(held) {}
+  RunningRehearsal(const ServePlan& running, std::string service, const disk::DataDirectory& held,
+                   replica::ShardDirectory& shards, replica::NodeOptions& options)
+      : running_(running.config),
+        detached_(std::make_shared<DetachedRehearsal>(running, std::move(service))),
+        held_(held),
+        live_files_(held.path(), shards, options) {}
 
   // The environment is that of shard 0, which stays the same while the node runs.
   diagnostics::RehearsedStart Run(Fiber& fiber, runtime::Environment& environment,
@@ -96,16 +105,44 @@ class RunningRehearsal final {
                     std::bind_front(&DetachedRehearsal::RunBlocking, detached_, list, has_moved));
     if (!verdict.ok()) return {{{std::string(verdict.status().message()), kHungFileAdvice}}};
     if (!verdict->start.obstacles.empty()) return verdict->start;
+    const ServePlan& plan = *verdict->plan;
+    if (auto lost = live_files_.Check(fiber, environment, plan, list)) return {{*std::move(lost)}};
     if (sockets_ == nullptr) sockets_ = OutsideNetwork(environment);
     TlsTrials trials({environment.scheduler, *sockets_, environment.clock, environment.trace},
                      environment.offload);
-    verdict->start.peers = trials.PeerDialer(verdict->dialing, verdict->dials_tls);
-    return verdict->start;
+    diagnostics::RehearsedStart& start = verdict->start;
+    start.peers = trials.PeerDialer(verdict->dialing, verdict->dials_tls);
+    if (plan.config.node.peer_listen != running_.node.peer_listen &&
+        IsReachedAtOldAddress(fiber, environment.network, plan.config, list)) {
+      environment.offload.Run(fiber, runtime::Lane::kGeneral, [&] {
+        CheckStaysReachableBlocking(plan.config, list, start.obstacles);
+      });
+    }
+    CheckForcedStart(fiber, environment.offload, *start.peers, plan, list, start.obstacles);
+    return start;
   }
 
  private:
+  // False once the member's URL was changed for the move. Behind NAT it may not reach itself, so
+  // the ports are compared first.
+  bool IsReachedAtOldAddress(Fiber& fiber, runtime::Network& network,
+                             const replica::NodeConfig& next,
+                             const replica::MemberList& list) const {
+    const replica::Member* const self = list.Find(next.self);
+    if (self == nullptr) return false;
+    const auto has_dialed_ports = [&](const replica::NodeConfig& config) {
+      return std::ranges::equal(config.node.peer_listen, self->peers, {}, PortOfAddress,
+                                PortOfAddress);
+    };
+    return (has_dialed_ports(running_) && !has_dialed_ports(next)) ||
+           diagnostics::ProbePeer(fiber, network, self->peers, running_.node.cluster)
+               .failure.empty();
+  }
+
+  const replica::NodeConfig running_;
   const std::shared_ptr<DetachedRehearsal> detached_;
   const disk::DataDirectory& held_;
+  LiveFiles live_files_;
   const disk::FileThread thread_{kRehearsalFilePatience};
   std::unique_ptr<runtime::Network> sockets_;
 };
@@ -113,11 +150,12 @@ class RunningRehearsal final {
 }  // namespace
 
 void AddRestartRehearsal(const ServePlan& plan, const std::string& service,
-                         const disk::DataDirectory& held, replica::NodeOptions& options) {
+                         const disk::DataDirectory& held, replica::ShardDirectory& shards,
+                         replica::NodeOptions& options) {
   if (!plan.plan_again) return;
   diagnostics::AddRestartCheck(
-      options, std::bind_front(&RunningRehearsal::Run,
-                               std::make_shared<RunningRehearsal>(plan, service, held)));
+      options, std::bind_front(&RunningRehearsal::Run, std::make_shared<RunningRehearsal>(
+                                                           plan, service, held, shards, options)));
 }
 
 }  // namespace lockstep::server
