@@ -143,7 +143,7 @@ def a_new_member_does_not_route_by_another_key_function(tools, directory):
 
 def a_new_member_does_not_take_another_cursor_for_the_clusters(tools, directory):
     with BoxOffice(tools, directory) as office:
-        office.tools.serve[1] = "CHANGE=text-cursor"
+        office.nodes[0].command[1] = "CHANGE=text-cursor"
         office.start()
         call(office.nodes[0], "Book", name="row0")
         office.tools.serve[1] = "CHANGE=short-cursor"

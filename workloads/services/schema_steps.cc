@@ -137,7 +137,7 @@ std::shared_ptr<Service> MakeMerger(uint32_t version, size_t tables) {
   if (version == 1) return merger;
   for (const auto& table : kMergedTables)
     merger->Handle(
-        Conversion{table, kBoth}, [](uint8_t old) { return uint16_t{old}; }, Since{2});
+        Conversion{table, kBoth}, [](uint8_t old) { return uint16_t{old}; }, Service::Since{2});
   return merger;
 }
 
