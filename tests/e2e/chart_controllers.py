@@ -20,6 +20,7 @@ from support import Failure, check, main, run
 # From `SOURCE_DATE_EPOCH=0 packaging/chart.sh OUT` in that commit.
 RELEASED = SOURCE / "tests/e2e/released/chart-32f8073c.tgz"
 IMAGE = {"image": {"repository": "registry.example/lockstep"}}
+WAVE = "argocd.argoproj.io/sync-wave"
 WAIT = ["--wait", "--timeout=180s"]
 
 
@@ -276,7 +277,17 @@ def rendered_objects_of_0_5_upgrade_in_place(directory):
         check(any(one and one["metadata"]["name"] == "db-backups" for one in yaml.safe_load_all(objects)), "the old backups would be deleted")
         await_rollout()
     sync(RELEASED)
+    # With the default values, Argo CD applies the earlier wave, and then prunes.
+    objects = [one for one in yaml.safe_load_all(helm("template", "db", packaged_chart(), values=IMAGE)) if one]
+    kubectl("apply", "-f-", stdin=yaml.safe_dump_all(one for one in objects if one["metadata"].get("annotations", {}).get(WAVE) == "-1"))
+    claim = PLANE.path("persistentvolumeclaims") + "/db-backups?dryRun=All"
+    PLANE.wait("the policy", lambda: b"may hold backups" in api(PLANE.directory, "DELETE", claim)[1])
     sync(packaged_chart(), "--set=backups.volume.onDataVolume=true")
+    kubectl("annotate", "pvc/db-backups", "lockstep/delete=true")
+    kubectl("delete", "pvc/db-backups", "--dry-run=server")
+    kubectl("annotate", "pvc/db-backups", "lockstep/delete-")
+    PLANE.call("DELETE", "/api/v1/namespaces/" + PLANE.namespace)
+    PLANE.wait("the end of the claims", lambda: not PLANE.list("persistentvolumeclaims"))
 
 
 @scenario
