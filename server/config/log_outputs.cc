@@ -13,6 +13,7 @@
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "disk/errno_status.h"
+#include "framework/base/status_macros.h"
 
 namespace lockstep::server {
 namespace {
@@ -54,6 +55,12 @@ absl::StatusOr<LogOutputs> LogOutputs::OpenBlocking(const std::vector<std::strin
     }
     net::UniqueFd file(open(name.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, kFileMode));
     if (!file.valid()) return disk::ErrnoStatus(errno, "--log-outputs: open", name);
+    if (net::LogRelay::IsNeededFor(file)) {
+      ASSIGN_OR_RETURN(auto relay, net::LogRelay::Start(std::move(file)));
+      outputs.descriptors_.push_back(relay->descriptor());
+      outputs.relays_.push_back(std::move(relay));
+      continue;
+    }
     outputs.descriptors_.push_back(file.get());
     outputs.files_.push_back(std::move(file));
   }

@@ -2,11 +2,13 @@
 #ifndef LOCKSTEP_SERVER_CONFIG_LOG_OUTPUTS_H_
 #define LOCKSTEP_SERVER_CONFIG_LOG_OUTPUTS_H_
 
+#include <memory>
 #include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
+#include "net/log_relay.h"
 #include "net/unique_fd.h"
 
 namespace lockstep::server {
@@ -33,6 +35,7 @@ class LogOutputs final {
   LogOutputs() = default;
 
   std::vector<net::UniqueFd> files_;
+  std::vector<std::unique_ptr<net::LogRelay>> relays_;
   std::vector<int> descriptors_;
 };
 

@@ -104,5 +104,25 @@ def backup_directories_hang(tools, directory):
         stop_in_time(node)
 
 
+def the_log_hangs(tools, directory):
+    mount, log = Mount(tools, directory), pathlib.Path(directory, "on-nfs.log")
+    mount.rules.write_text(f"nfs {log} EIO\n")
+    # Each backup gets a line.
+    flags = every_second(make_target(directory)) + [f"--log-outputs=stderr,{log}"]
+    with Cluster(mount.serve, 1, directory, extra=flags) as cluster:
+        node = start_healthy(tools, cluster)
+        mount.hang(log, ("write",))
+        serve_for(tools, [node], 3, lambda: None)
+        check(len(log.read_text()) < len(node.log()), "no line has waited")
+        mount.answer()
+        check(node.terminate() == 0, "it did not stop cleanly")
+        check(log.read_text().splitlines() == [line for line in node.log().splitlines() if line.startswith("{")], "the file lacks lines")
+
+        mount.rules.write_text(f"nfs {log} EIO\nwrite {log} HANG\n")
+        node.start()
+        tools.await_leader([node])
+        check(node.terminate() == 0, "it did not stop while its log hangs")
+
+
 if __name__ == "__main__":
-    main([certificates_hang_on_all_members, a_key_hangs, backup_directories_hang])
+    main([certificates_hang_on_all_members, a_key_hangs, backup_directories_hang, the_log_hangs])

@@ -11,9 +11,11 @@
 // allocate, truncate, close, rename, remove, mkdir. PATTERN: as fnmatch(3) has it, of the path that
 // was opened; '*' takes slashes, too. Without TIMES it fails for good. SLOW in the place of an
 // errno: the call succeeds, a second and a half later. HANG: it waits until the rule is gone.
+// The CALL nfs, with any errno, makes fstatfs report NFS.
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <fnmatch.h>
+#include <linux/magic.h>
 #include <pthread.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -21,6 +23,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/vfs.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -208,6 +211,13 @@ extern "C" int sync_file_range(int fd, off64_t offset, off64_t size, unsigned fl
   if (error == 0) return real(fd, offset, size, flags);
   errno = error;
   return -1;
+}
+
+extern "C" int fstatfs(int fd, struct statfs* mount) noexcept {
+  static const auto real = Real(&fstatfs, "fstatfs");
+  const int result = real(fd, mount);
+  if (result == 0 && FailureOf("nfs", fd) != 0) mount->f_type = NFS_SUPER_MAGIC;
+  return result;
 }
 
 // (The descriptor is gone all the same, as after a real close.)
