@@ -31,8 +31,9 @@ enum class Uniqueness : uint8_t {
 // `key_of(const Key&, const Value&)` returns a std::tuple, or a std::optional of one to leave rows
 // out. To change the function, declare an index with a new name and pass this one to Service::Drop.
 //
-// An index that a later version declares is built in the background. Until then, a call that reads
-// it fails with FAILED_PRECONDITION, and uniqueness holds only among the rows that it has reached.
+// An index that a later version declares is built in the background. It answers and enforces
+// uniqueness meanwhile. If its build has stopped at a row, a read that could be wrong fails with
+// FAILED_PRECONDITION.
 // A member refuses to start if an index was added, removed or changed without a new version.
 template <typename Key, typename Value, typename KeyOf>
 class SecondaryIndex final {

@@ -4,7 +4,7 @@ lockstep_library(service
     inspector.cc leader_duties.cc outbox.cc own_requests.cc outbox_history.cc receivers.cc row_cache.cc rows.cc stored_schema.cc tables.cc timers.cc typed_machine.cc
     function_samples.cc manifest.cc manifest_file.cc manifest_text.cc remembered_keys.cc restore_marks.cc method_guard.cc method_records.cc sample_values.cc slot_keys.cc
     call_keys.cc call_record.cc edge_handlers.cc shard_pools.cc
-    record_upkeep.cc routing_evidence.cc sample_crashes.cc undeclared_tables.cc
+    leader_types.cc record_upkeep.cc routing_evidence.cc sample_crashes.cc undeclared_tables.cc
     request_generator.cc typed_program.cc value_check.cc value_json.cc
     admin_methods.cc authenticator.cc event_waits.cc group_quota.cc local_group.cc proto_schema.cc reflection.cc relay.cc service.cc service_gate.cc
     service_groups.cc service_monitor.cc typed_port.cc
@@ -16,7 +16,7 @@ lockstep_library(service
     outbox_history.h post_gate.h receivers.h row_cache.h rows.h service_format.h stored_schema.h tables.h timers.h typed_machine.h value_check.h
     function_samples.h manifest.h manifest_file.h manifest_text.h remembered_keys.h restore_marks.h method_guard.h method_records.h sample_values.h slot_keys.h
     call_keys.h call_record.h edge_handlers.h shard_pools.h
-    record_upkeep.h routing_evidence.h sample_crashes.h undeclared_tables.h
+    leader_types.h record_upkeep.h routing_evidence.h sample_crashes.h undeclared_tables.h
     request_generator.h typed_program.h value_json.h
     admin_methods.h authenticator.h event_waits.h group_link.h group_quota.h local_group.h proto_schema.h reflection.h relay.h service_gate.h
     service_groups.h service_monitor.h typed_port.h

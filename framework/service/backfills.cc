@@ -1,6 +1,8 @@
 #include "framework/service/backfills.h"
 
 #include <algorithm>
+#include <iterator>
+#include <map>
 
 #include "absl/strings/str_cat.h"
 #include "framework/service/service_format.h"
@@ -86,6 +88,45 @@ std::optional<std::string> MigrationBefore(const Rows& own, Handlers handlers, u
       return DescribeBackfill(id);
   }
   return std::nullopt;
+}
+
+std::set<uint32_t> VersionsOfMigrations(Handlers handlers, uint32_t version) {
+  std::set<uint32_t> later;
+  for (const auto& [table, versions] : handlers.all(Handlers::Kind::kBackfill)) {
+    for (auto one = versions.upper_bound(version); one != versions.end(); ++one)
+      later.insert(one->first);
+  }
+  return later;
+}
+
+std::optional<std::string> MisplacedCorrection(Handlers handlers, uint32_t version) {
+  for (const auto& [table, versions] : handlers.all(Handlers::Kind::kBackfill)) {
+    const auto later = versions.find(version);
+    if (later == versions.end() || !IsConverted(handlers, table, version - 1)) continue;
+    const std::string& target = std::prev(later)->second.table;
+    if (later->second.derive && later->second.table == target) continue;
+    return absl::StrCat(DescribeBackfill(MigrationId(table, version)),
+                        " would miss the rows that have moved to ", Quoted(target));
+  }
+  return std::nullopt;
+}
+
+std::optional<std::string> SecondConversion(Handlers handlers, uint32_t version) {
+  std::map<std::string, int> sources;  // by new table
+  const std::vector<DeclaredBackfill> declared = BackfillsAt(handlers, version);
+  for (const DeclaredBackfill& one : declared) {
+    if (one.index.empty() && one.handler->derive) ++sources[one.handler->table];
+  }
+  for (const DeclaredBackfill& one : declared) {
+    if (one.id != MigrationId(one.table, version) || !one.handler->derive) continue;
+    if (sources[one.handler->table] > 1) return WouldOverwrite(one);
+  }
+  return std::nullopt;
+}
+
+std::string WouldOverwrite(const DeclaredBackfill& conversion) {
+  return absl::StrCat("a conversion of ", Quoted(conversion.table), " would overwrite rows of ",
+                      Quoted(conversion.handler->table));
 }
 
 void ResumeBackfills(Rows& own, const std::set<std::string>& lasting) {

@@ -49,6 +49,15 @@ bool IsConverted(Handlers handlers, std::string_view table, uint32_t version);
 // Describes a migration that `version` has to wait for. It need not wait for a conversion that it
 // corrects.
 std::optional<std::string> MigrationBefore(const Rows& own, Handlers handlers, uint32_t version);
+// The versions above `version` that begin or correct a migration.
+std::set<uint32_t> VersionsOfMigrations(Handlers handlers, uint32_t version);
+// Describes a migration of `version` that follows a conversion of its table, but does not convert
+// into the same new table. It would miss the rows that have moved.
+std::optional<std::string> MisplacedCorrection(Handlers handlers, uint32_t version);
+// Describes a conversion of `version` into a table that another conversion fills.
+std::optional<std::string> SecondConversion(Handlers handlers, uint32_t version);
+// For messages.
+std::string WouldOverwrite(const DeclaredBackfill& conversion);
 // Clears the errors other than those, so that stopped backfills run again.
 void ResumeBackfills(Rows& own, const std::set<std::string>& lasting = {});
 bool HasRunningBackfill(const Rows& own);

@@ -13,6 +13,7 @@
 #include "framework/replica/apply_failure.h"
 #include "framework/service/channels.h"
 #include "framework/service/handler_step.h"
+#include "framework/service/leader_types.h"
 #include "framework/service/method_records.h"
 #include "framework/service/own_requests.h"
 #include "framework/service/service_format.h"
@@ -63,7 +64,7 @@ bool CommandRunner::IsOwnCommand(std::string_view method) {
   constexpr std::string_view kOwn[] = {
       kTickCommand,        kDeliveredCommand, kOutcomesCommand, kResolveCommand,   kReceiveCommand,
       kAcknowledgeCommand, kBackfillCommand,  kStartCommand,    kScanLimitCommand, kSlotMapCommand,
-      kResumeCommand,      kUpgradeCommand,   kCallsCommand};
+      kResumeCommand,      kUpgradeCommand,   kCallsCommand,    kTypesCommand};
   return method.starts_with('\0') && std::ranges::count(kOwn, method) > 0;
 }
 
@@ -147,6 +148,8 @@ void CommandRunner::Prepare(Fiber& fiber, machine::ApplyContext& entry) {
 
 std::string CommandRunner::Apply(Fiber& fiber, const CallParts& call,
                                  machine::ApplyContext& entry) {
+  // It must not wait for a pause or for the handler of kFirstStart, which may wait for it.
+  if (call.method == kTypesCommand) return ApplyLeaderTypes(fiber, call.message, entry);
   context_.types.WriteAdopted(fiber, entry.store(), entry.machine_version());
   if (entry.protocol_version() >= kFullEntriesVersion)
     context_.types.CompleteRecords(fiber, entry.store(), handlers_, entry.machine_version());
@@ -189,10 +192,23 @@ std::string CommandRunner::ApplyCall(Fiber& fiber, const CallParts& call,
   HandlerRun run = RunAt(fiber, entry, RunKind::kCommand);
   std::optional<HandlerFailure> failure;
   const absl::StatusOr<std::string> response = TryCommand(run, call, failure);
+  // The port proposes it again.
+  if (failure && failure->message == kAwaitsLeaderTypes) return PausedResult();
   if (failure && failure->code == absl::StatusCode::kInternal)
     Report("the command " + Quoted(call.method), entry, *failure);
   Finish(fiber, run, entry, response.ok());
   return ResultOf(run, response);
+}
+
+std::string CommandRunner::ApplyLeaderTypes(Fiber& fiber, std::string_view message,
+                                            machine::ApplyContext& entry) {
+  return WithDecoded<LeaderTypesChange>(message, [&](const LeaderTypesChange& change) {
+    Rows records(fiber, entry.store(), machine::Column::kSystem);
+    std::string result = StoreLeaderTypes(records, handlers_, entry.machine_version(), change);
+    records.WriteTo(entry.store());
+    context_.types.of_commands.clear();
+    return result;
+  });
 }
 
 std::string CommandRunner::ApplyOwn(Fiber& fiber, const CallParts& call,
@@ -391,6 +407,7 @@ bool CommandRunner::Migrate(Fiber& fiber, uint32_t version, machine::ApplyContex
   if (entry.protocol_version() >= kFullEntriesVersion)
     context_.types.CompleteRecords(fiber, entry.store(), handlers_, version);
   context_.indexes.Clear();
+  version_raised_.Set();
   if (handlers_.HasBackfills()) backfills_due_.Set();
   if (handlers_.FirstStart(version) != handlers_.FirstStart(version - 1))
     RunFirstStart(fiber, entry);

@@ -76,6 +76,7 @@ class CommandRunner final {
   // Entries of this term are applied for the first time, so their handlers log and count. 0: none.
   void set_leading_term(uint64_t term) { leading_term_ = term; }
   Notice& backfills_due() { return backfills_due_; }
+  Notice& version_raised() { return version_raised_; }
   Notice& handler_failure() { return handler_failure_; }
   Notice& timer_failure() { return timer_failure_; }
   // The latest, for simulations.
@@ -95,6 +96,8 @@ class CommandRunner final {
   void StoreSlotCount(Fiber& fiber, machine::ApplyContext& entry) const;
   void RunFirstStart(Fiber& fiber, machine::ApplyContext& entry);
   std::string ApplyCall(Fiber& fiber, const CallParts& call, machine::ApplyContext& entry);
+  std::string ApplyLeaderTypes(Fiber& fiber, std::string_view message,
+                               machine::ApplyContext& entry);
   std::string ApplyOwn(Fiber& fiber, const CallParts& call, machine::ApplyContext& entry,
                        Rows& rows);
   // As FireTimer.
@@ -116,6 +119,7 @@ class CommandRunner final {
   std::optional<UpgradePause> pause_;  // the row, once IsPaused has read it
   uint64_t leading_term_ = 0;
   Notice backfills_due_;
+  Notice version_raised_;
   Notice handler_failure_;
   Notice timer_failure_;
   absl::Status timer_status_;

@@ -116,6 +116,10 @@ bool HandlerRun::RunBackfillBatch(const std::string& id, const BackfillState& st
 
 void HandlerRun::MigrateTo(uint32_t version) {
   position_.version = version;
+  // A member that has begun with an empty disk has not refused this at its start.
+  if (const auto misplaced = MisplacedCorrection(handlers_, version);
+      misplaced && !tables_.rows().Scan({.limit = 1}).empty())
+    FailHandler(*misplaced);
   handlers_.service().Migrate(*this, version);
   ResumeBackfills(own_);
   tables_.BeginBackfills();

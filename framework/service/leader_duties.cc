@@ -8,7 +8,9 @@
 
 #include "absl/status/statusor.h"
 #include "framework/base/status_macros.h"
+#include "framework/members/agreement.h"
 #include "framework/service/duty_failure.h"
+#include "framework/service/leader_types.h"
 #include "framework/service/service_format.h"
 #include "framework/service/upgrade/patient_leader.h"
 
@@ -19,6 +21,7 @@ namespace {
 constexpr Duration kFailureLogPause = Milliseconds(100);
 constexpr Duration kDutyTimeout = Seconds(10);
 constexpr Duration kDutyRetryPause = Milliseconds(100);
+constexpr Duration kFirstAgreementLookPause = Milliseconds(2);
 constexpr Duration kAgreementLookPause = Seconds(1);
 // Four slots for each node, with three replicas each.
 constexpr int64_t kUsualSlotsPerMember = 12;
@@ -88,6 +91,38 @@ void StoreScanLimit(Fiber& fiber, machine::LeaderContext& leader, size_t bytes_m
   if (AskState(fiber, leader, differs)) ProposeOwn(fiber, leader, kScanLimitCommand, Pack(wanted));
 }
 
+// UNAVAILABLE: the members may not know the command yet.
+absl::StatusOr<LeaderTypesChange> ReadNextTypes(Fiber& fiber, machine::LeaderContext& leader,
+                                                Handlers handlers) {
+  ASSIGN_OR_RETURN(auto view, leader.View());
+  replica::Agreement agreement;
+  RETURN_IF_ERROR(agreement.Load(fiber, *view));
+  if (agreement.version() < kLeaderTypesVersion)
+    return absl::UnavailableError("the protocol version is too low");
+  view.reset();
+  // The previous leader's types may not have been applied here yet.
+  RETURN_IF_ERROR(leader.CatchUp(fiber, fiber.now() + kDutyTimeout));
+  ASSIGN_OR_RETURN(view, leader.View());
+  ASSIGN_OR_RETURN(const uint32_t version, machine::ReadMachineVersion(fiber, *view));
+  return NextLeaderTypes(Rows(fiber, *view, machine::Column::kSystem), handlers, version);
+}
+
+[[noreturn]] void RecordTypes(Fiber& fiber, machine::LeaderContext& leader, Handlers handlers,
+                              CommandRunner& commands) {
+  // A new group agrees on its protocol at once, and an upgraded one perhaps much later.
+  for (Duration pause = kFirstAgreementLookPause;;) {
+    const auto change =
+        CatchDutyFailure(fiber, leader, [&] { return ReadNextTypes(fiber, leader, handlers); });
+    if (!change.ok()) {
+      fiber.SleepFor(std::exchange(pause, std::min(pause * 2, kAgreementLookPause)));
+    } else if (change->types.empty()) {
+      commands.version_raised().Await(fiber);
+    } else {
+      ProposeOwn(fiber, leader, kTypesCommand, Encoded(*change));
+    }
+  }
+}
+
 }  // namespace
 
 bool HasStarted(const Rows& own, const RunContext& context, uint32_t version) {
@@ -102,6 +137,7 @@ void RunLeaderDuties(Fiber& fiber, machine::LeaderContext& replica, const RunCon
   const Handlers handlers = context.handlers;
   const bool has_outbox = !handlers.all(Handlers::Kind::kOutbox).empty();
   fiber::Scope duties(fiber.scheduler());
+  duties.Spawn("service.types", [&](Fiber& own) { RecordTypes(own, leader, handlers, commands); });
   if (has_outbox || !handlers.all(Handlers::Kind::kTimer).empty()) {
     duties.Spawn("service.timers", [&](Fiber& own) { RunTicker(own, leader); });
     duties.Spawn("service.failures", [&](Fiber& own) {

@@ -91,8 +91,8 @@ std::vector<Storage> StoragesOf(Handlers::Kind kind) {
 constexpr std::string_view kFullEntryName = "full ";
 
 constexpr std::string_view kConvertRows =
-    "To change a type, raise the version and convert the rows in Migrate; to abandon rows, call "
-    "Service::IgnoreStoredType";
+    "To change a type, raise the version and move the rows to a new table with a Conversion. To "
+    "abandon rows, stop using the name, and pass it to Service::IgnoreStoredType";
 constexpr std::string_view kKeepKeyFunction =
     "Rows stay in their slots, so keep the old key function. If no row depends on it, deploy once "
     "with the method's name passed to Service::IgnoreStoredType";
@@ -103,15 +103,19 @@ std::optional<StorageRules> RulesIfKnown(Storage storage) {
     case Storage::kTable:
       return {{"table", "the table", Kind::kTable, KeptIn::kTable, false, true, kConvertRows}};
     case Storage::kTimer:
-      return {{"timer", "the timer", Kind::kTimer, KeptIn::kTimerRows, false, true, kConvertRows}};
+      return {{"timer", "the timer", Kind::kTimer, KeptIn::kTimerRows, false, true,
+               "Give the new type a timer with a new name, and keep the old handler until its "
+               "timers have fired"}};
     case Storage::kOutbox:
-      return {
-          {"outbox", "the outbox", Kind::kOutbox, KeptIn::kMessageRows, false, true, kConvertRows}};
+      return {{"outbox", "the outbox", Kind::kOutbox, KeptIn::kMessageRows, false, true,
+               "Give the new type an outbox with a new name, and keep the old handler until its "
+               "messages are delivered or removed with `lockstep outbox drop`"}};
     case Storage::kInbox:
-      return {
-          {"inbox", "the inbox", Kind::kInbox, KeptIn::kMessageRows, false, false,
-           "Send the new type to an inbox with a new name, and keep the old handler until its "
-           "letters and dead letters are gone; to abandon them, call Service::IgnoreStoredType"}};
+      return {{"inbox", "the inbox", Kind::kInbox, KeptIn::kMessageRows, false, false,
+               "Send the new type to an inbox with a new name, and keep the old handler until its "
+               "letters and dead letters are gone. If none is left, deploy once with the name "
+               "passed to "
+               "Service::IgnoreStoredType"}};
     case Storage::kAnswer:
       return {{"answer", "the answer of the outbox", Kind::kOutbox, KeptIn::kOtherPlaces, false,
                false,
@@ -445,6 +449,13 @@ std::vector<Incompatibility> CheckLaterHandlers(Handlers handlers, uint32_t vers
           break;
         }
       }
+    }
+  }
+  for (const uint32_t later : VersionsOfMigrations(handlers, version)) {
+    if (auto misplaced = MisplacedCorrection(handlers, later)) {
+      found.push_back({*std::move(misplaced),
+                       "A corrected conversion must name the same new table. Convert that table "
+                       "again in a later version"});
     }
   }
   return found;

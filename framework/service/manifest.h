@@ -104,7 +104,7 @@ std::optional<Incompatibility> CheckRecord(Handlers handlers, uint32_t version,
                                            const RecordName& name, std::string_view record);
 Incompatibility LacksHandler(internal::Storage storage, std::string_view name);
 // Letters, requests, stored responses and cursors of `version` outlive an upgrade, so the handlers
-// of later versions must read them.
+// of later versions must read them. Also finds a MisplacedCorrection (backfills.h).
 std::vector<Incompatibility> CheckLaterHandlers(Handlers handlers, uint32_t version);
 
 }  // namespace lockstep::service

@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
+#include "framework/service/backfills.h"
 #include "framework/service/function_samples.h"
 #include "framework/service/manifest.h"
 #include "framework/service/manifest_text.h"
@@ -87,6 +88,11 @@ std::vector<Incompatibility> CheckEntries(Handlers handlers, const ManifestText&
       found.push_back(*std::move(one));
   }
   CheckUndeclaredNames(handlers, earlier, found);
+  // A file does not say whether tables are empty.
+  for (const uint32_t later : VersionsOfMigrations(handlers, earlier.version)) {
+    if (auto second = SecondConversion(handlers, later))
+      found.push_back({*std::move(second), "Merge the two tables with a Backfill"});
+  }
   // Nothing would begin such a backfill.
   for (const RecordName& name : DeclaredNames(handlers, earlier.version)) {
     if (Handlers::KindOf(name.storage) != Handlers::Kind::kIndex &&

@@ -16,15 +16,26 @@ RecordName NameOf(const MethodRecord& one) {
   return {one.is_cursor ? internal::Storage::kCursor : internal::Storage::kRoute, one.method};
 }
 
+// Clients may hold cursors of every type that a program has handed out. A later type binds only
+// programs of a higher version, or one member with a wider cursor would shut out all others.
+std::string WithCursor(const std::string& record, std::string_view own_entry,
+                       uint32_t program_version) {
+  const RecordedType own = TypesOfRecord(own_entry).front();
+  const auto is_own = [&](const RecordedType& type) {
+    return type.graph.Encode() == own.graph.Encode();
+  };
+  if (std::ranges::any_of(TypesOfRecord(record), is_own)) return record;
+  return record +
+         TypeEntry(own.graph, own.ahead_version > 0 ? own.ahead_version : program_version + 1);
+}
+
 // What the program would store in the place of `stored`, which is empty if there is no record.
 std::string WantedRecord(Handlers handlers, uint32_t version, const MethodRecord& stored) {
   if (handlers.IgnoresType(stored.method)) return "";
   const std::optional<std::string> own = DeclaredRecord(handlers, version, NameOf(stored));
   if (!own) return stored.record;
   if (stored.record.empty()) return *own;
-  // Clients may hold cursors of every type that a program has handed out.
-  if (stored.is_cursor)
-    return stored.record.find(*own) == std::string::npos ? stored.record + *own : stored.record;
+  if (stored.is_cursor) return WithCursor(stored.record, *own, handlers.version());
   // Samples of a request's new fields must wait until no member lacks those fields.
   const auto old = Decoded<FunctionRecord>(stored.record);
   const bool stays = old.version >= version || handlers.version() > version ||

@@ -48,6 +48,8 @@ inline constexpr uint32_t kUpgradePauseVersion = 9;
 // Likewise, from which the types of tables, timers and outboxes get full entries (manifest.h).
 // Those decide whether a command fails, so all members must add them at the same index.
 inline constexpr uint32_t kFullEntriesVersion = 9;
+// Likewise, from which all members know the kTypesCommand (leader_types.h).
+inline constexpr uint32_t kLeaderTypesVersion = 9;
 
 // Method names that no handler can have, so no client can call them.
 inline constexpr std::string_view kTickCommand{"\0tick", 5};
@@ -61,6 +63,7 @@ inline constexpr std::string_view kBackfillCommand{"\0backfill", 9};
 inline constexpr std::string_view kResumeCommand{"\0resume", 7};
 inline constexpr std::string_view kStartCommand{"\0start", 6};
 inline constexpr std::string_view kScanLimitCommand{"\0scan-limit", 11};
+inline constexpr std::string_view kTypesCommand{"\0types", 6};
 inline constexpr std::string_view kSlotMapCommand{"\0set-slots", 10};
 inline constexpr std::string_view kUpgradeCommand{"\0upgrade-step", 13};
 inline constexpr std::string_view kUpgradeQuery{"\0upgrade", 8};

@@ -9,6 +9,8 @@
 #include "framework/machine/program_notes.h"
 #include "framework/replica/apply_failure.h"
 #include "framework/service/channels.h"
+#include "framework/service/handler_failure.h"
+#include "framework/service/leader_types.h"
 #include "framework/service/outbox.h"
 #include "framework/service/service_format.h"
 #include "framework/service/slot_keys.h"
@@ -170,6 +172,9 @@ StoredSchema::Mismatch StoredSchema::CheckRead(const internal::Stored& stored) {
 
 StoredSchema::Mismatch StoredSchema::CheckWrite(const internal::Stored& stored) {
   const auto& [storage, name, type] = stored;
+  if (parts_.kind == RunKind::kCommand &&
+      ConflictsWithLeader(records_, parts_.handlers, parts_.version, stored))
+    PostponeHandler(kAwaitsLeaderTypes);
   // These two checks keep a program from writing what it would refuse at its next start.
   if (storage == Storage::kTable && parts_.handlers.OmitsTable(name)) {
     return Named(storage, name) + " is not declared; pass all tables to Service::Declare";

@@ -84,7 +84,8 @@ class StoredSchema final {
   StoredSchema(Fiber& fiber, const machine::StoreView& view, const Parts& parts)
       : parts_(parts), records_(fiber, view, machine::Column::kSystem) {}
 
-  // Also records the type. A migration may write any type, if it converts all rows.
+  // Also records the type. A migration may write any type, if it converts all rows. Postpones the
+  // handler of a command whose write conflicts with the leader's types.
   Mismatch CheckUse(const internal::Stored& stored, bool writes);
   // Whether the program can read all that is stored.
   std::optional<Incompatibility> CheckProgram();

@@ -225,8 +225,16 @@ std::vector<machine::Row> Tables::ScanIndex(std::string_view name, const RowRang
 }
 
 void Tables::BeginBackfills() {
-  std::set<std::string> filled;  // the new tables of the conversions that begin here
-  for (const DeclaredBackfill& one : BackfillsAt(parts_.handlers, parts_.version)) {
+  const std::vector<DeclaredBackfill> declared = BackfillsAt(parts_.handlers, parts_.version);
+  // A running conversion may not have moved a row yet.
+  const auto is_filled = [&](const std::string& table) {
+    const auto fills = [&](const DeclaredBackfill& one) {
+      return one.index.empty() && one.handler->derive && one.handler->table == table &&
+             parts_.own.GetAs<BackfillState>(one.id).phase == Phase::kRunning;
+    };
+    return std::ranges::any_of(declared, fills) || !ScanTable(rows_, table, {.limit = 1}).empty();
+  };
+  for (const DeclaredBackfill& one : declared) {
     const Phase phase = parts_.own.GetAs<BackfillState>(one.id).phase;
     if (phase == Phase::kRunning || phase == Phase::kDone) continue;
     // Rows that wait for their conversion count too. Converting one here could fail the upgrade.
@@ -237,13 +245,8 @@ void Tables::BeginBackfills() {
       for (const machine::Row& row : ScanTable(rows_, table, {.limit = 1, .reverse = true}))
         last = std::max(last.value_or(""), row.key);
     }
-    if (last && one.index.empty() && one.handler->derive &&
-        (!filled.insert(one.handler->table).second ||
-         !ScanTable(rows_, one.handler->table, {.limit = 1}).empty())) {
-      FailHandler(absl::StrCat("a conversion of ", Quoted(one.table), " would overwrite rows of ",
-                               Quoted(one.handler->table),
-                               "; merge the two tables with a Backfill"));
-    }
+    if (last && one.index.empty() && one.handler->derive && is_filled(one.handler->table))
+      FailHandler(WouldOverwrite(one) + "; merge the two tables with a Backfill");
     parts_.own.Set(one.id, Encoded(last ? BackfillState{Phase::kRunning, "", *last}
                                         : BackfillState{Phase::kDone}));
   }
@@ -295,7 +298,9 @@ std::optional<std::string> Tables::CheckProgram() const {
     }
     if (!index && phase != Phase::kDone &&
         std::ranges::count(declared, row.key, &DeclaredBackfill::id) == 0)
-      return absl::StrCat("it lacks ", DescribeBackfill(row.key), ", which has not ended");
+      return absl::StrCat(
+          "it lacks ", DescribeBackfill(row.key),
+          ", which has not ended. Keep it until `lockstep service migrations` shows its end");
   }
   // The first command begins the backfills of version 1.
   if (declared.empty() ||

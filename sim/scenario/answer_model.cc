@@ -112,10 +112,11 @@ void AnswerModel::OnApplied(std::string_view command, std::string_view result,
   if (!outcome) return;
   const auto cause = [&] { return step() + text().Effects(command, *outcome, time_, machine()); };
   if (options_.is_typed) notifications_.OnCommand(command, result, entry.time());
-  // A user's model need not expect the steps of an upgrade, or records of key functions and calls.
+  // A user's model need not expect the steps of an upgrade, or the framework's records.
   const service::CallParts call = service::SplitRequest(options_.is_typed ? command : "");
   const bool is_bookkeeping = call.method == service::kUpgradeCommand ||
                               call.method == service::kCallsCommand ||
+                              call.method == service::kTypesCommand ||
                               (call.method == service::kStartCommand && !call.message.empty());
   if (!IsWaitingResult(result) && !is_bookkeeping) {
     for (const auto& check : script_.parts().on_command) {

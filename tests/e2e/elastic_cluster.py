@@ -55,14 +55,18 @@ class ElasticCluster(Cluster):
         super().start()
         self.tools.await_leader(self.nodes)
 
+    def join(self, is_learner: bool) -> Node:
+        """Adds a member and starts it."""
+        node = self._make_node(self._reserve_name(), "--initial-cluster-state", "existing")
+        self.ok("member", "add", "--peer-urls", ",".join(self.peer_urls[node.name]), *(["--learner"] if is_learner else []))
+        self.nodes.append(node)
+        node.start()
+        return node
+
     def grow(self, size: int, voters: int = VOTERS_MAX) -> None:
         """Members beyond `voters` are learners of main."""
         while len(self.nodes) < size:
-            node = self._make_node(self._reserve_name(), "--initial-cluster-state", "existing")
-            role = ["--learner"] if len(self.nodes) >= voters else []
-            self.ok("member", "add", "--peer-urls", ",".join(self.peer_urls[node.name]), *role)
-            self.nodes.append(node)
-            node.start()
+            node = self.join(is_learner=len(self.nodes) >= voters)
             wait_until(f"{node.name} to join", lambda: node.name in self.member_ids())
 
     def remove(self, node: Node) -> None:

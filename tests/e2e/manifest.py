@@ -156,6 +156,41 @@ def a_new_member_does_not_take_another_cursor_for_the_clusters(tools, directory)
         same(call(joiner, "Get", name="row0")["name"], "row0")
 
 
+def a_wider_cursor_on_one_member_does_not_shut_out_the_others(tools, directory):
+    with BoxOffice(tools, directory) as office:
+        founder = office.nodes[0]
+        founder.command[1] = "CHANGE=short-cursor"
+        office.start()
+        call(founder, "Book", name="row0")
+        office.tools.serve[1] = "CHANGE=wide-cursor"
+        office.grow(2, voters=1)
+        call(office.nodes[1], "Book", name="row1")
+        office.nodes[1].terminate()
+        same(founder.terminate(), 0)
+        for node in office.nodes:
+            start(node, "short-cursor")
+        same(call(founder, "Get", name="row1")["name"], "row1")
+
+
+def swapped_fields_are_refused_without_a_stored_record(tools, directory):
+    with BoxOffice(tools, directory) as office:
+        founder = office.nodes[0]
+        founder.command[1] = "CHANGE=tabs"
+        office.start()
+        wait_until("the protocol version", lambda: "service.types_recorded" in founder.log(), 60)
+        call(founder, "OpenTab", name="bob", points=5)
+        founder.kill()
+        expect_refusal(founder, "swapped-tabs", "replay refused")
+        start(founder, "tabs")
+        same(call(founder, "GetTab", name="bob")["points"], "5")
+        office.tools.serve[1] = "CHANGE=swapped-tabs"
+        joiner = office.join(is_learner=True)
+        wait_until("the refusal of the new member", lambda: not joiner.alive(), 60)
+        same(joiner.kill(), 1)
+        start(joiner, "tabs")
+        same(call(joiner, "GetTab", name="bob")["points"], "5")
+
+
 def cursors_tokens_and_ids_notice_a_restore(tools, directory):
     with BoxOffice(tools, directory) as office:
         office.start()
@@ -222,5 +257,6 @@ def slots_notice_the_restore_of_an_older_backup(tools, directory):
 if __name__ == "__main__":
     main([changed_programs_are_refused, an_idle_service_forgets_an_ignored_type,
           an_idle_service_records_a_type_that_is_no_longer_ignored, a_new_member_does_not_route_by_another_key_function,
-          a_new_member_does_not_take_another_cursor_for_the_clusters, cursors_tokens_and_ids_notice_a_restore,
+          a_new_member_does_not_take_another_cursor_for_the_clusters, a_wider_cursor_on_one_member_does_not_shut_out_the_others,
+          swapped_fields_are_refused_without_a_stored_record, cursors_tokens_and_ids_notice_a_restore,
           slots_notice_the_restore_of_an_older_backup])

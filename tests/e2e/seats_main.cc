@@ -82,6 +82,10 @@ struct Row final {
   uint32_t cursor = 0;
 };
 
+struct WideRow final {
+  uint64_t cursor = 0;
+};
+
 struct NamedRow final {
   std::string cursor{};
 };
@@ -104,6 +108,12 @@ class BoxOffice final : public lockstep::Service {
       Handle(lockstep::ServerStream<Row, Row>{"rows"},
              [](View&, const Row&) { return std::vector<Row>(); });
     }
+    if (Has("wide-cursor")) {
+      Handle(lockstep::ServerStream<WideRow, WideRow>{"rows"},
+             [](View&, const WideRow&) { return std::vector<WideRow>(); });
+    }
+    if (Has("tabs")) HandleTabs<Gift>();
+    if (Has("swapped-tabs")) HandleTabs<SwappedGift>();
     if (Has("text-cursor")) {
       Handle(lockstep::ServerStream<NamedRow, NamedRow>{"rows"},
              [](View&, const NamedRow&) { return std::vector<NamedRow>(); });
@@ -129,6 +139,23 @@ class BoxOffice final : public lockstep::Service {
   }
 
  private:
+  // Both types store the same bytes for a request, and read them differently.
+  template <typename Tab>
+  void HandleTabs() {
+    static constexpr lockstep::Table<std::string, Tab> kTabs{"tabs"};
+    Declare(kSeats);
+    Declare(kNews);
+    Declare(kTabs);
+    Handle(Command{"seats.Seats/OpenTab"}, [](Transaction& tx, const Seat& request) {
+      kTabs.Put(tx, request.name(), Tab{request.name(), request.points(), 900'001});
+      return request;
+    });
+    Handle(Query{"seats.Seats/GetTab"}, [](View& view, Seat request) {
+      request.set_points(kTabs.Get(view, request.name()).value_or(Tab()).points);
+      return request;
+    });
+  }
+
   // A gift for a seat that is not booked becomes a dead letter.
   template <typename Message>
   void HandleGifts() {

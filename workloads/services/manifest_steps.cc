@@ -8,10 +8,12 @@
 #include "framework/calls/routes.h"
 #include "framework/machine/program_notes.h"
 #include "framework/service/channels.h"
+#include "framework/service/leader_types.h"
 #include "framework/service/manifest_file.h"
 #include "framework/service/method_records.h"
 #include "framework/service/outbox.h"
 #include "framework/service/service_format.h"
+#include "framework/service/upgrade/upgrade_pause.h"
 #include "workloads/services/changing_service.h"
 #include "workloads/services/lone_machine.h"
 
@@ -120,6 +122,7 @@ class ManifestSteps final : public Steps {
     ASSIGN_OR_RETURN(const Past past, Live());
     RETURN_IF_ERROR(CheckPrivacy(past));
     for (int i = 0; i < 4; ++i) RETURN_IF_ERROR(JudgeBuild(DrawChange(), past));
+    RETURN_IF_ERROR(ReplayOnEmptyDisk());
     RETURN_IF_ERROR(UseWrongSlot());
     RETURN_IF_ERROR(DamageFile());
     if (dice_.OneIn(40)) RETURN_IF_ERROR(CompareOtherService());
@@ -235,6 +238,45 @@ class ManifestSteps final : public Steps {
     RETURN_IF_ERROR(Same("verdict on the same build" + on, absl::StrJoin(with_itself, "; "), ""));
     ASSIGN_OR_RETURN(const auto back, service::CheckManifest(*first_, own_file));
     return Same("verdict on a lower version" + on, back.empty(), change == Change::kNone);
+  }
+
+  // As a leader with that program does. Returns the results of its commands, joined.
+  absl::StatusOr<std::string> RecordTypes(LoneMachine& group, const Service& leader) {
+    for (std::string results;;) {
+      service::LeaderTypesChange change;
+      group.Edit([&](machine::StoreTransaction& rows) {
+        change = service::NextLeaderTypes(service::Rows(fiber_, rows, machine::Column::kSystem),
+                                          service::Handlers(leader), group.position().version);
+      });
+      if (change.types.empty()) return results;
+      ASSIGN_OR_RETURN(
+          const std::string result,
+          group.Apply(internal::EncodeRequest(service::kTypesCommand, service::Encoded(change))));
+      results += result;
+    }
+  }
+
+  // Such a member has no records, so only the leader's types can stop it.
+  absl::Status ReplayOnEmptyDisk() {
+    const Change change = dice_.Pick({Change::kNone, Change::kAddedFields, Change::kNewMethod,
+                                      Change::kTableRemoved, Change::kResponse});
+    const bool conflicts = change == Change::kResponse;
+    const std::shared_ptr<Service> build = MakeBuild(change);
+    LoneMachine member(fiber_, dice_, slot_number_);
+    RETURN_IF_ERROR(member.Start(build));
+    const std::string book = kBook({seat_, 30}).bytes;
+    const bool is_booked_first = dice_.OneIn(2);
+    if (is_booked_first) RETURN_IF_ERROR(member.Apply(book).status());
+    ASSIGN_OR_RETURN(const std::string objection, RecordTypes(member, *first_));
+    RETURN_IF_ERROR(
+        Same("objection to late types", !objection.empty(), conflicts && is_booked_first));
+    ASSIGN_OR_RETURN(const std::string followed, member.Apply(book));
+    RETURN_IF_ERROR(
+        Same("wait for the leader's types", service::IsPausedResult(followed), conflicts));
+    RETURN_IF_ERROR(RecordTypes(member, *build).status());
+    ASSIGN_OR_RETURN(const std::string led, member.Apply(book));
+    return HasCode("command under its own types", internal::DecodeResult(led).status(),
+                   absl::StatusCode::kOk);
   }
 
   absl::Status UseWrongSlot() {

@@ -1,0 +1,53 @@
+// The leader's types: what the leader's program declares for the tables, timers, boxes and commands
+// of one group.
+//
+// Each replica writes the records of stored_schema.h from its own program. After a crash or with an
+// empty disk it has none, and a build with swapped fields may replay the log with the same bytes.
+// So the leader also sends its types through the log. A build that cannot read them gets another
+// outcome, which the replica never stores (docs/operations/replay.md).
+//
+// The rows are program notes, but equal on all replicas. Functions throw StoreFailed.
+#ifndef LOCKSTEP_FRAMEWORK_SERVICE_LEADER_TYPES_H_
+#define LOCKSTEP_FRAMEWORK_SERVICE_LEADER_TYPES_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "framework/service/handlers.h"
+#include "framework/service/rows.h"
+
+namespace lockstep::service {
+
+// Postpones a handler that would write another type than the leader's. If the leader itself has
+// this program, its types follow at once.
+inline constexpr char kAwaitsLeaderTypes[] = "the leader has not recorded this program's types yet";
+
+// The message of a kTypesCommand.
+struct LeaderTypesChange final {
+  struct Type {
+    std::string key{};    // of its record in the manifest
+    std::string graph{};  // empty deletes
+  };
+
+  uint32_t version = 0;  // at any other, the command does nothing
+  std::vector<Type> types{};
+};
+
+// What makes the rows those of this program, or as much of it as fits into one command.
+LeaderTypesChange NextLeaderTypes(const Rows& system_rows, Handlers handlers, uint32_t version);
+
+// Returns the command's result. It is empty unless this program has already written a type that
+// conflicts with one that comes for the first time at this version.
+std::string StoreLeaderTypes(Rows& system_rows, Handlers handlers, uint32_t version,
+                             const LeaderTypesChange& change);
+
+// Whether neither this program nor the leader's can read what the other writes under that name.
+bool ConflictsWithLeader(const Rows& system_rows, Handlers handlers, uint32_t version,
+                         const internal::Stored& stored);
+
+}  // namespace lockstep::service
+
+#endif  // LOCKSTEP_FRAMEWORK_SERVICE_LEADER_TYPES_H_
