@@ -3,10 +3,12 @@
 #include <pthread.h>
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <condition_variable>
 #include <cstdint>
 #include <mutex>
+#include <thread>
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/status/statusor.h"
@@ -36,23 +38,9 @@ constexpr Duration kFilePollPauseMax = Milliseconds(50);
 
 thread_local FileSlot* own_file_slot = nullptr;
 
-struct LeftThreads final {
-  std::mutex mutex;
-  std::condition_variable changed;
-  int count = 0;
-};
-
-void CountLeft(LeftThreads& left, int change) {
-  const std::lock_guard lock(left.mutex);
-  left.count += change;
-  left.changed.notify_all();
-}
-
-LeftThreads& Left() {
-  // Never destroyed, because those threads may still run at exit.
-  static auto* const left = new LeftThreads();
-  return *left;
-}
+// It needs no constructor or destructor, because a fork may come at any time, and those threads may
+// still run at exit.
+constinit std::atomic<int> left_threads{0};
 
 struct FileJob final {
   std::shared_ptr<FileSlot> slot;
@@ -69,7 +57,7 @@ void* DoFileJob(void* argument) {
   own_file_slot = nullptr;
   const std::lock_guard lock(slot.mutex);
   ++slot.ended;
-  if (std::exchange(slot.is_left, false)) CountLeft(Left(), -1);
+  if (std::exchange(slot.is_left, false)) --left_threads;
   slot.has_ended.notify_all();
   return nullptr;
 }
@@ -99,7 +87,7 @@ void LeaveFileJob(FileSlot& slot, uint64_t job) {
   const std::lock_guard lock(slot.mutex);
   if (slot.ended >= job) return;
   slot.is_left = true;
-  CountLeft(Left(), 1);
+  ++left_threads;
 }
 
 absl::Status CheckFileAnswers(FileSlot& slot, std::optional<Duration> patience) {
@@ -143,8 +131,10 @@ void FileThread::Leave(absl::AnyInvocable<void()> work) {
 }
 
 bool FileThread::IsAnyLeftAfter(Duration patience) {
-  std::unique_lock lock(Left().mutex);
-  return !Left().changed.wait_for(lock, patience, [] { return Left().count == 0; });
+  const auto deadline = std::chrono::steady_clock::now() + patience;
+  while (left_threads > 0 && std::chrono::steady_clock::now() < deadline)
+    std::this_thread::sleep_for(kPromptAnswer);
+  return left_threads > 0;
 }
 
 FileInUse::FileInUse(const std::string& path) {
