@@ -4,6 +4,7 @@
 #include <set>
 
 #include "framework/machine/program_notes.h"
+#include "framework/service/manifest_file.h"
 #include "framework/service/outbox.h"
 #include "framework/service/service_format.h"
 #include "workloads/services/lone_machine.h"
@@ -149,6 +150,7 @@ class SchemaSteps final : public Steps {
     if (dice_.OneIn(30)) return dice_.OneIn(3) ? LimitScans() : LimitSizes();
     if (dice_.OneIn(30)) return CheckPendingWork();
     if (dice_.OneIn(30)) return dice_.OneIn(4) ? MergeByConversions() : OpenOldRecord();
+    if (dice_.OneIn(100)) return MisplaceCorrection();
     if (dice_.OneIn(20)) return ForgetTypes();
     return (this->*dice_.Pick({&SchemaSteps::Deploy, &SchemaSteps::Put, &SchemaSteps::Put,
                                &SchemaSteps::Get, &SchemaSteps::Delete, &SchemaSteps::Upgrade}))();
@@ -356,7 +358,33 @@ class SchemaSteps final : public Steps {
     RETURN_IF_ERROR(lone.Apply(kActCommand().bytes).status());
     RETURN_IF_ERROR(lone.Start(MakeMerger(2, tables)));
     ASSIGN_OR_RETURN(const bool has_agreed, lone.Migrate());
-    return Same("upgrade with two conversions into one table", has_agreed, tables < 2);
+    RETURN_IF_ERROR(Same("upgrade with two conversions into one table", has_agreed, tables < 2));
+    if (tables < 2) return absl::OkStatus();
+    const std::string file = service::WriteManifest(*MakeMerger(1, tables));
+    ASSIGN_OR_RETURN(const auto objections, service::CheckManifest(*MakeMerger(2, tables), file));
+    return Same("objections to two conversions into one table", objections.size(), 1);
+  }
+
+  // A correction into another table would leave behind the rows that have moved.
+  absl::Status MisplaceCorrection() {
+    static constexpr Table<uint8_t, uint16_t> kElsewhere{"elsewhere"};
+    const std::shared_ptr<Service> misplaced = MakeMerger(3, 1);
+    misplaced->Handle(
+        Conversion{kMergedTables[0], kElsewhere}, [](uint8_t old) { return uint16_t{old}; },
+        Service::Since{3});
+    LoneMachine lone(fiber_, dice_, 0);
+    // A member with an empty disk gets as far as the migration.
+    const bool is_new_member = dice_.OneIn(2);
+    RETURN_IF_ERROR(lone.Start(is_new_member ? misplaced : MakeMerger(1, 1)));
+    RETURN_IF_ERROR(lone.Apply(kActCommand().bytes).status());
+    RETURN_IF_ERROR(HasCode("start with a misplaced correction", lone.TryStart(*misplaced),
+                            absl::StatusCode::kFailedPrecondition));
+    if (!is_new_member) return absl::OkStatus();
+    for (const bool must_agree : {true, false}) {
+      ASSIGN_OR_RETURN(const bool has_agreed, lone.Migrate());
+      RETURN_IF_ERROR(Same("upgrade with a misplaced correction", has_agreed, must_agree));
+    }
+    return absl::OkStatus();
   }
 
   // A timer or an outbox may change its type, or go, only while it has no work.
