@@ -185,8 +185,8 @@ def swapped_fields_are_refused_without_a_stored_record(tools, directory):
         same(call(founder, "GetTab", name="bob")["points"], "5")
         office.tools.serve[1] = "CHANGE=swapped-tabs"
         joiner = office.join(is_learner=True)
-        wait_until("the refusal of the new member", lambda: not joiner.alive(), 60)
-        same(joiner.kill(), 1)
+        wait_until("the refusal of the new member", lambda: "the table 'tabs' was stored with another type" in joiner.log(), 60)
+        joiner.terminate()
         start(joiner, "tabs")
         same(call(joiner, "GetTab", name="bob")["points"], "5")
 
