@@ -104,9 +104,11 @@ std::optional<std::string> MisplacedCorrection(Handlers handlers, uint32_t versi
     const auto later = versions.find(version);
     if (later == versions.end() || !IsConverted(handlers, table, version - 1)) continue;
     const std::string& target = std::prev(later)->second.table;
-    if (later->second.derive && later->second.table == target) continue;
-    return absl::StrCat(DescribeBackfill(MigrationId(table, version)),
-                        " would miss the rows that have moved to ", Quoted(target));
+    const std::string migration = DescribeBackfill(MigrationId(table, version));
+    if (!later->second.derive || later->second.table != target)
+      return absl::StrCat(migration, " would miss the rows that have moved to ", Quoted(target));
+    if (IsConverted(handlers, target, version))
+      return absl::StrCat(migration, " would fill ", Quoted(target), ", which is converted itself");
   }
   return std::nullopt;
 }

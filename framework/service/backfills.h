@@ -52,7 +52,7 @@ std::optional<std::string> MigrationBefore(const Rows& own, Handlers handlers, u
 // The versions above `version` that begin or correct a migration.
 std::set<uint32_t> VersionsOfMigrations(Handlers handlers, uint32_t version);
 // Describes a migration of `version` that follows a conversion of its table, but does not convert
-// into the same new table. It would miss the rows that have moved.
+// into the same new table, or finds that table converted.
 std::optional<std::string> MisplacedCorrection(Handlers handlers, uint32_t version);
 // Describes a conversion of `version` into a table that another conversion fills.
 std::optional<std::string> SecondConversion(Handlers handlers, uint32_t version);

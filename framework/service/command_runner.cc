@@ -148,7 +148,7 @@ void CommandRunner::Prepare(Fiber& fiber, machine::ApplyContext& entry) {
 
 std::string CommandRunner::Apply(Fiber& fiber, const CallParts& call,
                                  machine::ApplyContext& entry) {
-  // It must not wait for a pause or for the handler of kFirstStart, which may wait for it.
+  // It changes only program notes, so neither a pause nor the first start concerns it.
   if (call.method == kTypesCommand) return ApplyLeaderTypes(fiber, call.message, entry);
   context_.types.WriteAdopted(fiber, entry.store(), entry.machine_version());
   if (entry.protocol_version() >= kFullEntriesVersion)
@@ -192,8 +192,6 @@ std::string CommandRunner::ApplyCall(Fiber& fiber, const CallParts& call,
   HandlerRun run = RunAt(fiber, entry, RunKind::kCommand);
   std::optional<HandlerFailure> failure;
   const absl::StatusOr<std::string> response = TryCommand(run, call, failure);
-  // The port proposes it again.
-  if (failure && failure->message == kAwaitsLeaderTypes) return PausedResult();
   if (failure && failure->code == absl::StatusCode::kInternal)
     Report("the command " + Quoted(call.method), entry, *failure);
   Finish(fiber, run, entry, response.ok());

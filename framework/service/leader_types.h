@@ -21,9 +21,9 @@
 
 namespace lockstep::service {
 
-// Postpones a handler that would write another type than the leader's. If the leader itself has
-// this program, its types follow at once.
-inline constexpr char kAwaitsLeaderTypes[] = "the leader has not recorded this program's types yet";
+// In Column::kSystem. A command that writes a conflicting type also deletes this row, which never
+// exists. That changes its outcome but not the state, so nothing is lost where nobody compares.
+inline constexpr std::string_view kTypeConflictKey = "type-conflict";
 
 // The message of a kTypesCommand.
 struct LeaderTypesChange final {

@@ -6,6 +6,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
+#include "framework/base/checksum.h"
 #include "framework/base/costly_checks.h"
 #include "framework/calls/type_changes.h"
 #include "framework/machine/program_notes.h"
@@ -176,6 +177,36 @@ std::string InWordsOf(Storage storage, const std::string& change) {
 
 std::string MigrationName(const std::string& table, uint32_t since) {
   return absl::StrCat(table, " to version ", since);
+}
+
+const Handlers::Handler* MigrationNamed(Handlers handlers, std::string_view name) {
+  for (const auto& [table, versions] : handlers.all(Handlers::Kind::kBackfill)) {
+    for (const auto& [since, handler] : versions) {
+      if (MigrationName(table, since) == name) return &handler;
+    }
+  }
+  return nullptr;
+}
+
+// A conversion has a checksum of its new table's name in the place of results. A backfill has none.
+FunctionRecord RecordOfMigration(const Handlers::Handler& migration) {
+  FunctionRecord record;
+  if (!migration.derive) return record;
+  const uint64_t checksum = base::Checksum64(migration.table);
+  for (int shift = 0; shift < 64; shift += 16)
+    record.results.push_back(static_cast<uint16_t>(checksum >> shift));
+  return record;
+}
+
+// Its progress would count for rows that it has never moved.
+std::optional<Incompatibility> CheckMigration(Handlers handlers, const std::string& name,
+                                              std::string_view record) {
+  const Handlers::Handler* const migration = MigrationNamed(handlers, name);
+  if (migration == nullptr ||
+      RecordOfMigration(*migration).results == Decoded<FunctionRecord>(record).results)
+    return std::nullopt;
+  return {{Named(Storage::kMigration, name) + " has begun with another kind or another new table",
+           "Keep it as it was. For the change, raise the version and add a migration with Since"}};
 }
 
 // The handler whose function a member uses at `version`, or null.
@@ -376,7 +407,10 @@ std::vector<RecordName> DeclaredNames(Handlers handlers, uint32_t version) {
 
 std::optional<std::string> DeclaredRecord(Handlers handlers, uint32_t version,
                                           const RecordName& name) {
-  if (name.storage == Storage::kMigration) return Encoded(FunctionRecord());
+  if (name.storage == Storage::kMigration) {
+    const Handlers::Handler* const migration = MigrationNamed(handlers, name.name);
+    return migration ? std::optional(Encoded(RecordOfMigration(*migration))) : std::nullopt;
+  }
   if (!IsDeclared(handlers, version, name)) return std::nullopt;
   if (RulesOf(name.storage).is_function)
     return Encoded(SampleFunction(handlers, *FunctionOf(handlers, version, name), version));
@@ -394,7 +428,7 @@ std::optional<Incompatibility> CheckRecord(Handlers handlers, uint32_t version,
                                            const RecordName& record_name, std::string_view record) {
   const auto& [storage, name] = record_name;
   const StorageRules rules = RulesOf(storage);
-  if (storage == Storage::kMigration) return std::nullopt;
+  if (storage == Storage::kMigration) return CheckMigration(handlers, name, record);
   if (storage == Storage::kRememberedKey) {
     const std::optional<std::string> method = MethodWithOtherKey(handlers, record);
     if (!method) return std::nullopt;
@@ -455,7 +489,7 @@ std::vector<Incompatibility> CheckLaterHandlers(Handlers handlers, uint32_t vers
     if (auto misplaced = MisplacedCorrection(handlers, later)) {
       found.push_back({*std::move(misplaced),
                        "A corrected conversion must name the same new table. Convert that table "
-                       "again in a later version"});
+                       "again only in a version after the correction"});
     }
   }
   return found;

@@ -16,17 +16,20 @@ RecordName NameOf(const MethodRecord& one) {
   return {one.is_cursor ? internal::Storage::kCursor : internal::Storage::kRoute, one.method};
 }
 
-// Clients may hold cursors of every type that a program has handed out. A later type binds only
-// programs of a higher version, or one member with a wider cursor would shut out all others.
-std::string WithCursor(const std::string& record, std::string_view own_entry,
-                       uint32_t program_version) {
-  const RecordedType own = TypesOfRecord(own_entry).front();
-  const auto is_own = [&](const RecordedType& type) {
-    return type.graph.Encode() == own.graph.Encode();
-  };
-  if (std::ranges::any_of(TypesOfRecord(record), is_own)) return record;
-  return record +
-         TypeEntry(own.graph, own.ahead_version > 0 ? own.ahead_version : program_version + 1);
+// Clients may hold cursors of every type that a program has handed out. A type that comes without
+// a version binds only from the next one, or one member with a wider cursor would shut out all
+// others.
+std::string WithCursor(Handlers handlers, uint32_t version, const MethodRecord& stored) {
+  const TypeGraph own =
+      TypeGraph::Of(*handlers.TypeOf(internal::Storage::kCursor, stored.method, version));
+  const std::vector<RecordedType> types = TypesOfRecord(stored.record);
+  const bool begins_now =
+      version > 1 && handlers.all(Handlers::Kind::kMethod).at(stored.method).contains(version) &&
+      std::ranges::count(types, version, &RecordedType::ahead_version) == 0;
+  if (begins_now) return stored.record + TypeEntry(own, version);
+  const auto is_own = [&](const RecordedType& type) { return type.graph.Encode() == own.Encode(); };
+  if (std::ranges::any_of(types, is_own)) return stored.record;
+  return stored.record + TypeEntry(own, std::max(handlers.version(), version + 1));
 }
 
 // What the program would store in the place of `stored`, which is empty if there is no record.
@@ -35,7 +38,7 @@ std::string WantedRecord(Handlers handlers, uint32_t version, const MethodRecord
   const std::optional<std::string> own = DeclaredRecord(handlers, version, NameOf(stored));
   if (!own) return stored.record;
   if (stored.record.empty()) return *own;
-  if (stored.is_cursor) return WithCursor(stored.record, *own, handlers.version());
+  if (stored.is_cursor) return WithCursor(handlers, version, stored);
   // Samples of a request's new fields must wait until no member lacks those fields.
   const auto old = Decoded<FunctionRecord>(stored.record);
   const bool stays = old.version >= version || handlers.version() > version ||

@@ -9,7 +9,6 @@
 #include "framework/machine/program_notes.h"
 #include "framework/replica/apply_failure.h"
 #include "framework/service/channels.h"
-#include "framework/service/handler_failure.h"
 #include "framework/service/leader_types.h"
 #include "framework/service/outbox.h"
 #include "framework/service/service_format.h"
@@ -172,9 +171,6 @@ StoredSchema::Mismatch StoredSchema::CheckRead(const internal::Stored& stored) {
 
 StoredSchema::Mismatch StoredSchema::CheckWrite(const internal::Stored& stored) {
   const auto& [storage, name, type] = stored;
-  if (parts_.kind == RunKind::kCommand &&
-      ConflictsWithLeader(records_, parts_.handlers, parts_.version, stored))
-    PostponeHandler(kAwaitsLeaderTypes);
   // These two checks keep a program from writing what it would refuse at its next start.
   if (storage == Storage::kTable && parts_.handlers.OmitsTable(name)) {
     return Named(storage, name) + " is not declared; pass all tables to Service::Declare";
@@ -204,7 +200,13 @@ StoredSchema::Mismatch StoredSchema::CheckWrite(const internal::Stored& stored) 
     records_.Set(key, record + entry);
     own_uses_.clear();
   }
-  Remember(stored, /*writes=*/true);
+  // A conflict is not remembered, because each such command must have another outcome.
+  if (parts_.kind == RunKind::kCommand &&
+      ConflictsWithLeader(records_, parts_.handlers, parts_.version, stored)) {
+    conflicts_with_leader_ = true;
+  } else {
+    Remember(stored, /*writes=*/true);
+  }
   return std::nullopt;
 }
 
@@ -307,6 +309,7 @@ StoredSchema::Mismatch StoredSchema::CheckConverted() {
 }
 
 void StoredSchema::RenewReplaced() {
+  for (auto& [key, record] : MissingMigrationRecords()) records_.Set(key, std::move(record));
   for (const Storage storage : {Storage::kCommand, Storage::kSlotKey}) {
     for (const auto& [name, versions] : parts_.handlers.all(Handlers::KindOf(storage))) {
       if (!versions.contains(parts_.version) || parts_.handlers.IgnoresType(name)) continue;
@@ -321,7 +324,20 @@ void StoredSchema::RenewReplaced() {
   }
 }
 
+std::map<std::string, std::string> StoredSchema::MissingMigrationRecords() const {
+  std::map<std::string, std::string> missing;
+  for (const RecordName& name : DeclaredNames(parts_.handlers, parts_.version)) {
+    if (name.storage != Storage::kMigration) continue;
+    const std::string key = RecordKey(name.storage, name.name);
+    if (!records_.Get(key))
+      missing[key] = DeclaredRecord(parts_.handlers, parts_.version, name).value_or("");
+  }
+  return missing;
+}
+
 void StoredSchema::AdoptDeclared() {
+  for (auto& [key, record] : MissingMigrationRecords())
+    parts_.cache.adopted[key] = {parts_.version, std::move(record)};
   for (const Storage storage :
        {Storage::kTable, Storage::kTimer, Storage::kOutbox, Storage::kInbox}) {
     for (const auto& [name, versions] : parts_.handlers.all(Handlers::KindOf(storage))) {
@@ -347,6 +363,7 @@ void StoredSchema::Disown(std::string_view table) {
 }
 
 void StoredSchema::WriteTo(machine::StoreTransaction& store) {
+  if (conflicts_with_leader_) store.Delete(machine::Column::kSystem, kTypeConflictKey);
   if (!records_.has_changes()) return;
   records_.WriteTo(store);
   parts_.cache.of_commands.clear();

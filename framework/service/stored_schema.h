@@ -84,8 +84,7 @@ class StoredSchema final {
   StoredSchema(Fiber& fiber, const machine::StoreView& view, const Parts& parts)
       : parts_(parts), records_(fiber, view, machine::Column::kSystem) {}
 
-  // Also records the type. A migration may write any type, if it converts all rows. Postpones the
-  // handler of a command whose write conflicts with the leader's types.
+  // Also records the type. A migration may write any type, if it converts all rows.
   Mismatch CheckUse(const internal::Stored& stored, bool writes);
   // Whether the program can read all that is stored.
   std::optional<Incompatibility> CheckProgram();
@@ -105,6 +104,8 @@ class StoredSchema final {
   std::optional<Incompatibility> CheckLetters() const;
   std::optional<Incompatibility> CheckUpgrade() const;
   std::optional<Incompatibility> CheckNewSlotKeys() const;
+  // By key.
+  std::map<std::string, std::string> MissingMigrationRecords() const;
   // Whether data of the record is left that the incompatibility would harm.
   bool IsHarmed(internal::Storage storage, std::string_view name,
                 const Incompatibility& found) const;
@@ -118,6 +119,7 @@ class StoredSchema final {
   Rows records_;
   std::set<std::pair<internal::Storage, std::string>> converted_;
   SchemaCache::Uses own_uses_;
+  bool conflicts_with_leader_ = false;
 };
 
 }  // namespace lockstep::service

@@ -308,7 +308,10 @@ std::optional<std::string> Tables::CheckProgram() const {
     return std::nullopt;
   for (const DeclaredBackfill& one : declared) {
     const Phase phase = parts_.own.GetAs<BackfillState>(one.id).phase;
-    if (phase == Phase::kNotBegun || phase == Phase::kDropping) {
+    // Data of 0.5.0 has no record of what kind of migration has ended.
+    const bool has_left_rows = phase == Phase::kDone && one.index.empty() && one.handler->derive &&
+                               !ScanTable(rows_, one.table, {.limit = 1}).empty();
+    if (phase == Phase::kNotBegun || phase == Phase::kDropping || has_left_rows) {
       return absl::StrCat(
           "it adds ", DescribeBackfill(one.id),
           " to a version that the cluster has reached. Raise the version, and pass ", next);

@@ -107,6 +107,7 @@ class TypedMachine final : public machine::StateMachine,
     if (call.method == kTickCommand) return "a tick of the timers";
     if (call.method == kDeliveredCommand || call.method == kOutcomesCommand)
       return "outcomes of the outbox";
+    if (call.method == kTypesCommand) return "the leader's types";
     if (CommandRunner::IsOwnCommand(call.method))
       return "the framework's command " + Quoted(call.method.substr(1));
     return absl::StrCat(Quoted(call.method), " of ", call.message.size(), " bytes");

@@ -13,7 +13,6 @@
 #include "framework/service/method_records.h"
 #include "framework/service/outbox.h"
 #include "framework/service/service_format.h"
-#include "framework/service/upgrade/upgrade_pause.h"
 #include "workloads/services/changing_service.h"
 #include "workloads/services/lone_machine.h"
 
@@ -264,19 +263,29 @@ class ManifestSteps final : public Steps {
     const std::shared_ptr<Service> build = MakeBuild(change);
     LoneMachine member(fiber_, dice_, slot_number_);
     RETURN_IF_ERROR(member.Start(build));
-    const std::string book = kBook({seat_, 30}).bytes;
     const bool is_booked_first = dice_.OneIn(2);
-    if (is_booked_first) RETURN_IF_ERROR(member.Apply(book).status());
+    if (is_booked_first) RETURN_IF_ERROR(BookAlone(member, /*conflicts=*/false));
     ASSIGN_OR_RETURN(const std::string objection, RecordTypes(member, *first_));
     RETURN_IF_ERROR(
         Same("objection to late types", !objection.empty(), conflicts && is_booked_first));
-    ASSIGN_OR_RETURN(const std::string followed, member.Apply(book));
-    RETURN_IF_ERROR(
-        Same("wait for the leader's types", service::IsPausedResult(followed), conflicts));
+    for (int i = 0; i < 2; ++i) RETURN_IF_ERROR(BookAlone(member, conflicts));
     RETURN_IF_ERROR(RecordTypes(member, *build).status());
-    ASSIGN_OR_RETURN(const std::string led, member.Apply(book));
-    return HasCode("command under its own types", internal::DecodeResult(led).status(),
-                   absl::StatusCode::kOk);
+    return BookAlone(member, /*conflicts=*/false);
+  }
+
+  // The command succeeds in any case. The planted row shows the deletion that marks a conflict.
+  absl::Status BookAlone(LoneMachine& member, bool conflicts) {
+    member.Edit([](machine::StoreTransaction& rows) {
+      rows.Put(machine::Column::kSystem, service::kTypeConflictKey, "");
+    });
+    ASSIGN_OR_RETURN(const std::string result, member.Apply(kBook({seat_, 30}).bytes));
+    RETURN_IF_ERROR(
+        HasCode("booking", internal::DecodeResult(result).status(), absl::StatusCode::kOk));
+    bool is_marked = false;
+    member.Edit([&](machine::StoreTransaction& rows) {
+      is_marked = !rows.Get(fiber_, machine::Column::kSystem, service::kTypeConflictKey).value();
+    });
+    return Same("conflict with the leader's types", is_marked, conflicts);
   }
 
   absl::Status UseWrongSlot() {

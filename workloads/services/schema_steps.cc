@@ -142,6 +142,22 @@ std::shared_ptr<Service> MakeMerger(uint32_t version, size_t tables) {
   return merger;
 }
 
+// Version 2 of that service, with a backfill (0) or a conversion into one of two tables.
+std::shared_ptr<Service> MakeMigrator(uint64_t kind) {
+  static constexpr Table<uint8_t, uint16_t> kTargets[] = {Table<uint8_t, uint16_t>{"first"},
+                                                          Table<uint8_t, uint16_t>{"second"}};
+  auto migrator = std::make_shared<Service>("merger", 2);
+  if (kind == 0) {
+    migrator->Handle(
+        Backfill{kMergedTables[0]}, [](Transaction&, uint8_t, uint8_t) {}, Service::Since{2});
+  } else {
+    migrator->Handle(
+        Conversion{kMergedTables[0], kTargets[kind - 1]}, [](uint8_t old) { return uint16_t{old}; },
+        Service::Since{2});
+  }
+  return migrator;
+}
+
 class SchemaSteps final : public Steps {
  public:
   explicit SchemaSteps(const Setup& setup) : Steps(setup) { CHECK_OK(Start(lone_, program_)); }
@@ -150,7 +166,7 @@ class SchemaSteps final : public Steps {
     if (dice_.OneIn(30)) return dice_.OneIn(3) ? LimitScans() : LimitSizes();
     if (dice_.OneIn(30)) return CheckPendingWork();
     if (dice_.OneIn(30)) return dice_.OneIn(4) ? MergeByConversions() : OpenOldRecord();
-    if (dice_.OneIn(100)) return MisplaceCorrection();
+    if (dice_.OneIn(50)) return dice_.OneIn(2) ? MisplaceCorrection() : EditMigration();
     if (dice_.OneIn(20)) return ForgetTypes();
     return (this->*dice_.Pick({&SchemaSteps::Deploy, &SchemaSteps::Put, &SchemaSteps::Put,
                                &SchemaSteps::Get, &SchemaSteps::Delete, &SchemaSteps::Upgrade}))();
@@ -363,6 +379,24 @@ class SchemaSteps final : public Steps {
     const std::string file = service::WriteManifest(*MakeMerger(1, tables));
     ASSIGN_OR_RETURN(const auto objections, service::CheckManifest(*MakeMerger(2, tables), file));
     return Same("objections to two conversions into one table", objections.size(), 1);
+  }
+
+  // Its state would pass for that of the edited migration.
+  absl::Status EditMigration() {
+    const uint64_t before = dice_.Below(3), after = dice_.Below(3);
+    LoneMachine lone(fiber_, dice_, 0);
+    RETURN_IF_ERROR(lone.Start(MakeMerger(1, 1)));
+    RETURN_IF_ERROR(lone.Apply(kActCommand().bytes).status());
+    RETURN_IF_ERROR(lone.Start(MakeMigrator(before)));
+    RETURN_IF_ERROR(lone.Migrate().status());
+    if (dice_.OneIn(2))
+      RETURN_IF_ERROR(lone.Apply(internal::EncodeRequest(service::kBackfillCommand, "")).status());
+    RETURN_IF_ERROR(Same("start with an edited migration", lone.TryStart(*MakeMigrator(after)).ok(),
+                         before == after));
+    if (!dice_.OneIn(8)) return absl::OkStatus();
+    const std::string file = service::WriteManifest(*MakeMigrator(before));
+    ASSIGN_OR_RETURN(const auto objections, service::CheckManifest(*MakeMigrator(after), file));
+    return Same("verdict of the file on an edited migration", objections.empty(), before == after);
   }
 
   // A correction into another table would leave behind the rows that have moved.
