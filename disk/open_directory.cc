@@ -4,6 +4,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <filesystem>
+#include <system_error>
+#include <utility>
+
 #include "absl/strings/str_cat.h"
 
 namespace lockstep::disk {
@@ -21,6 +25,26 @@ bool OpenDirectory::IsAt(const std::string& path) const {
   struct stat named = {};
   return fstat(fd_, &ours) == 0 && stat(path.c_str(), &named) == 0 && ours.st_dev == named.st_dev &&
          ours.st_ino == named.st_ino;
+}
+
+// Reads only the links, because a stat of another descriptor's file could hang.
+std::optional<std::set<std::string>> OpenDirectory::FilesBeingWritten() const {
+  namespace fs = std::filesystem;
+  std::error_code error;
+  const fs::path own = fs::read_symlink(absl::StrCat("/proc/self/fd/", fd_), error);
+  if (error) return std::nullopt;
+  std::set<std::string> names;
+  for (fs::directory_iterator link("/proc/self/fd", error), end; !error && link != end;
+       link.increment(error)) {
+    std::error_code closed;
+    const fs::path file = fs::read_symlink(link->path(), closed);
+    // The link's mode says how the file was opened.
+    struct stat mode = {};
+    if (file.parent_path() == own && lstat(link->path().c_str(), &mode) == 0 &&
+        (mode.st_mode & S_IWUSR) != 0)
+      names.insert(file.filename().string());
+  }
+  return error ? std::nullopt : std::optional(std::move(names));
 }
 
 std::string OpenDirectory::StablePath(const std::string& fallback) const {

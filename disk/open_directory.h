@@ -3,6 +3,8 @@
 #define LOCKSTEP_DISK_OPEN_DIRECTORY_H_
 
 #include <memory>
+#include <optional>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -19,6 +21,8 @@ class OpenDirectory final {
 
   int fd() const { return fd_; }
   bool IsAt(const std::string& path) const;
+  // The names of its files that this process has open for writing. Nothing if /proc is missing.
+  std::optional<std::set<std::string>> FilesBeingWritten() const;
   // A path through /proc that leads here while this object lives. `fallback` if /proc is missing.
   std::string StablePath(const std::string& fallback) const;
 

@@ -11,6 +11,21 @@
 #include "net/system_devices.h"
 
 namespace lockstep::net {
+namespace {
+
+bool WriteLogLine(int fd, std::string_view line) {
+  while (!line.empty()) {
+    const ssize_t written = write(fd, line.data(), line.size());
+    if (written > 0) {
+      line.remove_prefix(static_cast<size_t>(written));
+    } else if (written == 0 || errno != EINTR) {
+      return false;
+    }
+  }
+  return true;
+}
+
+}  // namespace
 
 std::string FormatTimestamp(WallTime time) {
   constexpr int64_t kSecond = 1'000'000'000;
@@ -39,21 +54,22 @@ void JsonTrace::Emit(runtime::TraceLevel level, std::string_view name,
                      absl::Span<const runtime::TraceField> fields) {
   if (!enabled(level)) return;
   const LogEvent event{FormatTimestamp(SystemClock().Wall()), level, name, node_, shard_, fields};
-  if (!json_fds_.empty()) FormatJsonLine(event, line_);
-  for (const int fd : json_fds_) WriteLine(fd);
-  if (!text_fds_.empty()) FormatTextLine(event, line_);
-  for (const int fd : text_fds_) WriteLine(fd);
+  WriteEvent(event, FormatJsonLine, json_fds_);
+  WriteEvent(event, FormatTextLine, text_fds_);
 }
 
-void JsonTrace::WriteLine(int fd) {
-  std::string_view left = line_;
-  while (!left.empty()) {
-    const ssize_t n = write(fd, left.data(), left.size());
-    if (n > 0) {
-      left.remove_prefix(static_cast<size_t>(n));
-    } else if (n == 0 || errno != EINTR) {
+void JsonTrace::WriteEvent(const LogEvent& event, Format format, const std::vector<int>& fds) {
+  if (!fds.empty()) format(event, line_);
+  for (const int fd : fds) {
+    if (!WriteLogLine(fd, line_)) {
       ++lost_lines_;
-      return;
+      ++unreported_losses_[fd];
+    } else if (const auto lost = unreported_losses_.find(fd); lost != unreported_losses_.end()) {
+      const runtime::TraceField count[] = {{"lines", lost->second}};
+      std::string notice;
+      format({event.time, runtime::TraceLevel::kWarning, "log.lines_lost", node_, shard_, count},
+             notice);
+      if (WriteLogLine(fd, notice)) unreported_losses_.erase(lost);
     }
   }
 }

@@ -3,6 +3,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -16,6 +17,8 @@
 
 namespace lockstep::net {
 
+struct LogEvent;
+
 // "2026-01-31T23:59:59.000001Z": UTC, in whole microseconds.
 std::string FormatTimestamp(WallTime time);
 
@@ -27,7 +30,8 @@ enum class LogFormat { kJson, kText, kTextOnTerminal };
 // Member ids and roles follow again in readable form, as "node_hex" or "role_name". The text format
 // has only that form.
 // A line is one write, so shards (and processes) may share a descriptor. A reader that is gone or
-// does not keep up costs lines, never the node: lost_lines counts them.
+// does not keep up costs lines, never the node. Once it reads again, the event log.lines_lost says
+// how many.
 class JsonTrace final : public runtime::Trace {
  public:
   struct Options {
@@ -52,7 +56,9 @@ class JsonTrace final : public runtime::Trace {
   uint64_t lost_lines() const { return lost_lines_; }
 
  private:
-  void WriteLine(int fd);
+  using Format = void (*)(const LogEvent&, std::string&);
+
+  void WriteEvent(const LogEvent& event, Format format, const std::vector<int>& fds);
 
   std::shared_ptr<std::atomic<runtime::TraceLevel>> level_;
   std::vector<int> json_fds_;
@@ -61,6 +67,7 @@ class JsonTrace final : public runtime::Trace {
   ShardId shard_;
   std::string line_;  // kept for its memory
   uint64_t lost_lines_ = 0;
+  std::map<int, uint64_t> unreported_losses_;  // by descriptor
 };
 
 }  // namespace lockstep::net

@@ -72,6 +72,7 @@ class Log::Core final {
 
   std::map<GroupId, LogClient*>& clients() { return clients_; }
   const SegmentSet& segments() const { return segments_; }
+  uint64_t open_segment() const { return open_segment_; }
   uint64_t last_batch() const { return last_batch_; }
   size_t queued_writes() const { return queue_.size() + batch_acks_.size(); }
   bool out_of_space() const { return out_of_space_; }
@@ -123,9 +124,10 @@ class Log::Core final {
   uint64_t extended_bytes_ = 0;  // by ExtendRetention
   MonoTime extended_until_;
   RecentBallots recent_ballots_;
-  SegmentFile file_;      // of the newest segment
-  uint64_t offset_ = 0;   // of the next batch in it; 0: not begun
-  uint64_t written_ = 0;  // how far it was written, zeros included
+  SegmentFile file_;           // of the newest segment
+  uint64_t open_segment_ = 0;  // of file_, which is taken before its segment begins
+  uint64_t offset_ = 0;        // of the next batch in it; 0: not begun
+  uint64_t written_ = 0;       // how far it was written, zeros included
   uint64_t last_batch_ = 0;
   MonoTime opened_;
   Stats stats_;
@@ -168,6 +170,7 @@ absl::Status Log::Core::Open(Fiber& fiber, std::map<GroupId, RecoveredGroup>* re
   }
   // Never behind a tail of unknown history: each incarnation begins a segment of its own.
   ASSIGN_OR_RETURN(file_, keeper_.Take(fiber, segments_.newest() + 1));
+  open_segment_ = segments_.newest() + 1;
   environment_.trace.Emit(runtime::TraceLevel::kInfo, "log.open",
                           {{"segments", segments_.size()},
                            {"bytes", segments_.bytes()},
@@ -326,6 +329,7 @@ absl::Status Log::Core::BeginSegment(Fiber& fiber) {
   if (offset_ > 0) {
     RETURN_IF_ERROR(WaitingForSpace(fiber, [&]() -> absl::Status {
       ASSIGN_OR_RETURN(file_, keeper_.Take(fiber, sequence));
+      open_segment_ = sequence;
       if (!is_anew_ || file_.grows) return absl::OkStatus();
       // A recycled file still holds old entries, which a purge must not leave behind.
       file_.grows = true;
@@ -569,6 +573,8 @@ uint64_t Log::BytesFrom(GroupId group, raft::Index first) const {
 void Log::WriteAnew() { core_->WriteAnew(); }
 
 std::vector<SegmentExtent> Log::segments() const { return core_->segments().Extents(); }
+
+uint64_t Log::open_segment() const { return core_->open_segment(); }
 
 uint64_t Log::last_batch() const { return core_->last_batch(); }
 

@@ -171,6 +171,8 @@ class Log final {
   std::vector<GroupId> OldestNeededBy() const;
   // Oldest first. What they hold is durable.
   std::vector<SegmentExtent> segments() const;
+  // The sequence of the file that is open for the next batch.
+  uint64_t open_segment() const;
   // The number of the newest batch that is durable.
   uint64_t last_batch() const;
   // Queued and not yet durable.

@@ -30,6 +30,7 @@
 #include "framework/store/rocks_options.h"
 #include "framework/store/rocks_version.h"
 #include "framework/store/table_check.h"
+#include "framework/store/unchanged_files.h"
 #include "framework/store/unlisted_tables.h"
 
 namespace lockstep::store {
@@ -145,6 +146,20 @@ bool ExpectsForks(const RocksStoreOptions& options) {
   return options.embedded && options.profile == RocksProfile::kProduction;
 }
 
+absl::Status CheckTableSizes(rocksdb::DB& db) {
+  std::vector<rocksdb::LiveFileMetaData> tables;
+  db.GetLiveFilesMetaData(&tables);
+  for (const rocksdb::LiveFileMetaData& table : tables) {
+    const std::string path = absl::StrCat(db.GetName(), "/", table.relative_filename);
+    uint64_t bytes = 0;
+    RETURN_IF_ERROR(
+        FromRocks(db.GetEnv()->GetFileSystem()->GetFileSize(path, {}, &bytes, nullptr)));
+    if (bytes < table.size)
+      return absl::DataLossError(absl::StrCat("the table ", path, " was truncated"));
+  }
+  return absl::OkStatus();
+}
+
 enum class Reads : uint8_t { kTableList, kRows };
 
 absl::StatusOr<std::unique_ptr<Database>> OpenWithoutWriting(const RocksStoreOptions& options,
@@ -152,7 +167,8 @@ absl::StatusOr<std::unique_ptr<Database>> OpenWithoutWriting(const RocksStoreOpt
   auto database = std::make_unique<Database>();
   rocksdb::Options rocks = ToRocksOptions(options);
   database->plain = WithPlainErrors(Pinned(options, *database));
-  rocks.env = Checked(options, database->plain.get(), *database);
+  database->env = WithUnchangedFiles(*database->plain);
+  rocks.env = Checked(options, database->env.get(), *database);
   database->memory = rocks.write_buffer_manager;
   database->errors = WatchErrors().errors;  // there are none
   const std::string current = options.path + "/CURRENT";
@@ -187,6 +203,7 @@ absl::StatusOr<std::unique_ptr<Database>> OpenWithoutWriting(const RocksStoreOpt
   if (!status.ok()) return WhyNotOpen(status, *rocks.env, options);
   database->db = std::move(db);
   std::copy(handles.begin(), handles.end(), database->handles.begin());
+  if (options.checks_table_sizes) RETURN_IF_ERROR(CheckTableSizes(*database->db));
   return database;
 }
 
@@ -251,7 +268,8 @@ absl::Status OpenDatabase(const RocksStoreOptions& options, Database& database) 
   }
   CHECK_LE(handles.size(), database.handles.size());
   std::copy(handles.begin(), handles.end(), database.handles.begin());
-  return FromRocks(status.ok() && exists ? CompactRangeTombstones(database) : status);
+  if (status.ok() && exists) status = CompactRangeTombstones(database);
+  return status.IsCorruption() ? WithWayOut(FromRocks(status)) : FromRocks(status);
 }
 
 absl::StatusOr<std::unique_ptr<Database>> OpenToRead(const RocksStoreOptions& options) {

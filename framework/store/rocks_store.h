@@ -64,6 +64,8 @@ struct RocksStoreOptions final {
   size_t open_files = 0;
   // Point reads bypass the Offload while the page cache serves them. Uses the real clock.
   bool reads_inline = false;
+  // In any profile, OpenReadOnly fails with DATA_LOSS if a table is shorter than the manifest says.
+  bool checks_table_sizes = false;
 };
 
 // Opens the database, or creates it. Suspends if there is an Offload, blocks if there is none.

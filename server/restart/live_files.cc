@@ -1,6 +1,7 @@
 #include "server/restart/live_files.h"
 
 #include <fcntl.h>
+#include <sys/stat.h>
 
 #include <algorithm>
 #include <filesystem>
@@ -8,6 +9,7 @@
 #include <system_error>
 #include <utility>
 
+#include "absl/functional/function_ref.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
 #include "framework/log/log_names.h"
@@ -20,6 +22,8 @@ namespace lockstep::server {
 namespace {
 
 constexpr Duration kLiveFilesTimeout = Seconds(1);
+constexpr int kWrittenFileLooks = 4;
+constexpr Duration kWrittenFilePause = Milliseconds(50);
 
 std::string PathInShard(const std::string& data_dir, ShardId shard, const std::string& name) {
   return absl::StrCat(data_dir, "/", replica::ShardPath(shard), "/", name);
@@ -45,6 +49,34 @@ absl::Status CheckSegmentBlocking(const std::string& log, const replica::Segment
   if (!error && bytes >= segment.used_bytes) return absl::OkStatus();
   return absl::DataLossError(absl::StrCat("its log needs the segment ", path, ": ",
                                           error ? error.message() : "the file was truncated"));
+}
+
+bool IsManifestName(std::string_view name) {
+  constexpr std::string_view kPrefix = "MANIFEST-";
+  return name.starts_with(kPrefix) &&
+         name.find_first_not_of("0123456789", kPrefix.size()) == std::string_view::npos;
+}
+
+// True if that cannot be told.
+bool IsWritingBlocking(const disk::OpenDirectory* directory,
+                       absl::FunctionRef<bool(std::string_view)> is_wanted) {
+  const auto names = directory != nullptr ? directory->FilesBeingWritten() : std::nullopt;
+  return !names || std::ranges::any_of(*names, is_wanted);
+}
+
+absl::Status NotWritten(const std::string& path) {
+  return absl::DataLossError(absl::StrCat(path, " is not the file that it writes to, but a copy"));
+}
+
+std::map<uint64_t, uint64_t> InodesBlocking(const std::string& log,
+                                            const std::vector<replica::SegmentExtent>& segments) {
+  std::map<uint64_t, uint64_t> inodes;
+  for (const replica::SegmentExtent& segment : segments) {
+    struct stat file = {};
+    if (stat(replica::PathIn(log, replica::SegmentName(segment.sequence)).c_str(), &file) == 0)
+      inodes[segment.sequence] = file.st_ino;
+  }
+  return inodes;
 }
 
 }  // namespace
@@ -77,7 +109,8 @@ std::optional<LiveFiles::InUse> LiveFiles::AskShard(Fiber& fiber, runtime::Envir
   environment.mailbox.Post(shard, [this, shard, answer] {
     replica::Shard* const running = directory_.slot(shard).shard;
     if (running == nullptr) return;
-    answer->in_use = {shards_[shard.value()].store, running->log().segments()};
+    answer->in_use = {shards_[shard.value()].store, running->log().segments(),
+                      running->log().open_segment()};
     running->environment().mailbox.Post(ShardId(0), [answer] { answer->has_arrived.Set(); });
   });
   if (!answer->has_arrived.Wait(fiber, fiber.now() + kLiveFilesTimeout)) return std::nullopt;
@@ -97,6 +130,11 @@ std::optional<diagnostics::Obstacle> LiveFiles::Check(Fiber& fiber,
     absl::Status whole = CheckSegments(fiber, environment, plan, shard, *in_use);
     if (whole.ok() && in_use->store != nullptr)
       whole = CheckTables(fiber, environment.offload, plan, shard);
+    if (whole.ok()) whole = CheckWrittenFiles(fiber, environment, plan, shard);
+    if (whole.ok()) {
+      whole = CheckReplacedSegments(fiber, environment.offload, plan, shard, *in_use,
+                                    HasOtherVoterIn(list, environment.node));
+    }
     if (!whole.ok()) return LostData(whole, list, environment.node);
   }
   return std::nullopt;
@@ -131,11 +169,58 @@ absl::Status LiveFiles::CheckSegments(Fiber& fiber, runtime::Environment& enviro
     }
   });
   if (lost.empty()) return absl::OkStatus();
+  // No file has this inode, so whatever is put back gets read.
+  for (const auto& [sequence, status] : lost) shards_[shard.value()].segment_inodes[sequence] = 0;
   // The log forgets a segment before it deletes the file.
   const InUse later = AskShard(fiber, environment, shard).value_or(InUse());
   for (const replica::SegmentExtent& segment : later.segments) {
     if (lost.contains(segment.sequence)) return lost.at(segment.sequence);
   }
+  return absl::OkStatus();
+}
+
+// A copy in the place of the newest segment or the manifest gets none of the writes.
+absl::Status LiveFiles::CheckWrittenFiles(Fiber& fiber, runtime::Environment& environment,
+                                          const ServePlan& plan, ShardId shard) {
+  absl::Status found;
+  // The node may be changing to another file.
+  for (int look = 0; look < kWrittenFileLooks; ++look) {
+    if (look > 0) fiber.SleepFor(kWrittenFilePause);
+    const std::optional<InUse> in_use = AskShard(fiber, environment, shard);
+    if (!in_use) return absl::OkStatus();
+    found = Offloaded(fiber, environment.offload, [&] {
+      if (!IsWritingBlocking(in_use->store.get(), IsManifestName))
+        return NotWritten(
+            PathInShard(plan.data_dir, shard, plan.config.node.store_name + "/MANIFEST-*"));
+      const std::string newest = replica::SegmentName(in_use->open_segment);
+      const auto is_newest = [&](std::string_view name) { return name == newest; };
+      return IsWritingBlocking(shards_[shard.value()].log.get(), is_newest)
+                 ? absl::OkStatus()
+                 : NotWritten(PathInShard(plan.data_dir, shard, "log/" + newest));
+    });
+    if (found.ok()) break;
+  }
+  return found;
+}
+
+// The copy of a segment stays incomplete after the log has gone on to the next one.
+absl::Status LiveFiles::CheckReplacedSegments(Fiber& fiber, runtime::Offload& offload,
+                                              const ServePlan& plan, ShardId shard,
+                                              const InUse& in_use, bool has_peers) {
+  std::map<uint64_t, uint64_t>& known = shards_[shard.value()].segment_inodes;
+  std::map<uint64_t, uint64_t> inodes = Offloaded(fiber, offload, [&] {
+    return InodesBlocking(PathInShard(plan.data_dir, shard, "log"), in_use.segments);
+  });
+  const auto is_replaced = [&](const auto& one) {
+    return known.contains(one.first) && known.at(one.first) != one.second;
+  };
+  if (std::ranges::any_of(inodes, is_replaced)) {
+    absl::StatusOr<StoredData> data = StoredData::Unlock(fiber, plan, offload);
+    if (!data.ok()) return absl::OkStatus();  // HostRehearsal judges the keys
+    const absl::Status read = data->ReadLog(fiber, shard, has_peers).status();
+    if (!read.ok()) return absl::IsAborted(read) ? absl::OkStatus() : read;
+  }
+  known = std::move(inodes);
   return absl::OkStatus();
 }
 

@@ -2,6 +2,8 @@
 #ifndef LOCKSTEP_SERVER_RESTART_LIVE_FILES_H_
 #define LOCKSTEP_SERVER_RESTART_LIVE_FILES_H_
 
+#include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -33,17 +35,23 @@ class LiveFiles final {
   struct InUse final {
     Pin store;
     std::vector<replica::SegmentExtent> segments;
+    uint64_t open_segment = 0;
   };
   struct OfShard final {
     Pin store;  // only the shard's own thread uses it
     Pin log;
-    std::string opened_files;  // the store's listing when it last opened
+    std::map<uint64_t, uint64_t> segment_inodes;  // by sequence, when the log was last sound
+    std::string opened_files;                     // the store's listing when it last opened
   };
 
   std::optional<InUse> AskShard(Fiber& fiber, runtime::Environment& environment, ShardId shard);
   absl::Status CheckDirectoriesBlocking(const ServePlan& plan, ShardId shard, const InUse& in_use);
   absl::Status CheckSegments(Fiber& fiber, runtime::Environment& environment, const ServePlan& plan,
                              ShardId shard, const InUse& in_use);
+  absl::Status CheckWrittenFiles(Fiber& fiber, runtime::Environment& environment,
+                                 const ServePlan& plan, ShardId shard);
+  absl::Status CheckReplacedSegments(Fiber& fiber, runtime::Offload& offload, const ServePlan& plan,
+                                     ShardId shard, const InUse& in_use, bool has_peers);
   absl::Status CheckTables(Fiber& fiber, runtime::Offload& offload, const ServePlan& plan,
                            ShardId shard);
 

@@ -38,6 +38,11 @@ absl::Status ReadBesideWriter(Fiber& fiber, absl::FunctionRef<absl::Status()> re
       absl::StrCat("its files changed while they were read: ", last.message()));
 }
 
+int64_t CountOtherVoters(const replica::MemberList& list, NodeId self) {
+  return std::ranges::count_if(
+      list.members, [&](const replica::Member& one) { return one.id != self && !one.is_learner; });
+}
+
 }  // namespace
 
 absl::StatusOr<StoredData> StoredData::Unlock(Fiber& fiber, const ServePlan& plan,
@@ -62,6 +67,7 @@ absl::Status StoredData::ReadStore(Fiber& fiber, ShardId shard, const UseStore& 
   rocks.seal.cipher = cipher_.get();
   rocks.cache_bytes = rocks.write_buffer_bytes = kReadOnlyStoreBytes;
   rocks.scattered = true;  // so that it loads the indexes of hardly any table
+  rocks.checks_table_sizes = true;
   return ReadBesideWriter(fiber, [&] {
     auto opened =
         Offloaded(fiber, offload_, [&] { return store::RocksStore::OpenReadOnly(rocks); });
@@ -109,18 +115,27 @@ absl::StatusOr<std::map<GroupId, raft::Index>> StoredData::ReadLog(Fiber& fiber,
 }
 
 bool HasOtherVoterIn(const replica::MemberList& list, NodeId self) {
-  return std::ranges::any_of(
-      list.members, [&](const replica::Member& one) { return one.id != self && !one.is_learner; });
+  return CountOtherVoters(list, self) > 0;
 }
 
 diagnostics::Obstacle LostData(const absl::Status& loss, const replica::MemberList& list,
                                NodeId self) {
+  // A member that has lost entries does not vote, so the others must be a quorum without it.
+  const int64_t others = CountOtherVoters(list, self);
+  const char* const if_lost =
+      others == 0 ? "restore that backup: no other member has the data."
+      : others == 1
+          ? "add a third voter, and only then restart this member: it fetches its data from the "
+            "others."
+          : "restart this member while all others are healthy: it fetches its data from them.";
   return {std::string(loss.message()),
-          HasOtherVoterIn(list, self)
-              ? "Put the file back. If it is lost, restart this member while all others are "
-                "healthy: it can only fetch its data from them."
-              : "Keep it running, and put the file back. If it is lost, take a backup now, and "
-                "restore that: no other member has the data."};
+          absl::StrCat(
+              "Take a backup now, because its next scrub may stop it. Then move the same "
+              "file back; a copy lacks what was written since. If it is lost, ",
+              if_lost,
+              others > 0
+                  ? " A partition or slot with fewer than three replicas needs the backup instead."
+                  : "")};
 }
 
 }  // namespace lockstep::server

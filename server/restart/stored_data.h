@@ -22,7 +22,8 @@ class StoredData final {
   static absl::StatusOr<StoredData> Unlock(Fiber& fiber, const ServePlan& plan,
                                            runtime::Offload& offload);
 
-  // Opens the store, which proves that each file of its manifest is there. OK if there is none.
+  // Opens the store, which proves that each file of its manifest is there and whole. OK if
+  // there is none.
   absl::Status ReadStore(Fiber& fiber, ShardId shard, const UseStore& use = nullptr);
   // Reads the whole log, and returns the last index of each group.
   absl::StatusOr<std::map<GroupId, raft::Index>> ReadLog(Fiber& fiber, ShardId shard,

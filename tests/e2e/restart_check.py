@@ -291,6 +291,8 @@ def a_lost_segment_or_table_of_a_sole_member(tools, directory):
         await_health(tools, node)
         table = max(shard.glob("state/*.sst"), key=os.path.getsize)
         lose(table, None, table.stem, table.stem)
+        for table in shard.glob("state/*.sst"):
+            lose(table, "", table.stem, table.stem)
         node.terminate()
         expect(node.command + ["--check-restart"])
         table.unlink()
@@ -324,6 +326,25 @@ def a_copy_in_the_place_of_a_directory(tools, directory):
         shutil.rmtree(wal)
         os.rename(wal + ".copy", wal)
         expect(third.command + ["--check-restart"], 1, "has lost its end")
+
+
+def a_copy_in_the_place_of_a_file_that_is_written(tools, directory):
+    with Cluster(tools.serve, 1, directory) as cluster:
+        node = start_healthy(tools, cluster)
+        shard = pathlib.Path(node.data_dir, "shard-0")
+        segment = min(shard.glob("log/0*.log"))
+        for file, mebibytes in ((max(shard.glob("state/MANIFEST-*")), 0), (segment, 9)):
+            shutil.copy2(file, directory + "/copy")
+            with replaced({file: None}):
+                os.rename(directory + "/copy", file)
+                await_obstacle(tools, node, node, "but a copy")
+                if mebibytes:
+                    fill(node, mebibytes)
+                    await_obstacle(tools, node, node, "its log")
+                file.unlink()
+            await_health(tools, node)
+        restart(tools, node)
+        await_health(tools, node)
 
 
 def the_advice_for_a_lost_table_works(tools, directory):
@@ -441,6 +462,6 @@ if __name__ == "__main__":
     main([files_keys_and_certificates, a_refused_certificate_waits_until_peers_trust_it, only_the_old_connections_work,
           new_flags_are_tried_beside_the_running_member, every_kind_of_node_rehearses, self_signed_certificates_are_made_anew,
           a_configuration_file_a_pipe_and_the_program, a_lost_segment_or_table_of_a_sole_member, a_copy_in_the_place_of_a_directory,
-          the_advice_for_a_lost_table_works, trimming_and_compaction_raise_no_alarm, a_log_file_that_cannot_be_written,
-          a_mistyped_peer_url_a_forced_start_and_a_password, a_program_that_is_older_than_the_agreed_version,
-          a_services_own_flag_and_a_replaced_program])
+          a_copy_in_the_place_of_a_file_that_is_written, the_advice_for_a_lost_table_works, trimming_and_compaction_raise_no_alarm,
+          a_log_file_that_cannot_be_written, a_mistyped_peer_url_a_forced_start_and_a_password,
+          a_program_that_is_older_than_the_agreed_version, a_services_own_flag_and_a_replaced_program])

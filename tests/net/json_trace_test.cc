@@ -82,6 +82,12 @@ TEST(JsonTrace, AReaderThatDoesNotKeepUpCostsLinesOnly) {
   JsonTrace trace = TraceTo(pipe);
   for (int i = 0; i < 10'000; ++i) trace.Emit(TraceLevel::kInfo, "flood", {{"i", i}});
   EXPECT_GT(trace.lost_lines(), 0u);
+  pipe.Read();
+  trace.Emit(TraceLevel::kInfo, "read.again", {});
+  const std::string notice = pipe.Read();
+  EXPECT_TRUE(absl::StrContains(notice, "\"log.lines_lost\"")) << notice;
+  EXPECT_TRUE(absl::StrContains(notice, "\"lines\":" + std::to_string(trace.lost_lines())))
+      << notice;
   pipe.out.Close();
   const uint64_t before = trace.lost_lines();
   trace.Emit(TraceLevel::kInfo, "to.nobody", {});
