@@ -20,6 +20,7 @@
 #include "framework/store/metadata_files.h"
 #include "framework/store/mutants.h"
 #include "framework/store/rocks_store.h"
+#include "framework/store/unchanged_files.h"
 #include "tests/faults/failing_files.h"
 #include "tests/framework/store/store_testing.h"
 
@@ -308,6 +309,16 @@ TEST_F(PlainFilesTest, AManifestStaysUntilCurrentNamesANewerOne) {
   ASSERT_TRUE(env->DeleteFile(path("MANIFEST-2")).ok());
   EXPECT_TRUE(env->FileExists(path("MANIFEST-1")).IsNotFound());
   EXPECT_TRUE(env->FileExists(path("MANIFEST-2")).IsNotFound());
+}
+
+TEST_F(PlainFilesTest, AReadOnlyDatabaseCannotRemoveATable) {
+  const auto env = WithUnchangedFiles(*rocksdb::Env::Default());
+  const std::string path = options_.path + ".sst";
+  ASSERT_TRUE(rocksdb::WriteStringToFile(rocksdb::Env::Default(), "rows", path).ok());
+  EXPECT_FALSE(env->DeleteFile(path).ok());
+  EXPECT_FALSE(env->RenameFile(path, path + ".trash").ok());
+  EXPECT_FALSE(env->Truncate(path, 0).ok());
+  EXPECT_EQ(std::filesystem::file_size(path), 4u);
 }
 
 TEST_F(PlainFilesTest, DirectReadsNeedNoAlignment) {
