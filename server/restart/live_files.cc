@@ -22,6 +22,8 @@ namespace lockstep::server {
 namespace {
 
 constexpr Duration kLiveFilesTimeout = Seconds(1);
+// For a segment that was missing or a copy, so that CheckReplacedSegments reads it.
+constexpr uint64_t kNoInode = 0;
 constexpr int kWrittenFileLooks = 4;
 constexpr Duration kWrittenFilePause = Milliseconds(50);
 
@@ -68,13 +70,15 @@ absl::Status NotWritten(const std::string& path) {
   return absl::DataLossError(absl::StrCat(path, " is not the file that it writes to, but a copy"));
 }
 
-std::map<uint64_t, uint64_t> InodesBlocking(const std::string& log,
-                                            const std::vector<replica::SegmentExtent>& segments) {
+// By sequence. A start also reads the segments that the log has dropped and not yet deleted.
+std::map<uint64_t, uint64_t> InodesBlocking(const std::string& log) {
   std::map<uint64_t, uint64_t> inodes;
-  for (const replica::SegmentExtent& segment : segments) {
+  std::error_code error;
+  for (std::filesystem::directory_iterator it(log, error), end; !error && it != end;
+       it.increment(error)) {
+    const auto sequence = replica::SequenceOf(it->path().filename().string());
     struct stat file = {};
-    if (stat(replica::PathIn(log, replica::SegmentName(segment.sequence)).c_str(), &file) == 0)
-      inodes[segment.sequence] = file.st_ino;
+    if (sequence && stat(it->path().c_str(), &file) == 0) inodes[*sequence] = file.st_ino;
   }
   return inodes;
 }
@@ -132,7 +136,7 @@ std::optional<diagnostics::Obstacle> LiveFiles::Check(Fiber& fiber,
       whole = CheckTables(fiber, environment.offload, plan, shard);
     if (whole.ok()) whole = CheckWrittenFiles(fiber, environment, plan, shard);
     if (whole.ok()) {
-      whole = CheckReplacedSegments(fiber, environment.offload, plan, shard, *in_use,
+      whole = CheckReplacedSegments(fiber, environment.offload, plan, shard,
                                     HasOtherVoterIn(list, environment.node));
     }
     if (!whole.ok()) return LostData(whole, list, environment.node);
@@ -169,8 +173,8 @@ absl::Status LiveFiles::CheckSegments(Fiber& fiber, runtime::Environment& enviro
     }
   });
   if (lost.empty()) return absl::OkStatus();
-  // No file has this inode, so whatever is put back gets read.
-  for (const auto& [sequence, status] : lost) shards_[shard.value()].segment_inodes[sequence] = 0;
+  for (const auto& [sequence, status] : lost)
+    shards_[shard.value()].segment_inodes[sequence] = kNoInode;
   // The log forgets a segment before it deletes the file.
   const InUse later = AskShard(fiber, environment, shard).value_or(InUse());
   for (const replica::SegmentExtent& segment : later.segments) {
@@ -194,9 +198,9 @@ absl::Status LiveFiles::CheckWrittenFiles(Fiber& fiber, runtime::Environment& en
             PathInShard(plan.data_dir, shard, plan.config.node.store_name + "/MANIFEST-*"));
       const std::string newest = replica::SegmentName(in_use->open_segment);
       const auto is_newest = [&](std::string_view name) { return name == newest; };
-      return IsWritingBlocking(shards_[shard.value()].log.get(), is_newest)
-                 ? absl::OkStatus()
-                 : NotWritten(PathInShard(plan.data_dir, shard, "log/" + newest));
+      if (IsWritingBlocking(shards_[shard.value()].log.get(), is_newest)) return absl::OkStatus();
+      shards_[shard.value()].segment_inodes[in_use->open_segment] = kNoInode;
+      return NotWritten(PathInShard(plan.data_dir, shard, "log/" + newest));
     });
     if (found.ok()) break;
   }
@@ -206,11 +210,10 @@ absl::Status LiveFiles::CheckWrittenFiles(Fiber& fiber, runtime::Environment& en
 // The copy of a segment stays incomplete after the log has gone on to the next one.
 absl::Status LiveFiles::CheckReplacedSegments(Fiber& fiber, runtime::Offload& offload,
                                               const ServePlan& plan, ShardId shard,
-                                              const InUse& in_use, bool has_peers) {
+                                              bool has_peers) {
   std::map<uint64_t, uint64_t>& known = shards_[shard.value()].segment_inodes;
-  std::map<uint64_t, uint64_t> inodes = Offloaded(fiber, offload, [&] {
-    return InodesBlocking(PathInShard(plan.data_dir, shard, "log"), in_use.segments);
-  });
+  std::map<uint64_t, uint64_t> inodes = Offloaded(
+      fiber, offload, [&] { return InodesBlocking(PathInShard(plan.data_dir, shard, "log")); });
   const auto is_replaced = [&](const auto& one) {
     return known.contains(one.first) && known.at(one.first) != one.second;
   };

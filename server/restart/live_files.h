@@ -51,7 +51,7 @@ class LiveFiles final {
   absl::Status CheckWrittenFiles(Fiber& fiber, runtime::Environment& environment,
                                  const ServePlan& plan, ShardId shard);
   absl::Status CheckReplacedSegments(Fiber& fiber, runtime::Offload& offload, const ServePlan& plan,
-                                     ShardId shard, const InUse& in_use, bool has_peers);
+                                     ShardId shard, bool has_peers);
   absl::Status CheckTables(Fiber& fiber, runtime::Offload& offload, const ServePlan& plan,
                            ShardId shard);
 

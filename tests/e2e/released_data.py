@@ -399,7 +399,7 @@ def compare(tools, directory, questions):
 
 
 def releases():
-    return sorted(name[:-len(".tar.xz")] for name in os.listdir(ARCHIVES))
+    return sorted(name[:-len(".tar.xz")] for name in os.listdir(ARCHIVES) if name.endswith(".tar.xz"))
 
 
 def nodes_open_their_data(tools, directory):

@@ -332,7 +332,14 @@ def a_copy_in_the_place_of_a_file_that_is_written(tools, directory):
     with Cluster(tools.serve, 1, directory) as cluster:
         node = start_healthy(tools, cluster)
         shard = pathlib.Path(node.data_dir, "shard-0")
-        segment = min(shard.glob("log/0*.log"))
+
+        def lasting_segment():
+            """The log leaves a growing segment as soon as it has prepared one of the full size."""
+            check(tools.put(node, "marker", "in the newest segment").returncode == 0, "the put failed")
+            newest = max(one for one in shard.glob("log/0*.log") if b"in the newest segment" in one.read_bytes())
+            return newest.stat().st_size == 8 << 20 and newest
+        fill(node, 10)
+        segment = wait_until("a prepared segment", lasting_segment)
         for file, mebibytes in ((max(shard.glob("state/MANIFEST-*")), 0), (segment, 9)):
             shutil.copy2(file, directory + "/copy")
             with replaced({file: None}):
