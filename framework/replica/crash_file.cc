@@ -53,6 +53,10 @@ const char* NameOfCause(CrashCause cause) {
       return "a lack of memory";
     case CrashCause::kEndlessLoop:
       return "an endless loop (it was killed after seconds of CPU time)";
+    case CrashCause::kTrap:
+      return "SIGTRAP";
+    case CrashCause::kExit:
+      return "a call of exit";
     case CrashCause::kNone:
       break;
   }

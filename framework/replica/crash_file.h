@@ -31,6 +31,8 @@ enum class CrashCause : uint8_t {
   kException = 7,
   kOutOfMemory = 8,
   kEndlessLoop = 9,  // recorded while the call runs, and erased if it returns
+  kTrap = 10,
+  kExit = 11,
 };
 
 // As messages name it: "SIGFPE".

@@ -7,6 +7,7 @@
 #include <array>
 #include <atomic>
 #include <cstdint>
+#include <cstdlib>
 #include <memory>
 #include <mutex>
 #include <string_view>
@@ -29,16 +30,19 @@ struct FatalSignal final {
 
 struct ReportingThread final {
   fiber::ListLink reports;
+  pid_t process = getpid();  // a forked child has a copy of this object
   std::array<char, size_t{256} * 1024> signal_stack;
 };
 
 std::mutex fatal_signals_mutex;
-std::array<FatalSignal, 5> fatal_signals = {{{SIGSEGV, CrashCause::kSegmentationFault},
+std::array<FatalSignal, 6> fatal_signals = {{{SIGSEGV, CrashCause::kSegmentationFault},
                                              {SIGBUS, CrashCause::kBusError},
                                              {SIGFPE, CrashCause::kArithmeticError},
                                              {SIGILL, CrashCause::kIllegalInstruction},
+                                             {SIGTRAP, CrashCause::kTrap},
                                              {SIGABRT, CrashCause::kAbort}}};
 int reporting_threads = 0;
+bool is_exit_handled = false;
 // A plain pointer, because a signal handler must not run a constructor.
 thread_local ReportingThread* reporting_thread = nullptr;
 // NoteBusySecond can interrupt any instruction, and must not walk a list that is half changed.
@@ -94,13 +98,20 @@ void OnFatalSignal(int number, siginfo_t* info, void* context) {
   if (previous.sa_handler == SIG_DFL || previous.sa_handler == SIG_IGN ||
       (previous.sa_flags & static_cast<int>(SA_RESETHAND)) != 0) {
     sigaction(number, &previous, nullptr);
-    // A fault repeats by itself on return, with its address.
-    if (info->si_code <= 0) raise(number);
+    // A fault repeats by itself on return, with its address. On x86, a trap does not.
+    if (info->si_code <= 0 || number == SIGTRAP) raise(number);
   } else if ((previous.sa_flags & SA_SIGINFO) != 0) {
     previous.sa_sigaction(number, info, context);
   } else {
     previous.sa_handler(number);
   }
+}
+
+// Some C libraries call exit for bad input.
+void OnExit() {
+  const CrashReport* const report = RunningReport();
+  if (report != nullptr && reporting_thread->process == getpid())
+    report->Print(NameOfCause(CrashCause::kExit), CrashCause::kExit);
 }
 
 void StartReportingOnThisThread() {
@@ -118,6 +129,8 @@ void StartReportingOnThisThread() {
   action.sa_flags = SA_SIGINFO | SA_ONSTACK;
   const std::lock_guard lock(fatal_signals_mutex);
   ++reporting_threads;
+  if (!std::exchange(is_exit_handled, true))
+    CHECK(std::atexit(OnExit) == 0 && std::at_quick_exit(OnExit) == 0);
   sigset_t signals;
   sigemptyset(&signals);
   for (FatalSignal& fatal : fatal_signals) {

@@ -1,8 +1,9 @@
 // CrashReport: if the process crashes inside a state machine, names the entry or the query on
 // stderr and has it recorded for the next process.
 //
-// While an object exists, the process has handlers for SIGSEGV, SIGBUS, SIGFPE, SIGILL and SIGABRT,
-// and the object's thread has a stack for them. They pass each signal on to the previous handler.
+// While an object exists, the process has handlers for SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP and
+// SIGABRT, and the object's thread has a stack for them. They pass each signal on to the previous
+// handler. A call of exit or quick_exit counts as a crash too.
 #ifndef LOCKSTEP_FRAMEWORK_REPLICA_CRASH_REPORT_H_
 #define LOCKSTEP_FRAMEWORK_REPLICA_CRASH_REPORT_H_
 

@@ -163,7 +163,9 @@ class ManifestParser final {
   absl::Status BeginEntry(ManifestLine& line) {
     if (!manifest_.entries.empty()) {
       const ManifestText::Entry& last = manifest_.entries.back();
-      if (!last.type && (!RulesOf(last.name.storage).is_function || !last.results.empty()))
+      const bool has_samples =
+          !last.results.empty() && last.name.storage != internal::Storage::kMigration;
+      if (!last.type && (!RulesOf(last.name.storage).is_function || has_samples))
         return absl::InvalidArgumentError("the entry before it has no type");
     }
     has_ended_ = line.TakeIf(kManifestEnd);

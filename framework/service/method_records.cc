@@ -16,19 +16,13 @@ RecordName NameOf(const MethodRecord& one) {
   return {one.is_cursor ? internal::Storage::kCursor : internal::Storage::kRoute, one.method};
 }
 
-// Clients may hold cursors of every type that a program has handed out. A type that comes without
-// a version binds only from the next one, or one member with a wider cursor would shut out all
-// others.
+// Clients may hold cursors of every type that a program has handed out. A further type binds only
+// from the next version, or one member with a wider cursor would shut out all others.
 std::string WithCursor(Handlers handlers, uint32_t version, const MethodRecord& stored) {
   const TypeGraph own =
       TypeGraph::Of(*handlers.TypeOf(internal::Storage::kCursor, stored.method, version));
-  const std::vector<RecordedType> types = TypesOfRecord(stored.record);
-  const bool begins_now =
-      version > 1 && handlers.all(Handlers::Kind::kMethod).at(stored.method).contains(version) &&
-      std::ranges::count(types, version, &RecordedType::ahead_version) == 0;
-  if (begins_now) return stored.record + TypeEntry(own, version);
   const auto is_own = [&](const RecordedType& type) { return type.graph.Encode() == own.Encode(); };
-  if (std::ranges::any_of(types, is_own)) return stored.record;
+  if (std::ranges::any_of(TypesOfRecord(stored.record), is_own)) return stored.record;
   return stored.record + TypeEntry(own, std::max(handlers.version(), version + 1));
 }
 

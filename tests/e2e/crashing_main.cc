@@ -36,6 +36,8 @@ void CrashAsTold(const std::string& memo) {
   if (IsVariant("corrected")) return;
   // On some processors a division by zero does not trap.
   if (memo == "divide") std::raise(SIGFPE);
+  if (memo == "trap") CHECK_EQ(std::raise(SIGTRAP), 0);
+  if (memo == "exit") std::exit(3);  // NOLINT(concurrency-mt-unsafe): as a careless library does
   if (memo == "recurse") CHECK_GT(Descend(uint64_t{1} << 40), 0);
   for (volatile bool loops = memo == "loop"; loops;) {
   }

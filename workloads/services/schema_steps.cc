@@ -393,7 +393,7 @@ class SchemaSteps final : public Steps {
       RETURN_IF_ERROR(lone.Apply(internal::EncodeRequest(service::kBackfillCommand, "")).status());
     RETURN_IF_ERROR(Same("start with an edited migration", lone.TryStart(*MakeMigrator(after)).ok(),
                          before == after));
-    if (!dice_.OneIn(8)) return absl::OkStatus();
+    if (dice_.OneIn(2)) return absl::OkStatus();
     const std::string file = service::WriteManifest(*MakeMigrator(before));
     ASSIGN_OR_RETURN(const auto objections, service::CheckManifest(*MakeMigrator(after), file));
     return Same("verdict of the file on an edited migration", objections.empty(), before == after);

@@ -120,6 +120,25 @@ TEST(ManifestFile, AMalformedOneIsRefusedWithItsLine) {
   EXPECT_TRUE(absl::IsInvalidArgument(CheckManifest(MakeShop(), "").status()));
 }
 
+TEST(ManifestFile, KnowsTheNewTableOfAConversion) {
+  const auto converting_into = [](std::string_view name) {
+    Service service("prices", 2);
+    const Table<uint8_t, uint8_t> cents{"cents"};
+    const Table<uint8_t, uint16_t> wider{name};
+    service.Declare(cents);
+    service.Declare(Table<uint8_t, uint16_t>{"first"});
+    service.Declare(Table<uint8_t, uint16_t>{"second"});
+    service.Handle(
+        Conversion{cents, wider}, [](uint8_t old) { return uint16_t{old}; }, Service::Since{2});
+    return service;
+  };
+  const std::string file = WriteManifest(converting_into("first"));
+  EXPECT_TRUE(CheckManifest(converting_into("first"), file).value().empty());
+  const auto problems = CheckManifest(converting_into("second"), file).value();
+  ASSERT_EQ(problems.size(), 1u);
+  EXPECT_TRUE(absl::StrContains(problems[0], "another new table"));
+}
+
 TEST(BlindSpots, NameAKeyFunctionWithoutSamplesUnlessThereAreSlotKeys) {
   constexpr Table<std::string, int> kSeats{"seats"};
   Service shop("shop");
