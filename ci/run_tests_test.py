@@ -96,7 +96,8 @@ class SmallProject(WithFiles):
         self.environment["LOCKSTEP_MINUTES"] = "soon"
         self.expect("--ci", 1, "not a whole number")
         self.environment["LOCKSTEP_MINUTES"] = "0"
-        self.expect("--ci", 1, "SKIPPED 3 .*\n  served skips unit\nFAILED e2e_scale_out.*\n  Unable to find.*\n0 passed, 1 failed, 3 skipped",
+        self.expect("--ci", 1,
+                    "SKIPPED 3 .*\n  served skips unit\nFAILED e2e_scale_out.*\n  Unable to find.*\n0 passed, 1 failed, 3 skipped",
                     "operations")
         self.environment["LOCKSTEP_MINUTES"] = "20"
         self.assertIn("benchmark", self.expect("--ci", 0, "\n2 passed, 0 failed, 1 skipped$", slot="faults"))

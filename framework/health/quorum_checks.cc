@@ -148,7 +148,8 @@ void CheckAbsentMember(const Survey& survey, const Report::Member& member, Findi
          "member_unreachable",
          name,
          "its peers are connected to it, but it does not answer here: " + cause,
-         {{"Restart it if it hangs. Otherwise check the network to it, or add an address that "
+         {{"If TLS fails, correct the certificate of its client port. Restart it if it hangs. "
+           "Otherwise check the network to it, or add an address that "
            "reaches it to --endpoints."}}});
   }
   findings.push_back(

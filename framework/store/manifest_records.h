@@ -14,7 +14,7 @@
 
 namespace lockstep::store::manifest {
 
-inline constexpr size_t kBlockBytes = 32 * 1024;
+inline constexpr size_t kBlockBytes = size_t{32} * 1024;
 // A masked checksum of what follows the length, the length, and what part of a record it is.
 inline constexpr size_t kHeaderBytes = 7;
 inline constexpr size_t kLengthAt = 4;

@@ -61,12 +61,9 @@ class BackupDirectoryCheck final : public Module {
       probes[i] =
           thread.Run(own, offload_, std::bind_front(ProbeBackupDirectoryBlocking, directories[i]));
     });
-    const auto status = group_.Status(fiber, fiber.now() + replica::kLocalTimeout);
-    const bool leads = status.ok() && status->role == raft::Role::kLeader;
     for (const absl::Status& probe : probes) {
       const bool hangs = absl::IsDeadlineExceeded(probe);
-      // A leader reports the errors of its attempts as backup_failing.
-      if (probe.ok() || (leads && !hangs)) continue;
+      if (probe.ok()) continue;
       found.push_back({Condition::Severity::kWarning,
                        hangs ? "file_hangs" : "backup_misconfigured",
                        absl::StrCat("it cannot write backups when it leads: ", probe.message()),

@@ -44,6 +44,8 @@ constexpr char kKeyAdvice[] =
 constexpr char kWritingAdvice[] =
     "On its host, correct the owner and mode, mount the file system for writing, or free space and "
     "inodes.";
+constexpr char kSocketAdvice[] =
+    "On its host, create that directory and let it write there. If its socket is gone, restart it.";
 constexpr char kPortAdvice[] =
     "Give its host that address back or free the port, or correct the --listen flags.";
 constexpr char kCertificateAdvice[] =
@@ -64,6 +66,19 @@ std::vector<runtime::Address> ListenAddressesOf(const replica::NodeOptions& node
     }
   }
   return all;
+}
+
+absl::Status ProbeSocketDirectoriesBlocking(const replica::NodeOptions& node) {
+  constexpr std::string_view kUnix = "unix:";
+  for (const auto* some : {&node.client_listen, &node.client_listen_plain, &node.metrics_listen}) {
+    for (const runtime::Address& one : *some) {
+      if (!one.starts_with(kUnix)) continue;
+      const std::string directory = std::filesystem::path(one.substr(kUnix.size())).parent_path();
+      if (!directory.empty())
+        RETURN_IF_ERROR(WithSubject(one, disk::ProbeNewFileBlocking(directory)));
+    }
+  }
+  return absl::OkStatus();
 }
 
 absl::Status CheckIsOwnDataBlocking(const ServePlan& plan) {
@@ -125,6 +140,10 @@ bool HostRehearsal::CheckDirectoryBlocking(const std::string& service) {
       Passes(WithSubject("--log-outputs", disk::ProbeWritingBlocking(name)), kCorrectFilesAdvice);
   }
   const std::string& path = plan_.data_dir;
+  if (const auto audit = plan_.shared_settings.find("audit-log");
+      audit != plan_.shared_settings.end() && audit->second == "true")
+    Passes(disk::ProbeChangingBlocking(path + "/audit.log"), kWritingAdvice);
+  Passes(ProbeSocketDirectoriesBlocking(plan_.config.node), kSocketAdvice);
   return Passes(CheckIsNotEtcdsBlocking(path), kDirectoryAdvice) &&
          Passes(CheckIsRestored(path), kDirectoryAdvice) &&
          Passes(CheckIsOwnDataBlocking(plan_), kDirectoryAdvice) &&

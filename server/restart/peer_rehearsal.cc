@@ -65,6 +65,27 @@ void CheckStaysReachableBlocking(const replica::NodeConfig& config, const replic
   }
 }
 
+void CheckStaysServingBlocking(const replica::NodeConfig& running, const replica::NodeConfig& next,
+                               std::vector<diagnostics::Obstacle>& obstacles) {
+  const auto serves = [](const replica::NodeConfig& config, const std::string& url) {
+    return std::ranges::any_of(config.node.client_listen, [&](const runtime::Address& listen) {
+      return replica::IsSameSocket(listen, url) || ListensEverywhereFor(listen, url);
+    });
+  };
+  // An address that is taken may be the running socket under another name.
+  const auto may_serve = [&](const std::string& url) {
+    return std::ranges::any_of(next.node.client_listen, [&](const runtime::Address& listen) {
+      return PortOfAddress(listen) == PortOfAddress(url) &&
+             !net::ProbeBindingBlocking(replica::WithoutScheme(listen)).ok();
+    });
+  };
+  for (const std::string& url : next.node.client_urls) {
+    if (!serves(running, url) || serves(next, url) || may_serve(url)) continue;
+    obstacles.push_back({absl::StrCat("it advertises ", url, ", but would no longer listen there"),
+                         "Correct --listen-client-urls or --advertise-client-urls."});
+  }
+}
+
 void CheckForcedStart(Fiber& fiber, runtime::Offload& offload, runtime::Network& peers,
                       const ServePlan& plan, const replica::MemberList& list,
                       std::vector<diagnostics::Obstacle>& obstacles) {

@@ -14,6 +14,10 @@ namespace lockstep::server {
 void CheckStaysReachableBlocking(const replica::NodeConfig& config, const replica::MemberList& list,
                                  std::vector<diagnostics::Obstacle>& obstacles);
 
+// The same for an advertised client URL at which the running process listens. Blocks.
+void CheckStaysServingBlocking(const replica::NodeConfig& running, const replica::NodeConfig& next,
+                               std::vector<diagnostics::Obstacle>& obstacles);
+
 // Appends an obstacle if a start would refuse the plan's --force-new-cluster. Suspends.
 void CheckForcedStart(Fiber& fiber, runtime::Offload& offload, runtime::Network& peers,
                       const ServePlan& plan, const replica::MemberList& list,

@@ -22,6 +22,8 @@ constexpr Duration kRehearsalFilePatience = Seconds(3);
 
 constexpr char kHungFileAdvice[] =
     "Keep it running. On its host, look for a disk or a network mount that does not answer.";
+constexpr char kThreadsAdvice[] =
+    "On its host, raise the limit of threads: ulimit -u, TasksMax or pids.max.";
 
 struct HostVerdict final {
   diagnostics::RehearsedStart start{};  // without `peers`
@@ -103,7 +105,11 @@ class RunningRehearsal final {
     absl::StatusOr<HostVerdict> verdict =
         thread_.Run(fiber, environment.offload,
                     std::bind_front(&DetachedRehearsal::RunBlocking, detached_, list, has_moved));
-    if (!verdict.ok()) return {{{std::string(verdict.status().message()), kHungFileAdvice}}};
+    if (!verdict.ok()) {
+      const bool hangs = absl::IsDeadlineExceeded(verdict.status());
+      return {
+          {{std::string(verdict.status().message()), hangs ? kHungFileAdvice : kThreadsAdvice}}};
+    }
     if (!verdict->start.obstacles.empty()) return verdict->start;
     const ServePlan& plan = *verdict->plan;
     if (auto lost = live_files_.Check(fiber, environment, plan, list)) return {{*std::move(lost)}};
@@ -116,6 +122,11 @@ class RunningRehearsal final {
         IsReachedAtOldAddress(fiber, environment.network, plan.config, list)) {
       environment.offload.Run(fiber, runtime::Lane::kGeneral, [&] {
         CheckStaysReachableBlocking(plan.config, list, start.obstacles);
+      });
+    }
+    if (plan.config.node.client_listen != running_.node.client_listen) {
+      environment.offload.Run(fiber, runtime::Lane::kGeneral, [&] {
+        CheckStaysServingBlocking(running_, plan.config, start.obstacles);
       });
     }
     CheckForcedStart(fiber, environment.offload, *start.peers, plan, list, start.obstacles);

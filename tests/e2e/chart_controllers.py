@@ -25,7 +25,8 @@ WAIT = ["--wait", "--timeout=180s"]
 
 
 def helm(*words, values=None, error=None):
-    done = run([str(word) for word in (HELM, *words, "--namespace", PLANE.namespace, *["--values=-"] * bool(values))], json.dumps(values), 240)
+    done = run([str(word) for word in (HELM, *words, "--namespace", PLANE.namespace, *["--values=-"] * bool(values))],
+               json.dumps(values), 240)
     # Pod Security only warns.
     is_good = error in done.stderr and done.returncode != 0 if error else done.returncode == 0 and "violate" not in done.stderr
     check(is_good, f"{words}: exit {done.returncode}: {done.stderr}")
@@ -81,7 +82,8 @@ def check_held(pod, reason, change):
     start, before = log.stat().st_size, uids()[pod]
     change()
     PLANE.wait(f"the controller to reach {pod}", lambda: uids().get(pod) != before or any(
-        f'"{pod}' in line and f"{PLANE.namespace}.lockstep" in line and reason in line for line in log.read_bytes()[start:].decode().splitlines()))
+        f'"{pod}' in line and f"{PLANE.namespace}.lockstep" in line and reason in line
+        for line in log.read_bytes()[start:].decode().splitlines()))
     check(uids().get(pod) == before, f"the rollout has stopped {pod}")
 
 
@@ -130,7 +132,8 @@ def no_rollout_takes_the_quorum(directory):
     before = uids()["db-0"]
     kubectl("delete", "pod/db-0")
     PLANE.wait("a new db-0", lambda: uids().get("db-0", before) != before)
-    check(PLANE.list("pods")["db-0"]["metadata"]["labels"]["controller-revision-hash"] == the_set()["status"]["updateRevision"], "db-0 is old")
+    check(PLANE.list("pods")["db-0"]["metadata"]["labels"]["controller-revision-hash"] == the_set()["status"]["updateRevision"],
+          "db-0 is old")
     finish_rollout()
 
     # A drain has evicted a pod that still counts as ready.
@@ -175,8 +178,8 @@ def the_policies_lock_nobody_out(directory):
         set_unready(*broken)
         for tag in ("bad", "good"):
             upgrade("image.tag=" + tag)
-            PLANE.wait(f"the {tag} image", lambda: any(pod["spec"]["containers"][0]["image"].endswith(tag) for name, pod in PLANE.list("pods").items()
-                                                       if name == "db-2"))
+            PLANE.wait(f"the {tag} image", lambda: any(pod["spec"]["containers"][0]["image"].endswith(tag)
+                                                       for name, pod in PLANE.list("pods").items() if name == "db-2"))
         PLANE.unready = set()
         await_rollout()
     set_unready("db-0")
@@ -187,7 +190,8 @@ def the_policies_lock_nobody_out(directory):
     # Another program takes the name, and has a standby that is never ready.
     helm("uninstall", "db")
     PLANE.wait("the end of the pods", lambda: not PLANE.list("pods"))
-    other = next(one for one in yaml.safe_load_all(helm("template", "db", packaged_chart(), values=IMAGE)) if one and one["kind"] == "StatefulSet")
+    other = next(one for one in yaml.safe_load_all(helm("template", "db", packaged_chart(), values=IMAGE))
+                 if one and one["kind"] == "StatefulSet")
     other["spec"]["template"]["spec"]["containers"][0]["name"] = "other"
     other["spec"]["template"]["spec"]["serviceAccountName"] = "default"
     kubectl("create", "-f-", stdin=json.dumps(other))
@@ -215,7 +219,8 @@ def run_cron_job():
     kubectl("wait", "--for=condition=Complete", "--timeout=180s", "job/first")
     kubectl("delete", "job/first", "--cascade=foreground")
     # The CronJob's controller is off, because it would start Jobs by the clock.
-    kubectl("patch", "cronjob/db-backup", "--subresource=status", "--type=merge", '--patch={"status": {"lastSuccessfulTime": "2020-01-01T00:00:00Z"}}')
+    kubectl("patch", "cronjob/db-backup", "--subresource=status", "--type=merge",
+            '--patch={"status": {"lastSuccessfulTime": "2020-01-01T00:00:00Z"}}')
 
 
 def add_backup_volumes():
@@ -274,7 +279,8 @@ def rendered_objects_of_0_5_upgrade_in_place(directory):
         """As GitOps does, it deletes the claims that are no longer rendered."""
         objects = helm("template", "db", chart, *words, values=IMAGE)
         kubectl("apply", "-f-", stdin=objects)
-        check(any(one and one["metadata"]["name"] == "db-backups" for one in yaml.safe_load_all(objects)), "the old backups would be deleted")
+        check(any(one and one["metadata"]["name"] == "db-backups" for one in yaml.safe_load_all(objects)),
+              "the old backups would be deleted")
         await_rollout()
     sync(RELEASED)
     # With the default values, Argo CD applies the earlier wave, and then prunes.

@@ -247,7 +247,8 @@ def clear_backups_say_so(tools, directory):
                           ["snapshot", "save", home + "/file", "--keyspace", "events"],
                           ["backup", "schedule", "set", "daily", "--every", "1d"], ["backup", "schedule", "list", "-w", "json"]):
                 check(warns(*words) == bool(encryption), (name, words))
-            for words in (["backup", "create", home + "/sealed"], ["snapshot", "save", home + "/sealed"], ["ranges", "backup", home + "/sealed-chain"]):
+            for words in (["backup", "create", home + "/sealed"], ["snapshot", "save", home + "/sealed"],
+                          ["ranges", "backup", home + "/sealed-chain"]):
                 check(not warns(*words, *sealing), (name, words))
             check(("backup.unencrypted" in node.log()) == bool(encryption), node.log())
             node.terminate()

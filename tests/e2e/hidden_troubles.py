@@ -93,7 +93,7 @@ def applications_lose_their_ca(tools, directory):
         await_health(tools, node)
 
 
-def a_follower_loses_its_backup_directory(tools, directory):
+def a_member_loses_its_backup_directory(tools, directory):
     target, mount = make_target(directory), Mount(tools, directory)
     flags = ["--backup-target", "backups", "--backup-unencrypted", "--backup-schedule", "hourly:every=1h"]
     with Cluster(mount.serve, 3, directory, extra=flags) as cluster:
@@ -105,10 +105,13 @@ def a_follower_loses_its_backup_directory(tools, directory):
         first = start_healthy(tools, cluster)
         leader = wait_until("a leader", lambda: tools.leader(cluster.nodes))
         follower = next(node for node in cluster.nodes if node is not leader)
-        os.remove(follower.data_dir + ".host/backups")
-        check("backups/" in await_finding(tools, first, "backup_misconfigured", follower.name)["problem"], "no path")
-        os.symlink(target, follower.data_dir + ".host/backups")
+        wait_until("the first backup", lambda: any(pathlib.Path(target).iterdir()), 60)
         await_health(tools, first)
+        for node in (follower, leader):
+            os.remove(node.data_dir + ".host/backups")
+            check("backups/" in await_finding(tools, first, "backup_misconfigured", node.name)["problem"], "no path")
+            os.symlink(target, node.data_dir + ".host/backups")
+            await_health(tools, first)
         mount.hang("backups/*")
         await_finding(tools, first, "file_hangs", follower.name)
         mount.answer()
@@ -150,5 +153,5 @@ def renewed_revocation_lists_are_not_kept(tools, directory):
 
 
 if __name__ == "__main__":
-    main([the_first_doctor_shows_a_slow_rehearsal, applications_lose_their_ca, a_follower_loses_its_backup_directory,
+    main([the_first_doctor_shows_a_slow_rehearsal, applications_lose_their_ca, a_member_loses_its_backup_directory,
           a_key_from_a_pipe_is_no_trouble, renewed_revocation_lists_are_not_kept])

@@ -272,6 +272,21 @@ def a_configuration_file_a_pipe_and_the_program(tools, directory):
                 await_health(tools, node)
 
 
+def clients_would_lose_their_address(tools, directory):
+    config, sockets = pathlib.Path(directory, "lockstep.yml"), pathlib.Path(directory, "run")
+    sockets.mkdir()
+    with Cluster(tools.serve, 1, directory, extra=["--memory-limit", "1GiB"]) as cluster:
+        node = cluster.nodes[0]
+        node.command[node.command.index("--listen-client-urls") + 1] += f",unix://{sockets}/clients"
+        move_flags_to(config, node, [tools.lockstep, "serve"])
+        start_healthy(tools, cluster)
+        moved = re.sub(r"(listen-client-urls: '?http://)127.0.0.1", r"\g<1>127.0.0.2", config.read_text())
+        for files, cause in (({config: moved}, "would no longer listen"), ({sockets: None}, str(sockets))):
+            with replaced(files):
+                await_obstacle(tools, node, node, cause)
+            await_health(tools, node)
+
+
 def a_lost_segment_or_table_of_a_sole_member(tools, directory):
     with Cluster(tools.serve, 1, directory, extra=["--encryption-key-file", new_key(directory + "/key")]) as cluster:
         node = start_healthy(tools, cluster)
@@ -471,4 +486,5 @@ if __name__ == "__main__":
           a_configuration_file_a_pipe_and_the_program, a_lost_segment_or_table_of_a_sole_member, a_copy_in_the_place_of_a_directory,
           a_copy_in_the_place_of_a_file_that_is_written, the_advice_for_a_lost_table_works, trimming_and_compaction_raise_no_alarm,
           a_log_file_that_cannot_be_written, a_mistyped_peer_url_a_forced_start_and_a_password,
-          a_program_that_is_older_than_the_agreed_version, a_services_own_flag_and_a_replaced_program])
+          a_program_that_is_older_than_the_agreed_version, a_services_own_flag_and_a_replaced_program,
+          clients_would_lose_their_address])

@@ -171,7 +171,8 @@ def the_operator_gets_through_the_rate_limit(tools, directory):
                 connection.request("POST", "/v3/" + path, json.dumps(fields), {"Authorization": token} if token else {})
                 return connection.getresponse().read().decode()
         ann, root = (json.loads(post("auth/authenticate", name=name, password="secret"))["token"] for name in ("ann", "root"))
-        for token, path, fields in ((ann, "maintenance/status", {}), (ann, "cluster/member/list", {}), (root, "kv/range", {"key": encode("k")})):
+        for token, path, fields in ((ann, "maintenance/status", {}), (ann, "cluster/member/list", {}),
+                                    (root, "kv/range", {"key": encode("k")})):
             wait_until("a refusal of " + path, lambda: "--user-rate-limit" in post(path, token, **fields))
 
 
