@@ -447,11 +447,11 @@ class MachineSteps final : public Steps {
     ASSIGN_OR_RETURN(const std::string answer, group.lone.Query(EncodeRequest(query, "\xff")));
     RETURN_IF_ERROR(Same("answer to a malformed query", CallText(answer),
                          is_command ? "UNIMPLEMENTED" : "INVALID_ARGUMENT"));
-    const std::string_view command = dice_.Pick(
-        {service::kTickCommand, service::kDeliveredCommand, service::kOutcomesCommand,
-         service::kResolveCommand, service::kReceiveCommand, service::kAcknowledgeCommand,
-         service::kSlotMapCommand, service::kScanLimitCommand, service::kUpgradeCommand,
-         service::kCallsCommand, service::kTypesCommand});
+    const std::string_view command =
+        dice_.Pick({service::kTickCommand, service::kDeliveredCommand, service::kOutcomesCommand,
+                    service::kResolveCommand, service::kReceiveCommand,
+                    service::kAcknowledgeCommand, service::kSlotMapCommand,
+                    service::kScanLimitCommand, service::kUpgradeCommand, service::kCallsCommand});
     return Propose({&group, EncodeRequest(command, "\xff"),
                     [](GroupModel&) { return "INVALID_ARGUMENT"; }, true});
   }

@@ -263,6 +263,10 @@ class ManifestSteps final : public Steps {
     const std::shared_ptr<Service> build = MakeBuild(change);
     LoneMachine member(fiber_, dice_, slot_number_);
     RETURN_IF_ERROR(member.Start(build));
+    ASSIGN_OR_RETURN(const std::string malformed,
+                     member.Apply(internal::EncodeRequest(service::kTypesCommand, "\xff")));
+    RETURN_IF_ERROR(HasCode("malformed types", internal::DecodeResult(malformed).status(),
+                            absl::StatusCode::kInvalidArgument));
     const bool is_booked_first = dice_.OneIn(2);
     if (is_booked_first) RETURN_IF_ERROR(BookAlone(member, /*conflicts=*/false));
     ASSIGN_OR_RETURN(const std::string objection, RecordTypes(member, *first_));

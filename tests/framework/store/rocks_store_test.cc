@@ -516,6 +516,9 @@ TEST(RocksStore, TheSyncedEndOfAnOpenManifestMayNotBeTorn) {
         ASSERT_TRUE(VerifyAll(fiber, *store).ok());
         const std::string manifest = ManifestOf(options.path);
         const size_t size = std::filesystem::file_size(manifest);
+        // A compaction may be adding a record, which is synced only once the next flush has ended.
+        Change(fiber, *group, [&](StoreTransaction& t) { t.Put(Column::kPrimary, "b", "v"); });
+        ASSERT_TRUE(store->Flush(fiber).ok());
         std::filesystem::resize_file(manifest, size - lost);
         if (!is_cut) std::filesystem::resize_file(manifest, size);
         EXPECT_TRUE(absl::IsDataLoss(VerifyAll(fiber, *store).status())) << is_cut << " " << lost;
