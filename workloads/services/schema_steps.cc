@@ -160,7 +160,11 @@ std::shared_ptr<Service> MakeMigrator(uint64_t kind) {
 
 class SchemaSteps final : public Steps {
  public:
-  explicit SchemaSteps(const Setup& setup) : Steps(setup) { CHECK_OK(Start(lone_, program_)); }
+  explicit SchemaSteps(const Setup& setup) : Steps(setup) {
+    CHECK_OK(Start(lone_, program_));
+    // The model follows only the table's record, so the command's must be complete from the start.
+    CHECK_EQ(Act(lone_, /*is_query=*/false, [](Transaction&) {}), "OK");
+  }
 
   absl::Status Step() override {
     if (dice_.OneIn(30)) return dice_.OneIn(3) ? LimitScans() : LimitSizes();
