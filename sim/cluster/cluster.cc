@@ -477,6 +477,7 @@ void Cluster::ReplaceRefusedPrograms() {
   for (size_t i = 0; i < nodes_.size(); ++i) {
     if (!members_[i]->is_older || !nodes_[i]->running()) continue;
     ++world_.marks()["upgrade.old_program_replaced"];
+    world_.CountFault(FaultClass::kUpgrade);
     Replace(i);
   }
 }

@@ -165,6 +165,7 @@ absl::Status ApiCalls::FollowBook(Fiber& fiber) {
   call.note.set_wait_ms(dice_.Pick({200u, 60'000u}));
   // lockstep::Client polls, and one poll is authenticated once.
   const bool is_revoked = authenticates() && call.transport != Transport::kClient && dice_.OneIn(2);
+  call.may_fail_late = is_revoked;
   Reply reply;
   Reply expected;
   absl::Status verdict;

@@ -69,6 +69,7 @@ absl::Status SendJson(Fiber& fiber, runtime::Network& network, const NoteCall& c
   absl::Status status;
   for (const absl::string_view line : absl::StrSplit(response.body, '\n', absl::SkipEmpty()))
     status.Update(TakeJsonLine(call, std::string(line), notes));
+  if (call.may_fail_late && response.status == kHttpStatuses.at(0)) return status;
   if (response.status == kHttpStatuses.at(notes.empty() ? static_cast<size_t>(status.code()) : 0))
     return status;
   return absl::UnknownError(absl::StrCat("HTTP ", response.status, " for ", response.body));

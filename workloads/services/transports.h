@@ -26,7 +26,8 @@ struct NoteCall final {
   std::string address{};
   std::vector<std::pair<std::string, std::string>> metadata{};  // lockstep::Client sends none
 
-  bool is_cut = false;  // the request ends inside a field; not for lockstep::Client
+  bool is_cut = false;         // the request ends inside a field; not for lockstep::Client
+  bool may_fail_late = false;  // a stream's error may follow its headers without any note
 
   bool is_stream() const { return method == kFollow.name; }
   bool is_query() const { return is_stream() || method == kNext.name; }
