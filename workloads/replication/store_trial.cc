@@ -427,7 +427,8 @@ class RocksTrial final {
     return absl::OkStatus();
   }
 
-  absl::Status ReadStopped(Fiber& fiber, const Options& options) {
+  absl::Status ReadStopped(Fiber& fiber, Options options) {
+    options.checks_table_sizes = true;
     ASSIGN_OR_RETURN(const auto store, RocksStore::OpenReadOnly(options));
     return CheckSurvivors(fiber, *store);
   }

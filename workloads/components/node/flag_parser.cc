@@ -38,6 +38,14 @@ absl::StatusOr<ParsedFlags> ParseFlags(const std::vector<std::string>& words,
   return parsed;
 }
 
+absl::Status ResolveRetyped(server::ServeFlags& running, server::ServeFlags& next,
+                            const std::vector<std::string>& words, const server::HostInputs& host) {
+  CLI::App app;
+  RETURN_IF_ERROR(ResolveWith(app, running, words, {}, host));
+  next.Retype(running, server::NextProgram::kSame);
+  return next.Resolve({}, host);
+}
+
 absl::Status ResolveFlags(server::ServeFlags& flags, const std::vector<std::string>& words,
                           const std::vector<std::string>& environment,
                           const server::HostInputs& host) {

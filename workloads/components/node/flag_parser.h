@@ -28,6 +28,9 @@ absl::StatusOr<ParsedFlags> ParseFlags(const std::vector<std::string>& words,
 absl::Status ResolveFlags(server::ServeFlags& flags, const std::vector<std::string>& words,
                           const std::vector<std::string>& environment,
                           const server::HostInputs& host);
+// As a rehearsal of a restart does: `next` takes the words that `running` has parsed.
+absl::Status ResolveRetyped(server::ServeFlags& running, server::ServeFlags& next,
+                            const std::vector<std::string>& words, const server::HostInputs& host);
 
 }  // namespace lockstep::components
 

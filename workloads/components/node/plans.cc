@@ -128,10 +128,23 @@ class PlansTrial final : public Trial {
               (ignored.empty() ? "" : "without effect: " + ignored + "\n"));
   }
 
+  void RetypeZone(const std::string& zone) {
+    server::ServeFlags running(kFlagVariablePrefix, FileRule::kUnderlies);
+    server::ServeFlags next(kFlagVariablePrefix, FileRule::kUnderlies);
+    running.Add("Others", {{"logger", &running.settings().logger, "Form of the log"}});
+    const TextsByName files;
+    HasCode(
+        "retyped flags",
+        ResolveRetyped(running, next, {"--zone", zone, "--logger", "zap"}, SimulatedInputs(files)),
+        absl::StatusCode::kOk);
+    Equal("the zone after a restart", next.settings().zone, zone);
+  }
+
   void MixSources() {
     const std::string name = PickText({"zone", "rack"});
     const std::string variable = PickText({"", "v"});
     const std::string word = PickText({"", "w"});
+    if (!word.empty()) RetypeZone(word);
     const bool has_stranger = OneIn(2);
     const FileRule rule = Pick({FileRule::kReplaces, FileRule::kUnderlies});
     Words environment = {"ZONE=x", "TEXT_ZONE", "TEXT_CONFIG_FILE=", "TEXT_ZONE=" + variable};
