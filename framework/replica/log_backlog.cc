@@ -80,6 +80,8 @@ bool LogBacklog::MayAppend(bool is_upkeep) const {
 bool LogBacklog::MustHoldOff(const raft::Message& message) const {
   const auto* append = std::get_if<raft::AppendRequest>(&message.body);
   if (append == nullptr || append->entries.empty()) return false;
+  // It adds nothing. Only its rejection makes the leader send the snapshot that empties this log.
+  if (append->prev_index > parts_.raft.last_index()) return false;
   const bool is_full = Holds(limits::kLogFullForFollowers);
   // (What is not committed stays, and may need what comes to become so.)
   const bool is_held_off = is_full && parts_.raft.commit() > parts_.raft.snapshot().index;
