@@ -428,6 +428,10 @@ std::optional<absl::Status> BuildCheck::JudgeWithoutLease(const HeldEntry& entry
     Ask(entry.index);
   }
   const BuildReport* const leader = LeaderAnswer();
+  if (leader == nullptr && BlocksLeader(entry, since)) {
+    marks::Reach({"builds.full_log_takes_snapshot"});
+    return Forgotten(Name(entry));
+  }
   if (leader == nullptr || leader->Keeps(entry.index)) return std::nullopt;
   if (leader->has_state && leader->applied >= entry.index) return Forgotten(Name(entry));
   // The leader has heard of this replica, and waits for its outcomes if it is a voter.
@@ -449,6 +453,17 @@ const BuildReport* BuildCheck::LeaderAnswer() const {
 bool BuildCheck::LeaderHasOwnBuild() const {
   const BuildReport* const leader = LeaderAnswer();
   return leader != nullptr && leader->build == parts_.build;
+}
+
+// A leader answers only after it has committed in its term. It may need this replica for that,
+// whose full log takes no entry until the applier goes on. A snapshot ends the circle. Taking more
+// entries would too, but the leader may have gigabytes of them in its files.
+bool BuildCheck::BlocksLeader(const HeldEntry& entry, MonoTime since) const {
+  const auto leader = peers_.find(parts_.replica.leader());
+  if (leader == peers_.end() || held_off_at_ < since + kAbsentVoterTimeout) return false;
+  const BuildReport& report = leader->second.last;
+  return leader->second.heard_at >= since && report.has_state && report.applied >= entry.index &&
+         !report.Keeps(entry.index);
 }
 
 // Nobody would decide then.

@@ -67,6 +67,8 @@ class BuildCheck final {
   // Whether the applier has waited for seconds, and so has the leader's. Only a claim may end that,
   // so a full log must take more.
   bool IsStalled() const;
+  // The replica has dropped entries from the leader, because its log is full.
+  void OnAppendHeldOff() { held_off_at_ = now(); }
 
   // After Confirm has asked for a peer's state, and until Load: the entry that it must include.
   std::optional<raft::Index> wanted_state() const { return wanted_state_; }
@@ -173,6 +175,7 @@ class BuildCheck final {
   // The leader's answer to the wait for a lease; null until it has come.
   const BuildReport* LeaderAnswer() const;
   bool LeaderHasOwnBuild() const;
+  bool BlocksLeader(const HeldEntry& entry, MonoTime since) const;
   bool LeaderTakesNoPart() const;
   // Although a majority has reported.
   bool LacksLeader(MonoTime since) const;
@@ -240,6 +243,7 @@ class BuildCheck final {
   std::optional<uint64_t> lease_request_;
   std::deque<HeldEntry> held_;
   std::optional<MonoTime> waits_since_;  // for an outcome; nothing outside Confirm
+  MonoTime held_off_at_;
   std::vector<std::pair<EntryDigest, std::string>> held_digests_;
   std::map<NodeId, Peer> peers_;
   std::map<NodeId, Subscriber> subscribers_;

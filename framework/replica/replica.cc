@@ -655,7 +655,8 @@ void Replica::Receive(raft::Message message) {
     return;
   if (observer_ != nullptr) observer_->OnReceive(options_.group, message);
   // As a network that is too slow: the leader's window stays closed until it is sent again.
-  if (backlog_->MustHoldOff(message) && !alarm_->builds().IsStalled()) return;
+  if (backlog_->MustHoldOff(message) && !alarm_->builds().IsStalled())
+    return alarm_->builds().OnAppendHeldOff();
   // Planted bug M143: whoever sends heartbeats is believed to know the newest commit index.
   if (mutant::Enabled(mutant::kM143StalenessFromHeartbeat) &&
       std::holds_alternative<raft::Heartbeat>(message.body)) {

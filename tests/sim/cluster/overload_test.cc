@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <optional>
 #include <string>
 
 #include "framework/base/limits.h"
@@ -233,6 +234,75 @@ TEST(Overload, AFollowerThatCannotForgetTakesNoMore) {
   EXPECT_GE(most, limits::kLogFullForFollowers * kRetained);
   EXPECT_LE(most, limits::kLogFullForFollowers * kRetained + kAtOnce);
   EXPECT_GT(applied * kCommandBytes, 50 * kRetained) << "the others go on without it";
+}
+
+class GatedMachine final : public NullMachine {
+ public:
+  explicit GatedMachine(const bool& is_closed) : is_closed_(is_closed) {}
+
+  absl::StatusOr<std::string> Apply(Fiber& fiber, std::string_view command,
+                                    machine::ApplyContext& context) override {
+    while (is_closed_) fiber.SleepFor(Milliseconds(10));
+    return NullMachine::Apply(fiber, command, context);
+  }
+
+ private:
+  const bool& is_closed_;
+};
+
+bool ProposeOne(SmallCluster& cluster, uint64_t id) {
+  std::optional<bool> is_applied;
+  cluster.Spawn(id, [&](Fiber& fiber) {
+    const std::string command(kCommandBytes, 'c');
+    is_applied = cluster.replica(id)->Propose(fiber, command, fiber.now() + Seconds(20)).ok();
+  });
+  cluster.RunUntil(Seconds(30), [&] { return is_applied.has_value(); });
+  cluster.EndWork();
+  return is_applied.value_or(false);
+}
+
+// Node 3 applies nothing until its log is full and it lacks so many entries. Then the leader dies.
+// Node 3 may apply again only with the word of the next leader, which needs it for its quorum.
+// Returns whether that leader still had the entries. `earlier` commands shift where logs are cut.
+bool FailOverBesideFullLog(int earlier, uint64_t lacking) {
+  bool is_closed = false;
+  SmallCluster cluster(1, [&](replica::NodeOptions& options) {
+    SmallLogs(Milliseconds(40), Milliseconds(40))(options);
+    options.replay.build = 1;
+    options.replay.compares_builds = true;
+    if (options.peer_advertise.front() == "n3:2380")
+      options.make_machine = [&] { return std::make_unique<GatedMachine>(is_closed); };
+  });
+  CHECK(cluster.RunUntil(Seconds(10), [&] { return cluster.AllHaveLeaders(); }));
+  const uint64_t leader = cluster.LeaderOf(1);
+  CHECK_NE(leader, 3U);
+  const uint64_t heir = 3 - leader;
+  for (int i = 0; i < earlier; ++i) CHECK(ProposeOne(cluster, leader));
+  cluster.world().RunFor(Seconds(3));
+  is_closed = true;
+  const raft::Raft& full = cluster.replica(3)->raft();
+  const raft::Raft& next = cluster.replica(heir)->raft();
+  while (next.last_index() < full.last_index() + lacking) {
+    CHECK(ProposeOne(cluster, leader));
+    cluster.world().RunFor(Milliseconds(50));
+  }
+  EXPECT_GT(next.snapshot().index, full.applied() + 1) << "the heir still has the outcomes";
+  const bool has_entries = next.snapshot().index <= full.last_index();
+
+  cluster.node(leader).Kill();
+  cluster.world().RunFor(Seconds(3));
+  is_closed = false;
+  EXPECT_TRUE(ProposeOne(cluster, heir));
+  EXPECT_TRUE(ProposeOne(cluster, 3));
+  return has_entries;
+}
+
+TEST(Overload, AFollowerWithAFullLogDoesNotStopTheNextLeader) {
+  int from_the_log = 0;
+  for (int earlier = 0; earlier < 4; ++earlier)
+    from_the_log += FailOverBesideFullLog(earlier, 1) ? 1 : 0;
+  EXPECT_GT(from_the_log, 0);
+  EXPECT_FALSE(FailOverBesideFullLog(0, 20));
 }
 
 TEST(Overload, PlantedBugHasAFollowerTakeAllThatComes) {
