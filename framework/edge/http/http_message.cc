@@ -4,9 +4,13 @@
 #include <boost/beast/http/parser.hpp>
 #include <boost/beast/http/string_body.hpp>
 #include <utility>
+#include <vector>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "absl/strings/strip.h"
 #include "framework/base/check.h"
 
 namespace lockstep::edge {
@@ -77,6 +81,46 @@ void AppendHeaders(const HttpHeaders& headers, std::optional<size_t> body_bytes,
   }
   if (body_bytes) absl::StrAppend(&out, "Content-Length: ", *body_bytes, "\r\n");
   out += "\r\n";
+}
+
+// The bytes of the head with its empty line, or 0 if that has not arrived.
+size_t HeadBytes(std::string_view message, size_t searched) {
+  for (size_t end = message.find('\n', searched); end != std::string_view::npos;
+       end = message.find('\n', end + 1)) {
+    const std::string_view head = message.substr(0, end + 1);
+    if (head.ends_with("\n\n") || head.ends_with("\n\r\n")) return head.size();
+  }
+  return 0;
+}
+
+// Beast refuses heads that RFC 9112 lets a client accept: bare line feeds (2.2), no space before an
+// empty reason (4), space before a colon (5.1), and a length beside chunks (6.3). A
+// caller would then repeat a request that has succeeded.
+std::string MendResponseHead(absl::string_view head) {
+  const std::vector<absl::string_view> lines = absl::StrSplit(head, '\n');
+  std::string mended(absl::StripSuffix(lines.front(), "\r"));
+  mended += mended.size() == std::string_view("HTTP/1.1 200").size() ? " \r\n" : "\r\n";
+  const auto is_chunked = [](absl::string_view line) {
+    return absl::StartsWithIgnoreCase(line, "Transfer-Encoding") &&
+           absl::EndsWithIgnoreCase(absl::StripTrailingAsciiWhitespace(line), "chunked");
+  };
+  const bool has_chunks = std::ranges::any_of(lines, is_chunked);
+  bool is_dropped = false;
+  for (size_t at = 1; at + 2 < lines.size(); ++at) {
+    const absl::string_view line = absl::StripSuffix(lines[at], "\r");
+    // Such a line continues the previous value.
+    if (absl::StartsWith(line, " ") || absl::StartsWith(line, "\t")) {
+      if (!is_dropped) absl::StrAppend(&mended, line, "\r\n");
+      continue;
+    }
+    const size_t colon = std::min(line.find(':'), line.size());
+    const absl::string_view name = absl::StripTrailingAsciiWhitespace(line.substr(0, colon));
+    is_dropped = has_chunks && absl::EqualsIgnoreCase(name, "Content-Length");
+    // Whatever follows a response with two lengths may be a part of it.
+    if (is_dropped) mended += "Connection: close\r\n";
+    if (!is_dropped) absl::StrAppend(&mended, name, line.substr(colon), "\r\n");
+  }
+  return mended + "\r\n";
 }
 
 constexpr size_t kLastChunkBytesMin = std::string_view("0\r\n\r\n").size();
@@ -164,6 +208,7 @@ class HttpReader::Core final {
   }
   void Begin() {
     begun_ = false;
+    searched_ = 0;
     headers_ = HttpHeaders();
     if (side_ == Side::kServer) {
       Limit(request_.emplace());
@@ -179,11 +224,14 @@ class HttpReader::Core final {
     unread_.erase(0, std::min(message, unread_.size()));
   }
 
-  // [RFC 9112 4] Beast demands the space before an empty reason, and some servers leave it out.
-  void MendStatusLine() {
-    constexpr size_t kCodeEnd = std::string_view("HTTP/1.1 200").size();
-    if (unread_.size() > kCodeEnd && unread_[kCodeEnd] == '\r' && unread_.starts_with("HTTP/1."))
-      unread_.insert(kCodeEnd, " ");
+  // Returns false while more of the head must come. Beast refuses what is no head, or is too long.
+  bool MendHead() {
+    constexpr std::string_view kBegin = "HTTP/1.";
+    if (!kBegin.starts_with(std::string_view(unread_).substr(0, kBegin.size()))) return true;
+    const size_t bytes = HeadBytes(unread_, std::exchange(searched_, unread_.size()));
+    if (bytes == 0) return unread_.size() > limits_.header_bytes_max;
+    unread_.replace(0, bytes, MendResponseHead({unread_.data(), bytes}));
+    return true;
   }
 
   template <typename Parser>
@@ -198,7 +246,10 @@ class HttpReader::Core final {
   template <typename Parser>
   void ParseWith(Parser& parser) {
     if (!begun_ && side_ == Side::kServer) SkipEmptyLines();
-    if (side_ == Side::kClient && !parser.is_header_done()) MendStatusLine();
+    if (side_ == Side::kClient && !parser.got_some()) {
+      begun_ |= !unread_.empty();
+      if (!MendHead()) return;
+    }
     while (!unread_.empty() && !parser.is_done() && !refusal_) {
       // Beast 1.81 ends the process if it is shown less of a last chunk than the shortest has.
       const bool may_be_last = parser.is_header_done() && parser.chunked() && unread_[0] == '0';
@@ -241,6 +292,7 @@ class HttpReader::Core final {
   std::optional<http::request_parser<http::string_body>> request_;
   std::optional<http::response_parser<http::string_body>> response_;
   std::string unread_;
+  size_t searched_ = 0;  // so many bytes of it do not end a response's head
   HttpHeaders headers_;  // of the message that is being read, as soon as they are there
   bool begun_ = false;
   bool has_no_body_ = false;

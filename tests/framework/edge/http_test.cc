@@ -428,6 +428,39 @@ TEST(HttpAsSpoken, AStatusLineMayEndWithItsCode) {
   }
 }
 
+TEST(HttpAsSpoken, ASloppyHeadStillHasItsAnswer) {
+  const std::pair<std::string, bool> answers[] = {
+      {"HTTP/1.1 200 OK\nX-A: a:b\nContent-Length: 2\n\nhi", true},
+      {"HTTP/1.1 200 OK\r\nTransfer-Encoding: identity\r\nContent-Length:\r\n 2\r\nX-A: "
+       "a:b\r\n\r\nhi",
+       true},
+      {"HTTP/1.1 200\r\nX-A : a:b\nContent-Length\t: 2\n\r\nhi", true},
+      {"HTTP/1.1 200 OK\r\nContent-Length: 9\r\nX-A: a:b\r\nTransfer-Encoding: chunked\r\n\r\n"
+       "2\r\nhi\r\n0\r\n\r\n",
+       false}};
+  for (const auto& [answer, keeps_connection] : answers) {
+    for (const size_t piece : {size_t{1}, answer.size()}) {
+      HttpReader reader(HttpReader::Side::kClient, {});
+      for (size_t at = 0; at < answer.size(); at += piece) reader.Feed(answer.substr(at, piece));
+      ASSERT_TRUE(reader.is_done()) << answer;
+      bool keep_alive = false;
+      const HttpResponse response = reader.TakeResponse(&keep_alive);
+      EXPECT_EQ(response.body, "hi") << answer;
+      EXPECT_EQ(response.headers.Find("X-A"), "a:b") << answer;
+      EXPECT_EQ(keep_alive, keeps_connection) << answer;
+    }
+  }
+}
+
+TEST(HttpAsSpoken, WhatIsNoHeadIsRefusedWithoutWaitingForItsEnd) {
+  for (const std::string& bytes :
+       {std::string("SSH-2.0-x\r\n"), "HTTP/1.1 200 OK\r\nA: " + std::string(20'000, 'a')}) {
+    HttpReader reader(HttpReader::Side::kClient, {});
+    reader.Feed(bytes);
+    EXPECT_TRUE(reader.refusal().has_value());
+  }
+}
+
 TEST(HttpAsSpoken, ARequestsOwnHostReplacesTheDefault) {
   HttpRequest request{"GET", "/", {}, ""};
   request.headers.Add("host", "own");
