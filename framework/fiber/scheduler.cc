@@ -153,8 +153,10 @@ void Fiber::Suspend() {
   CHECK_EQ(scheduler_.no_suspend_depth, 0) << "suspension in a NoSuspend stretch of " << name_;
   CHECK(!(cancelled_ && std::uncaught_exceptions() > 0)) << "a destructor suspended: " << name_;
   if (cancelled_) throw Cancelled{};
+  if (observer_ != nullptr) observer_->OnSuspend();
   SwitchTo(machine_->mine, machine_->resumer, /*dying=*/false);
   if (cancelled_) throw Cancelled{};
+  if (observer_ != nullptr) observer_->OnResume();
 }
 
 void Fiber::MakeReady() {

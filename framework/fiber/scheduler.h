@@ -10,6 +10,7 @@
 #include <functional>
 #include <memory>
 #include <string_view>
+#include <utility>
 
 #include "framework/base/time.h"
 #include "framework/fiber/stack.h"
@@ -54,6 +55,14 @@ struct ListLink {
   }
 };
 
+// Hears when a fiber gives up its thread, and when it has it again. It must not suspend.
+class TurnObserver {
+ public:
+  virtual ~TurnObserver() = default;
+  virtual void OnSuspend() = 0;
+  virtual void OnResume() = 0;
+};
+
 // One thread of control. Also the token whose presence in a signature says "may suspend".
 // Created by Scope::Spawn; lives until its function has returned or was unwound.
 class Fiber final {
@@ -80,6 +89,8 @@ class Fiber final {
   // which stands for the node itself.
   uint64_t client() const { return client_; }
   void set_client(uint64_t client) { client_ = client; }
+  // Borrows the observer, which may be null, and returns the previous one. A new fiber has none.
+  TurnObserver* Observe(TurnObserver* observer) { return std::exchange(observer_, observer); }
 
  private:
   friend class Scheduler;
@@ -109,6 +120,7 @@ class Fiber final {
   Link ready_link_;  // in the scheduler's ready list
   Link scope_link_;  // in the scope's list of members
   runtime::Timeline* timeline_ = nullptr;
+  TurnObserver* observer_ = nullptr;
   uint64_t client_ = 0;
   bool cancelled_ = false;
   bool finished_ = false;

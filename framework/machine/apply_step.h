@@ -31,7 +31,14 @@ class ContextWithSteps : public ApplyContext {
   // Returns why the step must not run, if so. Borrows `step` until EndStep.
   virtual std::optional<std::string> BeginStep(const Step& step) = 0;
   virtual void EndStep(bool has_thrown) = 0;
+  // The entry has written the first record of a type. Unless the replica records outcomes, nothing
+  // else would stop a program with another type after a crash. So it then flushes the store.
+  virtual void NoteNewType() = 0;
 };
+
+inline void NoteNewType(ApplyContext& context) {
+  if (auto* const steps = dynamic_cast<ContextWithSteps*>(&context)) steps->NoteNewType();
+}
 
 // Marks its scope as a step. Steps do not nest. Borrows the strings of `step`.
 class StepScope final {

@@ -38,6 +38,7 @@ class ForwardingContext : public ContextWithSteps {
   void EndStep(bool has_thrown) override {
     if (steps_ != nullptr) steps_->EndStep(has_thrown);
   }
+  void NoteNewType() override { machine::NoteNewType(entry_); }
 
  private:
   ApplyContext& entry_;

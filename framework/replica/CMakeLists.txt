@@ -12,7 +12,7 @@ lockstep_library(replica
           journal_end.h outcome_journal.h outcome_records.h postponement.h promotion_check.h refusal_notice.h replay_check.h
           apply_failure.h crash_report.h digesting_transaction.h divergence_check.h hash_comparison.h hash_history.h
           premise_observer.h proposal_tracker.h placement.h majority_clock.h time_jumps.h divergence_alarm.h dormancy.h founding.h malformed_row.h term_history.h well_formed.h version_agreement.h
-          crash_file.h crashed_queries.h entry_decision.h entry_hold.h held_entry.h skipped_entries.h
+          crash_file.h watched_call.h crashed_queries.h entry_decision.h entry_hold.h held_entry.h skipped_entries.h
           logged_commands.h state_gap.h
   DEPS lockstep_base lockstep_fiber lockstep_runtime lockstep_machine lockstep_raft lockstep_wire lockstep_log
           lockstep_members

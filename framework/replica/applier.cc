@@ -76,13 +76,17 @@ bool IsMalformedState(const absl::Status& loaded, const Applier::Parts& parts) {
          (parts.whole_store == nullptr || parts.whole_store->health().ok());
 }
 
-// On the disk, rejected rows would pass for those of a good snapshot with the same index, whose
-// file would then be removed too early.
-absl::Status FlushRejection(Fiber& fiber, const Applier::Parts& parts) {
+absl::Status FlushIfThereIsRoom(Fiber& fiber, const Applier::Parts& parts) {
   if (parts.store_to_flush == nullptr) return absl::OkStatus();
   const absl::Status flushed = parts.store_to_flush->Flush(fiber);
   // A full disk must not stop the member.
   return absl::IsResourceExhausted(flushed) ? absl::OkStatus() : flushed;
+}
+
+// On the disk, rejected rows would pass for those of a good snapshot with the same index, whose
+// file would then be removed too early.
+absl::Status FlushRejection(Fiber& fiber, const Applier::Parts& parts) {
+  return FlushIfThereIsRoom(fiber, parts);
 }
 
 // Whether the store has nothing newer than a snapshot that is staged at `index`.
@@ -173,15 +177,22 @@ class Applier::Context final : public machine::ContextWithSteps {
   void Answer(std::string answer) override { answer_ = std::move(answer); }
   std::optional<std::string> BeginStep(const machine::Step& step) override {
     const std::optional<EntryToken> skipped = applier_.skips_->BeginStep(step);
-    return skipped ? std::optional(CrashRefusal(skipped->ToString())) : std::nullopt;
+    if (skipped) return CrashRefusal(skipped->ToString());
+    if (applier_.hold_ != nullptr) applier_.hold_->OnStepBegun(*entry_);
+    return std::nullopt;
   }
-  void EndStep(bool has_thrown) override { applier_.skips_->EndStep(has_thrown); }
+  void EndStep(bool has_thrown) override {
+    applier_.skips_->EndStep(has_thrown);
+    if (applier_.hold_ != nullptr) applier_.hold_->OnStepEnded();
+  }
+  void NoteNewType() override { has_new_type = true; }
 
   const std::vector<std::pair<raft::Index, std::string>>& published() const { return published_; }
 
-  MonoTime since;           // when the entry before was applied
-  bool is_refused = false;  // see EntryDigest
-  std::string_view agreed;  // see HashHistory::Add
+  MonoTime since;             // when the entry before was applied
+  bool is_refused = false;    // see EntryDigest
+  std::string_view agreed;    // see HashHistory::Add
+  bool has_new_type = false;  // in the whole batch
 
  private:
   const Applier& applier_;
@@ -416,6 +427,8 @@ absl::Status Applier::ApplyBatch(Fiber& fiber) {
   const std::string meta = wire::EncodeSnapshotMeta(reached);
   store->Put(Column::kSystem, kAppliedKey, meta);
   RETURN_IF_ERROR(Commit(fiber, std::move(store)));
+  if (context.has_new_type && parts_.replay != nullptr && parts_.replay->recorded() == nullptr)
+    RETURN_IF_ERROR(FlushIfThereIsRoom(fiber, parts_));
   if (parts_.clock != nullptr) commit_times_.NoteTime(Now() - context.since);
   applied_ = std::move(reached);
   for (const auto& [index, event] : context.published()) parts_.sink.OnPublished(index, event);

@@ -101,7 +101,7 @@ class Applier final {
     bool hashes_state = false;                // see ReplicaOptions
     std::vector<std::string> skip_entries{};  // see ReplicaOptions
     ReplayCheck* replay = nullptr;            // null: no replay is checked
-    // The shard's store, to flush after a rejected snapshot. May be null.
+    // The shard's store, to flush after a rejected snapshot or a new type. May be null.
     machine::OrderedStore* store_to_flush = nullptr;
   };
 

@@ -4,12 +4,16 @@
 // The file has free slots ready, so a signal handler can write a record, also on a full disk. It
 // holds numbers, checksums and the names of handlers, and is not encrypted. A record that is lost,
 // by a power loss for example, costs one more crash. So no failure of this file stops the node.
+//
+// No handler runs for `_exit`, or when the kernel kills a process for its memory. So for a while
+// after an unclean stop, the first slot names the call that has the thread (watched_call.h).
 #ifndef LOCKSTEP_FRAMEWORK_REPLICA_CRASH_FILE_H_
 #define LOCKSTEP_FRAMEWORK_REPLICA_CRASH_FILE_H_
 
 #include <array>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -33,7 +37,12 @@ enum class CrashCause : uint8_t {
   kEndlessLoop = 9,  // recorded while the call runs, and erased if it returns
   kTrap = 10,
   kExit = 11,
+  kSilentEnd = 12,  // processes have ended inside the call; see kSilentEndsMax
 };
+
+// Until so many, a call is only a suspect, which nobody is told of. A kill from outside can meet an
+// innocent call, but hardly twice without a return in between.
+inline constexpr uint8_t kSilentEndsMax = 2;
 
 // As messages name it: "SIGFPE".
 const char* NameOfCause(CrashCause cause);
@@ -85,8 +94,21 @@ class CrashFile final {
   bool Erase(GroupId group, absl::FunctionRef<bool(const CrashRecord&)> is_obsolete);
   void Sync(Fiber& fiber);
 
+  // Until then, callers should watch their calls. Each turn of a call costs two writes.
+  void WatchCalls(MonoTime until) { watched_until_ = until; }
+  bool IsWatching(MonoTime now) const { return now < watched_until_; }
+  // `call` is free if none runs.
+  void NoteRunning(const CrashRecord& call);
+  // The call is no suspect any more.
+  void NoteReturned(const CrashRecord& call);
+
  private:
+  // Slot 0 is never free: it has the running call.
+  std::vector<CrashRecord>::iterator FindFreeSlot();
   void WriteSlot(size_t slot);
+  void AddFreeSlots();
+  bool EraseIf(absl::FunctionRef<bool(const CrashRecord&)> is_obsolete);
+  void CountSilentEnd(const CrashRecord& call);
 
   runtime::Disk& disk_;
   const std::string path_;
@@ -95,6 +117,9 @@ class CrashFile final {
   std::vector<CrashRecord> loaded_;  // without the suspected loops of this process
   size_t last_added_ = SIZE_MAX;
   bool has_erased_loop_ = false;
+  const uint64_t boot_;
+  MonoTime watched_until_;
+  std::optional<CrashRecord> ended_in_;  // the previous process, until that is counted
 };
 
 }  // namespace lockstep::replica

@@ -1,11 +1,14 @@
 #include "framework/replica/crashed_queries.h"
 
+#include <optional>
+
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/checksum.h"
 #include "framework/replica/crash_report.h"
 #include "framework/replica/skipped_entries.h"
+#include "framework/replica/watched_call.h"
 
 namespace lockstep::replica {
 namespace {
@@ -29,8 +32,14 @@ bool IsCrashedQuery(const absl::Status& status) {
 class CrashedQueries::Witness final : public CrashWitness {
  public:
   // For a query, `step` is null.
-  Witness(const CrashedQueries& queries, std::string_view request, const machine::Step* step)
-      : queries_(queries), request_(request), step_(step) {}
+  Witness(const CrashedQueries& queries, std::string_view request, const machine::Step* step,
+          Fiber& fiber)
+      : queries_(queries), request_(request), step_(step) {
+    // Only a typed service has steps. Nobody needs to watch the framework's own state machines.
+    const bool is_users = step != nullptr || queries.is_changing_program_;
+    if (is_users && queries.file_ != nullptr && queries.file_->IsWatching(fiber.now()))
+      watched_.emplace(fiber, *queries.file_, RecordOf(CrashCause::kSilentEnd));
+  }
   Witness(const Witness&) = delete;
   Witness& operator=(const Witness&) = delete;
 
@@ -45,10 +54,7 @@ class CrashedQueries::Witness final : public CrashWitness {
   void OnCrash(const raft::Entry* /*entry*/, CrashCause cause) override {
     if (queries_.file_ == nullptr) return;
     suspects_loop_ = cause == CrashCause::kEndlessLoop;
-    queries_.file_->Add({.program = queries_.program_,
-                         .group = queries_.group_.value(),
-                         .cause = cause,
-                         .culprit = Running()});
+    queries_.file_->Add(RecordOf(cause));
   }
 
   const char* subject() const override { return step_ != nullptr ? "A handler" : "Query"; }
@@ -57,10 +63,17 @@ class CrashedQueries::Witness final : public CrashWitness {
   Culprit Running() const {
     return step_ != nullptr ? CulpritOfStep(*step_) : Culprit{queries_.CallOf(request_)};
   }
+  CrashRecord RecordOf(CrashCause cause) const {
+    return {.program = queries_.program_,
+            .group = queries_.group_.value(),
+            .cause = cause,
+            .culprit = Running()};
+  }
 
   const CrashedQueries& queries_;
   const std::string_view request_;
   const machine::Step* const step_;
+  std::optional<WatchedCall> watched_;
   volatile bool suspects_loop_ = false;  // a signal handler sets it
 };
 
@@ -102,7 +115,7 @@ absl::StatusOr<std::string> CrashedQueries::Run(Fiber& fiber, std::string_view r
     return absl::InternalError(
         absl::StrCat(kCrashedQueryError, group_.value(), "; correct the program"));
   }
-  Witness witness(*this, request, nullptr);
+  Witness witness(*this, request, nullptr, fiber);
   const CrashReport report(fiber, group_, witness);
   absl::StatusOr<std::string> answer = machine_->Query(fiber, request, view);
   Forgive(call);
@@ -132,7 +145,7 @@ absl::Status CrashedQueries::RunImpureStep(Fiber& fiber, const machine::Step& st
                                            absl::FunctionRef<void()> handler) {
   const uint64_t call = refused_until_.empty() ? 0 : CulpritOfStep(step).call;
   if (IsRefused(call, fiber.now())) return CrashedStepError(step, "the same input");
-  Witness witness(*this, "", &step);
+  Witness witness(*this, "", &step, fiber);
   const CrashReport report(fiber, group_, witness);
   handler();
   Forgive(call);

@@ -74,6 +74,7 @@ bool EntryHold::HasInLog(const EntryToken& entry) const {
 void EntryHold::Open(Fiber& fiber) {
   const raft::Raft& log = replica_.raft();
   followed_ = log.applied();
+  recovered_ = log.last_index();
   if (journal_ != nullptr) {
     CrashFile& file = journal_->crashes();
     const auto is_obsolete = [this](const CrashRecord& record) {
@@ -295,12 +296,27 @@ absl::Status EntryHold::OnEntry(const raft::Entry& entry, bool is_skipped) {
 void EntryHold::OnCrash(const raft::Entry* entry, CrashCause cause) {
   if (journal_ == nullptr) return;
   suspects_loop_ = cause == CrashCause::kEndlessLoop;
-  journal_->crashes().Add({.program = program_,
-                           .group = replica_.group().value(),
-                           .index = entry->index.value(),
-                           .checksum = EntryToken::Of(replica_.group(), *entry).checksum,
-                           .cause = cause,
-                           .culprit = skips_.Running()});
+  journal_->crashes().Add(RecordOf(*entry, cause));
+}
+
+CrashRecord EntryHold::RecordOf(const raft::Entry& entry, CrashCause cause) const {
+  return {.program = program_,
+          .group = replica_.group().value(),
+          .index = entry.index.value(),
+          .checksum = EntryToken::Of(replica_.group(), entry).checksum,
+          .cause = cause,
+          .culprit = skips_.Running()};
+}
+
+void EntryHold::OnStepBegun(const raft::Entry& entry) {
+  if (journal_ == nullptr) return;
+  CrashFile& file = journal_->crashes();
+  const fiber::Scheduler& scheduler = replica_.environment_.scheduler;
+  // A process that ends within the recovered log does not count as an unclean stop.
+  if (entry.index > recovered_ && !file.IsWatching(scheduler.now())) return;
+  // An entry with an outcome has returned before.
+  if (entry.index < journal_->Of(replica_.group()).end()) return;
+  watched_step_.emplace(*scheduler.current(), file, RecordOf(entry, CrashCause::kSilentEnd));
 }
 
 void EntryHold::OnDescribed() {

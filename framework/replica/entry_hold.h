@@ -19,6 +19,7 @@
 #include "framework/replica/outcome_journal.h"
 #include "framework/replica/replica.h"
 #include "framework/replica/skipped_entries.h"
+#include "framework/replica/watched_call.h"
 
 namespace lockstep::replica {
 
@@ -55,6 +56,9 @@ class EntryHold final : public CrashWitness, public MessageSink {
   absl::Status OnEntry(const raft::Entry& entry, bool is_skipped);
   void OnCrash(const raft::Entry* entry, CrashCause cause) override;
   void OnDescribed() override;
+  // A handler of the entry begins or ends.
+  void OnStepBegun(const raft::Entry& entry);
+  void OnStepEnded() { watched_step_.reset(); }
   // The state machine has returned from the entry.
   void OnReturned(const raft::Entry& entry);
 
@@ -84,6 +88,8 @@ class EntryHold final : public CrashWitness, public MessageSink {
 
   EntryToken TokenOf(const EntryDecision& decision) const;
   EntryToken TokenOf(const CrashRecord& record) const;
+  // For what runs now.
+  CrashRecord RecordOf(const raft::Entry& entry, CrashCause cause) const;
   bool HasInLog(const EntryToken& entry) const;
   bool IsBeingDecided(const EntryToken& entry) const;
   // Null if there is none, or if a skip refuses what crashed.
@@ -98,7 +104,9 @@ class EntryHold final : public CrashWitness, public MessageSink {
   const uint64_t program_;
   CrashedQueries queries_;
   raft::Index followed_;
-  raft::Index begun_;  // the last entry that this process has begun to apply
+  raft::Index begun_;      // the last entry that this process has begun to apply
+  raft::Index recovered_;  // the end of the log at the start
+  std::optional<WatchedCall> watched_step_;
   // The next three have only entries that are still to be applied.
   std::vector<CrashRecord> crashes_;
   std::vector<Prepared> prepared_;

@@ -18,6 +18,9 @@ constexpr uint64_t kJournalGrowthBytes = uint64_t{4} << 20;
 // Further facts about a group are stored as the run of this id, which older programs carry along.
 GroupId NotesIdOf(GroupId group) { return GroupId(group.value() ^ (uint64_t{1} << 63)); }
 
+// Members that end in the same call again and again reach it within this time after a start.
+constexpr Duration kWatchedCallsTime = Seconds(60);
+
 // In the notes' place for the build.
 constexpr uint64_t kRunIsCut = 1;
 
@@ -75,6 +78,11 @@ void OutcomeJournal::Load(Fiber& fiber) {
   const absl::Status status = ReadJournalFiles(fiber, environment_.disk, directory_, groups_, end);
   sequence_ = end.sequence;
   if (!absl::IsNotFound(status)) Note(status);
+  const auto is_unclean = [](const auto& group) {
+    return group.second.run.machine_version != 0 && group.second.run.has_stopped == 0;
+  };
+  if (!records_outcomes_ || std::ranges::any_of(groups_, is_unclean))
+    crashes_.WatchCalls(fiber.now() + kWatchedCallsTime);
   const auto has_build = [](const auto& group) { return group.second.run.build != 0; };
   if (std::ranges::none_of(groups_, has_build)) return;
   if (!end_.Load(fiber, end) || !status.ok()) MarkRunsAsCut();

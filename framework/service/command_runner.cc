@@ -91,7 +91,10 @@ HandlerRun CommandRunner::RunAt(Fiber& fiber, machine::ApplyContext& entry, RunK
 void CommandRunner::Finish(Fiber& fiber, HandlerRun& run, machine::ApplyContext& entry,
                            bool has_succeeded) {
   if (run.wait()) return;
-  if (has_succeeded) run.WriteTo(entry.store());
+  if (has_succeeded) {
+    run.WriteTo(entry.store());
+    if (run.schema().has_new_type()) machine::NoteNewType(entry);
+  }
   output_.Publish(run.notes(), has_succeeded, fiber.now());
 }
 
@@ -399,6 +402,7 @@ bool CommandRunner::Migrate(Fiber& fiber, uint32_t version, machine::ApplyContex
     }
     StoreSlotCount(fiber, entry);
     run.WriteTo(entry.store());
+    if (run.schema().has_new_type()) machine::NoteNewType(entry);
     output_.Publish(run.notes(), /*has_succeeded=*/true, fiber.now());
   }
   context_.types = SchemaCache();

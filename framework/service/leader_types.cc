@@ -1,13 +1,15 @@
 #include "framework/service/leader_types.h"
 
+#include <algorithm>
+#include <array>
 #include <map>
 #include <utility>
 
+#include "framework/base/bytes.h"
 #include "framework/base/marks.h"
 #include "framework/base/tunable.h"
 #include "framework/calls/type_graph.h"
 #include "framework/machine/program_notes.h"
-#include "framework/service/manifest.h"
 
 namespace lockstep::service {
 namespace {
@@ -15,52 +17,68 @@ namespace {
 constexpr limits::Tunable<size_t> kLeaderTypesBytes{"service.leader_types_bytes", 256 << 10, 256,
                                                     1024};
 
-// Followed by the key of the record.
+// Followed by LeaderTypesChange::Type::key.
 constexpr char kLeaderTypes[] = {machine::kProgramNotes, 'l', ' ', '\0'};
+constexpr size_t kVersionBytes = 4;
 
-struct LeaderType final {
-  uint32_t version = 0;  // of the group; 0 if there is no row
-  std::string graph{};
-};
+std::string LeaderTypeKey(uint32_t version, internal::Storage storage, std::string_view name) {
+  std::string key;
+  base::AppendBigEndian(version, kVersionBytes, key);
+  return key + RecordKey(storage, name);
+}
+
+// Empty for what the leader does not send.
+std::string DeclaredByLeader(Handlers handlers, uint32_t version, const RecordName& name) {
+  // The record of a backfill alone may be empty.
+  if (name.storage == internal::Storage::kMigration)
+    return "m" + DeclaredRecord(handlers, version, name).value_or("");
+  if (RulesOf(name.storage).is_function || name.storage == internal::Storage::kCursor) return "";
+  return TypeGraph::Of(*handlers.TypeOf(name.storage, name.name, version)).Encode();
+}
 
 // In either direction, because the leader may have the older or the newer program.
 bool Conflicts(Handlers handlers, internal::Storage storage, std::string_view graph,
                internal::RowType own) {
   const std::optional<TypeGraph> theirs = TypeGraph::Decode(graph);
-  if (!theirs) ThrowMalformed();
-  return ChangeFrom(storage, TypeEntry(*theirs, UINT32_MAX), own, handlers.version()).has_value();
+  return theirs &&
+         ChangeFrom(storage, TypeEntry(*theirs, UINT32_MAX), own, handlers.version()).has_value();
 }
 
 // Whether this program has a record of the name, and a type that conflicts with the leader's.
-bool HasWrittenOtherType(const Rows& system_rows, Handlers handlers, uint32_t version,
-                         const LeaderTypesChange::Type& type) {
-  const std::optional<RecordName> name = NameOfRecord(type.key);
-  if (!name || handlers.IgnoresType(name->name) || !system_rows.Get(type.key)) return false;
-  const internal::RowType* const own = handlers.TypeOf(name->storage, name->name, version);
-  return own != nullptr && Conflicts(handlers, name->storage, type.graph, *own);
+bool HasRecordedOtherType(const Rows& system_rows, Handlers handlers, uint32_t version,
+                          const RecordName& name, std::string_view leaders) {
+  if (handlers.IgnoresType(name.name) || !system_rows.Get(RecordKey(name.storage, name.name)))
+    return false;
+  if (name.storage == internal::Storage::kMigration) {
+    return DeclaredRecord(handlers, version, name) &&
+           DeclaredByLeader(handlers, version, name) != leaders;
+  }
+  const internal::RowType* const own = handlers.TypeOf(name.storage, name.name, version);
+  return own != nullptr && Conflicts(handlers, name.storage, leaders, *own);
 }
 
 }  // namespace
 
 LeaderTypesChange NextLeaderTypes(const Rows& system_rows, Handlers handlers, uint32_t version) {
   std::map<std::string, std::string> wanted;
-  for (const RecordName& name : DeclaredNames(handlers, version)) {
-    if (RulesOf(name.storage).is_function || name.storage == internal::Storage::kCursor) continue;
-    wanted[RecordKey(name.storage, name.name)] =
-        TypeGraph::Of(*handlers.TypeOf(name.storage, name.name, version)).Encode();
+  // The entry that raises the version may write already, so those types must be there before it.
+  for (const uint32_t at : {version, std::max(version, handlers.version())}) {
+    for (const RecordName& name : DeclaredNames(handlers, at)) {
+      if (std::string declared = DeclaredByLeader(handlers, at, name); !declared.empty())
+        wanted[LeaderTypeKey(at, name.storage, name.name)] = std::move(declared);
+    }
   }
   for (auto rows = system_rows.Walk({kLeaderTypes}); const machine::Row* const row = rows.Next();) {
     // This adds the deletion of a name that the program lacks.
     const auto one = wanted.try_emplace(row->key.substr(sizeof(kLeaderTypes) - 1)).first;
-    const auto stored = Decoded<LeaderType>(row->value);
-    if (stored.version == version && stored.graph == one->second) wanted.erase(one);
+    if (row->value == one->second) wanted.erase(one);
   }
   LeaderTypesChange change{version};
   size_t bytes = 0;
-  for (auto& [key, graph] : wanted) {
+  for (auto& [key, declared] : wanted) {
     if (bytes >= kLeaderTypesBytes()) break;
-    bytes += key.size() + graph.size();
-    change.types.push_back({key, std::move(graph)});
+    bytes += key.size() + declared.size();
+    change.types.push_back({key, std::move(declared)});
   }
   return change;
 }
@@ -71,16 +89,18 @@ std::string StoreLeaderTypes(Rows& system_rows, Handlers handlers, uint32_t vers
   if (change.version != version) return conflict;
   for (const LeaderTypesChange::Type& type : change.types) {
     const std::string key = kLeaderTypes + type.key;
-    if (type.graph.empty()) {
+    if (type.declared.empty()) {
       system_rows.Set(key, std::nullopt);
       continue;
     }
-    if (!TypeGraph::Decode(type.graph)) continue;
+    const std::optional<RecordName> name =
+        NameOfRecord(type.key.substr(std::min(kVersionBytes, type.key.size())));
     // A migration or a first command may have come before the leader's types.
-    if (system_rows.GetAs<LeaderType>(key).version != version &&
-        HasWrittenOtherType(system_rows, handlers, version, type))
-      conflict = type.key;
-    system_rows.Set(key, Encoded(LeaderType{version, type.graph}));
+    if (name && type.key == LeaderTypeKey(version, name->storage, name->name) &&
+        !system_rows.Get(key) &&
+        HasRecordedOtherType(system_rows, handlers, version, *name, type.declared))
+      conflict = Named(name->storage, name->name);
+    system_rows.Set(key, type.declared);
   }
   marks::Reach({"service.leader_types_recorded"});
   return conflict;
@@ -88,13 +108,23 @@ std::string StoreLeaderTypes(Rows& system_rows, Handlers handlers, uint32_t vers
 
 bool ConflictsWithLeader(const Rows& system_rows, Handlers handlers, uint32_t version,
                          const internal::Stored& stored) {
-  const auto leaders =
-      system_rows.GetAs<LeaderType>(kLeaderTypes + RecordKey(stored.storage, stored.name));
-  if (leaders.version != version) return false;
+  const std::optional<std::string> leaders =
+      system_rows.Get(kLeaderTypes + LeaderTypeKey(version, stored.storage, stored.name));
+  if (!leaders) return false;
   // A handler may use a narrower type than the declared one, which both programs then read.
   const internal::RowType* const declared = handlers.TypeOf(stored.storage, stored.name, version);
-  return Conflicts(handlers, stored.storage, leaders.graph,
+  return Conflicts(handlers, stored.storage, *leaders,
                    declared != nullptr ? *declared : stored.type);
+}
+
+bool MigratesUnlikeLeader(const Rows& system_rows, Handlers handlers, uint32_t version,
+                          const RecordName& migration) {
+  // A program declares the same migration at each later version.
+  return std::ranges::any_of(std::array{version, handlers.version()}, [&](uint32_t at) {
+    const std::optional<std::string> leaders =
+        system_rows.Get(kLeaderTypes + LeaderTypeKey(at, migration.storage, migration.name));
+    return leaders && *leaders != DeclaredByLeader(handlers, at, migration);
+  });
 }
 
 }  // namespace lockstep::service

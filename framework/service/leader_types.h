@@ -1,5 +1,5 @@
-// The leader's types: what the leader's program declares for the tables, timers, boxes and commands
-// of one group.
+// The leader's types: what the leader's program declares for the tables, timers, boxes, commands
+// and migrations of one group, at its version and at those that an upgrade may bring.
 //
 // Each replica writes the records of stored_schema.h from its own program. After a crash or with an
 // empty disk it has none, and a build with swapped fields may replay the log with the same bytes.
@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "framework/service/handlers.h"
+#include "framework/service/manifest.h"
 #include "framework/service/rows.h"
 
 namespace lockstep::service {
@@ -28,8 +29,8 @@ inline constexpr std::string_view kTypeConflictKey = "type-conflict";
 // The message of a kTypesCommand.
 struct LeaderTypesChange final {
   struct Type {
-    std::string key{};    // of its record in the manifest
-    std::string graph{};  // empty deletes
+    std::string key{};       // a version in four bytes, and the key of the record in the manifest
+    std::string declared{};  // a type graph or a migration's record; empty deletes
   };
 
   uint32_t version = 0;  // at any other, the command does nothing
@@ -39,14 +40,17 @@ struct LeaderTypesChange final {
 // What makes the rows those of this program, or as much of it as fits into one command.
 LeaderTypesChange NextLeaderTypes(const Rows& system_rows, Handlers handlers, uint32_t version);
 
-// Returns the command's result. It is empty unless this program has already written a type that
-// conflicts with one that comes for the first time at this version.
+// Returns the command's result. It is empty unless this program has already recorded something that
+// conflicts with a type that comes for the first time at this version. Then it names that.
 std::string StoreLeaderTypes(Rows& system_rows, Handlers handlers, uint32_t version,
                              const LeaderTypesChange& change);
 
 // Whether neither this program nor the leader's can read what the other writes under that name.
 bool ConflictsWithLeader(const Rows& system_rows, Handlers handlers, uint32_t version,
                          const internal::Stored& stored);
+// Whether the leader's program has another migration under that name.
+bool MigratesUnlikeLeader(const Rows& system_rows, Handlers handlers, uint32_t version,
+                          const RecordName& migration);
 
 }  // namespace lockstep::service
 

@@ -199,9 +199,11 @@ StoredSchema::Mismatch StoredSchema::CheckWrite(const internal::Stored& stored) 
   if (record.find(entry) == std::string::npos) {
     records_.Set(key, record + entry);
     own_uses_.clear();
+    // A service may compute any number of other names.
+    has_new_type_ |= parts_.handlers.TypeOf(storage, name, parts_.version) != nullptr;
   }
   // A conflict is not remembered, because each such command must have another outcome.
-  if (parts_.kind == RunKind::kCommand &&
+  if (parts_.kind != RunKind::kQuery &&
       ConflictsWithLeader(records_, parts_.handlers, parts_.version, stored)) {
     conflicts_with_leader_ = true;
   } else {
@@ -309,7 +311,12 @@ StoredSchema::Mismatch StoredSchema::CheckConverted() {
 }
 
 void StoredSchema::RenewReplaced() {
-  for (auto& [key, record] : MissingMigrationRecords()) records_.Set(key, std::move(record));
+  for (const RecordName& name : UnrecordedMigrations()) {
+    records_.Set(RecordKey(name.storage, name.name),
+                 DeclaredRecord(parts_.handlers, parts_.version, name).value_or(""));
+    has_new_type_ = true;
+    conflicts_with_leader_ |= MigratesUnlikeLeader(records_, parts_.handlers, parts_.version, name);
+  }
   for (const Storage storage : {Storage::kCommand, Storage::kSlotKey}) {
     for (const auto& [name, versions] : parts_.handlers.all(Handlers::KindOf(storage))) {
       if (!versions.contains(parts_.version) || parts_.handlers.IgnoresType(name)) continue;
@@ -324,20 +331,19 @@ void StoredSchema::RenewReplaced() {
   }
 }
 
-std::map<std::string, std::string> StoredSchema::MissingMigrationRecords() const {
-  std::map<std::string, std::string> missing;
-  for (const RecordName& name : DeclaredNames(parts_.handlers, parts_.version)) {
-    if (name.storage != Storage::kMigration) continue;
-    const std::string key = RecordKey(name.storage, name.name);
-    if (!records_.Get(key))
-      missing[key] = DeclaredRecord(parts_.handlers, parts_.version, name).value_or("");
-  }
-  return missing;
+std::vector<RecordName> StoredSchema::UnrecordedMigrations() const {
+  std::vector<RecordName> names = DeclaredNames(parts_.handlers, parts_.version);
+  std::erase_if(names, [this](const RecordName& name) {
+    return name.storage != Storage::kMigration || records_.Get(RecordKey(name.storage, name.name));
+  });
+  return names;
 }
 
 void StoredSchema::AdoptDeclared() {
-  for (auto& [key, record] : MissingMigrationRecords())
-    parts_.cache.adopted[key] = {parts_.version, std::move(record)};
+  for (const RecordName& name : UnrecordedMigrations()) {
+    parts_.cache.adopted[RecordKey(name.storage, name.name)] = {
+        parts_.version, DeclaredRecord(parts_.handlers, parts_.version, name).value_or("")};
+  }
   for (const Storage storage :
        {Storage::kTable, Storage::kTimer, Storage::kOutbox, Storage::kInbox}) {
     for (const auto& [name, versions] : parts_.handlers.all(Handlers::KindOf(storage))) {

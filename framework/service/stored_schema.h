@@ -96,6 +96,8 @@ class StoredSchema final {
   // A row has shown that the type of a read is not the table's.
   void Disown(std::string_view table);
   void WriteTo(machine::StoreTransaction& store);
+  // Whether this run has recorded a migration or a declared type.
+  bool has_new_type() const { return has_new_type_; }
 
  private:
   Mismatch CheckRead(const internal::Stored& stored);
@@ -104,8 +106,7 @@ class StoredSchema final {
   std::optional<Incompatibility> CheckLetters() const;
   std::optional<Incompatibility> CheckUpgrade() const;
   std::optional<Incompatibility> CheckNewSlotKeys() const;
-  // By key.
-  std::map<std::string, std::string> MissingMigrationRecords() const;
+  std::vector<RecordName> UnrecordedMigrations() const;
   // Whether data of the record is left that the incompatibility would harm.
   bool IsHarmed(internal::Storage storage, std::string_view name,
                 const Incompatibility& found) const;
@@ -120,6 +121,7 @@ class StoredSchema final {
   std::set<std::pair<internal::Storage, std::string>> converted_;
   SchemaCache::Uses own_uses_;
   bool conflicts_with_leader_ = false;
+  bool has_new_type_ = false;
 };
 
 }  // namespace lockstep::service

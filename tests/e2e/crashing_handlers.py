@@ -250,6 +250,17 @@ def a_trap_and_an_exit_are_crashes(tools, directory):
             bank.deposit(1)
 
 
+def an_end_without_a_signal_handler_is_a_crash_too(tools, directory):
+    bank = Bank(tools, directory)
+    with bank.cluster:
+        bank.open()
+        for memo in ("_exit", "kill"):
+            call(bank.nodes[0], "Transfer", to=1, amount=1000, memo=memo)
+            bank.skip(bank.await_hold("in the command ledger.Ledger/Transfer by a call of _exit or a kill"))
+            bank.deposit(1)
+        bank.check_balances()
+
+
 def a_restore_replays_the_skip(tools, directory):
     bank = Bank(tools, directory, count=1)
     with bank.cluster:
@@ -423,7 +434,8 @@ def an_endless_loop_is_held_after_a_kill(tools, directory):
 if __name__ == "__main__":
     main([a_crashing_command_is_skipped_online, the_main_group_and_a_timer_crash_in_an_encrypted_directory,
           a_corrected_program_starts_right_after_the_crash, a_joiner_with_another_handler_leaves_the_quorum_alone,
-          a_corrected_program_applies_the_entry, a_trap_and_an_exit_are_crashes, a_restore_replays_the_skip,
+          a_corrected_program_applies_the_entry, a_trap_and_an_exit_are_crashes, an_end_without_a_signal_handler_is_a_crash_too,
+          a_restore_replays_the_skip,
           a_restore_from_before_the_decision_loses_nothing_else, a_held_slot_pins_no_log,
           a_crashing_query_is_refused_after_the_restart, a_crashing_outbox_ends_each_member_at_most_twice,
           a_crashing_key_function_is_refused_after_the_restart, a_crashing_authorize_is_refused_after_the_restart,

@@ -38,6 +38,8 @@ void CrashAsTold(const std::string& memo) {
   if (memo == "divide") std::raise(SIGFPE);
   if (memo == "trap") CHECK_EQ(std::raise(SIGTRAP), 0);
   if (memo == "exit") std::exit(3);  // NOLINT(concurrency-mt-unsafe): as a careless library does
+  if (memo == "_exit") std::_Exit(3);
+  if (memo == "kill") CHECK_EQ(std::raise(SIGKILL), 0);  // as the kernel does for lack of memory
   if (memo == "recurse") CHECK_GT(Descend(uint64_t{1} << 40), 0);
   for (volatile bool loops = memo == "loop"; loops;) {
   }

@@ -18,10 +18,10 @@ FAILED_PRECONDITION, ALREADY_EXISTS, OUT_OF_RANGE = 9, 6, 11
 
 
 class BoxOffice(ElasticCluster):
-    def __init__(self, tools, directory):
+    def __init__(self, tools, directory, flags=(), founders=1):
         tools = copy.copy(tools)
         tools.serve = ["env", "CHANGE=", tools.build + "/tests/seats-server", FIXED_MEMORY]
-        super().__init__(tools, directory, lambda _: [], founders=1)
+        super().__init__(tools, directory, lambda _: list(flags), founders=founders)
 
 
 def post(node, method, **request):
@@ -191,6 +191,41 @@ def swapped_fields_are_refused_without_a_stored_record(tools, directory):
         same(call(joiner, "GetTab", name="bob")["points"], "5")
 
 
+def swapped_fields_are_refused_without_the_divergence_check(tools, directory):
+    with BoxOffice(tools, directory, ["--divergence-check-interval", "0"]) as office:
+        founder = office.nodes[0]
+        founder.command[1] = "CHANGE=tabs"
+        office.start()
+        wait_until("the protocol version", lambda: "service.types_recorded" in founder.log(), 60)
+        call(founder, "OpenTab", name="bob", points=5)
+        founder.kill()
+        expect_refusal(founder, "swapped-tabs", "the table 'tabs' was stored with another type")
+        start(founder, "tabs")
+        same(call(founder, "GetTab", name="bob")["points"], "5")
+
+
+def a_member_with_another_conversion_needs_no_repair(tools, directory):
+    """The table is empty, so both conversions write the same rows."""
+    with BoxOffice(tools, directory, founders=3) as office:
+        for node in office.nodes:
+            node.command[1] = "CHANGE=tabs"
+        office.start()
+        call(office.nodes[0], "Book", name="row1")
+        odd = office.nodes[2]
+        for node in office.nodes:
+            node.terminate()
+            start(node, "misplaced-tabs" if node is odd else "moved-tabs")
+            call(node, "Get", name="row1")
+        office.ok("upgrade", "finish")
+        call(office.nodes[0], "Book", name="row2")
+        office.tools.serve[1] = "CHANGE=misplaced-tabs"
+        for node in (odd, office.join(is_learner=True)):
+            wait_until(f"the refusal of {node.name}", lambda node=node: "replay refused" in node.log() or "stored schema" in node.log(), 60)
+            node.kill()
+            start(node, "moved-tabs")
+            same(call(node, "Get", name="row2")["name"], "row2")
+
+
 def cursors_tokens_and_ids_notice_a_restore(tools, directory):
     with BoxOffice(tools, directory) as office:
         office.start()
@@ -258,5 +293,6 @@ if __name__ == "__main__":
     main([changed_programs_are_refused, an_idle_service_forgets_an_ignored_type,
           an_idle_service_records_a_type_that_is_no_longer_ignored, a_new_member_does_not_route_by_another_key_function,
           a_new_member_does_not_take_another_cursor_for_the_clusters, a_wider_cursor_on_one_member_does_not_shut_out_the_others,
-          swapped_fields_are_refused_without_a_stored_record, cursors_tokens_and_ids_notice_a_restore,
+          swapped_fields_are_refused_without_a_stored_record, swapped_fields_are_refused_without_the_divergence_check,
+          a_member_with_another_conversion_needs_no_repair, cursors_tokens_and_ids_notice_a_restore,
           slots_notice_the_restore_of_an_older_backup])

@@ -38,7 +38,8 @@ bool Has(std::string_view change) {
 }
 
 bool HasMigration() {
-  return Has("failing-migration") || Has("endless-migration") || Has("crashing-migration");
+  return Has("failing-migration") || Has("endless-migration") || Has("crashing-migration") ||
+         Has("moved-tabs") || Has("misplaced-tabs");
 }
 
 const lockstep::Table<std::string, Seat> kSeats{Has("renamed") ? "chairs" : "seats"};
@@ -112,7 +113,7 @@ class BoxOffice final : public lockstep::Service {
       Handle(lockstep::ServerStream<WideRow, WideRow>{"rows"},
              [](View&, const WideRow&) { return std::vector<WideRow>(); });
     }
-    if (Has("tabs")) HandleTabs<Gift>();
+    if (Has("tabs") || Has("moved-tabs") || Has("misplaced-tabs")) HandleTabs<Gift>();
     if (Has("swapped-tabs")) HandleTabs<SwappedGift>();
     if (Has("text-cursor")) {
       Handle(lockstep::ServerStream<NamedRow, NamedRow>{"rows"},
@@ -146,6 +147,11 @@ class BoxOffice final : public lockstep::Service {
     Declare(kSeats);
     Declare(kNews);
     Declare(kTabs);
+    if (HasMigration()) {
+      static const lockstep::Table<std::string, Tab> kMoved{Has("moved-tabs") ? "bills" : "debts"};
+      Handle(
+          lockstep::Conversion{kTabs, kMoved}, [](const Tab& tab) { return tab; }, Since{2});
+    }
     Handle(Command{"seats.Seats/OpenTab"}, [](Transaction& tx, const Seat& request) {
       kTabs.Put(tx, request.name(), Tab{request.name(), request.points(), 900'001});
       return request;

@@ -128,7 +128,8 @@ void BankRun::Fuse(BankMember& member, uint64_t amount) {
   if (cause_ == CrashCause::kOutOfMemory) throw std::bad_alloc();  // lint: allow(throw) as above
   if (cause_ == CrashCause::kException)
     throw std::system_error(io_error);  // lint: allow(throw) as above
-  if (cause_ != CrashCause::kEndlessLoop) replica::RecordCrashOfRunningCall(cause_);
+  if (cause_ != CrashCause::kEndlessLoop && cause_ != CrashCause::kSilentEnd)
+    replica::RecordCrashOfRunningCall(cause_);
   member.node.host.Kill();
 }
 
@@ -139,6 +140,8 @@ void BankRun::Arm(uint64_t amount, CrashCause cause) {
     member.is_faulty = true;
     member.has_run_it = false;
     member.crashes_left = cause == CrashCause::kOutOfMemory ? 2 : 1;
+    // The first end is not watched.
+    if (cause == CrashCause::kSilentEnd) member.crashes_left += replica::kSilentEndsMax;
   }
 }
 

@@ -75,7 +75,7 @@ class CrashRun final : public BankRun {
         dice_.Pick({CrashCause::kArithmeticError, CrashCause::kSegmentationFault,
                     CrashCause::kBusError, CrashCause::kIllegalInstruction, CrashCause::kAbort,
                     CrashCause::kStackOverflow, CrashCause::kException, CrashCause::kOutOfMemory,
-                    CrashCause::kEndlessLoop}));
+                    CrashCause::kEndlessLoop, CrashCause::kSilentEnd}));
     const auto round = dice_.Pick({&CrashRun::CrashAndSkip, &CrashRun::CrashAndSkip,
                                    &CrashRun::CrashAndSkip, &CrashRun::CrashAndRepair,
                                    &CrashRun::CrashSome, &CrashRun::CrashBehindAbsentMember});
@@ -150,7 +150,7 @@ class CrashRun final : public BankRun {
   absl::Status CrashAndRepair(Fiber& fiber, const Call& fatal, const std::vector<Call>& others) {
     RETURN_IF_ERROR(SendTogether(fiber, fatal, others));
     ASSIGN_OR_RETURN(const std::string entry, AwaitHold(fiber, HandlerOf(fatal.payment)));
-    if (dice_.OneIn(2) && cause_ != CrashCause::kOutOfMemory) {
+    if (dice_.OneIn(2) && cause_ != CrashCause::kOutOfMemory && cause_ != CrashCause::kSilentEnd) {
       const auto crashes_left = [&] {
         return members_[0].crashes_left + members_[1].crashes_left + members_[2].crashes_left;
       };
