@@ -8,7 +8,9 @@
 #include <sys/socket.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
+#include <cstddef>
 #include <system_error>
 #include <utility>
 
@@ -243,6 +245,31 @@ void TcpStream::SetDeliveryTimeout(Duration timeout) {
   set(TCP_USER_TIMEOUT, timeout / Milliseconds(1));
   set(TCP_KEEPIDLE, timeout / 2 / Seconds(1));
   set(TCP_KEEPINTVL, 1);
+}
+
+std::optional<runtime::DeliveryCounts> TcpStream::CountDeliveries() const {
+  // The tcp_info of Linux 4.19. The C library's ends earlier, and its header excludes the kernel's.
+  struct TcpInfo final {
+    std::array<char, 100> first;
+    uint32_t total_retrans;
+    uint64_t pacing_rate, max_pacing_rate, bytes_acked, bytes_received;
+    uint32_t segs_out, segs_in, notsent_bytes, min_rtt, data_segs_in, data_segs_out;
+    uint64_t delivery_rate, busy_time, rwnd_limited, sndbuf_limited;
+    uint32_t delivered, delivered_ce;
+    uint64_t bytes_sent, bytes_retrans;
+    uint32_t dsack_dups, reord_seen;
+  } info{};
+  static_assert(offsetof(TcpInfo, total_retrans) == offsetof(tcp_info, tcpi_total_retrans));
+  socklen_t size = sizeof(info);
+  if (getsockopt(fd_.get(), IPPROTO_TCP, TCP_INFO, &info, &size) != 0 || size < sizeof(info))
+    return std::nullopt;
+  // The other side reports what it has got twice. That was only late, as on a busy host.
+  return runtime::DeliveryCounts{
+      .sent_segments = info.data_segs_out,
+      .lost_segments = info.total_retrans - std::min(info.total_retrans, info.dsack_dups),
+      .acknowledged_bytes = info.bytes_acked,
+      .receiver_full = Microseconds(static_cast<int64_t>(info.rwnd_limited)),
+      .unsent_bytes = info.notsent_bytes};
 }
 
 absl::Status TcpStream::ErrorOf(int error) const {

@@ -35,6 +35,7 @@ class TcpStream final : public runtime::MovableStream, private Watcher {
   void SetReadDeadline(MonoTime deadline) override;
   void SetWriteDeadline(MonoTime deadline) override;
   void SetDeliveryTimeout(Duration timeout) override;
+  std::optional<runtime::DeliveryCounts> CountDeliveries() const override;
   const runtime::Address& peer() const override { return peer_; }
   bool Detach() override;
   absl::Status Attach(runtime::Environment* thread) override;

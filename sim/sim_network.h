@@ -66,6 +66,14 @@ class SimNetwork final {
   bool IsCut(HostId from, HostId to) const { return LinkOf(from, to).cut; }
   void Clog(HostId from, HostId to, Duration duration);
   void UnclogAll();
+  // Segments are not modelled. From now on, the streams of that direction report these counts for
+  // each second, and the same `unsent_bytes`. Before the first call, they report nothing.
+  void SetDeliveryRates(HostId from, HostId to, const runtime::DeliveryCounts& each_second) {
+    LinkOf(from, to).delivery_rates = each_second;
+  }
+  const std::optional<runtime::DeliveryCounts>& DeliveryRates(HostId from, HostId to) const {
+    return LinkOf(from, to).delivery_rates;
+  }
   // Resets every connection between the two, or those whose ids are wanted.
   void ResetAll(HostId a, HostId b);
   void ResetIf(HostId a, HostId b, absl::FunctionRef<bool(uint64_t)> is_wanted);
@@ -121,6 +129,7 @@ class SimNetwork final {
     bool cut = false;
     VirtualTime clogged_until;
     uint64_t connects = 0;
+    std::optional<runtime::DeliveryCounts> delivery_rates{};
   };
 
   Link& LinkOf(HostId from, HostId to) { return links_[from.value()][to.value()]; }

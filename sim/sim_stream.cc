@@ -139,4 +139,18 @@ void SimStream::SetWriteDeadline(MonoTime deadline) {
   mine().writers.WakeAll();
 }
 
+std::optional<runtime::DeliveryCounts> SimStream::CountDeliveries() const {
+  const auto& rates = network_.DeliveryRates(mine().host, connection_->ends[1 - side_].host);
+  if (!rates) return std::nullopt;
+  const int64_t seconds = (network_.world().now() - counted_at_) / Seconds(1);
+  counted_at_ = counted_at_ + Seconds(seconds);
+  const auto times = static_cast<uint64_t>(seconds);
+  counted_.sent_segments += times * rates->sent_segments;
+  counted_.lost_segments += times * rates->lost_segments;
+  counted_.acknowledged_bytes += times * rates->acknowledged_bytes;
+  counted_.receiver_full += seconds * rates->receiver_full;
+  counted_.unsent_bytes = rates->unsent_bytes;
+  return counted_;
+}
+
 }  // namespace lockstep::sim

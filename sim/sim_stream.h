@@ -26,6 +26,7 @@ class SimStream final : public runtime::MovableStream {
   void Abort() override;
   void SetReadDeadline(MonoTime deadline) override;
   void SetWriteDeadline(MonoTime deadline) override;
+  std::optional<runtime::DeliveryCounts> CountDeliveries() const override;
   const runtime::Address& peer() const override { return mine().peer; }
   bool Detach() override { return true; }
   absl::Status Attach(runtime::Environment*) override { return absl::OkStatus(); }
@@ -44,6 +45,8 @@ class SimStream final : public runtime::MovableStream {
   Process& process_;
   std::shared_ptr<Connection> connection_;
   int side_;
+  mutable runtime::DeliveryCounts counted_;
+  mutable VirtualTime counted_at_ = network_.world().now();
 };
 
 }  // namespace lockstep::sim

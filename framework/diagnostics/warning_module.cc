@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <memory>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "framework/base/early_warning.h"
 #include "framework/diagnostics/member_report.h"
 #include "framework/diagnostics/slow_service.h"
@@ -25,6 +27,23 @@ bool LacksVoters(size_t voters, size_t members) {
   return members >= 3 && voters != 3 && voters < 5;
 }
 
+Condition DegradedLink(const std::string& peer, const replica::LinkTrouble& link) {
+  std::vector<std::string> signs;
+  if (link.loss_percent > 0)
+    signs.push_back(absl::StrCat("loses ", link.loss_percent, " % of the packets"));
+  if (link.bytes_per_second > 0) {
+    signs.push_back(absl::StrCat("carries only ",
+                                 health::ShownBytes(static_cast<int64_t>(link.bytes_per_second)),
+                                 " a second, while more waits to be sent"));
+  }
+  return {Condition::Severity::kWarning,
+          "link_degraded",
+          absl::StrCat("for 20 s, the network to ", peer, " ", absl::StrJoin(signs, " and ")),
+          {{"Look for a faulty or congested link, a bandwidth limit or a wrong MTU between the two "
+            "hosts. Elections and timeouts follow from this. Its host shows the connections.",
+            "ss -tin"}}};
+}
+
 class WarningModule final : public Module {
  public:
   explicit WarningModule(const ModuleHost& host)
@@ -39,6 +58,7 @@ class WarningModule final : public Module {
       ExamineDescriptors(found);
       ExamineStreams(found);
       ExamineLearner(fiber, found);
+      ExamineLinks(fiber, found);
     });
   }
 
@@ -140,6 +160,18 @@ class WarningModule final : public Module {
                      {{"Promote learners until three or five members vote. The cluster then "
                        "survives the loss of one more node.",
                        "lockstep member promote " + ShownId(environment_.node)}}});
+  }
+
+  void ExamineLinks(Fiber& fiber, std::vector<Condition>& found) {
+    const MonoTime deadline = fiber.now() + replica::kLocalTimeout;
+    const auto list = group_.Members(fiber, deadline);
+    const auto counts = group_.Counts(fiber, deadline);
+    if (!list.ok() || !counts.ok()) return;
+    for (const auto& [id, peer] : counts->peers) {
+      const replica::Member* const member = (*list)->Find(id);
+      if (member != nullptr && peer.link.HoldsAt(fiber.now()))
+        found.push_back(DegradedLink(member->name.empty() ? ShownId(id) : member->name, peer.link));
+    }
   }
 
   replica::GroupClient& group_;

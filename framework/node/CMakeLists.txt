@@ -19,7 +19,7 @@ lockstep_library(node
     threads/port_dispatcher.cc threads/relay.cc threads/thread_port.cc threads/view_lender.cc threads/view_source.cc
     monitoring/service_health.cc monitoring/malformed_states.cc monitoring/member_metrics.cc
     holds/entry_resolution.cc holds/held_groups.cc holds/hold_calls.cc
-    encryption/record_file.cc encryption/sealed_disk.cc safety/restart_calls.cc storage/older_store.cc
+    encryption/record_file.cc encryption/sealed_disk.cc safety/restart_calls.cc storage/older_store.cc peers/link_meter.cc
   HEADERS
     client_port.h port_budget.h group_client.h group_host.h group_service.h hosted_groups.h main_group_news.h marks.h mutants.h node.h node_networks.h
     node_options.h public_id.h shard.h timeouts.h wildcard_network.h
@@ -31,7 +31,7 @@ lockstep_library(node
     directory/start_records.h directory/twin_file.h
     monitoring/node_health.h monitoring/node_metrics.h monitoring/process_figures.h monitoring/service_health.h monitoring/shard_counts.h
     monitoring/malformed_states.h monitoring/member_metrics.h monitoring/top_service.h
-    peers/join.h peers/node_members.h peers/peer_admission.h peers/peer_counts.h peers/peer_schemes.h peers/peer_transport.h
+    peers/join.h peers/node_members.h peers/peer_admission.h peers/link_meter.h peers/peer_counts.h peers/peer_schemes.h peers/peer_transport.h
     peers/node_calls.h peers/node_methods.h peers/pulse.h peers/clock_report.h
     snapshots/snapshot_exchange.h snapshots/snapshot_rows.h snapshots/snapshot_transfer.h snapshots/snapshot_turns.h
     budgeted_group_service.h freshest_state.h group_calls.h

@@ -3,7 +3,9 @@
 #define LOCKSTEP_FRAMEWORK_RUNTIME_NETWORK_H_
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "absl/status/status.h"
@@ -17,6 +19,15 @@ namespace lockstep::runtime {
 
 // Where to dial or listen: "host:port", an IPv4 or IPv6 ("[::1]:2379") literal or a host name.
 using Address = std::string;
+
+// What the transport has counted of the sending side of a connection since it began.
+struct DeliveryCounts final {
+  uint64_t sent_segments = 0;  // with data, and also those that were sent again
+  uint64_t lost_segments = 0;
+  uint64_t acknowledged_bytes = 0;
+  Duration receiver_full{0};  // for so long, the other side had no room
+  uint64_t unsent_bytes = 0;  // now
+};
 
 // One connection. Errors: UNAVAILABLE (reset, closed), DEADLINE_EXCEEDED, CANCELLED (Abort).
 // At most one fiber reads and one writes at a time. Destroying a stream closes it: data that was
@@ -49,6 +60,8 @@ class Stream {
   // it is idle. Without this, TCP doubles the pause between its retransmissions up to two minutes,
   // and stays silent for so long after an outage. Streams that do not back off ignore it.
   virtual void SetDeliveryTimeout(Duration /*timeout*/) {}
+  // Nothing if the transport does not tell. Does not suspend.
+  virtual std::optional<DeliveryCounts> CountDeliveries() const { return std::nullopt; }
 };
 
 class Listener {

@@ -223,6 +223,36 @@ TEST(TcpNetwork, AStreamToASilentMachineEndsAtItsDeliveryTimeout) {
             }});
 }
 
+// The stream has its own copy of the kernel's structure.
+TEST(Tcp, CountsWhatItDelivers) {
+  TestShard shard;
+  const UniqueFd listener(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  const SocketAddress any = *ParseLiteral({"127.0.0.1", 0});
+  ASSERT_EQ(bind(listener.get(), any.get(), any.size()), 0);
+  ASSERT_EQ(listen(listener.get(), 1), 0);
+  RunFibers(shard.loop, {[&](Fiber& fiber) {
+              const auto stream =
+                  MustDial(fiber, shard, SocketAddress::OfSocket(listener.get()).ToString());
+              const UniqueFd idle(accept(listener.get(), nullptr, nullptr));
+              if (!stream->CountDeliveries()) GTEST_SKIP() << "this kernel has no such counts";
+              const auto await = [&](const auto& holds) {
+                const MonoTime end = fiber.now() + Seconds(20);
+                while (!holds(*stream->CountDeliveries()) && fiber.now() < end)
+                  fiber.SleepFor(Milliseconds(5));
+                return *stream->CountDeliveries();
+              };
+              EXPECT_TRUE(stream->Write(fiber, std::string(1000, 'x')).ok());
+              auto counts = await([](const auto& now) { return now.acknowledged_bytes >= 1000; });
+              EXPECT_EQ(counts.acknowledged_bytes, 1001U) << "with the SYN";
+              EXPECT_EQ(counts.sent_segments - counts.lost_segments, 1U);
+              stream->SetWriteDeadline(fiber.now() + Milliseconds(200));
+              EXPECT_FALSE(stream->Write(fiber, std::string(size_t{64} << 20, 'x')).ok());
+              counts = await([](const auto& now) { return now.receiver_full > Milliseconds(50); });
+              EXPECT_GT(counts.receiver_full, Milliseconds(50));
+              EXPECT_GT(counts.unsent_bytes, 0U);
+            }});
+}
+
 TEST(TcpNetwork, DialOfSomebodyWhoDoesNotAnswerEndsAtTheDeadline) {
   TestShard shard;
   // A listener that accepts nobody: once its short queue is full, the kernel answers nobody.

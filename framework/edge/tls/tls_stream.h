@@ -49,6 +49,9 @@ class TlsStream final : public runtime::MovableStream {
   void SetReadDeadline(MonoTime deadline) override;
   void SetWriteDeadline(MonoTime deadline) override;
   void SetDeliveryTimeout(Duration timeout) override { below_->SetDeliveryTimeout(timeout); }
+  std::optional<runtime::DeliveryCounts> CountDeliveries() const override {
+    return below_->CountDeliveries();
+  }
   const runtime::Address& peer() const override { return below_->peer(); }
   std::string proven_name() const override {
     return context_->policy().names_clients ? common_name() : "";

@@ -5,8 +5,18 @@
 #include <cstdint>
 
 #include "framework/base/histogram.h"
+#include "framework/base/time.h"
 
 namespace lockstep::replica {
+
+// What is wrong with the network to a peer (link_meter.h). It holds before `until`.
+struct LinkTrouble final {
+  uint64_t loss_percent = 0;      // of the packets to the peer; 0: few or none
+  uint64_t bytes_per_second = 0;  // that the link carries while data queues for it; 0: none queues
+  MonoTime until{};
+
+  bool HoldsAt(MonoTime now) const { return now < until && loss_percent + bytes_per_second > 0; }
+};
 
 // Since the peer is known. A value, of the shard's thread.
 struct PeerCounts final {
@@ -19,6 +29,7 @@ struct PeerCounts final {
   uint64_t disconnects = 0;   // of our connection
   bool is_connected = false;  // it stands
   base::Histogram round_trips{base::kRoundTripScale};
+  LinkTrouble link{};
 
   // What another shard has counted of the same peer, besides. Connected: on both.
   void Add(const PeerCounts& other) {
@@ -29,6 +40,8 @@ struct PeerCounts final {
     disconnects += other.disconnects;
     is_connected = is_connected && other.is_connected;
     round_trips.Add(other.round_trips);
+    // The later one, unless that has found nothing.
+    if (other.link.HoldsAt(link.until) || !link.HoldsAt(MonoTime())) link = other.link;
   }
 };
 

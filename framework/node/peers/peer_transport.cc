@@ -14,6 +14,7 @@
 #include "framework/members/peer_address.h"
 #include "framework/node/marks.h"
 #include "framework/node/peers/clock_report.h"
+#include "framework/node/peers/link_meter.h"
 #include "framework/replica/time_jumps.h"
 
 namespace lockstep::replica {
@@ -60,11 +61,16 @@ struct PeerTransport::Peer final {
   MonoTime answered_at;  // our last echo, or the dialing
   uint32_t version = 0;  // that it is dialed with
   bool has_greeted_since_dial = false;
+  LinkMeter meter;
   fiber::WaitQueue work;
   std::unique_ptr<fiber::Scope> scope;  // its fiber uses all of the above
 
   bool has_work() const { return !messages.empty() || !frames.empty(); }
   size_t TakeInto(std::string* buffer);
+  void Measure(MonoTime now, const runtime::Stream& stream) {
+    if (const auto counted = stream.CountDeliveries()) meter.Note(now, *counted);
+    counts.link = meter.trouble();
+  }
   void Clear() {
     messages.clear();
     frames.clear();
@@ -239,7 +245,9 @@ void PeerTransport::RunPeer(Fiber& fiber, Peer& peer) {
       fiber::Scope watch(environment_.scheduler);
       watch.Spawn("peer.watch",
                   [this, &peer, &dialed](Fiber& watching) { WatchPeer(watching, peer, *dialed); });
+      peer.meter.OnNewConnection();
       const absl::Status ended = WriteTo(fiber, peer, *dialed);
+      peer.Measure(fiber.now(), *dialed->stream);
       peer.connected = peer.counts.is_connected = false;
       ++peer.counts.disconnects;
       lost_at = fiber.now();
@@ -325,6 +333,7 @@ absl::Status PeerTransport::WriteTo(Fiber& fiber, Peer& peer, const Dialed& dial
         peer.counts.is_connected = false;
     }
     const size_t taken = peer.has_work() ? peer.TakeInto(&buffer) : 0;
+    if (peer.meter.IsDue(fiber.now())) peer.Measure(fiber.now(), stream);
     stream.SetWriteDeadline(fiber.now() + options_.write_timeout);
     RETURN_IF_ERROR(stream.Write(fiber, buffer));
     peer.counts.sent_bytes += buffer.size();

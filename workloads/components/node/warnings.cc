@@ -75,7 +75,7 @@ class WarningsTrial final : public Trial {
     UseProductionLimits();
     Steps(3, {&Self::GrowRows});  // a trial has about 27 hours
     (this->*Pick({&Self::RunPlainNode, &Self::RunPlainNode, &Self::RunLearners, &Self::RunStore,
-                  &Self::RunStore, &Self::RunService}))();
+                  &Self::RunStore, &Self::RunService, &Self::RunLink}))();
     channel_.reset();
     fleet_->PowerOff(fiber_);
   }
@@ -259,6 +259,38 @@ class WarningsTrial final : public Trial {
     ExpectAfterAnHour(size == 3 || size == 5, "learner_unpromoted",
                       Text(size - 1, " of ", size, " members vote"));
     ChangeLastMember(replica::MemberStep::Kind::kPromote);
+    ExpectWarning(false);
+  }
+
+  void RunLink() {
+    Start(2, [](replica::NodeOptions& options) { options.echo_interval = Seconds(1); });
+    SetLink({});
+    Sleep(Seconds(15));
+    Steps(4, {&WarningsTrial::DegradeLink});
+  }
+
+  void SetLink(const runtime::DeliveryCounts& each_second) {
+    setup_.stage.network().SetDeliveryRates(fleet_->host(1).host(), fleet_->host(0).host(),
+                                            each_second);
+  }
+
+  void DegradeLink() {
+    const runtime::DeliveryCounts link{.sent_segments = 100,
+                                       .lost_segments = Pick<uint64_t>({0, 0, 4, 25}),
+                                       .acknowledged_bytes = Pick<uint64_t>({1000, 102'400}),
+                                       .receiver_full = Milliseconds(Pick({0, 0, 900})),
+                                       .unsent_bytes = Pick<uint64_t>({0, 40'000, 400'000})};
+    const bool is_lossy = link.lost_segments == 25;
+    const bool is_slow = link.acknowledged_bytes > 1000 && link.unsent_bytes == 400'000 &&
+                         link.receiver_full == Duration(0);
+    SetLink(link);
+    Sleep(Seconds(8));
+    ExpectWarning(false);
+    Sleep(Seconds(27));
+    ExpectWarning(is_lossy || is_slow, "link_degraded",
+                  is_lossy ? "to n1 loses 25 % of the packets" : "KiB a second");
+    SetLink({.sent_segments = 100, .acknowledged_bytes = 102'400});
+    Sleep(Seconds(25));
     ExpectWarning(false);
   }
 
