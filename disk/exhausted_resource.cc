@@ -1,6 +1,8 @@
 #include "disk/exhausted_resource.h"
 
+#include <linux/magic.h>
 #include <sys/resource.h>
+#include <sys/statfs.h>
 #include <sys/statvfs.h>
 
 #include <algorithm>
@@ -61,6 +63,13 @@ std::string ExhaustedResourceBlocking(int error, const std::string& path) {
 Inodes CountInodesBlocking(const std::string& path) {
   const std::optional<struct statvfs> facts = FileSystemOf(path);
   return facts ? Inodes{facts->f_files, std::min(facts->f_files, facts->f_favail)} : Inodes();
+}
+
+bool IsInMemoryBlocking(const std::string& path) {
+  struct statfs facts {};
+  if (statfs(path.c_str(), &facts) != 0) return false;
+  const auto type = static_cast<uint32_t>(facts.f_type);
+  return type == TMPFS_MAGIC || type == RAMFS_MAGIC;
 }
 
 }  // namespace lockstep::disk

@@ -20,6 +20,8 @@ struct Inodes final {
 
 // Of the file system that has `path`.
 Inodes CountInodesBlocking(const std::string& path);
+// Whether that file system is a tmpfs or a ramfs, whose files end with the machine's uptime.
+bool IsInMemoryBlocking(const std::string& path);
 
 }  // namespace lockstep::disk
 

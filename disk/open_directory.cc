@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
 
 namespace lockstep::disk {
 
@@ -27,7 +28,7 @@ bool OpenDirectory::IsAt(const std::string& path) const {
          ours.st_ino == named.st_ino;
 }
 
-// Reads only the links, because a stat of another descriptor's file could hang.
+// Of other directories it reads only the links, because a stat of their files could hang.
 std::optional<std::set<std::string>> OpenDirectory::FilesBeingWritten() const {
   namespace fs = std::filesystem;
   std::error_code error;
@@ -40,9 +41,13 @@ std::optional<std::set<std::string>> OpenDirectory::FilesBeingWritten() const {
     const fs::path file = fs::read_symlink(link->path(), closed);
     // The link's mode says how the file was opened.
     struct stat mode = {};
-    if (file.parent_path() == own && lstat(link->path().c_str(), &mode) == 0 &&
-        (mode.st_mode & S_IWUSR) != 0)
-      names.insert(file.filename().string());
+    if (file.parent_path() != own || lstat(link->path().c_str(), &mode) != 0 ||
+        (mode.st_mode & S_IWUSR) == 0)
+      continue;
+    // The link keeps this suffix although a hard link has given the file its name back.
+    const std::string shown = file.filename();
+    const std::string name(absl::StripSuffix(shown, " (deleted)"));
+    if (name == shown || fs::equivalent(link->path(), own / name, closed)) names.insert(name);
   }
   return error ? std::nullopt : std::optional(std::move(names));
 }

@@ -62,6 +62,7 @@ class KvModule final : public Module {
     checks.AddAlarms([this](Fiber& fiber) { return NamesOfRaisedAlarms(fiber, caller_); });
     checks.AddConditions([this](Fiber& fiber, std::vector<Condition>& found) {
       if (services_) examiner_.Examine(fiber, services_->space(), found);
+      if (services_) services_->gate().ExamineAuditLog(found);
       ExamineWatches(watch_bytes_->value(), kv_.service.watch_limits.bytes_max, found);
     });
   }

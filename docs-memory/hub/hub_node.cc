@@ -14,6 +14,7 @@
 #include "docs-memory/hub/unkept_results.h"
 #include "docs-memory/hub/user_erasure.h"
 #include "framework/access/credentials.h"
+#include "framework/access/gate.h"
 #include "framework/base/status_macros.h"
 #include "framework/members/history_keeper.h"
 
@@ -60,6 +61,7 @@ class HubModule final : public Module {
     checks.AddConditions([this](Fiber& fiber, auto& found) {
       service_->Examine(fiber, found);
       purger_.Examine(found);
+      if (gate_ != nullptr) gate_->ExamineAuditLog(found);
     });
   }
   void AddPages(edge::HttpRegistry& pages) override { node_pages_ = &pages; }
@@ -70,7 +72,9 @@ class HubModule final : public Module {
     return std::make_unique<PageBudget>(std::move(service), page_bytes_, options_.read_timeout);
   }
   std::unique_ptr<edge::HttpHandler> GuardHttp(edge::HttpHandler& next) override {
-    return MakeHubGate(group_, environment_, options_, *service_, next);
+    auto gate = MakeHubGate(group_, environment_, options_, *service_, next);
+    gate_ = dynamic_cast<const access::Gate*>(gate.get());
+    return gate;
   }
   void Spawn(fiber::Scope& work) override {
     work.Spawn("node.upkeep", [this](Fiber& fiber) { group_.RaiseFirstVersion(fiber); });
@@ -85,8 +89,9 @@ class HubModule final : public Module {
   const HubServiceOptions options_;
   FilePurger purger_;
   edge::HttpHandler* node_pages_ = nullptr;
-  HubService* service_ =
-      nullptr;  // belongs to the client port, through which findings are asked for
+  // These two belong to the client port, through which findings are asked for.
+  HubService* service_ = nullptr;
+  const access::Gate* gate_ = nullptr;
 };
 
 }  // namespace

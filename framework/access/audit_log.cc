@@ -54,7 +54,18 @@ void AuditLog::Note(Fiber& fiber, Asked asked, MonoTime deadline, edge::GrpcStat
   Add(LineOf(fiber, asked, status));
   std::move(note_later).Cancel();
   const uint64_t mine = noted_;
-  while (written_ < mine && !is_failing_ && fiber.now() < deadline) done_.Wait(fiber, deadline);
+  while (written_ < mine && last_write_.ok() && fiber.now() < deadline) done_.Wait(fiber, deadline);
+}
+
+void AuditLog::Examine(std::vector<Condition>& conditions) const {
+  if (last_write_.ok()) return;
+  conditions.push_back(
+      {Condition::Severity::kWarning,
+       "audit_log",
+       absl::StrCat("it cannot write ", path_, ": ", last_write_.message(), ". ", waiting_.size(),
+                    " records wait in memory, and ", lost_, " are lost"),
+       {{"On its host, free space, or correct the file's owner and mode. Do not restart it before "
+         "that, or the waiting records are lost too."}}});
 }
 
 void AuditLog::Add(std::string line) {
@@ -90,7 +101,7 @@ void AuditLog::Run(Fiber& fiber) {
       CHECK_EQ(written_ + lost_ + waiting_.size(), noted_)
           << "an audit line is neither written, waiting nor counted as lost";
     }
-    if (written.ok() == is_failing_) {
+    if (written.ok() != last_write_.ok()) {
       const std::string text = written.ToString();
       environment_.trace.Emit(
           written.ok() ? runtime::TraceLevel::kInfo : runtime::TraceLevel::kError,
@@ -98,9 +109,9 @@ void AuditLog::Run(Fiber& fiber) {
           written.ok() ? "kv.audit_log_works" : "kv.audit_log_failed",
           {{"file", path_}, {"status", text}});
     }
-    is_failing_ = !written.ok();
+    last_write_ = written;
     done_.WakeAll();
-    if (is_failing_) fiber.SleepFor(kWriteAgainPause);
+    if (!written.ok()) fiber.SleepFor(kWriteAgainPause);
   }
 }
 

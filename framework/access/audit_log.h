@@ -17,6 +17,7 @@
 #include "framework/fiber/sync.h"
 #include "framework/runtime/disk.h"
 #include "framework/runtime/environment.h"
+#include "lockstep/health.h"
 
 namespace lockstep::access {
 
@@ -46,6 +47,8 @@ class AuditLog final {
   // none, lines wait and calls do not.
   void Note(Fiber& fiber, Asked asked, MonoTime deadline, edge::GrpcStatus status,
             absl::FunctionRef<void(edge::GrpcStatus&)> serve);
+  // Reports it while its lines cannot be written.
+  void Examine(std::vector<Condition>& conditions) const;
 
  private:
   void Add(std::string line);
@@ -71,7 +74,7 @@ class AuditLog final {
   uint64_t torn_ = 0;  // bytes that a power loss has left of the last write, to be cut off
   uint64_t noted_ = 0;
   uint64_t written_ = 0;  // of those that were noted
-  bool is_failing_ = false;
+  absl::Status last_write_;
   fiber::WaitQueue work_;
   fiber::WaitQueue done_;
   fiber::Scope scope_;

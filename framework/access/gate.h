@@ -44,6 +44,11 @@ class Gate {
                    const std::string& peer, const Credentials& credentials,
                    const edge::GrpcStatus& status);
 
+  // Adds the findings of the audit log.
+  void ExamineAuditLog(std::vector<Condition>& conditions) const {
+    if (audit_ != nullptr) audit_->Examine(conditions);
+  }
+
   bool has_audit_log() const { return audit_ != nullptr; }
   bool has_rate_limit() const { return rates_.is_on(); }
 

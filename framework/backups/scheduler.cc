@@ -54,16 +54,23 @@ void NoteArchive(Fiber& fiber, Target& target, const Archive& archive, ScheduleS
   state.last_bytes = file.ok() ? (*file)->size() : 0;
 }
 
-// Reading a large backup again would cost as much as taking it, so only its size and its start are
-// checked.
+// Reading a large backup again would cost as much as taking it. So only its size and its start are
+// checked, unless it was written after its verification.
 absl::Status CheckOpens(Fiber& fiber, Target& target, const Key& key, const BackupName& name,
-                        std::optional<uint64_t> known_bytes) {
+                        std::optional<uint64_t> known_bytes, int64_t& reread_at) {
   ASSIGN_OR_RETURN(const std::shared_ptr<runtime::ByteSource> file,
                    target.Open(fiber, name.ToString()));
   if (known_bytes.value_or(file->size()) != file->size())
     return absl::DataLossError("its size has changed");
   ASSIGN_OR_RETURN(replica::BackupReader backup, ReadBackup(fiber, file, name.ToString(), key));
-  return file->size() <= kRereadBytesMax ? backup.Verify(fiber) : absl::OkStatus();
+  if (file->size() <= kRereadBytesMax) return backup.Verify(fiber);
+  ASSIGN_OR_RETURN(const int64_t modified, target.ModifiedAt(fiber, name.ToString()));
+  ASSIGN_OR_RETURN(const int64_t verified,
+                   target.ModifiedAt(fiber, name.ToString() + kVerifiedSuffix));
+  if (modified <= verified || modified == reread_at) return absl::OkStatus();
+  RETURN_IF_ERROR(backup.Verify(fiber));
+  reread_at = modified;
+  return absl::OkStatus();
 }
 
 bool NeedsBackup(const ScheduleState& state, WallTime now) {
@@ -200,8 +207,9 @@ absl::Status Scheduler::BackUpIfDue(Fiber& fiber, Host& host, const std::string&
   NoteArchive(fiber, *target, archive, state);
   if (state.last && state.is_to_examine) {
     const bool is_known = known == state.last->ToString() && known_bytes > 0;
-    absl::Status opens = CheckOpens(fiber, *target, options_.key, *state.last,
-                                    is_known ? std::optional(known_bytes) : std::nullopt);
+    absl::Status opens =
+        CheckOpens(fiber, *target, options_.key, *state.last,
+                   is_known ? std::optional(known_bytes) : std::nullopt, state.reread_at);
     if (!opens.ok() && !absl::IsDataLoss(opens) && !absl::IsNotFound(opens)) return opens;
     if (!opens.ok()) {
       environment.trace.Emit(

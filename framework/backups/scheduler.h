@@ -35,6 +35,7 @@ struct ScheduleState final {
   std::string url;  // empty if the schedule cannot run here; `error` says why
   std::optional<BackupName> last;
   uint64_t last_bytes = 0;
+  int64_t reread_at = 0;  // Target::ModifiedAt of the last changed backup that was still whole
   size_t kept = 0;
   size_t others = 0;  // Archive::CountOthers
   uint64_t failures = 0;

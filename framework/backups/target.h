@@ -2,6 +2,7 @@
 #ifndef LOCKSTEP_FRAMEWORK_BACKUPS_TARGET_H_
 #define LOCKSTEP_FRAMEWORK_BACKUPS_TARGET_H_
 
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
@@ -37,6 +38,10 @@ class Target {
   // The sorted names of the committed files that start with `prefix`.
   virtual absl::StatusOr<std::vector<std::string>> List(Fiber& fiber,
                                                         const std::string& prefix) = 0;
+  // Grows when the file is written, in a unit of the target's own. 0: files cannot be changed.
+  virtual absl::StatusOr<int64_t> ModifiedAt(Fiber& /*fiber*/, const std::string& /*name*/) {
+    return 0;
+  }
   // OK if there is no such file.
   virtual absl::Status Remove(Fiber& fiber, const std::string& name) = 0;
   // Aborts the chosen uploads, also those of other or crashed processes.

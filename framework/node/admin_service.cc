@@ -24,6 +24,7 @@
 #include "framework/node/safety/member_safety.h"
 #include "framework/node/safety/restart_calls.h"
 #include "framework/node/timeouts.h"
+#include "framework/runtime/timeline.h"
 #include "framework/telemetry/log_level.h"
 #include "framework/telemetry/options.h"
 
@@ -111,6 +112,8 @@ class AdminModule final : public Module {
   void AddDiagnose(edge::GrpcRegistry& registry) const {
     registry.AddUnary(kDiagnoseMethod, [this](Fiber& fiber, const edge::GrpcRequest& request,
                                               std::string* json) {
+      // An examination waits for timeouts by design, and must not report itself as slow.
+      const runtime::StageTimer waiting(fiber, runtime::Stage::kWait);
       const auto& examine = GroupModules::OfNode(client_).examine_cluster;
       const bool is_of_cluster = examine && request.message == kExamineCluster;
       if (request.message == kRehearseRestart) {

@@ -96,6 +96,7 @@ void ServiceGate::GuardOwn(edge::GrpcRegistry& methods) {
 }
 
 void ServiceGate::AddHealthChecks(HealthChecks& checks) {
+  checks.AddConditions([this](Fiber&, std::vector<Condition>& found) { ExamineAuditLog(found); });
   checks.AddConditions([this](Fiber& fiber, auto& found) { quota_.Examine(fiber, found); });
 }
 

@@ -23,6 +23,7 @@ namespace lockstep::server {
 namespace {
 
 constexpr char kUploadSuffix[] = ".part";  // of disk::OutputFile
+constexpr uint64_t kReadAheadBytes = uint64_t{1} << 20;
 
 absl::Status CheckReserveBlocking(const std::string& path, const DiskReserve& reserve,
                                   size_t bytes) {
@@ -104,13 +105,22 @@ class FileSource final : public runtime::ByteSource {
   ~FileSource() override { CloseApart(std::move(file_)); }
 
   absl::Status Read(Fiber& fiber, uint64_t offset, absl::Span<char> into) override {
-    const auto read = [file = file_, offset, size = into.size()]() -> absl::StatusOr<std::string> {
-      std::string bytes(size, '\0');
-      RETURN_IF_ERROR(file->ReadBlocking(offset, absl::MakeSpan(bytes)));
-      return bytes;
-    };
-    ASSIGN_OR_RETURN(const std::string bytes, thread_.Run(fiber, offload_, read));
-    bytes.copy(into.data(), into.size());
+    if (offset < read_from_ || offset + into.size() > read_from_ + read_.size()) {
+      // Each read starts a thread, so a reader that goes on in small pieces gets a large one.
+      const bool goes_on =
+          offset > 0 && offset <= read_from_ + read_.size() && offset >= read_from_;
+      const uint64_t ahead = goes_on ? std::min(kReadAheadBytes, size() - offset) : 0;
+      const auto read =
+          [file = file_, offset,
+           size = std::max<uint64_t>(into.size(), ahead)]() -> absl::StatusOr<std::string> {
+        std::string bytes(size, '\0');
+        RETURN_IF_ERROR(file->ReadBlocking(offset, absl::MakeSpan(bytes)));
+        return bytes;
+      };
+      ASSIGN_OR_RETURN(read_, thread_.Run(fiber, offload_, read));
+      read_from_ = offset;
+    }
+    read_.copy(into.data(), into.size(), offset - read_from_);
     return absl::OkStatus();
   }
   uint64_t size() const override { return file_->size(); }
@@ -119,6 +129,8 @@ class FileSource final : public runtime::ByteSource {
   runtime::Offload& offload_;
   const disk::FileThread thread_;
   std::shared_ptr<disk::InputFile> file_;
+  uint64_t read_from_ = 0;
+  std::string read_;
 };
 
 class DirectoryTarget final : public backups::Target {
@@ -143,6 +155,14 @@ class DirectoryTarget final : public backups::Target {
   absl::StatusOr<std::vector<std::string>> List(Fiber& fiber, const std::string& prefix) override {
     return Files(fiber, [prefix](const std::string& name) {
       return name.starts_with(prefix) && !name.ends_with(kUploadSuffix);
+    });
+  }
+
+  absl::StatusOr<int64_t> ModifiedAt(Fiber& fiber, const std::string& name) override {
+    return thread_.Run(fiber, offload_, [path = prefix_ + name]() -> absl::StatusOr<int64_t> {
+      struct stat file {};
+      if (stat(path.c_str(), &file) != 0) return disk::ErrnoStatus(errno, "stat", path);
+      return (Seconds(file.st_mtim.tv_sec) + Nanoseconds(file.st_mtim.tv_nsec)).count();
     });
   }
 

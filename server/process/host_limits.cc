@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <filesystem>
 #include <functional>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -24,16 +25,41 @@ constexpr uint64_t kAmpleInodes = 100'000;
 class HostLimits final : public Module {
  public:
   HostLimits(const ModuleHost& host, std::vector<std::string> directories, const MemoryPlan& memory)
-      : offload_(host.environment.offload), directories_(std::move(directories)), memory_(memory) {}
+      : offload_(host.environment.offload),
+        trace_(host.environment.trace),
+        directories_(std::move(directories)),
+        memory_(memory) {}
+
+  void Spawn(fiber::Scope& work) override {
+    work.Spawn("host.file_systems", [this](Fiber& fiber) { FindVolatileDirectory(fiber); });
+  }
 
   void AddHealthChecks(HealthChecks& checks) override {
     checks.AddConditions([this](Fiber& fiber, std::vector<Condition>& found) {
       ExamineInodes(fiber, found);
       ExamineMemory(found);
+      // A trial or a test may well run there.
+      if (in_memory_ && volatile_timer_.IsOverdue(fiber.now(), true)) found.push_back(*in_memory_);
     });
   }
 
  private:
+  void FindVolatileDirectory(Fiber& fiber) {
+    for (const std::string& directory : directories_) {
+      if (!Offloaded(fiber, offload_, std::bind_front(disk::IsInMemoryBlocking, directory)))
+        continue;
+      in_memory_ = {Condition::Severity::kWarning,
+                    "volatile_disk",
+                    absl::StrCat(directory,
+                                 " is on a file system in memory, such as tmpfs, so a reboot of "
+                                 "its host loses all that is there"),
+                    {{"Stop it, move the directory to a disk, and start it with that path."}}};
+      volatile_timer_.IsOverdue(fiber.now(), true);
+      return trace_.Emit(runtime::TraceLevel::kWarning, "serve.volatile_disk",
+                         {{"problem", in_memory_->problem}});
+    }
+  }
+
   void ExamineInodes(Fiber& fiber, std::vector<Condition>& found) {
     for (const std::string& directory : directories_) {
       const disk::Inodes inodes =
@@ -72,8 +98,11 @@ class HostLimits final : public Module {
   }
 
   runtime::Offload& offload_;
+  runtime::Trace& trace_;
   const std::vector<std::string> directories_;
   const MemoryPlan memory_;
+  std::optional<Condition> in_memory_;
+  base::ProcedureTimer volatile_timer_;
 };
 
 }  // namespace

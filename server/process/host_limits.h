@@ -1,4 +1,5 @@
-// Warns in `lockstep doctor` before a member runs out of inodes or memory.
+// Warns in `lockstep doctor` before a member runs out of inodes or memory, and of data that is only
+// in memory.
 #ifndef LOCKSTEP_SERVER_PROCESS_HOST_LIMITS_H_
 #define LOCKSTEP_SERVER_PROCESS_HOST_LIMITS_H_
 

@@ -47,18 +47,15 @@ class DataCheck final {
   }
 
   void ReadShard(Fiber& fiber, StoredData& data, ShardId shard) {
-    const absl::Status opened = data.ReadStore(fiber, shard, [&](machine::OrderedStore& store) {
-      for (const auto& one : machines_) {
-        const auto rows = store.Group(one.first);
-        NoteAgreed(one.first, machine::ReadMachineVersion(fiber, *rows->Snapshot()).value_or(0));
-      }
-    });
-    Note(opened);
     absl::Status log = CheckLog(fiber, data, shard);
     if (absl::IsOutOfRange(log)) {
       fiber.SleepFor(kLogLagMax);
       log = CheckLog(fiber, data, shard);
     }
+    // After the log, so that a trim in between leaves no gap.
+    Note(data.ReadStore(fiber, shard, [&](machine::OrderedStore& store) {
+      return CheckStore(fiber, data, shard, store);
+    }));
     Note(log);
   }
 
@@ -76,11 +73,30 @@ class DataCheck final {
     agreed_[group] = std::max(agreed_[group], version);
   }
 
+  bool HasPeers() const {
+    return !plan_.forces_new_cluster && HasOtherVoterIn(list_, plan_.config.self);
+  }
+
+  absl::Status CheckStore(Fiber& fiber, StoredData& data, ShardId shard,
+                          machine::OrderedStore& store) {
+    for (const auto& [id, machine] : machines_) {
+      NoteAgreed(id, machine::ReadMachineVersion(fiber, *store.Group(id)->Snapshot()).value_or(0));
+      if (const auto log = extents_.find(id); log != extents_.end() && !HasPeers())
+        RETURN_IF_ERROR(data.CheckRowsReachLog(fiber, shard, store, id, log->second));
+    }
+    std::string table;
+    do {
+      RETURN_IF_ERROR(store.VerifyNextFile(fiber, &table).status());
+    } while (!table.empty());
+    return absl::OkStatus();
+  }
+
   // OUT_OF_RANGE: the log is older than the running member's.
-  absl::Status CheckLog(Fiber& fiber, StoredData& data, ShardId shard) const {
-    const bool has_peers = !plan_.forces_new_cluster && HasOtherVoterIn(list_, plan_.config.self);
-    ASSIGN_OR_RETURN(const auto ends, data.ReadLog(fiber, shard, has_peers));
-    for (const auto& [id, end] : ends) {
+  absl::Status CheckLog(Fiber& fiber, StoredData& data, ShardId shard) {
+    extents_.clear();
+    ASSIGN_OR_RETURN(extents_, data.ReadLog(fiber, shard, HasPeers()));
+    for (const auto& [id, extent] : extents_) {
+      const raft::Index end = extent.end;
       const auto applied = applied_.find(id);
       if (applied == applied_.end() || applied->second <= end) continue;
       return absl::OutOfRangeError(absl::StrCat(
@@ -106,6 +122,7 @@ class DataCheck final {
   const GroupMachines& machines_;
   RestartVerdict& verdict_;
   std::map<GroupId, uint32_t> agreed_;
+  std::map<GroupId, StoredData::LogExtent> extents_;  // of the shard that is being read
   std::map<GroupId, raft::Index> applied_;  // by the running process, before its log was read
 };
 

@@ -5,6 +5,7 @@
 #include <system_error>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "disk/access_probes.h"
 #include "disk/posix_disk.h"
@@ -16,6 +17,7 @@
 #include "framework/node/directory/outdated.h"
 #include "framework/node/peers/peer_schemes.h"
 #include "net/bind_probe.h"
+#include "net/socket_address.h"
 #include "server/backups/offloaded.h"
 #include "server/config/log_outputs.h"
 #include "server/directory/etcd_fence.h"
@@ -62,18 +64,18 @@ std::vector<runtime::Address> ListenAddressesOf(const replica::NodeOptions& node
   for (const auto* some : {&node.peer_listen, &node.client_listen, &node.client_listen_plain,
                            &node.metrics_listen, &node.metrics_listen_tls}) {
     for (const runtime::Address& one : *some) {
-      if (!one.starts_with("unix:")) all.push_back(replica::WithoutScheme(one));
+      if (!absl::StartsWith(one, net::kUnixPrefix)) all.push_back(replica::WithoutScheme(one));
     }
   }
   return all;
 }
 
 absl::Status ProbeSocketDirectoriesBlocking(const replica::NodeOptions& node) {
-  constexpr std::string_view kUnix = "unix:";
   for (const auto* some : {&node.client_listen, &node.client_listen_plain, &node.metrics_listen}) {
     for (const runtime::Address& one : *some) {
-      if (!one.starts_with(kUnix)) continue;
-      const std::string directory = std::filesystem::path(one.substr(kUnix.size())).parent_path();
+      if (!absl::StartsWith(one, net::kUnixPrefix)) continue;
+      const std::string directory =
+          std::filesystem::path(one.substr(net::kUnixPrefix.size())).parent_path();
       if (!directory.empty())
         RETURN_IF_ERROR(WithSubject(one, disk::ProbeNewFileBlocking(directory)));
     }

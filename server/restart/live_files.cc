@@ -24,6 +24,7 @@ namespace {
 constexpr Duration kLiveFilesTimeout = Seconds(1);
 // For a segment that was missing or a copy, so that CheckReplacedSegments reads it.
 constexpr uint64_t kNoInode = 0;
+constexpr uint64_t kNewTableBytesMax = uint64_t{16} << 20;
 constexpr int kWrittenFileLooks = 4;
 constexpr Duration kWrittenFilePause = Milliseconds(50);
 
@@ -32,16 +33,42 @@ std::string PathInShard(const std::string& data_dir, ShardId shard, const std::s
 }
 
 // Empty if it cannot be listed.
-std::string ListWithTimesBlocking(const std::string& directory) {
-  std::string listing;
+FileStamps ListWithTimesBlocking(const std::string& directory) {
+  FileStamps listing;
   std::error_code error;
   for (std::filesystem::directory_iterator it(directory, error), end; !error && it != end;
        it.increment(error)) {
     std::error_code ignored;
-    absl::StrAppend(&listing, it->path().filename().string(), " ", it->file_size(ignored), " ",
-                    it->last_write_time(ignored).time_since_epoch().count(), "\n");
+    listing[it->path().filename()] = {it->file_size(ignored),
+                                      it->last_write_time(ignored).time_since_epoch().count()};
   }
-  return error ? "" : listing;
+  return error ? FileStamps() : listing;
+}
+
+// The store never changes a table that it has finished, so another program has. New tables are
+// read as far as that is cheap. The scrubber finds the rest, and damage that leaves no trace here.
+std::vector<std::string> TablesToVerify(const FileStamps& before, const FileStamps& now) {
+  std::vector<std::string> names;
+  uint64_t room = kNewTableBytesMax;
+  for (const auto& [name, stamp] : now) {
+    const auto known = before.find(name);
+    if (!name.ends_with(".sst") || (known != before.end() && known->second == stamp)) continue;
+    const bool is_new = known == before.end() || known->second.bytes < stamp.bytes;
+    if (is_new && stamp.bytes > room) continue;
+    if (is_new) room -= stamp.bytes;
+    names.push_back(name);
+  }
+  return names;
+}
+
+absl::Status VerifyTables(Fiber& fiber, machine::OrderedStore& store,
+                          const std::vector<std::string>& names) {
+  for (const std::string& name : names) {
+    // The store sorts its tables by "/NAME". For one that it does not list, it reads the next.
+    std::string before = "/" + name.substr(0, name.size() - 1);
+    RETURN_IF_ERROR(store.VerifyNextFile(fiber, &before).status());
+  }
+  return absl::OkStatus();
 }
 
 absl::Status CheckSegmentBlocking(const std::string& log, const replica::SegmentExtent& segment) {
@@ -230,15 +257,17 @@ absl::Status LiveFiles::CheckReplacedSegments(Fiber& fiber, runtime::Offload& of
 absl::Status LiveFiles::CheckTables(Fiber& fiber, runtime::Offload& offload, const ServePlan& plan,
                                     ShardId shard) {
   const std::string store = PathInShard(plan.data_dir, shard, plan.config.node.store_name);
-  std::string listing = Offloaded(fiber, offload, [&] { return ListWithTimesBlocking(store); });
+  FileStamps listing = Offloaded(fiber, offload, [&] { return ListWithTimesBlocking(store); });
   // An idle node does not replay its manifest again and again.
-  std::string& opened_files = shards_[shard.value()].opened_files;
+  FileStamps& opened_files = shards_[shard.value()].opened_files;
   if (!listing.empty() && listing == opened_files) return absl::OkStatus();
   if (listing.empty())
     return absl::DataLossError(absl::StrCat("its store ", store, " has no files"));
   absl::StatusOr<StoredData> data = StoredData::Unlock(fiber, plan, offload);
   if (!data.ok()) return absl::OkStatus();  // HostRehearsal judges the keys
-  const absl::Status opened = data->ReadStore(fiber, shard);
+  const std::vector<std::string> tables = TablesToVerify(opened_files, listing);
+  const absl::Status opened = data->ReadStore(
+      fiber, shard, [&](machine::OrderedStore& rows) { return VerifyTables(fiber, rows, tables); });
   if (opened.ok()) opened_files = std::move(listing);
   return absl::IsAborted(opened) ? absl::OkStatus() : opened;
 }

@@ -15,6 +15,14 @@
 
 namespace lockstep::server {
 
+struct FileStamp final {
+  uint64_t bytes = 0;
+  int64_t modified_ns = 0;
+
+  bool operator==(const FileStamp&) const = default;
+};
+using FileStamps = std::map<std::string, FileStamp>;  // by name
+
 // An open file or directory goes on working after it was deleted, replaced or covered by a mount.
 class LiveFiles final {
  public:
@@ -41,7 +49,7 @@ class LiveFiles final {
     Pin store;  // only the shard's own thread uses it
     Pin log;
     std::map<uint64_t, uint64_t> segment_inodes;  // by sequence, when the log was last sound
-    std::string opened_files;                     // the store's listing when it last opened
+    FileStamps opened_files;                      // the store's, when it last opened
   };
 
   std::optional<InUse> AskShard(Fiber& fiber, runtime::Environment& environment, ShardId shard);

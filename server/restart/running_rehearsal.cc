@@ -4,10 +4,13 @@
 #include <memory>
 #include <utility>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "disk/file_thread.h"
 #include "disk/rereading.h"
 #include "framework/base/status_macros.h"
+#include "framework/health/assessment.h"
+#include "framework/node/timeouts.h"
 #include "lockstep/outside_network.h"
 #include "server/backups/offloaded.h"
 #include "server/restart/host_rehearsal.h"
@@ -24,6 +27,13 @@ constexpr char kHungFileAdvice[] =
     "Keep it running. On its host, look for a disk or a network mount that does not answer.";
 constexpr char kThreadsAdvice[] =
     "On its host, raise the limit of threads: ulimit -u, TasksMax or pids.max.";
+
+// Not above 0: there is none, or the default.
+int64_t QuotaOf(const ServePlan& plan) {
+  const auto flag = plan.shared_settings.find("quota-backend-bytes");
+  int64_t bytes = 0;
+  return flag != plan.shared_settings.end() && absl::SimpleAtoi(flag->second, &bytes) ? bytes : 0;
+}
 
 struct HostVerdict final {
   diagnostics::RehearsedStart start{};  // without `peers`
@@ -92,6 +102,9 @@ class RunningRehearsal final {
   RunningRehearsal(const ServePlan& running, std::string service, const disk::DataDirectory& held,
                    replica::ShardDirectory& shards, replica::NodeOptions& options)
       : running_(running.config),
+        running_quota_(QuotaOf(running)),
+        shards_(shards),
+        group_(options.group),
         detached_(std::make_shared<DetachedRehearsal>(running, std::move(service))),
         held_(held),
         live_files_(held.path(), shards, options) {}
@@ -129,11 +142,29 @@ class RunningRehearsal final {
         CheckStaysServingBlocking(running_, plan.config, start.obstacles);
       });
     }
+    CheckQuota(fiber, environment, QuotaOf(plan), start.obstacles);
     CheckForcedStart(fiber, environment.offload, *start.peers, plan, list, start.obstacles);
     return start;
   }
 
  private:
+  // The start would succeed, and the first write would then stop those of the whole cluster.
+  void CheckQuota(Fiber& fiber, runtime::Environment& environment, int64_t quota,
+                  std::vector<diagnostics::Obstacle>& obstacles) const {
+    if (quota <= 0 || (running_quota_ > 0 && quota >= running_quota_)) return;
+    const auto used =
+        static_cast<int64_t>(replica::GroupClient(environment, shards_, group_)
+                                 .StoreBytes(fiber, fiber.now() + replica::kLocalTimeout)
+                                 .value_or(0));
+    if (used < quota) return;
+    obstacles.push_back(
+        {absl::StrCat("its configuration lowers --quota-backend-bytes to ",
+                      health::ShownBytes(quota), ", but its store has ", health::ShownBytes(used),
+                      ", so it may refuse writes"),
+         "Raise the quota in its configuration, or delete data and run lockstep defrag first.",
+         Condition::Severity::kWarning});
+  }
+
   // False once the member's URL was changed for the move. Behind NAT it may not reach itself, so
   // the ports are compared first.
   bool IsReachedAtOldAddress(Fiber& fiber, runtime::Network& network,
@@ -151,6 +182,9 @@ class RunningRehearsal final {
   }
 
   const replica::NodeConfig running_;
+  const int64_t running_quota_;
+  replica::ShardDirectory& shards_;
+  const GroupId group_;
   const std::shared_ptr<DetachedRehearsal> detached_;
   const disk::DataDirectory& held_;
   LiveFiles live_files_;

@@ -12,6 +12,7 @@
 #include "framework/log/sync_mark.h"
 #include "framework/node/directory/identity.h"
 #include "framework/node/storage/lost_tail.h"
+#include "framework/replica/state_gap.h"
 #include "framework/store/real_env.h"
 #include "framework/store/rocks_store.h"
 #include "server/backups/offloaded.h"
@@ -68,6 +69,7 @@ absl::Status StoredData::ReadStore(Fiber& fiber, ShardId shard, const UseStore& 
   rocks.cache_bytes = rocks.write_buffer_bytes = kReadOnlyStoreBytes;
   rocks.scattered = true;  // so that it loads the indexes of hardly any table
   rocks.checks_table_sizes = true;
+  rocks.offload = &offload_;
   return ReadBesideWriter(fiber, [&] {
     auto opened =
         Offloaded(fiber, offload_, [&] { return store::RocksStore::OpenReadOnly(rocks); });
@@ -80,21 +82,36 @@ absl::Status StoredData::ReadStore(Fiber& fiber, ShardId shard, const UseStore& 
           absl::StrCat("its store ", rocks.path,
                        " does not open: ", absl::StripAsciiWhitespace(opened.status().message())));
     }
-    if (use) use(**opened);
+    absl::Status used = use ? use(**opened) : absl::OkStatus();
     offload_.Run(fiber, runtime::Lane::kGeneral, [&] { opened->reset(); });
-    return absl::OkStatus();
+    return used;
   });
 }
 
-absl::StatusOr<std::map<GroupId, raft::Index>> StoredData::ReadLog(Fiber& fiber, ShardId shard,
-                                                                   bool has_peers) {
+absl::Status StoredData::CheckRowsReachLog(Fiber& fiber, ShardId shard,
+                                           machine::OrderedStore& store, GroupId group,
+                                           const LogExtent& log) {
+  replica::SnapshotStore snapshots(*disk_, replica::ShardPath(shard) + "/snapshots");
+  // The log may start with voters that have left since.
+  const raft::SnapshotMeta start{log.start.index, log.start.term, {}};
+  const absl::Status gap = replica::CheckGapCanBeFilled(
+      fiber, {group, plan_.config.self, start, {}}, *store.Group(group), snapshots);
+  if (!absl::IsDataLoss(gap)) return absl::OkStatus();
+  return absl::DataLossError(absl::StrCat(
+      "its store is older than its log, as after a copy of its MANIFEST: the rows of group ",
+      group.value(), " end before entry ", log.start.index.value(), ", where the log starts"));
+}
+
+absl::StatusOr<std::map<GroupId, StoredData::LogExtent>> StoredData::ReadLog(Fiber& fiber,
+                                                                             ShardId shard,
+                                                                             bool has_peers) {
   const std::string directory = replica::ShardPath(shard);
   ASSIGN_OR_RETURN(const replica::Identity identity,
                    replica::ReadIdentity(fiber, *disk_, directory));
-  std::map<GroupId, raft::Index> ends;
+  std::map<GroupId, LogExtent> extents;
   // CheckLogIsPresent says whether there has to be one.
   ASSIGN_OR_RETURN(const bool exists, disk_->Exists(fiber, directory + "/log"));
-  if (!exists) return ends;
+  if (!exists) return extents;
   const replica::LogIdentity owner{identity.cluster, identity.node, shard};
   // As in ReconcileLogEnd, the outcomes vouch for the end of a log whose sync mark cannot.
   const replica::SyncMark mark = replica::ReadSyncMark(fiber, *disk_, directory + "/log", owner);
@@ -108,10 +125,10 @@ absl::StatusOr<std::map<GroupId, raft::Index>> StoredData::ReadLog(Fiber& fiber,
                                               "/log does not open: ", log.status().message()));
     }
     for (const auto& [id, group] : log->groups)
-      ends[id] = group.entries.empty() ? group.snapshot.index : group.entries.back().index;
+      extents[id] = {group.snapshot, group.snapshot.index + group.entries.size()};
     return replica::CheckLogCoversOutcomes(log->groups, outcomes, directory);
   }));
-  return ends;
+  return extents;
 }
 
 bool HasOtherVoterIn(const replica::MemberList& list, NodeId self) {

@@ -16,7 +16,12 @@ namespace lockstep::server {
 // changed too quickly for a verdict.
 class StoredData final {
  public:
-  using UseStore = std::function<void(machine::OrderedStore&)>;
+  // Its error counts as that of the store, and it may be called again.
+  using UseStore = std::function<absl::Status(machine::OrderedStore&)>;
+  struct LogExtent final {
+    raft::SnapshotMeta start;
+    raft::Index end;
+  };
 
   // Fails while a change of the encryption is unfinished, which only a start can read.
   static absl::StatusOr<StoredData> Unlock(Fiber& fiber, const ServePlan& plan,
@@ -25,9 +30,11 @@ class StoredData final {
   // Opens the store, which proves that each file of its manifest is there and whole. OK if
   // there is none.
   absl::Status ReadStore(Fiber& fiber, ShardId shard, const UseStore& use = nullptr);
-  // Reads the whole log, and returns the last index of each group.
-  absl::StatusOr<std::map<GroupId, raft::Index>> ReadLog(Fiber& fiber, ShardId shard,
-                                                         bool has_peers);
+  // Reads the whole log.
+  absl::StatusOr<std::map<GroupId, LogExtent>> ReadLog(Fiber& fiber, ShardId shard, bool has_peers);
+  // For a sole voter, whose log was read before the store. DATA_LOSS: the rows end before the log.
+  absl::Status CheckRowsReachLog(Fiber& fiber, ShardId shard, machine::OrderedStore& store,
+                                 GroupId group, const LogExtent& log);
 
  private:
   StoredData(const ServePlan& plan, runtime::Offload& offload) : plan_(plan), offload_(offload) {}

@@ -7,10 +7,11 @@ import pathlib
 import socket
 import time
 
-from backup_schedules import make_target
+from any_service import restart
+from backup_schedules import make_target, with_failing_files
 from doctor import await_finding, await_health, doctor, start_healthy
 from hung_files import Mount
-from restart_check import member_check, new_key
+from restart_check import fill, member_check, new_key
 from support import Cluster, check, main, run, wait_until
 from tls import authority, issue, made, secured, use_certificate
 
@@ -118,6 +119,33 @@ def a_member_loses_its_backup_directory(tools, directory):
         await_health(tools, first)
 
 
+def a_large_backup_is_overwritten_in_the_middle(tools, directory):
+    target = pathlib.Path(make_target(directory))
+    with Cluster(tools.serve, 1, directory) as cluster:
+        node = start_healthy(tools, cluster)
+        fill(node, 20)
+        restart(tools, node, "--backup-target", str(target), "--backup-unencrypted", "--backup-schedule", "daily:every=24h")
+        marker = wait_until("a backup", lambda: list(target.glob("*.verified")), 60)[0]
+        await_health(tools, node)
+        with open(marker.with_suffix(""), "r+b") as backup:
+            backup.seek(10 << 20)
+            backup.write(bytes(4096))
+        wait_until("another backup", lambda: doctor(tools, node) and set(target.glob("*.verified")) - {marker}, 60)
+        check(not marker.exists() and "backup.unreadable" in node.log(), "the damaged backup still counts")
+
+
+def the_audit_log_takes_no_more(tools, directory):
+    rules = pathlib.Path(directory, "rules")
+    rules.write_text("")
+    with Cluster(with_failing_files(tools, rules) + tools.serve, 1, directory, extra=["--audit-log"]) as cluster:
+        node = start_healthy(tools, cluster)
+        rules.write_text("write */audit.log ENOSPC\n")
+        check(tools.put(node, "k", "v").returncode == 0, "the put failed")
+        check("1 records wait" in await_finding(tools, node, "audit_log", node.name)["problem"], "no count")
+        rules.write_text("")
+        await_health(tools, node)
+
+
 def a_key_from_a_pipe_is_no_trouble(tools, directory):
     certs = authority(tools, directory)
     use_certificate(tools, certs)
@@ -154,4 +182,5 @@ def renewed_revocation_lists_are_not_kept(tools, directory):
 
 if __name__ == "__main__":
     main([the_first_doctor_shows_a_slow_rehearsal, applications_lose_their_ca, a_member_loses_its_backup_directory,
-          a_key_from_a_pipe_is_no_trouble, renewed_revocation_lists_are_not_kept])
+          a_key_from_a_pipe_is_no_trouble, renewed_revocation_lists_are_not_kept, a_large_backup_is_overwritten_in_the_middle,
+          the_audit_log_takes_no_more])

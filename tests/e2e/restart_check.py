@@ -369,6 +369,51 @@ def a_copy_in_the_place_of_a_file_that_is_written(tools, directory):
         await_health(tools, node)
 
 
+def a_manifest_that_is_linked_back_or_copied_back(tools, directory):
+    with Cluster(tools.serve, 1, directory) as cluster:
+        node = start_healthy(tools, cluster)
+        manifest, aside = max(pathlib.Path(node.data_dir).glob("shard-0/state/MANIFEST-*")), directory + "/aside"
+        os.link(manifest, aside)
+        manifest.unlink()
+        os.rename(aside, manifest)
+        await_health(tools, node)
+        check(run(node.command + ["--check-restart"]).returncode == 0, "a sound member is refused")
+        shutil.copy2(manifest, aside)
+        os.rename(aside, manifest)
+
+        def is_refused():
+            fill(node, 16)
+            return "older than its log" in run(node.command + ["--check-restart"]).stderr
+        wait_until("a refusal, once the log is trimmed", is_refused, 90)
+
+
+def a_table_that_is_overwritten(tools, directory):
+    with Cluster(tools.serve, 1, directory) as cluster:
+        node = start_healthy(tools, cluster)
+        fill(node, 20)
+        restart(tools, node, "--log-level=debug")
+        await_health(tools, node)
+        wait_until("the first scrub", lambda: "scrub.pass" in node.log(), 60)
+        table = max(pathlib.Path(node.data_dir).glob("shard-0/state/*.sst"), key=os.path.getsize)
+        with open(table, "r+b") as file:
+            file.seek(table.stat().st_size // 3)
+            file.write(bytes(4096))
+        await_obstacle(tools, node, node, table.name + " is damaged")
+        check(table.name + " is damaged" in run(node.command + ["--check-restart"]).stderr, "--check-restart misses it")
+
+
+def a_quota_below_the_present_use(tools, directory):
+    with Cluster(tools.serve, 1, directory) as cluster:
+        config = pathlib.Path(directory, "node.yml")
+        text = move_flags_to(config, cluster.nodes[0], tools.serve[:2])
+        node = start_healthy(tools, cluster)
+        fill(node, 6)
+        config.write_text(text + "quota-backend-bytes: 4000000\n")
+        await_obstacle(tools, node, node, "lowers --quota-backend-bytes")
+        config.write_text(text + "quota-backend-bytes: 400000000\n")
+        await_health(tools, node)
+
+
 def the_advice_for_a_lost_table_works(tools, directory):
     with Cluster(tools.serve, 3, directory) as cluster:
         first, third = start_healthy(tools, cluster), cluster.nodes[2]
@@ -487,4 +532,5 @@ if __name__ == "__main__":
           a_copy_in_the_place_of_a_file_that_is_written, the_advice_for_a_lost_table_works, trimming_and_compaction_raise_no_alarm,
           a_log_file_that_cannot_be_written, a_mistyped_peer_url_a_forced_start_and_a_password,
           a_program_that_is_older_than_the_agreed_version, a_services_own_flag_and_a_replaced_program,
-          clients_would_lose_their_address])
+          clients_would_lose_their_address, a_manifest_that_is_linked_back_or_copied_back, a_table_that_is_overwritten,
+          a_quota_below_the_present_use])
