@@ -7,6 +7,7 @@
 
 #include "framework/base/limits.h"
 #include "framework/base/mutant_on.h"
+#include "framework/replica/divergence_alarm.h"
 #include "framework/replica/mutants.h"
 #include "tests/sim/cluster/small_cluster.h"
 
@@ -268,6 +269,7 @@ bool FailOverBesideFullLog(int earlier, uint64_t lacking) {
   bool is_closed = false;
   SmallCluster cluster(1, [&](replica::NodeOptions& options) {
     SmallLogs(Milliseconds(40), Milliseconds(40))(options);
+    options.is_new_cluster = true;
     options.replay.build = 1;
     options.replay.compares_builds = true;
     if (options.peer_advertise.front() == "n3:2380")
@@ -279,6 +281,7 @@ bool FailOverBesideFullLog(int earlier, uint64_t lacking) {
   const uint64_t heir = 3 - leader;
   for (int i = 0; i < earlier; ++i) CHECK(ProposeOne(cluster, leader));
   cluster.world().RunFor(Seconds(3));
+  CHECK(replica::DivergenceAlarm::Of(*cluster.replica(3)).builds().has_group_build());
   is_closed = true;
   const raft::Raft& full = cluster.replica(3)->raft();
   const raft::Raft& next = cluster.replica(heir)->raft();
