@@ -9,6 +9,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/str_replace.h"
 #include "workloads/components/http_port.h"
 #include "workloads/components/trials.h"
 
@@ -58,7 +59,11 @@ class HttpClientTrial final : public Trial {
     reply.closes = framing == 2 || OneIn(5);
     if (reply.closes) reply.bytes += "Connection: close\r\n";
     if (framing == 0) reply.bytes += Text("Content-Length: ", reply.body.size(), "\r\n");
+    if (framing == 1 && reply.closes && OneIn(2)) reply.bytes += "Content-Length:\r\n 1\r\n";
     reply.bytes += framing == 1 ? "Transfer-Encoding: chunked\r\n\r\n" : "\r\n";
+    // A client must also read the heads of sloppy servers.
+    if (OneIn(4)) absl::StrReplaceAll({{" X\r\n", "\r\n"}, {"Tag: ", "Tag :\r\n\t"}}, &reply.bytes);
+    if (OneIn(4)) absl::StrReplaceAll({{"\r\n", "\n"}}, &reply.bytes);
     if (is_head) reply.body.clear();
     if (!reply.body.empty()) reply.bytes += framing == 1 ? Chunk(reply.body) : reply.body;
     if (!is_head && framing == 1) reply.bytes += Chunk("");
