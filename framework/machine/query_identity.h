@@ -11,6 +11,9 @@ class QueryIdentity {
   virtual ~QueryIdentity() = default;
   // The part of the request by which a replica recognizes a query that has crashed it.
   virtual std::string_view IdentityOfQuery(std::string_view request) const = 0;
+  // Whether it tries a migration. A process that ends inside is blamed on it at once, because the
+  // operator's command would go on to end each next leader.
+  virtual bool IsTrial(std::string_view request) const = 0;
 };
 
 }  // namespace lockstep::machine

@@ -88,7 +88,8 @@ const char* NameOfCause(CrashCause cause) {
     case CrashCause::kExit:
       return "a call of exit";
     case CrashCause::kSilentEnd:
-      return "a call of _exit or a kill, perhaps for its memory (two processes ended in it)";
+      return "a call of _exit or a kill, perhaps for its memory (if another group is held too, "
+             "that one may be the cause, so retry before you skip)";
     case CrashCause::kNone:
       break;
   }
@@ -136,6 +137,13 @@ void CrashFile::Maintain(Fiber& fiber) {
     CountSilentEnd(*call);
     AddFreeSlots();
   }
+  has_silent_ends_ = std::ranges::count(slots_, CrashCause::kSilentEnd, &CrashRecord::cause) > 0;
+}
+
+bool CrashFile::HasSilentEnd(const CrashRecord& call) const {
+  return std::ranges::any_of(slots_, [&](const CrashRecord& record) {
+    return record.cause == CrashCause::kSilentEnd && IsSameCall(record, call);
+  });
 }
 
 std::vector<CrashRecord>::iterator CrashFile::FindFreeSlot() {
@@ -153,7 +161,7 @@ void CrashFile::AddFreeSlots() {
 void CrashFile::CountSilentEnd(const CrashRecord& call) {
   // A query that a kill has met may never come again.
   if (std::ranges::count_if(slots_, IsSuspect) >= kSuspectsMax) EraseIf(IsSuspect);
-  Add(call);
+  for (int end = 0; end < std::max<int>(call.count, 1); ++end) Add(call);
   loaded_.clear();
   std::ranges::copy_if(slots_, std::back_inserter(loaded_), IsCrash);
 }

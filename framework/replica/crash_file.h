@@ -97,7 +97,10 @@ class CrashFile final {
   // Until then, callers should watch their calls. Each turn of a call costs two writes.
   void WatchCalls(MonoTime until) { watched_until_ = until; }
   bool IsWatching(MonoTime now) const { return now < watched_until_; }
-  // `call` is free if none runs.
+  // A call that a process has ended in stays watched, so that its return or its next end counts.
+  bool has_silent_ends() const { return has_silent_ends_; }
+  bool HasSilentEnd(const CrashRecord& call) const;
+  // `call` is free if none runs. An end inside it counts as so many as its `count`, or as one.
   void NoteRunning(const CrashRecord& call);
   // The call is no suspect any more.
   void NoteReturned(const CrashRecord& call);
@@ -117,6 +120,7 @@ class CrashFile final {
   std::vector<CrashRecord> loaded_;  // without the suspected loops of this process
   size_t last_added_ = SIZE_MAX;
   bool has_erased_loop_ = false;
+  bool has_silent_ends_ = false;  // as of the last Maintain
   const uint64_t boot_;
   MonoTime watched_until_;
   std::optional<CrashRecord> ended_in_;  // the previous process, until that is counted

@@ -35,10 +35,15 @@ class CrashedQueries::Witness final : public CrashWitness {
   Witness(const CrashedQueries& queries, std::string_view request, const machine::Step* step,
           Fiber& fiber)
       : queries_(queries), request_(request), step_(step) {
-    // Only a typed service has steps. Nobody needs to watch the framework's own state machines.
-    const bool is_users = step != nullptr || queries.is_changing_program_;
-    if (is_users && queries.file_ != nullptr && queries.file_->IsWatching(fiber.now()))
-      watched_.emplace(fiber, *queries.file_, RecordOf(CrashCause::kSilentEnd));
+    // Only a typed service has steps and identities. The framework's own machines need no watch.
+    CrashFile* const file = queries.file_;
+    if (file == nullptr || (step == nullptr && queries.identity_ == nullptr)) return;
+    const bool is_trial = step == nullptr && queries.identity_->IsTrial(request);
+    const bool is_due = is_trial || file->IsWatching(fiber.now());
+    if (!is_due && !file->has_silent_ends()) return;
+    CrashRecord call = RecordOf(CrashCause::kSilentEnd);
+    call.count = is_trial ? kSilentEndsMax : 1;
+    if (is_due || file->HasSilentEnd(call)) watched_.emplace(fiber, *file, call);
   }
   Witness(const Witness&) = delete;
   Witness& operator=(const Witness&) = delete;
@@ -85,7 +90,8 @@ void CrashedQueries::Load(MonoTime now, runtime::Trace& trace) {
   if (file_ == nullptr) return;
   for (const CrashRecord& record : file_->Of(group_)) {
     if (record.index > 0) continue;
-    const bool has_repeated = record.count > 1;
+    const bool has_repeated =
+        record.count > (record.cause == CrashCause::kSilentEnd ? kSilentEndsMax : 1);
     refused_until_[record.culprit.call] = has_repeated ? kNoDeadline : now + kFirstQueryRefusal;
     if (record.culprit.handler != 0) {
       const std::string handler = absl::CHexEscape(std::string(record.culprit.NameText()));

@@ -14,7 +14,6 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "framework/machine/apply_step.h"
-#include "framework/machine/changing_program.h"
 #include "framework/machine/query_identity.h"
 #include "framework/machine/state_machine.h"
 #include "framework/replica/crash_file.h"
@@ -60,7 +59,6 @@ class CrashedQueries final {
   const GroupId group_;
   machine::StateMachine* const machine_;
   const machine::QueryIdentity* const identity_ = dynamic_cast<machine::QueryIdentity*>(machine_);
-  const bool is_changing_program_ = dynamic_cast<machine::ChangingProgram*>(machine_) != nullptr;
   CrashFile* const file_;
   const uint64_t program_;
   std::map<uint64_t, MonoTime> refused_until_;  // by Culprit::call

@@ -30,8 +30,8 @@ void ReportBacklog(const Backlog& backlog, uint32_t version, std::vector<Conditi
            WithError(absl::StrCat(work.stuck, " messages of the outbox ", Quoted(work.name),
                                   " keep failing"),
                      work.error),
-           {{"Repair their receiver; they are then delivered within a minute. To give one up, pass "
-             "its id to "
+           {{"Repair their receiver; they are then delivered within a minute. If their handler "
+             "fails or crashes, deploy a corrected program. To give one up, pass its id to "
              "`lockstep outbox drop`.",
              "lockstep outbox list"}});
     }

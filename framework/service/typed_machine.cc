@@ -180,6 +180,10 @@ class TypedMachine final : public machine::StateMachine,
     return call.message.substr(std::min(sizeof(int64_t), call.message.size()));
   }
 
+  bool IsTrial(std::string_view request) const override {
+    return SplitRequest(request).method == kTrialQuery;
+  }
+
   void SetTrace(runtime::Trace& trace) override { output_.set_trace(trace); }
 
  private:
