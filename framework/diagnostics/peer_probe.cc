@@ -71,8 +71,9 @@ PeerProbe ProbeAddress(Fiber& fiber, runtime::Network& network, const runtime::A
   if (!probe.failure.empty()) return probe;
   probe = attempt(kProbeKibibytes, Seconds(3));
   if (probe.failure.empty()) return probe;
-  return {absl::StrCat("a small message arrives, but one of ", kProbeKibibytes,
-                       " KiB does not, as with a wrong MTU or a proxy's limit")};
+  return {
+      absl::StrCat("a small message arrives, but one of ", kProbeKibibytes,
+                   " KiB does not, as with a wrong MTU, a proxy's limit, or a slow or lossy link")};
 }
 
 }  // namespace

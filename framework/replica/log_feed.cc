@@ -30,8 +30,9 @@ constexpr uint64_t kTimesTheState = 2;
 // was sent.
 class Feed final {
  public:
-  Feed(Replica& replica, const Log& log, NodeId to, const std::function<bool()>& is_wanted)
-      : replica_(replica), log_(log), to_(to), is_wanted_(is_wanted) {}
+  Feed(Replica& replica, const Log& log, NodeId to, const std::function<bool()>& is_wanted,
+       const FeedQueue& queue)
+      : replica_(replica), log_(log), to_(to), is_wanted_(is_wanted), queue_(queue) {}
 
   absl::Status Run(Fiber& fiber) {
     if (!StillNeeded()) return absl::FailedPreconditionError("it wants the state");
@@ -53,6 +54,12 @@ class Feed final {
   }
 
  private:
+  struct Append final {
+    raft::Index last;
+    uint64_t queue_end = 0;
+    bool was_waiting = false;  // in the queue, at the last look
+  };
+
   bool StillNeeded() const {
     if (!is_wanted_()) return false;
     const std::optional<raft::PeerStatus> peer = replica_.Peer(to_);
@@ -114,8 +121,8 @@ class Feed final {
     CHECK_EQ(request.entries.front().index, next_);
     next_ = request.entries.back().index + 1;
     before_ = request.entries.back().term;
-    under_way_.push_back(request.entries.back().index);
     replica_.SendFromLog(to_, std::move(request));
+    under_way_.push_back({next_ - 1, queue_.end()});
   }
 
   absl::Status AwaitAnswer(Fiber& fiber) {
@@ -126,18 +133,32 @@ class Feed final {
     if (peer.recently_active) active_at_ = fiber.now();
     // It has refused the guess, as after an absence during which the leader changed.
     if (peer.next < first_) return BeginIfWorthIt(fiber.now());
-    while (!under_way_.empty() && under_way_.front() <= peer.match) {
+    while (!under_way_.empty() && under_way_.front().last <= peer.match) {
       under_way_.pop_front();
       heard_at_ = fiber.now();
       attempts_ = 0;
     }
     if (fiber.now() < heard_at_ + patience) return absl::OkStatus();
+    if (IsStillLeaving()) {
+      heard_at_ = fiber.now();
+      return absl::OkStatus();
+    }
     if (attempts_ == 0) stalled_since_ = heard_at_;
     if (++attempts_ >= kAttempts && !MayBeInstalling(fiber.now())) {
       return absl::DeadlineExceededError("it takes no entries");
     }
     Begin(fiber.now());
     return absl::OkStatus();
+  }
+
+  // On a slow link, copies would queue behind the originals until the follower never catches up.
+  // So an append gets its whole time after it has left. A stuck connection ends by itself.
+  bool IsStillLeaving() {
+    if (under_way_.empty()) return false;
+    // The newest one, because copies of the others could not overtake it anyway.
+    Append& newest = under_way_.back();
+    const bool is_waiting = queue_.front() < newest.queue_end;
+    return std::exchange(newest.was_waiting, is_waiting) || is_waiting;
   }
 
   // A follower takes few entries while it installs a snapshot. Another one would restart that.
@@ -150,22 +171,29 @@ class Feed final {
   const Log& log_;
   const NodeId to_;
   const std::function<bool()>& is_wanted_;
+  const FeedQueue& queue_;
   raft::Index first_;                 // that was sent since Begin
   raft::Index next_;                  // to be sent
   std::optional<raft::Term> before_;  // of the entry before it, if that is known
   std::deque<raft::Entry> ready_;
-  std::deque<raft::Index> under_way_;  // where each append ends
-  MonoTime heard_at_;                  // or began
-  MonoTime active_at_;                 // when the follower last showed that it is alive
-  MonoTime stalled_since_;             // valid if attempts_ > 0
+  std::deque<Append> under_way_;
+  MonoTime heard_at_;       // or began
+  MonoTime active_at_;      // when the follower last showed that it is alive
+  MonoTime stalled_since_;  // valid if attempts_ > 0
   int attempts_ = 0;
 };
 
 }  // namespace
 
 absl::Status FeedFromLog(Fiber& fiber, Replica& replica, const Log& log, NodeId to,
+                         const std::function<bool()>& is_wanted, const FeedQueue& queue) {
+  return Feed(replica, log, to, is_wanted, queue).Run(fiber);
+}
+
+absl::Status FeedFromLog(Fiber& fiber, Replica& replica, const Log& log, NodeId to,
                          const std::function<bool()>& is_wanted) {
-  return Feed(replica, log, to, is_wanted).Run(fiber);
+  const auto zero = [] { return uint64_t{0}; };
+  return FeedFromLog(fiber, replica, log, to, is_wanted, {zero, zero});
 }
 
 }  // namespace lockstep::replica

@@ -5,6 +5,7 @@
 #include <utility>
 #include <variant>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
 #include "framework/base/costly_checks.h"
@@ -57,6 +58,8 @@ struct PeerTransport::Peer final {
   std::deque<wire::GroupMessage> messages;
   std::deque<wire::Frame> frames;
   size_t queued_bytes = 0;  // of these, and of what is being written
+  uint64_t queue_end = 0;
+  const runtime::Stream* stream = nullptr;  // while a fiber writes to it
   bool connected = false;
   MonoTime answered_at;  // our last echo, or the dialing
   uint32_t version = 0;  // that it is dialed with
@@ -67,8 +70,16 @@ struct PeerTransport::Peer final {
 
   bool has_work() const { return !messages.empty() || !frames.empty(); }
   size_t TakeInto(std::string* buffer);
-  void Measure(MonoTime now, const runtime::Stream& stream) {
-    if (const auto counted = stream.CountDeliveries()) meter.Note(now, *counted);
+  void Count(size_t bytes) {
+    queued_bytes += bytes;
+    queue_end += bytes;
+  }
+  void Measure(MonoTime now) {
+    std::optional<runtime::DeliveryCounts> counted = stream->CountDeliveries();
+    if (!counted) return;
+    // The kernel's buffer is small. While it is empty, the queue is only a burst that has begun.
+    if (counted->unsent_bytes > 0) counted->unsent_bytes += queued_bytes;
+    meter.Note(now, *counted);
     counts.link = meter.trouble();
   }
   void Clear() {
@@ -116,7 +127,7 @@ void PeerTransport::Send(NodeId to, wire::GroupMessage message) {
       environment_.fault_points.Fire("peer.full_queue")) {
     return Drop(to);
   }
-  it->second->queued_bytes += bytes;
+  it->second->Count(bytes);
   it->second->messages.push_back(std::move(message));
   it->second->work.WakeOne();
 }
@@ -128,7 +139,7 @@ void PeerTransport::Send(NodeId to, wire::Frame frame) {
       environment_.fault_points.Fire("peer.full_queue")) {
     return Drop(to);
   }
-  it->second->queued_bytes += BytesOf(frame);
+  it->second->Count(BytesOf(frame));
   it->second->frames.push_back(std::move(frame));
   it->second->work.WakeOne();
 }
@@ -147,6 +158,22 @@ uint32_t PeerTransport::VersionOf(NodeId peer) const {
 bool PeerTransport::IsConnected(NodeId peer) const {
   const auto it = peers_.find(peer);
   return it != peers_.end() && it->second->connected;
+}
+
+uint64_t PeerTransport::QueueEnd(NodeId peer) const {
+  const auto it = peers_.find(peer);
+  return it != peers_.end() ? it->second->queue_end : 0;
+}
+
+uint64_t PeerTransport::QueueFront(NodeId peer) const {
+  const auto it = peers_.find(peer);
+  if (it == peers_.end() || it->second->stream == nullptr) return UINT64_MAX;
+  const Peer& to = *it->second;
+  const uint64_t unsent =
+      to.stream->CountDeliveries().value_or(runtime::DeliveryCounts()).unsent_bytes;
+  const uint64_t waiting = to.queued_bytes + unsent;
+  // A peer that has moved begins at position 0 again.
+  return waiting == 0 ? UINT64_MAX : to.queue_end - std::min(to.queue_end, waiting);
 }
 
 void PeerTransport::SetPeers(const std::map<NodeId, runtime::Address>& peers) {
@@ -246,8 +273,10 @@ void PeerTransport::RunPeer(Fiber& fiber, Peer& peer) {
       watch.Spawn("peer.watch",
                   [this, &peer, &dialed](Fiber& watching) { WatchPeer(watching, peer, *dialed); });
       peer.meter.OnNewConnection();
+      peer.stream = dialed->stream.get();
+      const absl::Cleanup forget_stream = [&peer] { peer.stream = nullptr; };
       const absl::Status ended = WriteTo(fiber, peer, *dialed);
-      peer.Measure(fiber.now(), *dialed->stream);
+      peer.Measure(fiber.now());
       peer.connected = peer.counts.is_connected = false;
       ++peer.counts.disconnects;
       lost_at = fiber.now();
@@ -333,7 +362,7 @@ absl::Status PeerTransport::WriteTo(Fiber& fiber, Peer& peer, const Dialed& dial
         peer.counts.is_connected = false;
     }
     const size_t taken = peer.has_work() ? peer.TakeInto(&buffer) : 0;
-    if (peer.meter.IsDue(fiber.now())) peer.Measure(fiber.now(), stream);
+    if (peer.meter.IsDue(fiber.now())) peer.Measure(fiber.now());
     stream.SetWriteDeadline(fiber.now() + options_.write_timeout);
     RETURN_IF_ERROR(stream.Write(fiber, buffer));
     peer.counts.sent_bytes += buffer.size();

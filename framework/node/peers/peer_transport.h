@@ -114,6 +114,10 @@ class PeerTransport final {
   uint32_t VersionOf(NodeId peer) const;
   // Whether this node's own connection to the peer is open.
   bool IsConnected(NodeId peer) const;
+  // Positions in the bytes that were ever queued for the peer: their end, and about how far they
+  // have left this host or were dropped; the largest number if none wait. That needs a system call.
+  uint64_t QueueEnd(NodeId peer) const;
+  uint64_t QueueFront(NodeId peer) const;
   uint64_t dropped_messages() const { return dropped_; }
   // Of those who are dialed.
   const std::map<NodeId, PeerCounts>& counts() const { return counts_; }

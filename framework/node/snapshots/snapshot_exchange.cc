@@ -59,7 +59,9 @@ void SnapshotExchange::SendOne(Fiber& fiber, const SnapshotOrder& order) {
            sending_.at({order.group, order.to}) == order.number;
   };
   if (!is_wanted()) return;
-  const absl::Status fed = FeedFromLog(fiber, *replica, parts_.log, order.to, is_wanted);
+  const FeedQueue queue{std::bind_front(&PeerTransport::QueueEnd, &parts_.transport, order.to),
+                        std::bind_front(&PeerTransport::QueueFront, &parts_.transport, order.to)};
+  const absl::Status fed = FeedFromLog(fiber, *replica, parts_.log, order.to, is_wanted, queue);
   parts_.environment.trace.Emit(
       runtime::TraceLevel::kInfo, "log.fed",
       {{"group", order.group.value()}, {"to", order.to.value()}, {"status", fed.ToString()}});
