@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <signal.h>
+#include <sys/stat.h>
 #include <sys/vfs.h>
 #include <time.h>
 #include <unistd.h>
@@ -63,6 +64,9 @@ void* RelayLines(void* argument) {
 }  // namespace
 
 bool LogRelay::IsNeededFor(const UniqueFd& file) {
+  struct stat status {};
+  if (fstat(file.get(), &status) == 0 && (S_ISFIFO(status.st_mode) || S_ISSOCK(status.st_mode)))
+    return true;
   struct statfs mount {};
   return fstatfs(file.get(), &mount) == 0 &&
          std::ranges::count(kRemoteFileSystems, static_cast<uint32_t>(mount.f_type)) != 0;

@@ -1,5 +1,5 @@
-// A write to a network mount can block for as long as its server is away. LogRelay takes a log's
-// lines through a pipe, so that only its own thread waits.
+// A write to a network mount, a pipe or a socket can block for as long as the other side is away.
+// LogRelay takes a log's lines through a pipe of its own, so that only its own thread waits.
 #ifndef LOCKSTEP_NET_LOG_RELAY_H_
 #define LOCKSTEP_NET_LOG_RELAY_H_
 
@@ -14,8 +14,8 @@ namespace lockstep::net {
 
 class LogRelay final {
  public:
-  // Whether the file is on a network or FUSE file system. A local file needs no relay, and without
-  // one it keeps the last lines before a crash. Blocks.
+  // Whether it is a pipe, a socket, or on a network or FUSE file system. A local file needs no
+  // relay, and without one it keeps the last lines before a crash. Blocks.
   static bool IsNeededFor(const UniqueFd& file);
 
   // Fails if the process is out of descriptors or threads.

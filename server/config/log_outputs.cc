@@ -49,20 +49,22 @@ absl::StatusOr<std::vector<std::string>> ParseLogOutputs(absl::string_view text)
 absl::StatusOr<LogOutputs> LogOutputs::OpenBlocking(const std::vector<std::string>& names) {
   LogOutputs outputs;
   for (const std::string& name : names) {
-    if (name == kStandardError || name == kStandardOutput) {
-      outputs.descriptors_.push_back(name == kStandardError ? STDERR_FILENO : STDOUT_FILENO);
-      continue;
-    }
-    net::UniqueFd file(open(name.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, kFileMode));
-    if (!file.valid()) return disk::ErrnoStatus(errno, "--log-outputs: open", name);
+    const bool is_standard = name == kStandardError || name == kStandardOutput;
+    const int standard = name == kStandardError ? STDERR_FILENO : STDOUT_FILENO;
+    net::UniqueFd file(
+        is_standard ? fcntl(standard, F_DUPFD_CLOEXEC, STDERR_FILENO + 1)
+                    : open(name.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, kFileMode));
+    if (!file.valid() && !is_standard) return disk::ErrnoStatus(errno, "--log-outputs: open", name);
     if (net::LogRelay::IsNeededFor(file)) {
       ASSIGN_OR_RETURN(auto relay, net::LogRelay::Start(std::move(file)));
       outputs.descriptors_.push_back(relay->descriptor());
       outputs.relays_.push_back(std::move(relay));
-      continue;
+    } else if (is_standard) {
+      outputs.descriptors_.push_back(standard);
+    } else {
+      outputs.descriptors_.push_back(file.get());
+      outputs.files_.push_back(std::move(file));
     }
-    outputs.descriptors_.push_back(file.get());
-    outputs.files_.push_back(std::move(file));
   }
   return outputs;
 }

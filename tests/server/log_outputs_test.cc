@@ -31,7 +31,6 @@ TEST(LogOutputs, LinesAreAddedToAFile) {
     const auto outputs = LogOutputs::OpenBlocking({"stderr", path});
     ASSERT_TRUE(outputs.ok()) << outputs.status();
     ASSERT_EQ(outputs->descriptors().size(), 2u);
-    EXPECT_EQ(outputs->descriptors()[0], STDERR_FILENO);
     ASSERT_EQ(write(outputs->descriptors()[1], "new\n", 4), 4);
   }
   std::stringstream text;
