@@ -19,7 +19,7 @@ lockstep_library(server
     admin/diagnostics.cc admin/key_files.cc backups/backup_flags.cc backups/directory_target.cc backups/locations.cc backups/s3_settings.cc
     memory/cache_governor.cc memory/memory_plan.cc memory/node_memory.cc
     process/long_turns.cc process/memory_limit.cc process/process_figures.cc process/serve_process.cc process/service_manager.cc directory/encryption_keys.cc
-    backups/s3_access.cc config/dialing_tls.cc directory/scratch_directory.cc process/host_limits.cc process/loop_watch.cc
+    backups/s3_access.cc config/dialing_tls.cc directory/scratch_directory.cc process/host_limits.cc process/process_health.cc process/loop_watch.cc
     restart/certificate_gate.cc restart/check_restart.cc restart/host_rehearsal.cc restart/running_rehearsal.cc restart/tls_trials.cc
     backups/target_check.cc process/client_refusals.cc
     process/program_file.cc restart/data_check.cc restart/live_files.cc restart/peer_rehearsal.cc restart/stored_data.cc
@@ -34,7 +34,7 @@ lockstep_library(server
     admin/diagnostics.h admin/key_files.h backups/backup_flags.h backups/directory_target.h backups/locations.h backups/offloaded.h backups/s3_settings.h
     memory/cache_governor.h memory/memory_plan.h memory/node_memory.h
     process/long_turns.h process/memory_limit.h process/process_figures.h process/serve_process.h process/service_manager.h directory/encryption_keys.h
-    backups/s3_access.h config/dialing_tls.h directory/scratch_directory.h process/host_limits.h process/loop_watch.h
+    backups/s3_access.h config/dialing_tls.h directory/scratch_directory.h process/host_limits.h process/process_health.h process/loop_watch.h
     restart/certificate_gate.h restart/check_restart.h restart/host_rehearsal.h restart/rehearsal_loop.h restart/running_rehearsal.h restart/tls_trials.h
     backups/target_check.h process/client_refusals.h
     config/next_program.h process/program_file.h restart/data_check.h restart/live_files.h restart/peer_rehearsal.h restart/stored_data.h

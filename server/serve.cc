@@ -41,6 +41,7 @@
 #include "server/process/long_turns.h"
 #include "server/process/loop_watch.h"
 #include "server/process/process_figures.h"
+#include "server/process/process_health.h"
 #include "server/restart/certificate_gate.h"
 #include "server/restart/running_rehearsal.h"
 #include "server/serve_force.h"
@@ -252,6 +253,7 @@ absl::Status ServeWith(const net::JsonTrace::Options& lines, ServePlan& plan,
   replica::NodeShared shared(plan.config.shards);
   AddRestartRehearsal(plan, service.name(), *directory, shared.directory, options);
   AddHostLimitChecks(plan, options);
+  AddProcessChecksBlocking(directory->path(), options);
   LongTurns long_turns;
   long_turns.AddHealthCheck(options);
   ClientRefusals refusals;
@@ -279,7 +281,10 @@ absl::Status ServeWith(const net::JsonTrace::Options& lines, ServePlan& plan,
     trace.Emit(runtime::TraceLevel::kWarning, "serve.etcd_not_fenced",
                {{"reason", fenced.message()}});
   }
-  return NodeRun(*runtime, options, shared, plan.client_threads).Run(owner, long_turns, refusals);
+  RETURN_IF_ERROR(
+      NodeRun(*runtime, options, shared, plan.client_threads).Run(owner, long_turns, refusals));
+  if (const auto path = directory->CurrentPath(); path.ok()) NoteCleanStopBlocking(*path);
+  return absl::OkStatus();
 }
 
 }  // namespace

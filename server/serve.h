@@ -58,6 +58,7 @@ struct ServePlan {
   // Makes the plan anew from the same flags, and reads what `prepare` does. It changes nothing that
   // the running node uses, and runs on another thread. Null: the node rehearses no restart.
   std::function<absl::StatusOr<ServePlan>(NextProgram)> plan_again;
+  int64_t usual_quota_bytes = 0;  // the service's, if --quota-backend-bytes is 0; 0: none
 };
 
 // What differs between a node that owns its process and an embedded one.

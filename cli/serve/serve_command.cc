@@ -7,6 +7,7 @@
 #include "cli/serve/etcd_serve_flags.h"
 #include "cli/serve/token_keys.h"
 #include "framework/base/status_macros.h"
+#include "kv/api/quota/quota.h"
 #include "kv/cluster/backup.h"
 #include "kv/cluster/system_node.h"
 #include "kv/kv_node.h"
@@ -39,6 +40,7 @@ class KvNodeService final : public NodeService {
   void Adopt(const kv::KvSettings& settings, server::ServePlan& plan) {
     settings_ = settings;
     config_ = plan.config;
+    plan.usual_quota_bytes = kv::kDefaultQuotaBytes;
     AddTokenSettingsBlocking(settings, plan.shared_settings);
     plan.prepare = [this]() -> absl::Status {
       ASSIGN_OR_RETURN(settings_.json_tokens, ReadJsonTokensBlocking(settings_));

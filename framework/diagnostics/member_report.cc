@@ -70,11 +70,35 @@ std::string SpaceErrorOf(Fiber& fiber, replica::GroupClient& group, MonoTime dea
   return AsUtf8(all.space_error);
 }
 
+// The name with the most failures, without its NameKind.
+std::string MostFailing(const telemetry::LoadLog::Window& window,
+                        telemetry::HeavyHitters telemetry::Tally::*table) {
+  std::map<std::string, uint64_t> failures = {{"?unknown", 0}};
+  for (const telemetry::Tally* tally : window.tallies) {
+    for (const auto& one : (tally->*table).entries()) failures[one.name] += one.load.failures;
+  }
+  const auto most =
+      std::ranges::max_element(failures, {}, [](const auto& one) { return one.second; });
+  return AsUtf8(most->first.substr(1));
+}
+
 // This finds the troubles for which there is no check.
-bool KeepsRefusing(telemetry::RequestMonitor* monitor) {
-  return monitor != nullptr && std::ranges::any_of(monitor->load_logs(), [](const auto& port) {
-           return port.second.KeepsRefusing();
-         });
+std::optional<Condition> FindRefusals(telemetry::RequestMonitor* monitor, MonoTime now) {
+  if (monitor == nullptr) return std::nullopt;
+  for (const auto& [group, log] : monitor->load_logs()) {
+    if (!log.KeepsRefusing()) continue;
+    const telemetry::LoadLog::Window window = log.Last(Seconds(20), now);
+    return Condition{
+        Condition::Severity::kWarning,
+        "requests_refused",
+        absl::StrCat("it has refused a quarter or more of its clients' requests for 20 s; most "
+                     "failures are of ",
+                     MostFailing(window, &telemetry::Tally::methods), ", and of the client ",
+                     MostFailing(window, &telemetry::Tally::clients)),
+        {{"Their errors name the limit or the cause, such as a user's limit of rate or space.",
+          "lockstep top"}}};
+  }
+  return std::nullopt;
 }
 
 Condition DescribeFlapping(const replica::ShardCounts& counts,
@@ -178,16 +202,8 @@ absl::StatusOr<boost::json::object> ReportMember(Fiber& fiber, replica::GroupCli
          {{"Start the other members. Do not force this one while an intact one is left."}}},
         report);
   }
-  if (KeepsRefusing(group.local().monitor)) {
-    health::AddCondition(
-        {Condition::Severity::kWarning,
-         "requests_refused",
-         "it has refused a quarter or more of its clients' requests for 20 s",
-         {{"Find the clients and methods that fail. Their errors name the limit or "
-           "the cause.",
-           "lockstep top"}}},
-        report);
-  }
+  if (const auto refusals = FindRefusals(group.local().monitor, fiber.now()))
+    health::AddCondition(*refusals, report);
   return report;
 }
 

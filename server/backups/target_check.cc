@@ -1,14 +1,17 @@
 #include "server/backups/target_check.h"
 
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
+#include <filesystem>
 #include <functional>
 #include <map>
 #include <memory>
 #include <set>
 #include <string>
+#include <system_error>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -29,12 +32,28 @@ namespace {
 // A report must still come within the 3 s that its readers wait.
 constexpr Duration kBackupDirectoryPatience = Seconds(1);
 
-// It writes nothing, because every report asks.
-absl::Status ProbeBackupDirectoryBlocking(const std::string& directory) {
+// The mount point of the directory's file system. Unlike its device, it stays when a share is
+// mounted again.
+std::string MountPointBlocking(const std::string& directory) {
+  const auto device_of = [](const std::filesystem::path& path) {
+    struct stat status {};
+    return stat(path.c_str(), &status) == 0 ? status.st_dev : 0;
+  };
+  std::error_code ignored;
+  std::filesystem::path path = std::filesystem::canonical(directory, ignored);
+  const dev_t device = device_of(path);
+  while (path.has_relative_path() && device_of(path.parent_path()) == device)
+    path = path.parent_path();
+  return path;
+}
+
+// Returns the mount point. It writes nothing, because every report asks.
+absl::StatusOr<std::string> ProbeBackupDirectoryBlocking(const std::string& directory) {
   const disk::FileInUse in_use(directory);
   RETURN_IF_ERROR(disk::ProbeReadingBlocking(directory));
-  if (faccessat(AT_FDCWD, directory.c_str(), W_OK | X_OK, AT_EACCESS) == 0) return absl::OkStatus();
-  return disk::ErrnoStatus(errno, "create a file in", directory);
+  if (faccessat(AT_FDCWD, directory.c_str(), W_OK | X_OK, AT_EACCESS) != 0)
+    return disk::ErrnoStatus(errno, "create a file in", directory);
+  return MountPointBlocking(directory);
 }
 
 class BackupDirectoryCheck final : public Module {
@@ -44,6 +63,14 @@ class BackupDirectoryCheck final : public Module {
 
   void AddHealthChecks(HealthChecks& checks) override {
     checks.AddConditions(std::bind_front(&BackupDirectoryCheck::Examine, this));
+  }
+
+  // It must see the mount while that is there.
+  void Spawn(fiber::Scope& work) override {
+    work.Spawn("backup.first_probe", [this](Fiber& fiber) {
+      std::vector<Condition> ignored;
+      Examine(fiber, ignored);
+    });
   }
 
  private:
@@ -58,8 +85,9 @@ class BackupDirectoryCheck final : public Module {
     fiber::RunInParallel(fiber, "backup.probe", probes.size(), [&](Fiber& own, size_t i) {
       const auto& thread =
           threads_.try_emplace(directories[i], kBackupDirectoryPatience).first->second;
-      probes[i] =
+      const absl::StatusOr<std::string> mount =
           thread.Run(own, offload_, std::bind_front(ProbeBackupDirectoryBlocking, directories[i]));
+      probes[i] = mount.ok() ? CheckStillMounted(directories[i], *mount) : mount.status();
     });
     for (const absl::Status& probe : probes) {
       const bool hangs = absl::IsDeadlineExceeded(probe);
@@ -71,10 +99,21 @@ class BackupDirectoryCheck final : public Module {
     }
   }
 
+  // The empty mount point takes backups too, but on this host's own disk.
+  absl::Status CheckStillMounted(const std::string& directory, const std::string& mount) {
+    std::string& known = mounts_[directory];
+    const bool is_lost = known.size() > mount.size() && known.starts_with(mount);
+    if (is_lost) return absl::NotFoundError(absl::StrCat(known, " is no longer mounted"));
+    known = mount;
+    return absl::OkStatus();
+  }
+
   backups::Scheduler& scheduler_;
   replica::GroupClient& group_;
   runtime::Offload& offload_;
-  std::map<std::string, disk::FileThread> threads_;  // by directory
+  // Both by directory.
+  std::map<std::string, disk::FileThread> threads_;
+  std::map<std::string, std::string> mounts_;
 };
 
 }  // namespace

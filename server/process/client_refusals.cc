@@ -1,6 +1,7 @@
 #include "server/process/client_refusals.h"
 
 #include <functional>
+#include <tuple>
 #include <variant>
 #include <vector>
 
@@ -118,25 +119,34 @@ std::optional<Condition> ClientRefusals::Examine(MonoTime now) const {
   const std::lock_guard lock(mutex_);
   std::set<std::string> hosts;
   const decltype(series_)::value_type* shown = nullptr;
-  const auto rank = [](const Series& of) { return std::pair(of.follows_change, of.last); };
+  // OpenSSL looks at the dates only once the chain has led to a trusted CA.
+  const auto has_expired = [](const auto& entry) {
+    return IsAboutClientCertificate(entry.first.second) &&
+           absl::StrContains(entry.first.second, "certificate has expired");
+  };
+  const auto rank = [&](const auto& of) {
+    return std::tuple(of.second.follows_change, has_expired(of), of.second.last);
+  };
   for (const auto& entry : series_) {
     const Series& series = entry.second;
     if (series.count < kLastingRefusalsMin || series.last - series.first < kLastingRefusalsTime ||
         now - series.last > kRefusalGapMax)
       continue;
     hosts.insert(entry.first.first);
-    if (shown == nullptr || rank(series) > rank(shown->second)) shown = &entry;
+    if (shown == nullptr || rank(entry) > rank(*shown)) shown = &entry;
   }
-  if (shown == nullptr || (!shown->second.follows_change && hosts.size() < kRefusedHostsMin))
+  if (shown == nullptr ||
+      (!shown->second.follows_change && !has_expired(*shown) && hosts.size() < kRefusedHostsMin))
     return std::nullopt;
   return Condition{
       Condition::Severity::kWarning,
       "clients_refused",
-      absl::StrCat(
-          shown->second.follows_change
-              ? "clients keep failing to connect since its TLS files changed"
-              : absl::StrCat("clients on ", hosts.size(), " hosts keep failing to connect"),
-          ", last from ", shown->first.first, ": ", shown->first.second),
+      absl::StrCat(shown->second.follows_change
+                       ? "clients keep failing to connect since its TLS files changed"
+                   : hosts.size() == 1 ? "a client keeps failing to connect"
+                                       : absl::StrCat("clients on ", hosts.size(),
+                                                      " hosts keep failing to connect"),
+                   ", last from ", shown->first.first, ": ", shown->first.second),
       {{"Check that --trusted-ca-file has the CAs of all applications, that their certificates are "
         "valid, and that they trust --cert-file. Its log has each failure as tls.refused."}}};
 }

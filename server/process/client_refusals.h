@@ -21,7 +21,8 @@ struct NodeOptions;
 namespace lockstep::server {
 
 // Anybody can fail a handshake. So it counts only failures about a certificate, and warns only if
-// they began after the port's files changed, or come from several hosts.
+// they began after the port's files changed, come from several hosts, or are about an expired
+// certificate of a trusted CA.
 // Outlives the node. Any thread may use it.
 class ClientRefusals final {
  public:

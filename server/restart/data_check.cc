@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "framework/access/quota.h"
 #include "framework/base/status_macros.h"
 #include "framework/fiber/parallel.h"
 #include "framework/machine/machine_version.h"
@@ -59,6 +60,14 @@ class DataCheck final {
     Note(log);
   }
 
+  void CheckQuota() {
+    if (!is_over_quota_) return;
+    diagnostics::Obstacle found = QuotaBelowUse(QuotaOf(plan_));
+    // Only the key-value store has a usual quota. Other services may not count all their rows.
+    if (plan_.usual_quota_bytes > 0) return verdict_.obstacles.push_back(std::move(found));
+    verdict_.notes.push_back(std::move(found.cause));
+  }
+
   void CheckMachines() {
     for (const auto& [id, machine] : machines_) {
       const absl::Status fits = replica::CheckMachineSupports(*machine, id, agreed_[id]);
@@ -84,11 +93,23 @@ class DataCheck final {
       if (const auto log = extents_.find(id); log != extents_.end() && !HasPeers())
         RETURN_IF_ERROR(data.CheckRowsReachLog(fiber, shard, store, id, log->second));
     }
+    is_over_quota_ = is_over_quota_ || IsOverQuota(fiber, *store.Group(plan_.config.node.group));
     std::string table;
     do {
       RETURN_IF_ERROR(store.VerifyNextFile(fiber, &table).status());
     } while (!table.empty());
     return absl::OkStatus();
+  }
+
+  // As for a running quota, both the files and the rows must reach it. Recent rows are not seen.
+  bool IsOverQuota(Fiber& fiber, machine::GroupStore& group) const {
+    const int64_t quota = QuotaOf(plan_);
+    if (quota <= 0 || std::cmp_less(group.DiskBytes().value_or(UINT64_MAX), quota)) return false;
+    using enum machine::Column;
+    int64_t rows = 0;
+    for (const machine::Column column : {kPrimary, kHistory, kIndex})
+      rows += access::CountRowBytes(fiber, *group.Snapshot(), column, "").value_or(0);
+    return rows >= quota;
   }
 
   // OUT_OF_RANGE: the log is older than the running member's.
@@ -121,6 +142,7 @@ class DataCheck final {
   const replica::MemberList& list_;
   const GroupMachines& machines_;
   RestartVerdict& verdict_;
+  bool is_over_quota_ = false;
   std::map<GroupId, uint32_t> agreed_;
   std::map<GroupId, StoredData::LogExtent> extents_;  // of the shard that is being read
   std::map<GroupId, raft::Index> applied_;  // by the running process, before its log was read
@@ -140,6 +162,7 @@ void CheckData(Fiber& fiber, runtime::Offload& offload, runtime::Network& peers,
     verdict.notes.push_back(absl::StrCat("its data was not read: ", data.status().message()));
   for (ShardId shard(0); data.ok() && shard.value() < plan.config.shards; ++shard)
     check.ReadShard(fiber, *data, shard);
+  check.CheckQuota();
   check.CheckMachines();
 }
 

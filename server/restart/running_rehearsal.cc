@@ -4,12 +4,11 @@
 #include <memory>
 #include <utility>
 
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "disk/access_probes.h"
 #include "disk/file_thread.h"
 #include "disk/rereading.h"
 #include "framework/base/status_macros.h"
-#include "framework/health/assessment.h"
 #include "framework/node/timeouts.h"
 #include "lockstep/outside_network.h"
 #include "server/backups/offloaded.h"
@@ -17,6 +16,7 @@
 #include "server/restart/live_files.h"
 #include "server/restart/peer_rehearsal.h"
 #include "server/restart/rehearsal_loop.h"
+#include "server/restart/stored_data.h"
 
 namespace lockstep::server {
 namespace {
@@ -27,13 +27,6 @@ constexpr char kHungFileAdvice[] =
     "Keep it running. On its host, look for a disk or a network mount that does not answer.";
 constexpr char kThreadsAdvice[] =
     "On its host, raise the limit of threads: ulimit -u, TasksMax or pids.max.";
-
-// Not above 0: there is none, or the default.
-int64_t QuotaOf(const ServePlan& plan) {
-  const auto flag = plan.shared_settings.find("quota-backend-bytes");
-  int64_t bytes = 0;
-  return flag != plan.shared_settings.end() && absl::SimpleAtoi(flag->second, &bytes) ? bytes : 0;
-}
 
 struct HostVerdict final {
   diagnostics::RehearsedStart start{};  // without `peers`
@@ -79,6 +72,8 @@ class DetachedRehearsal final {
     ASSIGN_OR_RETURN(ServePlan plan, running_.plan_again(NextProgram::kSame));
     // A copy in its place would pass every other check, and lacks what was written since.
     if (plan.data_dir == running_.data_dir && has_moved) {
+      const absl::Status found = disk::ProbeReadingBlocking(plan.data_dir);
+      if (!found.ok() && !absl::IsNotFound(found)) return found;
       return absl::FailedPreconditionError(
           absl::StrCat("--data-dir ", plan.data_dir,
                        " is no longer the directory that it uses, which was moved, deleted or "
@@ -156,13 +151,7 @@ class RunningRehearsal final {
         static_cast<int64_t>(replica::GroupClient(environment, shards_, group_)
                                  .StoreBytes(fiber, fiber.now() + replica::kLocalTimeout)
                                  .value_or(0));
-    if (used < quota) return;
-    obstacles.push_back(
-        {absl::StrCat("its configuration lowers --quota-backend-bytes to ",
-                      health::ShownBytes(quota), ", but its store has ", health::ShownBytes(used),
-                      ", so it may refuse writes"),
-         "Raise the quota in its configuration, or delete data and run lockstep defrag first.",
-         Condition::Severity::kWarning});
+    if (used >= quota) obstacles.push_back(QuotaBelowUse(quota));
   }
 
   // False once the member's URL was changed for the move. Behind NAT it may not reach itself, so

@@ -5,9 +5,11 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/strings/ascii.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "disk/posix_disk.h"
 #include "framework/base/status_macros.h"
+#include "framework/health/assessment.h"
 #include "framework/log/log_recovery.h"
 #include "framework/log/sync_mark.h"
 #include "framework/node/directory/identity.h"
@@ -133,6 +135,21 @@ absl::StatusOr<std::map<GroupId, StoredData::LogExtent>> StoredData::ReadLog(Fib
 
 bool HasOtherVoterIn(const replica::MemberList& list, NodeId self) {
   return CountOtherVoters(list, self) > 0;
+}
+
+int64_t QuotaOf(const ServePlan& plan) {
+  const auto flag = plan.shared_settings.find("quota-backend-bytes");
+  int64_t bytes = 0;
+  const bool is_given =
+      flag != plan.shared_settings.end() && absl::SimpleAtoi(flag->second, &bytes);
+  return is_given && bytes != 0 ? bytes : plan.usual_quota_bytes;
+}
+
+diagnostics::Obstacle QuotaBelowUse(int64_t quota) {
+  return {absl::StrCat("its store is larger than the --quota-backend-bytes of its next start, ",
+                       health::ShownBytes(quota), ", so it may refuse writes"),
+          "Raise the quota in its configuration, or delete data and run lockstep defrag first.",
+          Condition::Severity::kWarning};
 }
 
 diagnostics::Obstacle LostData(const absl::Status& loss, const replica::MemberList& list,

@@ -47,6 +47,10 @@ class StoredData final {
 
 bool HasOtherVoterIn(const replica::MemberList& list, NodeId self);
 
+// In bytes. Not above 0: there is none.
+int64_t QuotaOf(const ServePlan& plan);
+diagnostics::Obstacle QuotaBelowUse(int64_t quota);
+
 // For a file of the log or the store that is missing or damaged.
 diagnostics::Obstacle LostData(const absl::Status& loss, const replica::MemberList& list,
                                NodeId self);

@@ -106,6 +106,20 @@ def a_full_disk(tools, directory):
         disk.unmount()
 
 
+def a_backup_share_is_unmounted(tools, directory):
+    share = SmallDisk(directory + "/share", 64)
+    flags = ["--backup-target", share.directory, "--backup-unencrypted", "--backup-schedule", "daily:every=24h"]
+    with Cluster(tools.serve, 1, directory, extra=flags) as cluster:
+        node = start_healthy(tools, cluster)
+        share.unmount()
+        check("is no longer mounted" in await_finding(tools, node, "backup_misconfigured", "n1")["problem"], "no cause")
+        expect(["mount", "-t", "tmpfs", "none", share.directory])
+        try:
+            await_health(tools, node)
+        finally:
+            share.unmount()
+
+
 def a_full_quota(tools, directory):
     with Cluster(tools.serve, 1, directory, extra=["--quota-backend-bytes", "2000000"]) as cluster:
         node = start_healthy(tools, cluster)
@@ -246,5 +260,5 @@ def a_stale_backup_of_a_hub(tools, directory):
 
 if __name__ == "__main__":
     enter_mount_namespace()
-    main([lost_members_and_a_lost_quorum, a_lost_quorum_shows_with_authentication, a_full_disk, a_full_quota, an_expiring_certificate,
+    main([lost_members_and_a_lost_quorum, a_lost_quorum_shows_with_authentication, a_full_disk, a_backup_share_is_unmounted, a_full_quota, an_expiring_certificate,
           a_skewed_clock, a_slow_leader, warnings_come_before_clients_are_refused, a_diverged_member, a_stale_backup_of_a_hub])

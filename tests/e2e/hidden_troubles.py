@@ -4,6 +4,7 @@
 import json
 import os
 import pathlib
+import signal
 import socket
 import time
 
@@ -92,6 +93,13 @@ def applications_lose_their_ca(tools, directory):
         check("local issuer" in await_finding(tools, node, "clients_refused", "n1")["problem"], "the reason is missing")
         replace(bundle, both)
         await_health(tools, node)
+        # After a restart no change of the files is suspected.
+        restart(tools, node)
+        made(run(["openssl", "req", "-new", "-key", app + "-key.pem", "-subj", "/CN=app", "-out", app + ".csr"]))
+        made(run(["openssl", "x509", "-req", "-in", app + ".csr", "-CA", certs + "/ca.pem", "-CAkey", certs + "/ca-key.pem", "-days", "0",
+                  "-out", app + ".pem"]))
+        wait_until("a warning", is_reported, 60)
+        check("has expired" in await_finding(tools, node, "clients_refused", "n1")["problem"], "the reason is missing")
 
 
 def a_member_loses_its_backup_directory(tools, directory):
@@ -146,6 +154,38 @@ def the_audit_log_takes_no_more(tools, directory):
         await_health(tools, node)
 
 
+def the_log_collector_stops_reading(tools, directory):
+    with Cluster(tools.serve, 1, directory, extra=["--log-level=debug"]) as cluster:
+        node, fifo = cluster.nodes[0], directory + "/stderr"
+        os.mkfifo(fifo)
+        with open(os.open(fifo, os.O_RDWR | os.O_NONBLOCK), "wb", buffering=0) as unread:
+            while unread.write(b"x"):
+                pass
+            node.command = ["sh", "-c", 'exec "$@" 2>"$0"', fifo, *node.command]
+            start_healthy(tools, cluster)
+            check(tools.put(node, "k", "v").returncode == 0, "the put failed")
+            node.terminate()
+
+
+def a_member_keeps_dying_and_is_starved(tools, directory):
+    with Cluster(tools.serve, 1, directory) as cluster:
+        node = start_healthy(tools, cluster)
+        for _ in range(4):
+            repeat_for(3, lambda: doctor(tools, node))
+            node.kill()
+            node.start()
+        check("died 4 times" in await_finding(tools, node, "crash_loop", node.name)["problem"], "no count")
+        await_health(tools, node)
+
+        def starve():
+            node.process.send_signal(signal.SIGSTOP)
+            time.sleep(0.5)
+            node.process.send_signal(signal.SIGCONT)
+        repeat_for(18, starve)
+        await_finding(tools, node, "cpu_starved", node.name)
+        await_health(tools, node)
+
+
 def a_key_from_a_pipe_is_no_trouble(tools, directory):
     certs = authority(tools, directory)
     use_certificate(tools, certs)
@@ -183,4 +223,4 @@ def renewed_revocation_lists_are_not_kept(tools, directory):
 if __name__ == "__main__":
     main([the_first_doctor_shows_a_slow_rehearsal, applications_lose_their_ca, a_member_loses_its_backup_directory,
           a_key_from_a_pipe_is_no_trouble, renewed_revocation_lists_are_not_kept, a_large_backup_is_overwritten_in_the_middle,
-          the_audit_log_takes_no_more])
+          the_audit_log_takes_no_more, the_log_collector_stops_reading, a_member_keeps_dying_and_is_starved])

@@ -409,9 +409,13 @@ def a_quota_below_the_present_use(tools, directory):
         node = start_healthy(tools, cluster)
         fill(node, 6)
         config.write_text(text + "quota-backend-bytes: 4000000\n")
-        await_obstacle(tools, node, node, "lowers --quota-backend-bytes")
+        await_obstacle(tools, node, node, "--quota-backend-bytes of its next start")
         config.write_text(text + "quota-backend-bytes: 400000000\n")
         await_health(tools, node)
+        node.terminate()
+        expect(node.command + ["--check-restart"])
+        config.write_text(text + "quota-backend-bytes: 4000000\n")
+        expect(node.command + ["--check-restart"], 1, "--quota-backend-bytes of its next start")
 
 
 def the_advice_for_a_lost_table_works(tools, directory):
