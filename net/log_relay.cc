@@ -1,6 +1,7 @@
 #include "net/log_relay.h"
 
 #include <fcntl.h>
+#include <poll.h>
 #include <signal.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
@@ -10,6 +11,7 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <climits>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -36,13 +38,31 @@ constexpr int kRelayPipeBytes = 1 << 20;
 
 struct RelayEnds final {
   UniqueFd pipe;
-  UniqueFd file;
+  int target = -1;
+  UniqueFd owned;
 };
 
+bool IsPipeOrSocket(int descriptor) {
+  struct stat status {};
+  return fstat(descriptor, &status) == 0 && (S_ISFIFO(status.st_mode) || S_ISSOCK(status.st_mode));
+}
+
+// Processes may share a pipe, which keeps a write whole only up to PIPE_BUF.
+size_t AtomicPiece(std::string_view lines) {
+  size_t end = lines.rfind('\n', PIPE_BUF - 1);
+  if (end == std::string_view::npos) end = lines.find('\n');
+  return std::min(end, lines.size() - 1) + 1;
+}
+
 // An error costs these lines, as it does without a relay.
-void AppendToLogFile(int file, std::string_view lines) {
+void PassOn(int target, std::string_view lines) {
+  const bool is_pipe = IsPipeOrSocket(target);
   while (!lines.empty()) {
-    const ssize_t written = write(file, lines.data(), lines.size());
+    const ssize_t written =
+        write(target, lines.data(), is_pipe ? AtomicPiece(lines) : lines.size());
+    // Another holder of the pipe may have made it non-blocking.
+    if (pollfd room{target, POLLOUT, 0}; written < 0 && errno == EAGAIN && poll(&room, 1, -1) > 0)
+      continue;
     if (written <= 0) return;
     lines.remove_prefix(static_cast<size_t>(written));
   }
@@ -57,25 +77,32 @@ void* RelayLines(void* argument) {
     const ssize_t size = read(ends->pipe.get(), buffer.data(), buffer.size());
     if (size < 0 && errno == EINTR) continue;
     if (size <= 0) return nullptr;
-    AppendToLogFile(ends->file.get(), {buffer.data(), static_cast<size_t>(size)});
+    PassOn(ends->target, {buffer.data(), static_cast<size_t>(size)});
   }
 }
 
 }  // namespace
 
-bool LogRelay::IsNeededFor(const UniqueFd& file) {
-  struct stat status {};
-  if (fstat(file.get(), &status) == 0 && (S_ISFIFO(status.st_mode) || S_ISSOCK(status.st_mode)))
-    return true;
+bool LogRelay::IsNeededFor(int descriptor) {
   struct statfs mount {};
-  return fstatfs(file.get(), &mount) == 0 &&
-         std::ranges::count(kRemoteFileSystems, static_cast<uint32_t>(mount.f_type)) != 0;
+  return IsPipeOrSocket(descriptor) ||
+         (fstatfs(descriptor, &mount) == 0 &&
+          std::ranges::count(kRemoteFileSystems, static_cast<uint32_t>(mount.f_type)) != 0);
 }
 
 absl::StatusOr<std::unique_ptr<LogRelay>> LogRelay::Start(UniqueFd file) {
+  const int target = file.get();
+  return Start(target, std::move(file));
+}
+
+absl::StatusOr<std::unique_ptr<LogRelay>> LogRelay::StartForStandard(int descriptor) {
+  return Start(descriptor, UniqueFd());
+}
+
+absl::StatusOr<std::unique_ptr<LogRelay>> LogRelay::Start(int target, UniqueFd owned) {
   std::array<int, 2> fds{};
   if (pipe2(fds.data(), O_CLOEXEC) != 0) return absl::ErrnoToStatus(errno, "open a pipe");
-  auto ends = std::make_unique<RelayEnds>(RelayEnds{UniqueFd(fds[0]), std::move(file)});
+  auto ends = std::make_unique<RelayEnds>(RelayEnds{UniqueFd(fds[0]), target, std::move(owned)});
   UniqueFd input(fds[1]);
   if (fcntl(input.get(), F_SETFL, O_NONBLOCK) != 0)
     return absl::ErrnoToStatus(errno, "set up a pipe");

@@ -16,10 +16,12 @@ class LogRelay final {
  public:
   // Whether it is a pipe, a socket, or on a network or FUSE file system. A local file needs no
   // relay, and without one it keeps the last lines before a crash. Blocks.
-  static bool IsNeededFor(const UniqueFd& file);
+  static bool IsNeededFor(int descriptor);
 
   // Fails if the process is out of descriptors or threads.
   static absl::StatusOr<std::unique_ptr<LogRelay>> Start(UniqueFd file);
+  // The same for standard output or error, so that it follows if the program redirects them.
+  static absl::StatusOr<std::unique_ptr<LogRelay>> StartForStandard(int descriptor);
 
   LogRelay(const LogRelay&) = delete;
   LogRelay& operator=(const LogRelay&) = delete;
@@ -31,6 +33,7 @@ class LogRelay final {
 
  private:
   LogRelay(UniqueFd input, pthread_t thread);
+  static absl::StatusOr<std::unique_ptr<LogRelay>> Start(int target, UniqueFd owned);
 
   UniqueFd input_;
   pthread_t thread_;

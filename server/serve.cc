@@ -258,7 +258,7 @@ absl::Status ServeWith(const net::JsonTrace::Options& lines, ServePlan& plan,
   long_turns.AddHealthCheck(options);
   ClientRefusals refusals;
   refusals.AddHealthCheck(options);
-  AddBackupDirectoryCheck(options);
+  AddBackupDirectoryCheck(directory->path(), options);
   // HTTP/1.1 is served by shard 0.
   if (HasNoGrpc(options) && options.groups.empty()) plan.client_threads = 0;
   const auto open_disk =

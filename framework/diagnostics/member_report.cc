@@ -88,13 +88,18 @@ std::optional<Condition> FindRefusals(telemetry::RequestMonitor* monitor, MonoTi
   for (const auto& [group, log] : monitor->load_logs()) {
     if (!log.KeepsRefusing()) continue;
     const telemetry::LoadLog::Window window = log.Last(Seconds(20), now);
+    std::string problem = "it has refused a quarter or more of its clients' requests for 20 s";
+    // The tables count all failures, so they tell only if most of those are refusals.
+    uint64_t refused = 0;
+    for (const telemetry::Tally* tally : window.tallies) refused += tally->traffic.refused;
+    if (3 * window.Total().failures < 4 * refused) {
+      absl::StrAppend(&problem, ", above all ", MostFailing(window, &telemetry::Tally::methods),
+                      " and the client ", MostFailing(window, &telemetry::Tally::clients));
+    }
     return Condition{
         Condition::Severity::kWarning,
         "requests_refused",
-        absl::StrCat("it has refused a quarter or more of its clients' requests for 20 s; most "
-                     "failures are of ",
-                     MostFailing(window, &telemetry::Tally::methods), ", and of the client ",
-                     MostFailing(window, &telemetry::Tally::clients)),
+        std::move(problem),
         {{"Their errors name the limit or the cause, such as a user's limit of rate or space.",
           "lockstep top"}}};
   }

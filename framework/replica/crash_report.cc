@@ -224,11 +224,11 @@ void CrashReport::Print(const char* cause, std::optional<CrashCause> recorded) c
     absl::SNPrintF(line.data(), line.size(), "%s crashed%s: %s\n", witness_->subject(),
                    InGroup(group_).data(), cause);
   }
-  WriteToStderr(line.data());
   // Describing the command allocates memory, and so does a write that fails. That deadlocks if the
-  // crash was inside malloc, and then SIGALRM ends the process.
+  // crash was inside malloc. Standard error may be a full pipe. Then SIGALRM ends the process.
   constexpr unsigned kDescribeSeconds = 5;
   const unsigned earlier_alarm = alarm(kDescribeSeconds);
+  WriteToStderr(line.data());
   const bool records = recorded && witness_ != nullptr;
   if (records) witness_->OnCrash(entry, *recorded);
   if (entry != nullptr) {

@@ -157,7 +157,8 @@ class Feed final {
     if (under_way_.empty()) return false;
     // The newest one, because copies of the others could not overtake it anyway.
     Append& newest = under_way_.back();
-    const bool is_waiting = queue_.front() < newest.queue_end;
+    // The queue of a peer that has moved begins at position 0 again.
+    const bool is_waiting = queue_.front() < newest.queue_end && newest.queue_end <= queue_.end();
     return std::exchange(newest.was_waiting, is_waiting) || is_waiting;
   }
 

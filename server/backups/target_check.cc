@@ -6,12 +6,14 @@
 
 #include <cerrno>
 #include <filesystem>
+#include <fstream>
 #include <functional>
 #include <map>
 #include <memory>
 #include <set>
 #include <string>
 #include <system_error>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -19,6 +21,7 @@
 #include "disk/errno_status.h"
 #include "disk/file_thread.h"
 #include "framework/backups/scheduler.h"
+#include "framework/base/checksum.h"
 #include "framework/base/status_macros.h"
 #include "framework/fiber/parallel.h"
 #include "framework/node/group_client.h"
@@ -47,19 +50,40 @@ std::string MountPointBlocking(const std::string& directory) {
   return path;
 }
 
-// Returns the mount point. It writes nothing, because every report asks.
-absl::StatusOr<std::string> ProbeBackupDirectoryBlocking(const std::string& directory) {
+// An empty mount point takes backups too, but on this host's own disk. A mount most often fails at
+// a reboot, so the file `note` remembers it.
+absl::Status CheckStillMountedBlocking(const std::string& directory, const std::string& note) {
+  const std::string mount = MountPointBlocking(directory);
+  std::string known = "/";
+  if (std::ifstream file(note); file) std::getline(file, known);
+  if (mount.empty() || known == mount) return absl::OkStatus();
+  if (known.starts_with(mount)) {
+    return absl::NotFoundError(absl::StrCat(
+        known, " is no longer mounted. If that is meant to be so, delete the file ", note));
+  }
+  std::ofstream(note) << mount << '\n';
+  return absl::OkStatus();
+}
+
+// It writes nothing there, because every report asks.
+absl::Status ProbeBackupDirectoryBlocking(const std::string& directory,
+                                          const std::string& data_dir) {
   const disk::FileInUse in_use(directory);
   RETURN_IF_ERROR(disk::ProbeReadingBlocking(directory));
   if (faccessat(AT_FDCWD, directory.c_str(), W_OK | X_OK, AT_EACCESS) != 0)
     return disk::ErrnoStatus(errno, "create a file in", directory);
-  return MountPointBlocking(directory);
+  return CheckStillMountedBlocking(
+      directory, absl::StrCat(data_dir, "/shard-0/BACKUP_MOUNT-",
+                              absl::Hex(base::Checksum64(directory), absl::kZeroPad16)));
 }
 
 class BackupDirectoryCheck final : public Module {
  public:
-  BackupDirectoryCheck(const ModuleHost& host, backups::Scheduler* scheduler)
-      : scheduler_(*scheduler), group_(host.group.client()), offload_(host.environment.offload) {}
+  BackupDirectoryCheck(const ModuleHost& host, backups::Scheduler* scheduler, std::string data_dir)
+      : scheduler_(*scheduler),
+        group_(host.group.client()),
+        offload_(host.environment.offload),
+        data_dir_(std::move(data_dir)) {}
 
   void AddHealthChecks(HealthChecks& checks) override {
     checks.AddConditions(std::bind_front(&BackupDirectoryCheck::Examine, this));
@@ -85,9 +109,8 @@ class BackupDirectoryCheck final : public Module {
     fiber::RunInParallel(fiber, "backup.probe", probes.size(), [&](Fiber& own, size_t i) {
       const auto& thread =
           threads_.try_emplace(directories[i], kBackupDirectoryPatience).first->second;
-      const absl::StatusOr<std::string> mount =
-          thread.Run(own, offload_, std::bind_front(ProbeBackupDirectoryBlocking, directories[i]));
-      probes[i] = mount.ok() ? CheckStillMounted(directories[i], *mount) : mount.status();
+      probes[i] = thread.Run(
+          own, offload_, std::bind_front(ProbeBackupDirectoryBlocking, directories[i], data_dir_));
     });
     for (const absl::Status& probe : probes) {
       const bool hangs = absl::IsDeadlineExceeded(probe);
@@ -99,30 +122,20 @@ class BackupDirectoryCheck final : public Module {
     }
   }
 
-  // The empty mount point takes backups too, but on this host's own disk.
-  absl::Status CheckStillMounted(const std::string& directory, const std::string& mount) {
-    std::string& known = mounts_[directory];
-    const bool is_lost = known.size() > mount.size() && known.starts_with(mount);
-    if (is_lost) return absl::NotFoundError(absl::StrCat(known, " is no longer mounted"));
-    known = mount;
-    return absl::OkStatus();
-  }
-
   backups::Scheduler& scheduler_;
   replica::GroupClient& group_;
   runtime::Offload& offload_;
-  // Both by directory.
-  std::map<std::string, disk::FileThread> threads_;
-  std::map<std::string, std::string> mounts_;
+  const std::string data_dir_;
+  std::map<std::string, disk::FileThread> threads_;  // by directory
 };
 
 }  // namespace
 
-void AddBackupDirectoryCheck(replica::NodeOptions& options) {
+void AddBackupDirectoryCheck(const std::string& data_dir, replica::NodeOptions& options) {
   const auto scheduler = std::dynamic_pointer_cast<backups::Scheduler>(options.backup.scheduler);
   if (scheduler == nullptr || scheduler->options().targets.empty()) return;
-  AddModule(options, {.start = [scheduler](const ModuleHost& host) {
-              if (host.is_first_group) host.Start<BackupDirectoryCheck>(scheduler.get());
+  AddModule(options, {.start = [scheduler, data_dir](const ModuleHost& host) {
+              if (host.is_first_group) host.Start<BackupDirectoryCheck>(scheduler.get(), data_dir);
             }});
 }
 

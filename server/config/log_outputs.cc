@@ -50,21 +50,23 @@ absl::StatusOr<LogOutputs> LogOutputs::OpenBlocking(const std::vector<std::strin
   LogOutputs outputs;
   for (const std::string& name : names) {
     const bool is_standard = name == kStandardError || name == kStandardOutput;
-    const int standard = name == kStandardError ? STDERR_FILENO : STDOUT_FILENO;
-    net::UniqueFd file(
-        is_standard ? fcntl(standard, F_DUPFD_CLOEXEC, STDERR_FILENO + 1)
-                    : open(name.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, kFileMode));
-    if (!file.valid() && !is_standard) return disk::ErrnoStatus(errno, "--log-outputs: open", name);
-    if (net::LogRelay::IsNeededFor(file)) {
-      ASSIGN_OR_RETURN(auto relay, net::LogRelay::Start(std::move(file)));
-      outputs.descriptors_.push_back(relay->descriptor());
+    net::UniqueFd file;
+    int descriptor = name == kStandardError ? STDERR_FILENO : STDOUT_FILENO;
+    if (!is_standard) {
+      file =
+          net::UniqueFd(open(name.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, kFileMode));
+      if (!file.valid()) return disk::ErrnoStatus(errno, "--log-outputs: open", name);
+      descriptor = file.get();
+    }
+    if (net::LogRelay::IsNeededFor(descriptor)) {
+      ASSIGN_OR_RETURN(auto relay, is_standard ? net::LogRelay::StartForStandard(descriptor)
+                                               : net::LogRelay::Start(std::move(file)));
+      descriptor = relay->descriptor();
       outputs.relays_.push_back(std::move(relay));
-    } else if (is_standard) {
-      outputs.descriptors_.push_back(standard);
     } else {
-      outputs.descriptors_.push_back(file.get());
       outputs.files_.push_back(std::move(file));
     }
+    outputs.descriptors_.push_back(descriptor);
   }
   return outputs;
 }

@@ -80,7 +80,7 @@ class ProcessCheck final : public Module {
   Condition DescribeCrashLoop() const {
     return {Condition::Severity::kWarning,
             "crash_loop",
-            absl::StrCat("its process has died ", loop_.ends,
+            absl::StrCat("its process has died or failed to start ", loop_.ends,
                          " times within 10 minutes, and has not yet run for much longer"),
             {{"Read the end of its previous logs. If they name no cause, it was killed: look for "
               "the kernel's OOM killer or a liveness probe."}}};

@@ -148,7 +148,9 @@ int64_t QuotaOf(const ServePlan& plan) {
 diagnostics::Obstacle QuotaBelowUse(int64_t quota) {
   return {absl::StrCat("its store is larger than the --quota-backend-bytes of its next start, ",
                        health::ShownBytes(quota), ", so it may refuse writes"),
-          "Raise the quota in its configuration, or delete data and run lockstep defrag first.",
+          "Raise the quota in its configuration, or delete data first. In the key-value store, "
+          "then compact "
+          "and defragment (docs/kv.md, \"Make room\").",
           Condition::Severity::kWarning};
 }
 

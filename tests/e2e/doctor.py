@@ -113,11 +113,17 @@ def a_backup_share_is_unmounted(tools, directory):
         node = start_healthy(tools, cluster)
         share.unmount()
         check("is no longer mounted" in await_finding(tools, node, "backup_misconfigured", "n1")["problem"], "no cause")
+        node.terminate()
+        node.start()
+        note = await_finding(tools, node, "backup_misconfigured", "n1")["problem"].split("delete the file ")[1]
         expect(["mount", "-t", "tmpfs", "none", share.directory])
         try:
             await_health(tools, node)
         finally:
             share.unmount()
+        await_finding(tools, node, "backup_misconfigured", "n1")
+        os.remove(note)
+        await_health(tools, node)
 
 
 def a_full_quota(tools, directory):

@@ -174,7 +174,7 @@ def a_member_keeps_dying_and_is_starved(tools, directory):
             repeat_for(3, lambda: doctor(tools, node))
             node.kill()
             node.start()
-        check("died 4 times" in await_finding(tools, node, "crash_loop", node.name)["problem"], "no count")
+        check("to start 4 times" in await_finding(tools, node, "crash_loop", node.name)["problem"], "no count")
         await_health(tools, node)
 
         def starve():

@@ -172,7 +172,6 @@ uint64_t PeerTransport::QueueFront(NodeId peer) const {
   const uint64_t unsent =
       to.stream->CountDeliveries().value_or(runtime::DeliveryCounts()).unsent_bytes;
   const uint64_t waiting = to.queued_bytes + unsent;
-  // A peer that has moved begins at position 0 again.
   return waiting == 0 ? UINT64_MAX : to.queue_end - std::min(to.queue_end, waiting);
 }
 
