@@ -4,9 +4,11 @@
 #include <memory>
 #include <string>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "framework/members/peer_address.h"
 #include "net/bind_probe.h"
+#include "net/socket_address.h"
 #include "server/backups/offloaded.h"
 #include "server/bootstrap/force_check.h"
 #include "server/directory/forced_mark.h"
@@ -55,7 +57,8 @@ void CheckStaysReachableBlocking(const replica::NodeConfig& config, const replic
   if (self == nullptr || list.members.size() == 1) return;
   const std::vector<runtime::Address>& listen = config.node.peer_listen;
   for (size_t i = 0; i < std::min(listen.size(), self->peers.size()); ++i) {
-    if (listen[i].starts_with("unix:") || replica::IsSameSocket(listen[i], self->peers[i]) ||
+    if (absl::StartsWith(listen[i], net::kUnixPrefix) ||
+        replica::IsSameSocket(listen[i], self->peers[i]) ||
         ListensEverywhereFor(listen[i], self->peers[i]) ||
         !net::ProbeBindingBlocking(replica::WithoutScheme(listen[i])).ok())
       continue;

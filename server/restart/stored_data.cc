@@ -149,8 +149,7 @@ diagnostics::Obstacle QuotaBelowUse(int64_t quota) {
   return {absl::StrCat("its store is larger than the --quota-backend-bytes of its next start, ",
                        health::ShownBytes(quota), ", so it may refuse writes"),
           "Raise the quota in its configuration, or delete data first. In the key-value store, "
-          "then compact "
-          "and defragment (docs/kv.md, \"Make room\").",
+          "then compact and defragment (docs/kv.md, \"Make room\").",
           Condition::Severity::kWarning};
 }
 

@@ -6,12 +6,14 @@
 #include <tuple>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_replace.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/tls/tls_stream.h"
 #include "framework/fiber/parallel.h"
 #include "framework/members/peer_address.h"
 #include "framework/node/peers/peer_schemes.h"
+#include "net/socket_address.h"
 #include "server/backups/offloaded.h"
 
 namespace lockstep::server {
@@ -131,7 +133,8 @@ absl::Status TlsTrials::TryAsServer(Fiber& fiber, PortCredentials port,
   ASSIGN_OR_RETURN(const Context context, Load(fiber, port));
   std::set<std::string> hosts;
   for (const runtime::Address& address : addresses) {
-    if (!address.starts_with("unix:")) hosts.insert(edge::HostOf(replica::WithoutScheme(address)));
+    if (!absl::StartsWith(address, net::kUnixPrefix))
+      hosts.insert(edge::HostOf(replica::WithoutScheme(address)));
   }
   hosts.erase("");
   for (const std::string& host : hosts)
