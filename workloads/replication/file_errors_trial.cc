@@ -12,6 +12,7 @@
 #include "framework/store/plain_files.h"
 #include "framework/store/redirected_files.h"
 #include "framework/store/rocks_env.h"
+#include "framework/store/unchanged_files.h"
 #include "sim/rocks_env.h"
 #include "sim/rocks_files.h"
 #include "workloads/replication/trial.h"
@@ -183,6 +184,7 @@ class FileErrorsTrial final {
     if (trial_.OneIn(4)) FailOpenFile();
     if (trial_.OneIn(16)) ReplaceManifests();
     if (trial_.OneIn(16)) Fence();
+    if (trial_.OneIn(16)) ChangeReadOnlyFiles();
   }
 
  private:
@@ -308,6 +310,24 @@ class FileErrorsTrial final {
     trial_.Expect(files.GetFileSize("/db/1.sst", {}, &size, nullptr).ok() && size == 1 &&
                       files.NewRandomAccessFile("/db/1.sst", {}, &table, nullptr).ok(),
                   "a fenced table is gone");
+  }
+
+  // RocksDB makes each of these calls on the Env or on its file system.
+  void ChangeReadOnlyFiles() {
+    EmptyStoreDirectory();
+    const std::string table = "/db/1.sst";
+    CHECK(rocksdb::WriteStringToFile(env_.get(), "rows", table).ok());
+    const auto unchanged = store::WithUnchangedFiles(*env_);
+    FileSystem& files = *unchanged->GetFileSystem();
+    for (const bool is_done :
+         {unchanged->Truncate(table, 0).ok(), files.Truncate(table, 0, {}, nullptr).ok(),
+          unchanged->RenameFile(table, "/db/2.sst").ok(),
+          files.RenameFile(table, "/db/2.sst", {}, nullptr).ok(), unchanged->DeleteFile(table).ok(),
+          files.DeleteFile(table, {}, nullptr).ok()})
+      trial_.Expect(!is_done, "a read-only database changes a file");
+    std::string rows;
+    trial_.Expect(rocksdb::ReadFileToString(&files, table, &rows).ok() && rows == "rows",
+                  "a read-only database has lost a table");
   }
 
   Trial& trial_;
