@@ -3,6 +3,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 
 #include "absl/strings/str_format.h"
@@ -44,8 +45,9 @@ JsonTrace::JsonTrace(Options options, NodeId node, ShardId shard)
     level_ = std::make_shared<std::atomic<runtime::TraceLevel>>(options.level_min);
   options.more_fds.insert(options.more_fds.begin(), options.fd);
   for (const int fd : options.more_fds) {
+    const bool is_terminal = isatty(fd) == 1 || std::ranges::count(options.terminal_fds, fd) != 0;
     const bool is_text = options.format == LogFormat::kText ||
-                         (options.format == LogFormat::kTextOnTerminal && isatty(fd) == 1);
+                         (options.format == LogFormat::kTextOnTerminal && is_terminal);
     (is_text ? text_fds_ : json_fds_).push_back(fd);
   }
 }

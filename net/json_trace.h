@@ -41,6 +41,8 @@ class JsonTrace final : public runtime::Trace {
     LogFormat format = LogFormat::kJson;
     // If set, it replaces `level_min`, and any thread may change it.
     std::shared_ptr<std::atomic<runtime::TraceLevel>> shared_level = nullptr;
+    // Those of the descriptors that lead to a terminal through a pipe.
+    std::vector<int> terminal_fds = {};
   };
 
   // Does not own the descriptors.

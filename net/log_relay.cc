@@ -85,7 +85,7 @@ void* RelayLines(void* argument) {
 
 bool LogRelay::IsNeededFor(int descriptor) {
   struct statfs mount {};
-  return IsPipeOrSocket(descriptor) ||
+  return IsPipeOrSocket(descriptor) || isatty(descriptor) == 1 ||
          (fstatfs(descriptor, &mount) == 0 &&
           std::ranges::count(kRemoteFileSystems, static_cast<uint32_t>(mount.f_type)) != 0);
 }

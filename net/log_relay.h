@@ -14,8 +14,8 @@ namespace lockstep::net {
 
 class LogRelay final {
  public:
-  // Whether it is a pipe, a socket, or on a network or FUSE file system. A local file needs no
-  // relay, and without one it keeps the last lines before a crash. Blocks.
+  // Whether it is a pipe, a socket, a terminal, or on a network or FUSE file system. A local file
+  // needs no relay, and without one it keeps the last lines before a crash. Blocks.
   static bool IsNeededFor(int descriptor);
 
   // Fails if the process is out of descriptors or threads.

@@ -322,7 +322,8 @@ absl::Status RunMember(ServePlan plan, const NodeService& service, NodeOwner& ow
   const net::JsonTrace::Options lines{.fd = fds.at(0),
                                       .more_fds = {fds.begin() + 1, fds.end()},
                                       .format = plan.log_format,
-                                      .shared_level = level};
+                                      .shared_level = level,
+                                      .terminal_fds = outputs.terminals()};
   plan.telemetry.log_level = [level](std::optional<runtime::TraceLevel> wanted) {
     if (wanted) *level = *wanted;
     return level->load();

@@ -13,6 +13,7 @@
 #include "framework/node/encryption/node_cipher.h"
 #include "framework/node/encryption/sealed_directory.h"
 #include "framework/node/encryption/sealed_disk.h"
+#include "framework/recovery/kept_files.h"
 #include "framework/recovery/trial_restore.h"
 #include "framework/replica/store_space.h"
 
@@ -126,7 +127,7 @@ absl::Status ClearUnfinishedDirectory(Fiber& fiber, runtime::Disk& disk, const N
     for (const std::string& name : names) {
       if (name == "log" || name == options.store_name) {
         RETURN_IF_ERROR(EmptyDirectory(fiber, disk, PathIn(path, name)));
-      } else if (!name.starts_with(kIdentityName)) {
+      } else if (!name.starts_with(kIdentityName) && !name.starts_with(kBackupMountPrefix)) {
         RETURN_IF_ERROR(RemoveFileOrDirectory(fiber, disk, PathIn(path, name)));
       }
     }

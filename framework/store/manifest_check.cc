@@ -131,18 +131,14 @@ bool IsManifestIntact(std::string_view bytes) {
 }
 
 absl::StatusOr<uint64_t> CheckManifest(rocksdb::Env& env, const std::string& path, bool is_sealed) {
-  // A sealed one was written in pieces of any size, and opens from its beginning only.
-  return CheckRepeatedly(env, path, is_sealed, /*reads_as_at_start=*/is_sealed);
+  return CheckRepeatedly(env, path, is_sealed, /*reads_as_at_start=*/true);
 }
 
 absl::StatusOr<uint64_t> CheckOpenManifest(rocksdb::DB& db, bool is_sealed) {
   ASSIGN_OR_RETURN(const SyncedManifest synced, SyncedManifestOf(db));
+  // A sealed one was written in pieces of any size, and opens from its beginning only.
   return CheckRepeatedly(*db.GetEnv(), db.GetName(), is_sealed, /*reads_as_at_start=*/is_sealed,
                          synced);
-}
-
-absl::Status CheckClosedManifest(rocksdb::Env& env, const std::string& path, bool is_sealed) {
-  return CheckRepeatedly(env, path, is_sealed, /*reads_as_at_start=*/true).status();
 }
 
 }  // namespace lockstep::store

@@ -23,15 +23,13 @@ namespace lockstep::store {
 // there: somebody is writing it.
 bool IsManifestIntact(std::string_view bytes);
 
-// Reads CURRENT and the manifest that it names, and not from the cache of the operating system if
-// that can be had; how many bytes. DATA_LOSS: one of them is damaged, whatever the database in
-// memory says. Changes nothing, blocks. `env`: as RocksDB sees the files.
+// Reads CURRENT and its manifest as a start does, and returns the number of bytes. DATA_LOSS: one
+// of them is damaged; an end that a power loss has torn is no damage (torn_manifest.h). Changes
+// nothing, blocks. `env`: as RocksDB sees the files.
 absl::StatusOr<uint64_t> CheckManifest(rocksdb::Env& env, const std::string& path, bool is_sealed);
 // The same for a database that is open for writing. It knows how much of its manifest is synced, so
-// none of that may be torn or missing.
+// none of that may be torn or missing. It bypasses the page cache if it can.
 absl::StatusOr<uint64_t> CheckOpenManifest(rocksdb::DB& db, bool is_sealed);
-// The same for a closed database, whose manifest a power loss may have torn (torn_manifest.h).
-absl::Status CheckClosedManifest(rocksdb::Env& env, const std::string& path, bool is_sealed);
 
 // Wraps a manifest that RocksDB recovers from. One flipped bit gives a record the type of a
 // recycled log: RocksDB 7.8 then ignores the rest of the file, and 9.10 loops forever

@@ -56,7 +56,8 @@ void DropCaches(FileSystem& files, const std::string& directory) {
 absl::Status CheckOnce(const RocksStoreOptions& options) {
   ASSIGN_OR_RETURN(const auto database, OpenToRead(options));
   RETURN_IF_ERROR(FromRocks(database->db->VerifyChecksum()));
-  return CheckClosedManifest(*database->db->GetEnv(), options.path, options.seal.cipher != nullptr);
+  return CheckManifest(*database->db->GetEnv(), options.path, options.seal.cipher != nullptr)
+      .status();
 }
 
 struct Piece final {

@@ -20,12 +20,14 @@
 #include "disk/access_probes.h"
 #include "disk/errno_status.h"
 #include "disk/file_thread.h"
+#include "disk/plain_file.h"
 #include "framework/backups/scheduler.h"
 #include "framework/base/checksum.h"
 #include "framework/base/status_macros.h"
 #include "framework/fiber/parallel.h"
 #include "framework/node/group_client.h"
 #include "framework/node/timeouts.h"
+#include "framework/recovery/kept_files.h"
 #include "lockstep/module.h"
 #include "server/backups/locations.h"
 
@@ -50,6 +52,12 @@ std::string MountPointBlocking(const std::string& directory) {
   return path;
 }
 
+absl::Status WriteMountNoteBlocking(const std::string& note, const std::string& mount) {
+  ASSIGN_OR_RETURN(const auto file, disk::OutputFile::CreateBlocking(note));
+  RETURN_IF_ERROR(file->AppendBlocking(mount + "\n"));
+  return file->CommitBlocking();
+}
+
 // An empty mount point takes backups too, but on this host's own disk. A mount most often fails at
 // a reboot, so the file `note` remembers it.
 absl::Status CheckStillMountedBlocking(const std::string& directory, const std::string& note) {
@@ -57,11 +65,14 @@ absl::Status CheckStillMountedBlocking(const std::string& directory, const std::
   std::string known = "/";
   if (std::ifstream file(note); file) std::getline(file, known);
   if (mount.empty() || known == mount) return absl::OkStatus();
-  if (known.starts_with(mount)) {
+  // A symbolic link may lead elsewhere now.
+  const bool fell_back = mount == "/" || known.starts_with(mount + "/");
+  if (fell_back && !known.empty() && MountPointBlocking(known) != known) {
     return absl::NotFoundError(absl::StrCat(
         known, " is no longer mounted. If that is meant to be so, delete the file ", note));
   }
-  std::ofstream(note) << mount << '\n';
+  // The next probe tries again, and other checks report a full disk.
+  WriteMountNoteBlocking(note, mount).IgnoreError();
   return absl::OkStatus();
 }
 
@@ -73,7 +84,7 @@ absl::Status ProbeBackupDirectoryBlocking(const std::string& directory,
   if (faccessat(AT_FDCWD, directory.c_str(), W_OK | X_OK, AT_EACCESS) != 0)
     return disk::ErrnoStatus(errno, "create a file in", directory);
   return CheckStillMountedBlocking(
-      directory, absl::StrCat(data_dir, "/shard-0/BACKUP_MOUNT-",
+      directory, absl::StrCat(data_dir, "/shard-0/", replica::kBackupMountPrefix,
                               absl::Hex(base::Checksum64(directory), absl::kZeroPad16)));
 }
 

@@ -58,6 +58,7 @@ absl::StatusOr<LogOutputs> LogOutputs::OpenBlocking(const std::vector<std::strin
       if (!file.valid()) return disk::ErrnoStatus(errno, "--log-outputs: open", name);
       descriptor = file.get();
     }
+    const bool is_terminal = isatty(descriptor) == 1;
     if (net::LogRelay::IsNeededFor(descriptor)) {
       ASSIGN_OR_RETURN(auto relay, is_standard ? net::LogRelay::StartForStandard(descriptor)
                                                : net::LogRelay::Start(std::move(file)));
@@ -67,6 +68,7 @@ absl::StatusOr<LogOutputs> LogOutputs::OpenBlocking(const std::vector<std::strin
       outputs.files_.push_back(std::move(file));
     }
     outputs.descriptors_.push_back(descriptor);
+    if (is_terminal) outputs.terminals_.push_back(descriptor);
   }
   return outputs;
 }

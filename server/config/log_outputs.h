@@ -30,6 +30,8 @@ class LogOutputs final {
   static absl::StatusOr<LogOutputs> OpenBlocking(const std::vector<std::string>& names);
 
   const std::vector<int>& descriptors() const { return descriptors_; }
+  // Those of them that lead to a terminal.
+  const std::vector<int>& terminals() const { return terminals_; }
 
  private:
   LogOutputs() = default;
@@ -37,6 +39,7 @@ class LogOutputs final {
   std::vector<net::UniqueFd> files_;
   std::vector<std::unique_ptr<net::LogRelay>> relays_;
   std::vector<int> descriptors_;
+  std::vector<int> terminals_;
 };
 
 }  // namespace lockstep::server

@@ -1,5 +1,7 @@
 #include "server/process/serve_process.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <csignal>
 #include <cstdio>
@@ -83,7 +85,13 @@ int ServeProcess(absl::StatusOr<ServePlan> plan, const NodeService& service,
   LoopWatch::TakeSignal();
   ProcessOwner owner;
   const absl::Status served = RunMember(*std::move(plan), service, owner);
-  if (!served.ok()) report(std::string(served.message()));
+  if (!served.ok()) {
+    // If nobody reads standard error, SIGALRM ends the process, so that it can be started again.
+    constexpr unsigned kReportSeconds = 5;
+    const unsigned earlier_alarm = alarm(kReportSeconds);
+    report(std::string(served.message()));
+    alarm(earlier_alarm);
+  }
   const int code = served.ok() ? 0 : kExitNodeFailed;
   if (!disk::FileThread::IsAnyLeftAfter(Duration(0))) return code;
   // A rehearsal that hangs in a file could wake up while the caller destroys the flags.

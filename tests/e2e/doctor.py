@@ -113,8 +113,11 @@ def a_backup_share_is_unmounted(tools, directory):
         node = start_healthy(tools, cluster)
         share.unmount()
         check("is no longer mounted" in await_finding(tools, node, "backup_misconfigured", "n1")["problem"], "no cause")
-        node.terminate()
-        node.start()
+        plain = node.command
+        for node.command in (plain + ["--force-new-cluster"], plain):
+            node.terminate()
+            node.start()
+            tools.await_leader([node])
         note = await_finding(tools, node, "backup_misconfigured", "n1")["problem"].split("delete the file ")[1]
         expect(["mount", "-t", "tmpfs", "none", share.directory])
         try:

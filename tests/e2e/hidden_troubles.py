@@ -6,6 +6,7 @@ import os
 import pathlib
 import signal
 import socket
+import termios
 import time
 
 from any_service import restart
@@ -164,7 +165,23 @@ def the_log_collector_stops_reading(tools, directory):
             node.command = ["sh", "-c", 'exec "$@" 2>"$0"', fifo, *node.command]
             start_healthy(tools, cluster)
             check(tools.put(node, "k", "v").returncode == 0, "the put failed")
+            # Its data directory is locked, and it cannot say so.
+            check(run(node.command).returncode == -signal.SIGALRM, "a failed start has not ended by itself")
             node.terminate()
+
+
+def a_terminal_is_paused(tools, directory):
+    screen, terminal = os.openpty()
+    with Cluster(tools.serve, 1, directory) as cluster:
+        node = cluster.nodes[0]
+        node.command = ["sh", "-c", 'exec "$@" 2>"$0"', os.ttyname(terminal), *node.command]
+        termios.tcflow(terminal, termios.TCOOFF)
+        start_healthy(tools, cluster)
+        termios.tcflow(terminal, termios.TCOON)
+        shown = os.read(screen, 4096)
+        check(shown[:4].isdigit(), f"a terminal gets no text: {shown!r}")
+    os.close(screen)
+    os.close(terminal)
 
 
 def a_member_keeps_dying_and_is_starved(tools, directory):
@@ -223,4 +240,4 @@ def renewed_revocation_lists_are_not_kept(tools, directory):
 if __name__ == "__main__":
     main([the_first_doctor_shows_a_slow_rehearsal, applications_lose_their_ca, a_member_loses_its_backup_directory,
           a_key_from_a_pipe_is_no_trouble, renewed_revocation_lists_are_not_kept, a_large_backup_is_overwritten_in_the_middle,
-          the_audit_log_takes_no_more, the_log_collector_stops_reading, a_member_keeps_dying_and_is_starved])
+          the_audit_log_takes_no_more, the_log_collector_stops_reading, a_terminal_is_paused, a_member_keeps_dying_and_is_starved])

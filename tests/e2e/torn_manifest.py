@@ -89,6 +89,11 @@ def new_key(directory, name):
     return os.path.join(directory, name)
 
 
+def check_refused(node):
+    for done in (run(node.command + ["--check-restart"]), run(node.command)):
+        check(done.returncode == 1 and "MANIFEST" in done.stderr, done)
+
+
 def try_node(tools, directory, key_flags, converting_flags):
     with Cluster(tools.serve, 1, directory, extra=key_flags) as cluster:
         node, = cluster.nodes
@@ -106,11 +111,12 @@ def try_node(tools, directory, key_flags, converting_flags):
             tear(node.data_dir, written)
             inspected = run([tools.lockstep, "inspect", node.data_dir, *key_flags])
             check(inspected.returncode == 0, inspected)
+            rehearsed = run(node.command + ["--check-restart"])
+            check(rehearsed.returncode == 0, rehearsed)
             serve()
         node.kill()
         for _ in corruptions(node.data_dir):
-            done = run(node.command)
-            check(done.returncode == 1 and "MANIFEST" in done.stderr, done)
+            check_refused(node)
         tear(node.data_dir, 100)
         node.command = node.command[:len(node.command) - len(key_flags)] + converting_flags
         serve()
@@ -149,8 +155,7 @@ def a_refused_node_keeps_its_tables(tools, directory):
             node, = cluster.nodes
             restore(tools, node, save_one_key(tools, cluster, own), flags)
             for _ in lost_ends(node.data_dir):
-                done = run(node.command)
-                check(done.returncode == 1 and "MANIFEST" in done.stderr, done)
+                check_refused(node)
             node.start()
             tools.await_leader([node])
             check(tools.get(node, "key") == "value", "the key is lost")
