@@ -10,6 +10,7 @@ import re
 import shutil
 import socket
 import threading
+import time
 import urllib.request
 
 from any_service import admin, expect, joiner, journal, page, restart, start, use_token
@@ -74,6 +75,19 @@ def fill(node, mebibytes):
     for _ in range(mebibytes):
         row = {name: base64.b64encode(os.urandom(size)).decode() for name, size in (("key", 8), ("value", 1 << 20))}
         opener.open(f"http://{node.client}/v3/kv/put", json.dumps(row).encode(), 30).close()
+
+
+def largest_table(node):
+    """Waits for the compaction that follows a start, because the node does not miss a table that this has read."""
+    def tables():
+        return {entry.path for entry in os.scandir(node.data_dir + "/shard-0/state") if entry.name.endswith(".sst")}
+
+    def is_settled():
+        before = tables()
+        time.sleep(2)
+        return tables() == before
+    wait_until("no compaction", is_settled)
+    return pathlib.Path(max(tables(), key=os.path.getsize))
 
 
 def pair_like(certs, issued):
@@ -304,7 +318,7 @@ def a_lost_segment_or_table_of_a_sole_member(tools, directory):
         lose(oldest, "", "truncated", "its log")
         restart(tools, node)
         await_health(tools, node)
-        table = max(shard.glob("state/*.sst"), key=os.path.getsize)
+        table = largest_table(node)
         lose(table, None, table.stem, table.stem)
         for table in shard.glob("state/*.sst"):
             lose(table, "", table.stem, table.stem)
@@ -394,7 +408,7 @@ def a_table_that_is_overwritten(tools, directory):
         restart(tools, node, "--log-level=debug")
         await_health(tools, node)
         wait_until("the first scrub", lambda: "scrub.pass" in node.log(), 60)
-        table = max(pathlib.Path(node.data_dir).glob("shard-0/state/*.sst"), key=os.path.getsize)
+        table = largest_table(node)
         with open(table, "r+b") as file:
             file.seek(table.stat().st_size // 3)
             file.write(bytes(4096))
@@ -424,7 +438,7 @@ def the_advice_for_a_lost_table_works(tools, directory):
         fill(first, 2)
         await_health(tools, first)
         restart(tools, third)
-        max(pathlib.Path(third.data_dir).glob("shard-0/state/*.sst"), key=os.path.getsize).unlink()
+        largest_table(third).unlink()
         await_obstacle(tools, first, third, "its store")
         check("restart this member" in member_check(tools, first, third).stderr, "other advice")
         restart(tools, third)
