@@ -23,7 +23,7 @@ lockstep_library(start_trials
   SOURCES node/config_files.cc node/first_start.cc node/plans.cc node/rehearsals.cc storage/s3_settings.cc
   DEPS lockstep_server_trials)
 
-lockstep_library(warning_trials SOURCES node/warnings.cc DEPS lockstep_node_trials lockstep_service lockstep_system)
+lockstep_library(warning_trials SOURCES node/trends.cc node/warnings.cc DEPS lockstep_node_trials lockstep_service lockstep_system)
 
 lockstep_library(peer_trials SOURCES peers/membership.cc peers/snapshots.cc DEPS lockstep_node lockstep_store lockstep_trial)
 

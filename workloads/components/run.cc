@@ -33,7 +33,7 @@ constexpr TrialKind kTrials[] = {
     {"components.snapshots", TrySnapshots},
     {"components.admin", TryAdmin},
     {"components.doctor", TryDoctor, TryWarnings},
-    {"components.load", TryLoad},
+    {"components.load", TryLoad, TryTrends},
     {"components.pages", TryPages},
     {"components.scheduler", TryScheduler},
     {"components.settings", TrySettings, TryConfigFiles},

@@ -49,6 +49,7 @@ void TrySettings(const Setup& setup);
 void TryStoppedNode(const Setup& setup);
 void TryTracing(const Setup& setup);
 void TryWarnings(const Setup& setup);
+void TryTrends(const Setup& setup);
 
 }  // namespace lockstep::components
 

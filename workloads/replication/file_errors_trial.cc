@@ -226,6 +226,7 @@ class FileErrorsTrial final {
                   "a call has another effect through the layers");
     trial_.Expect(absl::IsResourceExhausted(base::ErrnoStatus(error, "", "")) == MeansFull(error),
                   "errno ", error, " has the wrong code");
+    trial_.Expect(base::IsNoSpace(error) == MeansFull(error), "errno ", error, " is misjudged");
   }
 
   void FailOpenFile() {

@@ -10,6 +10,7 @@
 #include "framework/base/checksum.h"
 #include "framework/base/status_macros.h"
 #include "framework/machine/purgeable_store.h"
+#include "framework/machine/unlisted_files.h"
 #include "framework/store/block_cache.h"
 #include "framework/store/memory_store.h"
 #include "framework/store/rewritable_rocks.h"
@@ -482,6 +483,7 @@ void TryStore(Trial& trial) {
     StoreModel model;
     StoreUser user(trial, host, fiber, store, model);
     while (trial.NextStep(kStoreSteps)) trial.ExpectOk(user.Step(), "a call of the memory store");
+    trial.Expect(!machine::StoreHasUnlistedFiles(store).value_or(true), "a memory store has files");
   });
 }
 
