@@ -57,30 +57,47 @@ bool HasRecordedOtherType(const Rows& system_rows, Handlers handlers, uint32_t v
   return own != nullptr && Conflicts(handlers, name.storage, leaders, *own);
 }
 
+// By LeaderTypesChange::Type::key.
+using DeclaredTypes = std::map<std::string, std::string>;
+
+DeclaredTypes TypesAt(Handlers handlers, uint32_t version) {
+  DeclaredTypes types;
+  for (const RecordName& name : DeclaredNames(handlers, version)) {
+    if (std::string declared = DeclaredByLeader(handlers, version, name); !declared.empty())
+      types[LeaderTypeKey(version, name.storage, name.name)] = std::move(declared);
+  }
+  return types;
+}
+
+// Takes as many as fit into one command.
+LeaderTypesChange TakeChange(DeclaredTypes& types, uint32_t version) {
+  LeaderTypesChange change{version};
+  for (size_t bytes = 0; !types.empty() && bytes < kLeaderTypesBytes();) {
+    auto type = types.extract(types.begin());
+    bytes += type.key().size() + type.mapped().size();
+    change.types.push_back({std::move(type.key()), std::move(type.mapped())});
+  }
+  return change;
+}
+
 }  // namespace
 
 LeaderTypesChange NextLeaderTypes(const Rows& system_rows, Handlers handlers, uint32_t version) {
-  std::map<std::string, std::string> wanted;
-  // The entry that raises the version may write already, so those types must be there before it.
-  for (const uint32_t at : {version, std::max(version, handlers.version())}) {
-    for (const RecordName& name : DeclaredNames(handlers, at)) {
-      if (std::string declared = DeclaredByLeader(handlers, at, name); !declared.empty())
-        wanted[LeaderTypeKey(at, name.storage, name.name)] = std::move(declared);
-    }
-  }
+  DeclaredTypes wanted = TypesAt(handlers, version);
+  wanted.merge(TypesAt(handlers, std::max(version, handlers.version())));
   for (auto rows = system_rows.Walk({kLeaderTypes}); const machine::Row* const row = rows.Next();) {
     // This adds the deletion of a name that the program lacks.
     const auto one = wanted.try_emplace(row->key.substr(sizeof(kLeaderTypes) - 1)).first;
     if (row->value == one->second) wanted.erase(one);
   }
-  LeaderTypesChange change{version};
-  size_t bytes = 0;
-  for (auto& [key, declared] : wanted) {
-    if (bytes >= kLeaderTypesBytes()) break;
-    bytes += key.size() + declared.size();
-    change.types.push_back({key, std::move(declared)});
-  }
-  return change;
+  return TakeChange(wanted, version);
+}
+
+std::vector<LeaderTypesChange> TypesBeforeUpgrade(Handlers handlers, uint32_t version) {
+  std::vector<LeaderTypesChange> changes;
+  for (DeclaredTypes types = TypesAt(handlers, handlers.version()); !types.empty();)
+    changes.push_back(TakeChange(types, version));
+  return changes;
 }
 
 std::string StoreLeaderTypes(Rows& system_rows, Handlers handlers, uint32_t version,

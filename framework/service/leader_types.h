@@ -39,6 +39,8 @@ struct LeaderTypesChange final {
 
 // What makes the rows those of this program, or as much of it as fits into one command.
 LeaderTypesChange NextLeaderTypes(const Rows& system_rows, Handlers handlers, uint32_t version);
+// The commands that give a group at `version` the types of this program's highest version.
+std::vector<LeaderTypesChange> TypesBeforeUpgrade(Handlers handlers, uint32_t version);
 
 // Returns the command's result. It is empty unless this program has already recorded something that
 // conflicts with a type that comes for the first time at this version. Then it names that.

@@ -105,7 +105,8 @@ absl::StatusOr<std::string> LocalGroup::Write(Fiber& fiber, const GroupCall& cal
                                               MonoTime deadline) {
   const MonoTime begun = fiber.now();
   for (bool is_paused = false;;) {
-    const bool is_held = fiber.now() < held_until_ && !call.bytes.starts_with(kUpgradeCommand);
+    const bool is_held = fiber.now() < held_until_ && !call.bytes.starts_with(kUpgradeCommand) &&
+                         !call.bytes.starts_with(kTypesCommand);
     if (!is_paused && !is_held) {
       ++open_writes_;
       const absl::Cleanup close = [this] { --open_writes_; };

@@ -9,6 +9,7 @@
 #include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
 #include "framework/fiber/parallel.h"
+#include "framework/service/leader_types.h"
 #include "framework/service/service_format.h"
 #include "framework/service/upgrade/upgrade_recovery.h"
 
@@ -286,8 +287,10 @@ absl::Status UpgradeAttempt::PauseAndDecide(Fiber& fiber, uint64_t attempt, uint
       ProposeUpgradeStep(fiber, groups_.main(), {kPause, attempt, timeout_.count()}, deadline));
   if (pause.attempt != attempt)
     return absl::UnavailableError("another member has begun an upgrade; try again");
-  RETURN_IF_ERROR(InGroups(fiber, 1, [&](Fiber& own, uint32_t slot) {
-    return PauseSlot(own, slot, attempt, deadline);
+  RETURN_IF_ERROR(InGroups(fiber, 0, [&](Fiber& own, uint32_t slot) {
+    const absl::Status paused =
+        slot > 0 ? PauseSlot(own, slot, attempt, deadline) : absl::OkStatus();
+    return paused.ok() ? ProposeTypes(own, slot, deadline) : paused;
   }));
   ASSIGN_OR_RETURN(version, TryAll(fiber, {version, attempt}, deadline));
   if (version <= version_) return absl::UnavailableError("another member has upgraded the cluster");
@@ -322,6 +325,18 @@ absl::Status UpgradeAttempt::PauseSlot(Fiber& fiber, uint32_t slot, uint64_t att
     // It has the late pause of an earlier attempt, or has yet to adopt the protocol.
     RETURN_IF_ERROR(ConcludeUpgrade(fiber, groups_, slot, deadline));
   }
+}
+
+// Without them, a member with other types would record its own at the migration, and then refuse
+// the right program. A new leader may not have proposed them yet, and none can before the protocol
+// has risen.
+absl::Status UpgradeAttempt::ProposeTypes(Fiber& fiber, uint32_t slot, MonoTime deadline) {
+  static_assert(kLeaderTypesVersion <= kUpgradePauseVersion, "a paused group knows the command");
+  for (const LeaderTypesChange& change : TypesBeforeUpgrade(groups_.handlers(), version_)) {
+    RETURN_IF_ERROR(
+        groups_.link(slot).ProposeUpkeep(fiber, kTypesCommand, Encoded(change), deadline).status());
+  }
+  return absl::OkStatus();
 }
 
 absl::Status UpgradeAttempt::InGroups(Fiber& fiber, uint32_t first,

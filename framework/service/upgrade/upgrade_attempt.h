@@ -64,6 +64,7 @@ class UpgradeAttempt final {
   absl::Status PauseAndDecide(Fiber& fiber, uint64_t attempt, uint32_t version);
   absl::Status AwaitMembers(Fiber& fiber, MonoTime deadline);
   absl::Status PauseSlot(Fiber& fiber, uint32_t slot, uint64_t attempt, MonoTime deadline);
+  absl::Status ProposeTypes(Fiber& fiber, uint32_t slot, MonoTime deadline);
   // Runs in the groups from `first` on, at the same time. Returns the first error, with its group.
   absl::Status InGroups(Fiber& fiber, uint32_t first,
                         absl::FunctionRef<absl::Status(Fiber&, uint32_t slot)> work);
