@@ -280,6 +280,8 @@ class BuildCheck final {
 
   MonoTime started_at_;
   MonoTime probation_end_;
+  // Whether this replica was a voter when it first heard from a peer. One that joins is not.
+  std::optional<bool> has_begun_as_voter_;
   std::optional<raft::Index> own_from_;  // see BuildReport
   bool has_replaced_state_ = false;
   int own_differences_ = 0;  // entries of its own build for which this process has taken a snapshot

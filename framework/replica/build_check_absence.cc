@@ -37,6 +37,7 @@ bool IsCutOffBefore(const CutOffs& cut_offs, NodeId voter, raft::Index index) {
 }  // namespace
 
 void BuildCheck::OnContact(ReplicaId from) {
+  if (!has_begun_as_voter_) has_begun_as_voter_ = Votes(parts_.environment.node);
   // Peers rely on this replica's report of its claims, and a snapshot may replace the log now.
   if (wanted_state_) claims_.Follow(parts_.replica.raft());
   if (past_.strangers != 0) NoteAbsences();

@@ -45,7 +45,8 @@ void BuildCheck::EndProbationAfterRollout() {
 
 // The report's delay can only make the peer look younger.
 bool BuildCheck::IsSenior(const Peer& peer) const {
-  const Duration lead = past_.has_log ? Duration(0) : kFoundingSpread;
+  const bool is_founder = !past_.has_log && has_begun_as_voter_.value_or(true);
+  const Duration lead = is_founder ? kFoundingSpread : Duration(0);
   return peer.has_reported && peer.last.age > peer.heard_at - started_at_ + lead;
 }
 

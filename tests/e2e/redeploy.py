@@ -11,6 +11,7 @@ import threading
 import time
 
 import ledger
+from any_service import joiner
 from support import check, main, run, wait_until
 
 DIFFERS = r"replay refused: the entry at index \d+ of group 1 \(command: 'ledger.Ledger/Transfer' of .*previous program"
@@ -124,6 +125,19 @@ def a_changed_setting_is_refused_on_the_first_member(tools, directory):
         check(node.kill() == 1 and "start it with their flags, environment and libraries" in node.log(), node.log()[-2000:])
         ledger.start([node])
         expect_transfers(cluster.nodes, 2)
+        check(not any("replica.diverged" in one.log() for one in cluster.nodes), "a member has diverged")
+
+
+def a_member_that_joins_at_once_is_no_founder(tools, directory):
+    with ledger.cluster(tools, directory) as cluster:
+        ledger.start(cluster.nodes)
+        first = cluster.nodes[0]
+        ledger.open_accounts(first)
+        cluster.nodes.append(new := joiner(first.command[:4], directory, "n4", first))
+        ledger.start([new], "limit")
+        for amount in [1] * 50 + [100]:
+            ledger.must(first, "Transfer", source=1, to=2, amount=amount)
+        wait_until("a reaction", lambda: re.search("replay refused|state_given_up|diverged", new.log()), 60)
         check(not any("replica.diverged" in one.log() for one in cluster.nodes), "a member has diverged")
 
 
@@ -256,4 +270,5 @@ if __name__ == "__main__":
     main([rolling_restarts_keep_the_history, a_kill_right_after_the_answer_is_covered_in_backups_too,
           another_build_asks_before_it_replays_unrecorded_entries, a_broken_journal_stops_nothing_and_is_reported,
           a_diverged_member_is_copied_only_on_request, a_changed_setting_is_refused_on_the_first_member,
+          a_member_that_joins_at_once_is_no_founder,
           doctor_names_an_awaited_member_and_the_way_out, a_claim_binds_a_member_that_returns_with_the_previous_build])
