@@ -252,8 +252,11 @@ void AnswerModel::Count(std::string_view command, ReplayedMachine::Outcome outco
                             {"exemption.foreign_command"});
   }
   Tally& tally = known->second;
+  // An upgrade's coordinator sends these by a call, and a leader may propose the same by itself.
+  const bool has_other_sender =
+      options_.is_typed && service::SplitRequest(command).method == service::kTypesCommand;
   // A call that waits for an event runs several times without effect.
-  if (!IsWaitingResult(outcome.result) && ++tally.executed > tally.sent) {
+  if (!IsWaitingResult(outcome.result) && ++tally.executed > tally.sent && !has_other_sender) {
     Report("exactly once",
            absl::StrCat("a command took effect more often than it was sent: ", Describe(command),
                         " has ", tally.executed, " executions and ", tally.sent, " calls"));
