@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <iterator>
 #include <map>
 #include <utility>
 
@@ -44,11 +45,9 @@ bool Conflicts(Handlers handlers, internal::Storage storage, std::string_view gr
          ChangeFrom(storage, TypeEntry(*theirs, UINT32_MAX), own, handlers.version()).has_value();
 }
 
-// Whether this program has a record of the name, and a type that conflicts with the leader's.
-bool HasRecordedOtherType(const Rows& system_rows, Handlers handlers, uint32_t version,
-                          const RecordName& name, std::string_view leaders) {
-  if (handlers.IgnoresType(name.name) || !system_rows.Get(RecordKey(name.storage, name.name)))
-    return false;
+bool DeclaresOtherType(Handlers handlers, uint32_t version, const RecordName& name,
+                       std::string_view leaders) {
+  if (handlers.IgnoresType(name.name)) return false;
   if (name.storage == internal::Storage::kMigration) {
     return DeclaredRecord(handlers, version, name) &&
            DeclaredByLeader(handlers, version, name) != leaders;
@@ -100,6 +99,36 @@ std::vector<LeaderTypesChange> TypesBeforeUpgrade(Handlers handlers, uint32_t ve
   return changes;
 }
 
+ProgramTypes ProgramTypes::Of(Handlers handlers) {
+  ProgramTypes program{handlers.version()};
+  for (auto& [key, declared] : TypesAt(handlers, program.version))
+    program.types.push_back({key, std::move(declared)});
+  const std::vector<RecordName> earlier = DeclaredNames(handlers, program.version - 1);
+  for (const RecordName& name : DeclaredNames(handlers, program.version)) {
+    if (name.storage == internal::Storage::kMigration && !std::ranges::binary_search(earlier, name))
+      program.new_migrations.push_back(name.name);
+  }
+  return program;
+}
+
+std::optional<std::string> FindConflictWith(Handlers handlers, const ProgramTypes& other) {
+  if (other.version != handlers.version()) return std::nullopt;
+  std::vector<std::string> in_one;
+  std::ranges::set_symmetric_difference(ProgramTypes::Of(handlers).new_migrations,
+                                        other.new_migrations, std::back_inserter(in_one));
+  if (!in_one.empty()) return Named(internal::Storage::kMigration, in_one.front());
+  // Either program may lack a table, or a migration that has ended.
+  for (const RecordName& name : DeclaredNames(handlers, other.version)) {
+    const auto type =
+        std::ranges::find(other.types, LeaderTypeKey(other.version, name.storage, name.name),
+                          &LeaderTypesChange::Type::key);
+    if (type != other.types.end() &&
+        DeclaresOtherType(handlers, other.version, name, type->declared))
+      return Named(name.storage, name.name);
+  }
+  return std::nullopt;
+}
+
 std::string StoreLeaderTypes(Rows& system_rows, Handlers handlers, uint32_t version,
                              const LeaderTypesChange& change) {
   std::string conflict;
@@ -114,8 +143,8 @@ std::string StoreLeaderTypes(Rows& system_rows, Handlers handlers, uint32_t vers
         NameOfRecord(type.key.substr(std::min(kVersionBytes, type.key.size())));
     // A migration or a first command may have come before the leader's types.
     if (name && type.key == LeaderTypeKey(version, name->storage, name->name) &&
-        !system_rows.Get(key) &&
-        HasRecordedOtherType(system_rows, handlers, version, *name, type.declared))
+        !system_rows.Get(key) && system_rows.Get(RecordKey(name->storage, name->name)) &&
+        DeclaresOtherType(handlers, version, *name, type.declared))
       conflict = Named(name->storage, name->name);
     system_rows.Set(key, type.declared);
   }

@@ -42,6 +42,18 @@ LeaderTypesChange NextLeaderTypes(const Rows& system_rows, Handlers handlers, ui
 // The commands that give a group at `version` the types of this program's highest version.
 std::vector<LeaderTypesChange> TypesBeforeUpgrade(Handlers handlers, uint32_t version);
 
+// What a program declares at its highest version.
+struct ProgramTypes final {
+  static ProgramTypes Of(Handlers handlers);
+
+  uint32_t version = 0;
+  std::vector<LeaderTypesChange::Type> types{};
+  std::vector<std::string> new_migrations{};  // those to that version, sorted
+};
+
+// Names a type or a migration in which the programs conflict, if their versions are equal.
+std::optional<std::string> FindConflictWith(Handlers handlers, const ProgramTypes& other);
+
 // Returns the command's result. It is empty unless this program has already recorded something that
 // conflicts with a type that comes for the first time at this version. Then it names that.
 std::string StoreLeaderTypes(Rows& system_rows, Handlers handlers, uint32_t version,

@@ -74,6 +74,8 @@ IndexChunk Tables::ReadChunk(const Rows& rows, std::string_view name,
   const machine::Row* next_old = source ? old_rows.Next() : nullptr;
   const size_t head_bytes = TableKey(name, "").size();
   IndexChunk chunk;
+  // Both tables may have a key. A chunk that ended between its two rows could cover no key.
+  bool has_twin = false;
   for (size_t count = 0;; ++count) {
     const bool is_old =
         next_old != nullptr && (next_new == nullptr || next_old->key < next_new->key);
@@ -82,7 +84,8 @@ IndexChunk Tables::ReadChunk(const Rows& rows, std::string_view name,
       CHECK_GE(row->key, range.from) << "a chunk overlaps the one before";
       CHECK(!range.to || row->key < *range.to) << "a chunk overlaps the next";
     }
-    if (row == nullptr || count == kIndexChunkRows() || chunk.bytes() >= kIndexChunkBytes) {
+    const bool is_full = count >= kIndexChunkRows() || chunk.bytes() >= kIndexChunkBytes;
+    if (row == nullptr || (is_full && !has_twin)) {
       chunk.Seal(row == nullptr ? range.to : row->key);
       return chunk;
     }
@@ -94,6 +97,7 @@ IndexChunk Tables::ReadChunk(const Rows& rows, std::string_view name,
     });
     if (failure) chunk.AddFailing(row->key);
     if (entry) chunk.Add(std::string_view(*entry).substr(head_bytes), row->key);
+    has_twin = !is_old && next_old != nullptr && next_old->key == row->key;
     if (is_old) {
       next_old = old_rows.Next();
     } else {

@@ -204,26 +204,37 @@ def swapped_fields_are_refused_without_the_divergence_check(tools, directory):
         same(call(founder, "GetTab", name="bob")["points"], "5")
 
 
-def a_member_with_another_conversion_needs_no_repair(tools, directory):
+def a_member_with_another_conversion_needs_no_repair(tools, directory, old_flags=()):
     """The table is empty, so both conversions write the same rows."""
     with BoxOffice(tools, directory, founders=3) as office:
         for node in office.nodes:
             node.command[1] = "CHANGE=tabs"
+            node.command += old_flags
         office.start()
         call(office.nodes[0], "Book", name="row1")
-        odd = office.nodes[2]
-        for node in office.nodes:
+
+        def deploy(node, change):
             node.terminate()
-            start(node, "misplaced-tabs" if node is odd else "moved-tabs")
+            node.command = [word for word in node.command if word not in old_flags]
+            start(node, change)
             call(node, "Get", name="row1")
-        office.ok("upgrade", "finish")
+        for node, change in zip(office.nodes, ("misplaced-tabs", "moved-tabs", "moved-tabs")):
+            deploy(node, change)
+        wait_until("the refusal", lambda: "differ in the migration 'tabs" in office.call("upgrade", "finish").stderr, 60)
+        deploy(office.nodes[0], "moved-tabs")
+        wait_until("the upgrade", lambda: office.call("upgrade", "finish").returncode == 0, 60)
         call(office.nodes[0], "Book", name="row2")
         office.tools.serve[1] = "CHANGE=misplaced-tabs"
-        for node in (odd, office.join(is_learner=True)):
-            wait_until(f"the refusal of {node.name}", lambda node=node: "replay refused" in node.log() or "stored schema" in node.log(), 60)
-            node.kill()
-            start(node, "moved-tabs")
+        new = office.join(is_learner=True)
+        wait_until("the new member's refusal", lambda: "replay refused" in new.log() or "stored schema" in new.log(), 60)
+        new.kill()
+        start(new, "moved-tabs")
+        for node in office.nodes:
             same(call(node, "Get", name="row2")["name"], "row2")
+
+
+def nor_does_one_when_the_protocol_rises_too(tools, directory):
+    a_member_with_another_conversion_needs_no_repair(tools, directory, ["--max-protocol-version=8"])
 
 
 def cursors_tokens_and_ids_notice_a_restore(tools, directory):
@@ -294,5 +305,5 @@ if __name__ == "__main__":
           an_idle_service_records_a_type_that_is_no_longer_ignored, a_new_member_does_not_route_by_another_key_function,
           a_new_member_does_not_take_another_cursor_for_the_clusters, a_wider_cursor_on_one_member_does_not_shut_out_the_others,
           swapped_fields_are_refused_without_a_stored_record, swapped_fields_are_refused_without_the_divergence_check,
-          a_member_with_another_conversion_needs_no_repair, cursors_tokens_and_ids_notice_a_restore,
-          slots_notice_the_restore_of_an_older_backup])
+          a_member_with_another_conversion_needs_no_repair, nor_does_one_when_the_protocol_rises_too,
+          cursors_tokens_and_ids_notice_a_restore, slots_notice_the_restore_of_an_older_backup])

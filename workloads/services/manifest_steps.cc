@@ -261,6 +261,10 @@ class ManifestSteps final : public Steps {
                                       Change::kTableRemoved, Change::kResponse});
     const bool conflicts = change == Change::kResponse;
     const std::shared_ptr<Service> build = MakeBuild(change);
+    const std::shared_ptr<Service> leader = MakeBuild(Change::kNewMethod);
+    const auto before_upgrade = service::FindConflictWith(
+        service::Handlers(*build), service::ProgramTypes::Of(service::Handlers(*leader)));
+    RETURN_IF_ERROR(Same("conflict between two members", before_upgrade.has_value(), conflicts));
     LoneMachine member(fiber_, dice_, slot_number_);
     RETURN_IF_ERROR(member.Start(build));
     ASSIGN_OR_RETURN(const std::string malformed,

@@ -13,6 +13,7 @@
 #include "framework/node/peers/node_methods.h"
 #include "framework/raft/configuration.h"
 #include "framework/replica/crashed_queries.h"
+#include "framework/service/leader_types.h"
 #include "framework/service/service_format.h"
 
 namespace lockstep::service {
@@ -26,6 +27,7 @@ constexpr char kCrashedTrialError[] = "has crashed in a trial of the migration o
 // The answer is the version of the member's program.
 struct UpgradePoll final {
   std::optional<int64_t> hold_ns{};
+  ProgramTypes program{};  // the coordinator's
 };
 
 absl::Status CheckSpeaks(uint32_t protocol) {
@@ -35,6 +37,15 @@ absl::Status CheckSpeaks(uint32_t protocol) {
                    kUpgradePauseVersion,
                    ": build its program with Lockstep 0.6.0 or later and start it without "
                    "--max-protocol-version, or remove it"));
+}
+
+// Comparing outcomes would be too late if the coordinator's program is the wrong one: its state can
+// become the group's, and the right program cannot load that.
+absl::Status CheckSameProgram(Handlers handlers, const UpgradePoll& poll) {
+  const std::optional<std::string> conflict = FindConflictWith(handlers, poll.program);
+  if (!conflict) return absl::OkStatus();
+  return absl::AbortedError(absl::StrCat("and the leader run programs that differ in ", *conflict,
+                                         ": start the right one on all members"));
 }
 
 absl::Status OfMember(NodeId node, const absl::Status& status) {
@@ -69,7 +80,8 @@ absl::Status UpgradeMembers::CheckOwnTrials(Fiber& fiber, MonoTime deadline) {
 void UpgradeMembers::Serve(Fiber& fiber) {
   const auto serve = [this](Fiber& own, const std::string& request,
                             MonoTime deadline) -> absl::StatusOr<std::string> {
-    if (const auto hold_ns = Codec<UpgradePoll>::Decode(request).value_or(UpgradePoll()).hold_ns) {
+    const UpgradePoll poll = Codec<UpgradePoll>::Decode(request).value_or(UpgradePoll());
+    if (const auto hold_ns = poll.hold_ns) {
       const MonoTime until = own.now() + std::clamp(Duration(*hold_ns), {}, kLongestWriteHold);
       for (uint32_t slot = 0; slot <= groups_.slots(); ++slot)
         groups_.local(slot).HoldWrites(until);
@@ -79,6 +91,7 @@ void UpgradeMembers::Serve(Fiber& fiber) {
                                   " that do not end; see `lockstep doctor`, and try again");
       }
     } else {
+      RETURN_IF_ERROR(CheckSameProgram(groups_.handlers(), poll));
       RETURN_IF_ERROR(CheckOwnTrials(own, deadline - kUpgradePollTimeout / 2));
     }
     return Encoded(groups_.handlers().version());
@@ -115,7 +128,12 @@ absl::Status UpgradeMembers::Ask(Fiber& fiber, NodeId node, std::optional<Durati
   if (speaks == 0)
     return absl::UnavailableError("is not connected, and may be too old: start it, or remove it");
   RETURN_IF_ERROR(CheckSpeaks(speaks));
-  const UpgradePoll poll{hold ? std::optional(hold->count()) : std::nullopt};
+  UpgradePoll poll;
+  if (hold) {
+    poll.hold_ns = hold->count();
+  } else {
+    poll.program = ProgramTypes::Of(groups_.handlers());
+  }
   const auto reply = calls.Call(fiber, node, replica::kUpgradeMethod, Encoded(poll), deadline);
   if (absl::IsAborted(reply.status())) return reply.status();
   const uint32_t version = Codec<uint32_t>::Decode(reply.value_or("")).value_or(0);

@@ -21,7 +21,7 @@ class UpgradeMembers final {
   // Answers the other members until it is unwound.
   void Serve(Fiber& fiber);
   // FAILED_PRECONDITION: a member is down, lacks the protocol, has another version than this
-  // program, or has just been crashed by a trial.
+  // program or conflicting types in it, or has just been crashed by a trial.
   absl::Status Check(Fiber& fiber) { return AskAll(fiber, std::nullopt); }
   // The same, and each member then proposes no command of a client or an inbox for that long. It
   // leaves no trace in the log, and a member that restarts forgets it. Zero ends it.

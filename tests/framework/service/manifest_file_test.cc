@@ -6,6 +6,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_replace.h"
 #include "framework/machine/changing_program.h"
+#include "framework/service/leader_types.h"
 #include "framework/service/typed_machine.h"
 #include "framework/telemetry/top.pb.h"
 #include "notes.pb.h"
@@ -137,6 +138,17 @@ TEST(ManifestFile, KnowsTheNewTableOfAConversion) {
   const auto problems = CheckManifest(converting_into("second"), file).value();
   ASSERT_EQ(problems.size(), 1u);
   EXPECT_TRUE(absl::StrContains(problems[0], "another new table"));
+
+  // The members of an upgrade compare their programs too.
+  const auto conflict = [](const Service& one, const Service& other) {
+    return FindConflictWith(Handlers(one), ProgramTypes::Of(Handlers(other))).value_or("");
+  };
+  const std::string migration = "the migration 'cents to version 2'";
+  EXPECT_EQ(conflict(converting_into("first"), converting_into("first")), "");
+  EXPECT_EQ(conflict(converting_into("first"), converting_into("second")), migration);
+  EXPECT_EQ(conflict(converting_into("first"), Service("prices", 2)), migration);
+  EXPECT_EQ(conflict(Service("prices", 2), converting_into("first")), migration);
+  EXPECT_EQ(conflict(Service("prices", 3), converting_into("first")), "");
 }
 
 TEST(BlindSpots, NameAKeyFunctionWithoutSamplesUnlessThereAreSlotKeys) {
