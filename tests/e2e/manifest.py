@@ -11,6 +11,7 @@ import uuid
 
 from elastic_cluster import ElasticCluster
 from hub_api import same
+from redeploy import another_build
 from support import FIXED_MEMORY, check, main, run, wait_until
 
 TRANSIENT_CODES = (4, 8, 10, 14)
@@ -237,6 +238,31 @@ def nor_does_one_when_the_protocol_rises_too(tools, directory):
     a_member_with_another_conversion_needs_no_repair(tools, directory, ["--max-protocol-version=8"])
 
 
+def builds_must_be_equal_when_the_protocol_rises(tools, directory):
+    with BoxOffice(tools, directory, founders=3) as office:
+        for node in office.nodes:
+            node.command[1] = "CHANGE=tabs"
+            node.command.append("--max-protocol-version=8")
+        office.start()
+        odd = office.nodes[0]
+        for node in office.nodes:
+            node.command.pop()
+        odd.command[2] = another_build(odd.command[2], directory)
+
+        def deploy(change):
+            for node in office.nodes:
+                node.terminate()
+                start(node, change)
+                call(node, "Get", name="row1")
+        deploy("moved-tabs")
+        wait_until("the refusal", lambda: "run different builds" in office.call("upgrade", "finish").stderr, 60)
+        for change in ("tabs", "moved-tabs"):
+            deploy(change)
+            wait_until("the upgrade", lambda: office.call("upgrade", "finish").returncode == 0, 60)
+        call(odd, "Book", name="row1")
+        check(all(call(node, "Get", name="row1")["name"] == "row1" for node in office.nodes), "a member has another state")
+
+
 def cursors_tokens_and_ids_notice_a_restore(tools, directory):
     with BoxOffice(tools, directory) as office:
         office.start()
@@ -306,4 +332,4 @@ if __name__ == "__main__":
           a_new_member_does_not_take_another_cursor_for_the_clusters, a_wider_cursor_on_one_member_does_not_shut_out_the_others,
           swapped_fields_are_refused_without_a_stored_record, swapped_fields_are_refused_without_the_divergence_check,
           a_member_with_another_conversion_needs_no_repair, nor_does_one_when_the_protocol_rises_too,
-          cursors_tokens_and_ids_notice_a_restore, slots_notice_the_restore_of_an_older_backup])
+          builds_must_be_equal_when_the_protocol_rises, cursors_tokens_and_ids_notice_a_restore, slots_notice_the_restore_of_an_older_backup])

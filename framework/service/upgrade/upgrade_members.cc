@@ -28,6 +28,7 @@ constexpr char kCrashedTrialError[] = "has crashed in a trial of the migration o
 struct UpgradePoll final {
   std::optional<int64_t> hold_ns{};
   ProgramTypes program{};  // the coordinator's
+  uint64_t build = 0;      // that the member must have; 0 for any
 };
 
 absl::Status CheckSpeaks(uint32_t protocol) {
@@ -41,7 +42,13 @@ absl::Status CheckSpeaks(uint32_t protocol) {
 
 // Comparing outcomes would be too late if the coordinator's program is the wrong one: its state can
 // become the group's, and the right program cannot load that.
-absl::Status CheckSameProgram(Handlers handlers, const UpgradePoll& poll) {
+absl::Status CheckSameProgram(Handlers handlers, uint64_t build, const UpgradePoll& poll) {
+  if (poll.build != 0 && poll.build != build) {
+    return absl::AbortedError(
+        "and the leader run different builds, and the cluster's protocol is too old to compare "
+        "their outcomes: start the same build on all members. If they must differ, first finish an "
+        "upgrade to the previous program, built against this release");
+  }
   const std::optional<std::string> conflict = FindConflictWith(handlers, poll.program);
   if (!conflict) return absl::OkStatus();
   return absl::AbortedError(absl::StrCat("and the leader run programs that differ in ", *conflict,
@@ -58,6 +65,10 @@ absl::Status OfMember(NodeId node, const absl::Status& status) {
 
 bool IsCrashedTrial(const absl::Status& status) {
   return absl::StrContains(status.message(), kCrashedTrialError);
+}
+
+uint64_t UpgradeMembers::OwnBuild() const {
+  return replica::GroupModules::OfNode(groups_.main().client()).node().replay.build;
 }
 
 // Without this, the operator's command would go on to each new leader, and crash that too.
@@ -91,7 +102,7 @@ void UpgradeMembers::Serve(Fiber& fiber) {
                                   " that do not end; see `lockstep doctor`, and try again");
       }
     } else {
-      RETURN_IF_ERROR(CheckSameProgram(groups_.handlers(), poll));
+      RETURN_IF_ERROR(CheckSameProgram(groups_.handlers(), OwnBuild(), poll));
       RETURN_IF_ERROR(CheckOwnTrials(own, deadline - kUpgradePollTimeout / 2));
     }
     return Encoded(groups_.handlers().version());
@@ -99,7 +110,7 @@ void UpgradeMembers::Serve(Fiber& fiber) {
   groups_.main().client().node_calls().Serve(fiber, replica::kUpgradeMethod, serve);
 }
 
-absl::Status UpgradeMembers::AskAll(Fiber& fiber, std::optional<Duration> hold) {
+absl::Status UpgradeMembers::AskAll(Fiber& fiber, const Question& question) {
   const MonoTime deadline = fiber.now() + kUpgradePollTimeout;
   replica::GroupClient& main = groups_.main().client();
   // First, because this member's limit would look like that of its peers.
@@ -114,13 +125,13 @@ absl::Status UpgradeMembers::AskAll(Fiber& fiber, std::optional<Duration> hold) 
   }
   std::vector<absl::Status> answers(nodes.size());
   fiber::RunInParallel(fiber, "service.call", nodes.size(), [&](Fiber& own, size_t i) {
-    answers[i] = Ask(own, nodes[i], hold, deadline);
+    answers[i] = Ask(own, nodes[i], question, deadline);
   });
   for (size_t i = 0; i < nodes.size(); ++i) RETURN_IF_ERROR(OfMember(nodes[i], answers[i]));
   return absl::OkStatus();
 }
 
-absl::Status UpgradeMembers::Ask(Fiber& fiber, NodeId node, std::optional<Duration> hold,
+absl::Status UpgradeMembers::Ask(Fiber& fiber, NodeId node, const Question& question,
                                  MonoTime deadline) {
   replica::NodeCalls& calls = groups_.main().client().node_calls();
   const uint32_t speaks =
@@ -129,8 +140,9 @@ absl::Status UpgradeMembers::Ask(Fiber& fiber, NodeId node, std::optional<Durati
     return absl::UnavailableError("is not connected, and may be too old: start it, or remove it");
   RETURN_IF_ERROR(CheckSpeaks(speaks));
   UpgradePoll poll;
-  if (hold) {
-    poll.hold_ns = hold->count();
+  if (question.needs_same_build) poll.build = OwnBuild();
+  if (question.hold) {
+    poll.hold_ns = question.hold->count();
   } else {
     poll.program = ProgramTypes::Of(groups_.handlers());
   }
