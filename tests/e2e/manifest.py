@@ -238,27 +238,30 @@ def nor_does_one_when_the_protocol_rises_too(tools, directory):
     a_member_with_another_conversion_needs_no_repair(tools, directory, ["--max-protocol-version=8"])
 
 
-def builds_must_be_equal_when_the_protocol_rises(tools, directory):
+def an_upgrade_needs_one_build_or_the_operators_word(tools, directory):
     with BoxOffice(tools, directory, founders=3) as office:
         for node in office.nodes:
             node.command[1] = "CHANGE=tabs"
-            node.command.append("--max-protocol-version=8")
         office.start()
-        odd = office.nodes[0]
-        for node in office.nodes:
-            node.command.pop()
-        odd.command[2] = another_build(odd.command[2], directory)
 
-        def deploy(change):
-            for node in office.nodes:
-                node.terminate()
-                start(node, change)
-                call(node, "Get", name="row1")
-        deploy("moved-tabs")
+        def deploy(node):
+            node.terminate()
+            start(node, "moved-tabs")
+            call(node, "Get", name="row1")
+        odd = office.nodes[0]
+        odd.command[2] = another_build(odd.command[2], directory)
+        for node in office.nodes:
+            deploy(node)
         wait_until("the refusal", lambda: "run different builds" in office.call("upgrade", "finish").stderr, 60)
-        for change in ("tabs", "moved-tabs"):
-            deploy(change)
-            wait_until("the upgrade", lambda: office.call("upgrade", "finish").returncode == 0, 60)
+
+        def follow_advice():
+            done = office.call("upgrade", "finish")
+            if advice := re.search(r"member (\w+) and .* (--accept-replay) (build:\w+)", done.stderr):
+                named, = (node for node in office.nodes if tools.status(node)["member_id"] == int(advice[1], 16))
+                named.command += advice.group(2, 3)
+                deploy(named)
+            return done.returncode == 0
+        wait_until("the upgrade", follow_advice, 60)
         call(odd, "Book", name="row1")
         check(all(call(node, "Get", name="row1")["name"] == "row1" for node in office.nodes), "a member has another state")
 
@@ -332,4 +335,4 @@ if __name__ == "__main__":
           a_new_member_does_not_take_another_cursor_for_the_clusters, a_wider_cursor_on_one_member_does_not_shut_out_the_others,
           swapped_fields_are_refused_without_a_stored_record, swapped_fields_are_refused_without_the_divergence_check,
           a_member_with_another_conversion_needs_no_repair, nor_does_one_when_the_protocol_rises_too,
-          builds_must_be_equal_when_the_protocol_rises, cursors_tokens_and_ids_notice_a_restore, slots_notice_the_restore_of_an_older_backup])
+          an_upgrade_needs_one_build_or_the_operators_word, cursors_tokens_and_ids_notice_a_restore, slots_notice_the_restore_of_an_older_backup])

@@ -260,7 +260,22 @@ class CrashRun final : public BankRun {
     return AwaitRefusedQuery(fiber, member, fatal);
   }
 
+  // An upgrade needs one build, and a repair may have left a corrected one on some members.
+  absl::Status FinishRollout(Fiber& fiber) {
+    uint64_t newest = 0;
+    for (const BankMember& member : members_)
+      newest = std::max(newest, member.node.options.replay.build);
+    for (BankMember& member : members_) {
+      if (std::exchange(member.node.options.replay.build, newest) == newest) continue;
+      member.node.options.replay.accepted = {replica::BuildToken(newest)};
+      member.node.host.Kill();
+      RETURN_IF_ERROR(Settle(fiber, NewCall(kMainAccount)));
+    }
+    return absl::OkStatus();
+  }
+
   absl::Status CrashInUpgrade(Fiber& fiber) {
+    RETURN_IF_ERROR(FinishRollout(fiber));
     const bool is_in_backfill = dice_.OneIn(2);
     Arm(is_in_backfill ? kBackfillAmount : kMigrateAmount, CrashCause::kAbort);
     const auto finish = [&] {

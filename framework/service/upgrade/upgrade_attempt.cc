@@ -60,9 +60,6 @@ absl::Status UpgradeAttempt::RaiseInSteps(Fiber& fiber) {
     const MonoTime patient_until =
         fiber.now() + (version_ > first_version_ ? timeout_ : Duration());
     if (may_pause) RETURN_IF_ERROR(AwaitMembers(fiber, patient_until));
-    // No group has named its build yet, so each leader's would decide, also a wrong one.
-    if (may_pause && main.agreed_version < kUpgradePauseVersion)
-      RETURN_IF_ERROR(members_.CheckSameBuild(fiber));
     ASSIGN_OR_RETURN(const bool may_begin, AreMigrationsOver(states));
     if (!may_begin) {
       fiber.SleepFor(kMigrationLookPause);

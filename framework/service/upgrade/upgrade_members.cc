@@ -13,6 +13,7 @@
 #include "framework/node/peers/node_methods.h"
 #include "framework/raft/configuration.h"
 #include "framework/replica/crashed_queries.h"
+#include "framework/replica/group_build.h"
 #include "framework/service/leader_types.h"
 #include "framework/service/service_format.h"
 
@@ -27,8 +28,9 @@ constexpr char kCrashedTrialError[] = "has crashed in a trial of the migration o
 // The answer is the version of the member's program.
 struct UpgradePoll final {
   std::optional<int64_t> hold_ns{};
-  ProgramTypes program{};  // the coordinator's
-  uint64_t build = 0;      // that the member must have; 0 for any
+  // These two are the coordinator's.
+  ProgramTypes program{};
+  uint64_t build = 0;
 };
 
 absl::Status CheckSpeaks(uint32_t protocol) {
@@ -40,19 +42,27 @@ absl::Status CheckSpeaks(uint32_t protocol) {
                    "--max-protocol-version, or remove it"));
 }
 
-// Comparing outcomes would be too late if the coordinator's program is the wrong one: its state can
-// become the group's, and the right program cannot load that.
-absl::Status CheckSameProgram(Handlers handlers, uint64_t build, const UpgradePoll& poll) {
-  if (poll.build != 0 && poll.build != build) {
-    return absl::AbortedError(
-        "and the leader run different builds, and the cluster's protocol is too old to compare "
-        "their outcomes: start the same build on all members. If they must differ, first finish an "
-        "upgrade to the previous program, built against this release");
+const auto& ReplayOptionsOf(ServiceGroups& groups) {
+  return replica::GroupModules::OfNode(groups.main().client()).node().replay;
+}
+
+// Comparing outcomes is not enough. After a rollout, any leader's build may decide the migration.
+// If that is the wrong one, the right program cannot load the group's state.
+absl::Status CheckSameProgram(ServiceGroups& groups, const UpgradePoll& poll) {
+  // The coordinator has better advice for that.
+  if (poll.program.version != groups.handlers().version()) return absl::OkStatus();
+  if (const auto conflict = FindConflictWith(groups.handlers(), poll.program)) {
+    return absl::AbortedError(absl::StrCat("and the leader run programs that differ in ", *conflict,
+                                           ": start the right one on all members"));
   }
-  const std::optional<std::string> conflict = FindConflictWith(handlers, poll.program);
-  if (!conflict) return absl::OkStatus();
-  return absl::AbortedError(absl::StrCat("and the leader run programs that differ in ", *conflict,
-                                         ": start the right one on all members"));
+  const auto& replay = ReplayOptionsOf(groups);
+  const std::string token = replica::BuildToken(replay.build);
+  if (poll.build == replay.build || std::ranges::count(replay.accepted, token) > 0)
+    return absl::OkStatus();
+  return absl::AbortedError(absl::StrCat(
+      "and the leader run different builds: start the same one on all members. If both are built "
+      "from the same source, start that member with --accept-replay ",
+      token));
 }
 
 absl::Status OfMember(NodeId node, const absl::Status& status) {
@@ -65,10 +75,6 @@ absl::Status OfMember(NodeId node, const absl::Status& status) {
 
 bool IsCrashedTrial(const absl::Status& status) {
   return absl::StrContains(status.message(), kCrashedTrialError);
-}
-
-uint64_t UpgradeMembers::OwnBuild() const {
-  return replica::GroupModules::OfNode(groups_.main().client()).node().replay.build;
 }
 
 // Without this, the operator's command would go on to each new leader, and crash that too.
@@ -102,7 +108,7 @@ void UpgradeMembers::Serve(Fiber& fiber) {
                                   " that do not end; see `lockstep doctor`, and try again");
       }
     } else {
-      RETURN_IF_ERROR(CheckSameProgram(groups_.handlers(), OwnBuild(), poll));
+      RETURN_IF_ERROR(CheckSameProgram(groups_, poll));
       RETURN_IF_ERROR(CheckOwnTrials(own, deadline - kUpgradePollTimeout / 2));
     }
     return Encoded(groups_.handlers().version());
@@ -110,7 +116,7 @@ void UpgradeMembers::Serve(Fiber& fiber) {
   groups_.main().client().node_calls().Serve(fiber, replica::kUpgradeMethod, serve);
 }
 
-absl::Status UpgradeMembers::AskAll(Fiber& fiber, const Question& question) {
+absl::Status UpgradeMembers::AskAll(Fiber& fiber, std::optional<Duration> hold) {
   const MonoTime deadline = fiber.now() + kUpgradePollTimeout;
   replica::GroupClient& main = groups_.main().client();
   // First, because this member's limit would look like that of its peers.
@@ -125,13 +131,13 @@ absl::Status UpgradeMembers::AskAll(Fiber& fiber, const Question& question) {
   }
   std::vector<absl::Status> answers(nodes.size());
   fiber::RunInParallel(fiber, "service.call", nodes.size(), [&](Fiber& own, size_t i) {
-    answers[i] = Ask(own, nodes[i], question, deadline);
+    answers[i] = Ask(own, nodes[i], hold, deadline);
   });
   for (size_t i = 0; i < nodes.size(); ++i) RETURN_IF_ERROR(OfMember(nodes[i], answers[i]));
   return absl::OkStatus();
 }
 
-absl::Status UpgradeMembers::Ask(Fiber& fiber, NodeId node, const Question& question,
+absl::Status UpgradeMembers::Ask(Fiber& fiber, NodeId node, std::optional<Duration> hold,
                                  MonoTime deadline) {
   replica::NodeCalls& calls = groups_.main().client().node_calls();
   const uint32_t speaks =
@@ -140,11 +146,11 @@ absl::Status UpgradeMembers::Ask(Fiber& fiber, NodeId node, const Question& ques
     return absl::UnavailableError("is not connected, and may be too old: start it, or remove it");
   RETURN_IF_ERROR(CheckSpeaks(speaks));
   UpgradePoll poll;
-  if (question.needs_same_build) poll.build = OwnBuild();
-  if (question.hold) {
-    poll.hold_ns = question.hold->count();
+  if (hold) {
+    poll.hold_ns = hold->count();
   } else {
     poll.program = ProgramTypes::Of(groups_.handlers());
+    poll.build = ReplayOptionsOf(groups_).build;
   }
   const auto reply = calls.Call(fiber, node, replica::kUpgradeMethod, Encoded(poll), deadline);
   if (absl::IsAborted(reply.status())) return reply.status();

@@ -21,25 +21,17 @@ class UpgradeMembers final {
   // Answers the other members until it is unwound.
   void Serve(Fiber& fiber);
   // FAILED_PRECONDITION: a member is down, lacks the protocol, has another version than this
-  // program or conflicting types in it, or has just been crashed by a trial.
-  absl::Status Check(Fiber& fiber) { return AskAll(fiber, {}); }
-  // The same, and FAILED_PRECONDITION also if a member has another build id.
-  absl::Status CheckSameBuild(Fiber& fiber) { return AskAll(fiber, {.needs_same_build = true}); }
-  // As Check, and each member then proposes no command of a client or an inbox for that long. It
+  // program, another build or conflicting types, or has just been crashed by a trial.
+  absl::Status Check(Fiber& fiber) { return AskAll(fiber, std::nullopt); }
+  // The same, and each member then proposes no command of a client or an inbox for that long. It
   // leaves no trace in the log, and a member that restarts forgets it. Zero ends it.
   // FAILED_PRECONDITION also if an earlier command is still open.
-  absl::Status HoldWrites(Fiber& fiber, Duration time) { return AskAll(fiber, {.hold = time}); }
+  absl::Status HoldWrites(Fiber& fiber, Duration time) { return AskAll(fiber, time); }
 
  private:
-  struct Question final {
-    std::optional<Duration> hold{};
-    bool needs_same_build = false;
-  };
-
-  uint64_t OwnBuild() const;
   absl::Status CheckOwnTrials(Fiber& fiber, MonoTime deadline);
-  absl::Status AskAll(Fiber& fiber, const Question& question);
-  absl::Status Ask(Fiber& fiber, NodeId node, const Question& question, MonoTime deadline);
+  absl::Status AskAll(Fiber& fiber, std::optional<Duration> hold);
+  absl::Status Ask(Fiber& fiber, NodeId node, std::optional<Duration> hold, MonoTime deadline);
 
   ServiceGroups& groups_;
 };
