@@ -100,7 +100,10 @@ bool BuildCheck::MayHaveReceived(NodeId absent, raft::Index index) const {
 // takes. A claim takes all of the log from the first held entry on.
 bool BuildCheck::MayHaveLostOutcome(const BuildReport& report) const {
   const HeldEntry& first = held_.front();
-  if (!report.unverified.is_refused && !report.WillApplyWith(first.group_build)) return false;
+  // It may need a snapshot for earlier entries first.
+  const bool will_apply = report.WillApplyWith(first.group_build) ||
+                          (report.fetches_state && report.build == first.group_build);
+  if (!report.unverified.is_refused && !will_apply) return false;
   const raft::Raft& log = parts_.replica.raft();
   const raft::Index last =
       std::min(report.unverified.index, Leads() ? log.last_index() : held_.back().index);
