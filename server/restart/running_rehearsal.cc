@@ -72,7 +72,7 @@ class DetachedRehearsal final {
     ASSIGN_OR_RETURN(ServePlan plan, running_.plan_again(NextProgram::kSame));
     // A copy in its place would pass every other check, and lacks what was written since.
     if (plan.data_dir == running_.data_dir && has_moved) {
-      const absl::Status found = disk::ProbeReadingBlocking(plan.data_dir);
+      absl::Status found = disk::ProbeReadingBlocking(plan.data_dir);
       if (!found.ok() && !absl::IsNotFound(found)) return found;
       return absl::FailedPreconditionError(
           absl::StrCat("--data-dir ", plan.data_dir,

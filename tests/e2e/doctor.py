@@ -269,5 +269,6 @@ def a_stale_backup_of_a_hub(tools, directory):
 
 if __name__ == "__main__":
     enter_mount_namespace()
-    main([lost_members_and_a_lost_quorum, a_lost_quorum_shows_with_authentication, a_full_disk, a_backup_share_is_unmounted, a_full_quota, an_expiring_certificate,
-          a_skewed_clock, a_slow_leader, warnings_come_before_clients_are_refused, a_diverged_member, a_stale_backup_of_a_hub])
+    main([lost_members_and_a_lost_quorum, a_lost_quorum_shows_with_authentication, a_full_disk, a_backup_share_is_unmounted,
+          a_full_quota, an_expiring_certificate, a_skewed_clock, a_slow_leader, warnings_come_before_clients_are_refused,
+          a_diverged_member, a_stale_backup_of_a_hub])

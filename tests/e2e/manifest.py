@@ -252,11 +252,20 @@ def an_upgrade_needs_one_build_or_the_operators_word(tools, directory):
         odd.command[2] = another_build(odd.command[2], directory)
         for node in office.nodes:
             deploy(node)
-        wait_until("the refusal", lambda: "run different builds" in office.call("upgrade", "finish").stderr, 60)
+
+        def refused_builds():
+            return re.search(r"run different builds.* (build:\w+),(build:\w+)", office.call("upgrade", "finish").stderr)
+        # The word for one build says nothing of the other, whichever leads.
+        for token in wait_until("the refusal", refused_builds, 60).groups():
+            for node in office.nodes:
+                node.command += ["--accept-replay", token]
+                deploy(node)
+                del node.command[-2:]
+            wait_until("the refusal despite " + token, refused_builds, 60)
 
         def follow_advice():
             done = office.call("upgrade", "finish")
-            if advice := re.search(r"member (\w+) and .* (--accept-replay) (build:\w+)", done.stderr):
+            if advice := re.search(r"member (\w+) and .* (--accept-replay) (build:\w+,build:\w+)", done.stderr):
                 named, = (node for node in office.nodes if tools.status(node)["member_id"] == int(advice[1], 16))
                 named.command += advice.group(2, 3)
                 deploy(named)
@@ -335,4 +344,5 @@ if __name__ == "__main__":
           a_new_member_does_not_take_another_cursor_for_the_clusters, a_wider_cursor_on_one_member_does_not_shut_out_the_others,
           swapped_fields_are_refused_without_a_stored_record, swapped_fields_are_refused_without_the_divergence_check,
           a_member_with_another_conversion_needs_no_repair, nor_does_one_when_the_protocol_rises_too,
-          an_upgrade_needs_one_build_or_the_operators_word, cursors_tokens_and_ids_notice_a_restore, slots_notice_the_restore_of_an_older_backup])
+          an_upgrade_needs_one_build_or_the_operators_word, cursors_tokens_and_ids_notice_a_restore,
+          slots_notice_the_restore_of_an_older_backup])

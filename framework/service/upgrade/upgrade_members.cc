@@ -1,6 +1,7 @@
 #include "framework/service/upgrade/upgrade_members.h"
 
 #include <algorithm>
+#include <array>
 #include <set>
 #include <string>
 #include <vector>
@@ -56,13 +57,17 @@ absl::Status CheckSameProgram(ServiceGroups& groups, const UpgradePoll& poll) {
                                            ": start the right one on all members"));
   }
   const auto& replay = ReplayOptionsOf(groups);
-  const std::string token = replica::BuildToken(replay.build);
-  if (poll.build == replay.build || std::ranges::count(replay.accepted, token) > 0)
+  // The operator's word must name the leader's build too, which may be the wrong one.
+  const std::array tokens = {replica::BuildToken(replay.build), replica::BuildToken(poll.build)};
+  const auto is_accepted = [&](const std::string& token) {
+    return std::ranges::count(replay.accepted, token) > 0;
+  };
+  if (poll.build == replay.build || std::ranges::all_of(tokens, is_accepted))
     return absl::OkStatus();
   return absl::AbortedError(absl::StrCat(
       "and the leader run different builds: start the same one on all members. If both are built "
       "from the same source, start that member with --accept-replay ",
-      token));
+      tokens[0], ",", tokens[1]));
 }
 
 absl::Status OfMember(NodeId node, const absl::Status& status) {
