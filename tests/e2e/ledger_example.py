@@ -439,11 +439,15 @@ def grow_and_migrate(tools, directory, rows, programs=None):
                               stdout=subprocess.PIPE) as listing:
             amounts = [int(json.loads(line)["value"]["amount"]) for line in listing.stdout]
         same((len(amounts), sum(amounts)), (rows + 2 * len(moves), total))
+
+        def findings():
+            """The kills look like a crash loop, which takes twice the time between them to end."""
+            report = json.loads(ledger.call("doctor", "-w", "json").stdout)
+            return [one for one in report["findings"] if one["check"] != "crash_loop"]
         # After the kills, each move of a slot renews `leader_flapping`, for five minutes at most.
         with contextlib.suppress(Failure):
-            wait_until("a healthy cluster", lambda: ledger.call("doctor").returncode == 0, 300)
-        verdict = ledger.call("doctor")
-        check(verdict.returncode == 0, verdict.stdout)
+            wait_until("a healthy cluster", lambda: not findings(), 300)
+        same(findings(), [])
         ledger.remove(ledger.nodes[3])
         same(read("balance"), total)
         restore_and_add_up(ledger, directory + "/backup", accounts, total)
