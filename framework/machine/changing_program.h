@@ -3,6 +3,7 @@
 #define LOCKSTEP_FRAMEWORK_MACHINE_CHANGING_PROGRAM_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -39,6 +40,12 @@ class ChangingProgram {
   virtual std::string DescribeGroup() const = 0;
   // Whether the service has slots, which must all get a new version together.
   virtual bool HasSlots() const { return false; }
+  // What the program declares at its highest version, for FindConflictWith of another member.
+  virtual std::string EncodeTypes() const { return ""; }
+  // Names a type or a migration in which this program conflicts with one of the same version.
+  virtual std::optional<std::string> FindConflictWith(std::string_view /*types*/) const {
+    return std::nullopt;
+  }
 
   // Does what the leader would do in the background, until no migration of `rows` is running.
   // FAILED_PRECONDITION: one has stopped.

@@ -101,8 +101,8 @@ bool BuildCheck::MayHaveReceived(NodeId absent, raft::Index index) const {
 bool BuildCheck::MayHaveLostOutcome(const BuildReport& report) const {
   const HeldEntry& first = held_.front();
   // It may need a snapshot for earlier entries first.
-  const bool will_apply = report.WillApplyWith(first.group_build) ||
-                          (report.fetches_state && report.build == first.group_build);
+  const bool will_apply =
+      report.WillApplyWith(first.group_build) || report.FetchesStateWith(first.group_build);
   if (!report.unverified.is_refused && !will_apply) return false;
   const raft::Raft& log = parts_.replica.raft();
   const raft::Index last =
@@ -142,7 +142,7 @@ bool BuildCheck::MustAwaitFetchingMajority(const HeldEntry& entry, MonoTime sinc
     const auto peer = peers_.find(node);
     if (peer == peers_.end() || !CanReach(node)) return false;
     const BuildReport& report = peer->second.last;
-    const bool fetches = report.fetches_state && report.build == entry.group_build;
+    const bool fetches = report.FetchesStateWith(entry.group_build);
     is_fetched |= fetches;
     return fetches || report.WillApplyWith(entry.group_build);
   };
@@ -198,19 +198,26 @@ void BuildCheck::ReportAwaitedVoter(NodeId voter, const HeldEntry& entry,
       absl::StrCat("the group waits for ", member, ", which may have applied ", Name(entry),
                    " with another program");
   const std::string way_out = std::string(other_way) + " (docs/operations/replay.md)";
-  awaited_ = {
-      Condition::Severity::kCritical,
-      "member_awaited",
-      problem,
-      {{"Start that member, with either program. If it refuses the new one, follow its message."},
-       {"If it is lost, " + way_out + "."}}};
+  const auto peer = peers_.find(voter);
+  const bool is_fetching =
+      peer != peers_.end() && peer->second.last.fetches_state && CanReach(voter);
+  awaited_ = {Condition::Severity::kCritical,
+              "member_awaited",
+              problem,
+              {{is_fetching ? "That member runs, and fetches a peer's state first. Wait for that."
+                            : "Start that member, with either program. If it refuses the new one, "
+                              "follow its message."},
+               {"If it is lost, " + way_out + "."}}};
   awaited_at_ = now();
   if (now() < next_awaited_report_) return;
   next_awaited_report_ = now() + kAwaitedVoterReportPause;
-  parts_.environment.trace.Emit(runtime::TraceLevel::kError, "replica.awaits_member",
-                                {{"group", parts_.replica.group().value()},
-                                 {"error", problem},
-                                 {"advice", "start that member, or " + way_out}});
+  parts_.environment.trace.Emit(
+      runtime::TraceLevel::kError, "replica.awaits_member",
+      {{"group", parts_.replica.group().value()},
+       {"error", problem},
+       {"advice", (is_fetching ? "wait until that member has fetched a peer's state, or "
+                               : "start that member, or ") +
+                      way_out}});
 }
 
 void BuildCheck::NoteDifference(const HeldEntry& entry) {

@@ -36,6 +36,7 @@ struct UnverifiedLog final {
 struct BuildReport final {
   bool Keeps(raft::Index index) const { return kept_from <= index && index < kept_end; }
   bool WillApplyWith(uint64_t wanted) const { return has_state && !is_held && build == wanted; }
+  bool FetchesStateWith(uint64_t wanted) const { return fetches_state && build == wanted; }
 
   uint64_t build = 0;          // of the sender; 0: it takes no part in the check
   uint64_t group_build = 0;    // as the sender has applied it

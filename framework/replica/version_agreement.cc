@@ -6,12 +6,13 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/limits.h"
+#include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
-#include "framework/machine/changing_program.h"
 #include "framework/members/agreement.h"
 #include "framework/raft/configuration.h"
 #include "framework/replica/apply_failure.h"
 #include "framework/replica/founding.h"
+#include "framework/replica/same_program.h"
 
 namespace lockstep::replica {
 namespace {
@@ -73,8 +74,8 @@ uint32_t VersionAgreement::CommonProtocolVersion() const {
 
 uint32_t VersionAgreement::CommonMachineVersion(Fiber& fiber, MonoTime deadline) {
   uint32_t common = replica_.machine().HighestMachineVersion();
-  for (const auto& [node, version] : PollMachineVersions(fiber, deadline)) {
-    if (version > 0) common = std::min(common, version);
+  for (const auto& [node, answer] : Poll(fiber, {}, deadline)) {
+    if (answer.highest > 0) common = std::min(common, answer.highest);
   }
   return common;
 }
@@ -175,38 +176,68 @@ absl::Status VersionAgreement::CheckVersionOf(Fiber& fiber, std::string_view com
       applier_.machine_version(), "; upgrade all members and run `lockstep upgrade finish`"));
 }
 
+const machine::ChangingProgram* VersionAgreement::program() const {
+  return dynamic_cast<const machine::ChangingProgram*>(&replica_.machine());
+}
+
 void VersionAgreement::ReceiveVersionPoll(NodeId from, const wire::VersionPoll& poll) {
   if (poll.highest == 0) {
-    const uint32_t highest = replica_.machine().HighestMachineVersion();
-    return peers_.SendFrame(from, wire::VersionPoll{replica_.group(), poll.id, highest});
+    wire::VersionPoll answer{replica_.group(), poll.id, replica_.machine().HighestMachineVersion()};
+    if (!poll.program.empty() && program() != nullptr) {
+      answer.build = options_.replay.build;
+      answer.program = DescribeOtherProgram(program()->FindConflictWith(poll.program),
+                                            options_.replay, poll.build);
+    }
+    return peers_.SendFrame(from, std::move(answer));
   }
   const auto open = open_polls_.find(poll.id);
   if (open == open_polls_.end() || !open->second.contains(from)) return;
-  open->second[from] = poll.highest;
+  open->second[from] = poll;
   answered_.WakeAll();
 }
 
-std::map<NodeId, uint32_t> VersionAgreement::PollMachineVersions(Fiber& fiber, MonoTime deadline) {
+VersionAgreement::Answers VersionAgreement::Poll(Fiber& fiber, wire::VersionPoll question,
+                                                 MonoTime deadline) {
+  question.group = replica_.group();
   // An answer to this node's previous process must not count: the peer may be downgraded by now.
-  const uint64_t poll = options_.raft.random_seed + ++poll_count_;
-  std::map<NodeId, uint32_t>& versions = open_polls_[poll];
-  const absl::Cleanup close = [this, poll] { open_polls_.erase(poll); };
+  question.id = options_.raft.random_seed + ++poll_count_;
+  Answers& answers = open_polls_[question.id];
+  const absl::Cleanup close = [&] { open_polls_.erase(question.id); };
   for (const NodeId node : raft::Members(replica_.ids().NodesOf(replica_.raft().configuration())))
-    versions[node] = 0;
-  for (const Member& member : replica_.members()->members) versions[member.id] = 0;
-  versions[environment_.node] = replica_.machine().HighestMachineVersion();
+    answers[node] = {};
+  for (const Member& member : replica_.members()->members) answers[member.id] = {};
+  answers[environment_.node] = {question.group, question.id,
+                                replica_.machine().HighestMachineVersion(), question.build};
   deadline = std::min(deadline, fiber.now() + kVersionPollTimeout);
   while (fiber.now() < deadline) {
     bool has_asked = false;
-    for (const auto& [node, version] : versions) {
-      if (version > 0 || peers_.VersionOf(node) < wire::kStateReportsVersion) continue;
-      peers_.SendFrame(node, wire::VersionPoll{replica_.group(), poll, 0});
+    for (const auto& [node, answer] : answers) {
+      if (answer.highest > 0 || peers_.VersionOf(node) < wire::kStateReportsVersion) continue;
+      peers_.SendFrame(node, question);
       has_asked = true;
     }
     if (!has_asked) break;
     answered_.Wait(fiber, std::min(deadline, fiber.now() + kVersionPollPause));
   }
-  return versions;
+  return answers;
+}
+
+absl::Status VersionAgreement::CheckSamePrograms(const wire::VersionPoll& question,
+                                                 const Answers& answers) const {
+  const bool leads = replica_.raft().role() == raft::Role::kLeader;
+  for (const auto& [node, answer] : answers) {
+    // A program of release 0.5.0 tells no build, and so has another.
+    const std::string difference =
+        answer.build == 0 && question.build != 0 && answer.program.empty()
+            ? "run different builds: start the same one on all members"
+            : answer.program;
+    if (difference.empty()) continue;
+    marks::Reach({"builds.upgrade_of_mixed_programs_refused"});
+    return absl::FailedPreconditionError(absl::StrCat("member ", absl::Hex(node.value()),
+                                                      leads ? " and the leader " : " and this one ",
+                                                      difference));
+  }
+  return absl::OkStatus();
 }
 
 absl::Status VersionAgreement::FinishUpgrade(Fiber& fiber, MonoTime deadline) {
@@ -220,14 +251,21 @@ absl::Status VersionAgreement::FinishUpgrade(Fiber& fiber, MonoTime deadline) {
     return EnsureAgreed(fiber, wire::kStateReportsVersion, deadline);
   if (applier_.machine_version() < own)
     RETURN_IF_ERROR(CheckMayRaiseAlone(replica_, options_, own));
-  const std::map<NodeId, uint32_t> versions = PollMachineVersions(fiber, deadline);
+  wire::VersionPoll question;
+  // A slot follows the main group, whose decision no refusal could take back.
+  if (program() != nullptr && !program()->HasSlots()) {
+    question.build = options_.replay.build;
+    question.program = program()->EncodeTypes();
+  }
+  const Answers answers = Poll(fiber, question, deadline);
   uint32_t highest = 0;
-  for (const auto& [node, version] : versions) highest = std::max(highest, version);
+  for (const auto& [node, answer] : answers) highest = std::max(highest, answer.highest);
   if (highest <= applier_.machine_version()) {
     return EnsureAgreed(fiber, wire::kStateReportsVersion, deadline);
   }
   RETURN_IF_ERROR(AllSpeak(wire::kStateReportsVersion));
-  for (const auto& [node, version] : versions) {
+  for (const auto& [node, answer] : answers) {
+    const uint32_t version = answer.highest;
     if (version == highest) continue;
     const std::string problem =
         version == 0 ? " did not report its state machine version: try again, or remove it"
@@ -235,6 +273,7 @@ absl::Status VersionAgreement::FinishUpgrade(Fiber& fiber, MonoTime deadline) {
                                     ": upgrade it first, or remove it");
     return absl::FailedPreconditionError(absl::StrCat("member ", absl::Hex(node.value()), problem));
   }
+  RETURN_IF_ERROR(CheckSamePrograms(question, answers));
   // After a failed trial the log has no entry that the previous program could not replay.
   RETURN_IF_ERROR(replica_.machine().TryMigration(fiber, *replica_.Snapshot(),
                                                   environment_.clock.Wall(),

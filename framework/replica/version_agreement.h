@@ -6,6 +6,7 @@
 #include <map>
 #include <string_view>
 
+#include "framework/machine/changing_program.h"
 #include "framework/replica/replica.h"
 
 namespace lockstep::replica {
@@ -42,10 +43,15 @@ class VersionAgreement final {
   absl::Status CheckVersionOf(Fiber& fiber, std::string_view command, MonoTime deadline);
 
  private:
+  using Answers = std::map<NodeId, wire::VersionPoll>;
+
   // OK if every member, voter or learner, is known to speak this version now.
   absl::Status AllSpeak(uint32_t version) const;
-  // Returns the highest state machine version of each member; 0 if it did not answer.
-  std::map<NodeId, uint32_t> PollMachineVersions(Fiber& fiber, MonoTime deadline);
+  // Returns the answer of each member; `highest` is 0 if there is none.
+  Answers Poll(Fiber& fiber, wire::VersionPoll question, MonoTime deadline);
+  // Null unless the machine is a typed service.
+  const machine::ChangingProgram* program() const;
+  absl::Status CheckSamePrograms(const wire::VersionPoll& question, const Answers& answers) const;
 
   Replica& replica_;
   const ReplicaOptions& options_;
@@ -54,7 +60,7 @@ class VersionAgreement final {
   const Applier& applier_;
   bool allows_shortcuts_ = false;
   uint64_t poll_count_ = 0;
-  std::map<uint64_t, std::map<NodeId, uint32_t>> open_polls_;  // answers, by wire::VersionPoll::id
+  std::map<uint64_t, Answers> open_polls_;  // by wire::VersionPoll::id
   fiber::WaitQueue answered_;
 };
 

@@ -10,6 +10,7 @@
 #include "framework/service/backfills.h"
 #include "framework/service/function_samples.h"
 #include "framework/service/leader_duties.h"
+#include "framework/service/leader_types.h"
 #include "framework/service/manifest_file.h"
 #include "framework/service/restore_marks.h"
 #include "framework/service/routing_evidence.h"
@@ -137,6 +138,15 @@ absl::StatusOr<std::vector<std::string>> TypedProgram::CheckManifest(
                    service::CheckManifest(context().handlers.service(), earlier));
   std::ranges::move(DescribeUnmarkedStreams(context().handlers), std::back_inserter(problems));
   return problems;
+}
+
+std::string TypedProgram::EncodeTypes() const {
+  return Encoded(ProgramTypes::Of(context().handlers));
+}
+
+std::optional<std::string> TypedProgram::FindConflictWith(std::string_view types) const {
+  return service::FindConflictWith(context().handlers,
+                                   Codec<ProgramTypes>::Decode(types).value_or(ProgramTypes()));
 }
 
 absl::Status TypedProgram::CheckLoggedCommand(std::string_view command) const {

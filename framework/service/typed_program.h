@@ -21,6 +21,8 @@ class TypedProgram : public machine::ChangingProgram {
   std::vector<std::string> DescribeBlindSpots(uint32_t protocol) const override;
   std::string DescribeGroup() const override { return GroupName(context().slot); }
   bool HasSlots() const override { return context().handlers.slots().count > 0; }
+  std::string EncodeTypes() const override;
+  std::optional<std::string> FindConflictWith(std::string_view types) const override;
   absl::Status FinishMigrations(Fiber& fiber, machine::GroupStore& rows,
                                 ApplyCommand apply) override;
   std::string DescribeRefusedMigration() const override {

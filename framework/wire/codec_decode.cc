@@ -352,7 +352,8 @@ Frame BodyReader::Read(schema::Frame::Reader r) {
       return ReadStateReport(r.getStateReport());
     case schema::Frame::VERSION_POLL: {
       const auto poll = r.getVersionPoll();
-      return VersionPoll{GroupId(poll.getGroup()), poll.getId(), poll.getHighest()};
+      return VersionPoll{GroupId(poll.getGroup()), poll.getId(), poll.getHighest(), poll.getBuild(),
+                         StringOf(poll.getProgram())};
     }
     case schema::Frame::NODE_CALL: {
       const auto call = r.getNodeCall();

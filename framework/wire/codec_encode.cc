@@ -87,7 +87,7 @@ struct FrameWords final {
   size_t operator()(const StateReport& f) const {
     return 10 + kStateHashesWords * f.hashes.size() + DataWords(f.keys.size());
   }
-  size_t operator()(const VersionPoll&) const { return 3; }
+  size_t operator()(const VersionPoll& f) const { return 5 + DataWords(f.program.size()); }
   size_t operator()(const NodeCall& f) const { return 4 + DataWords(f.body.size()); }
   size_t operator()(const SnapshotEnd&) const { return 2; }
   size_t operator()(const SnapshotResult& f) const { return 2 + DataWords(f.error.size()); }
@@ -365,6 +365,8 @@ struct FillFrame final {
     b.setGroup(f.group.value());
     b.setId(f.id);
     b.setHighest(f.highest);
+    b.setBuild(f.build);
+    b.setProgram(DataOf(f.program));
   }
   void operator()(const NodeCall& f) {
     auto b = out.initNodeCall();

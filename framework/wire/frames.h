@@ -204,6 +204,9 @@ struct VersionPoll final {
   GroupId group;
   uint64_t id = 0;
   uint32_t highest = 0;  // 0 in the question
+  // These two are set only before a typed service gets a new version. Release 0.5.0 ignores them.
+  uint64_t build = 0;     // of the sender
+  std::string program{};  // a question has the sender's types, and an answer how the two differ
 };
 
 // A service's request to another node, or the reply.

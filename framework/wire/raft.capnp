@@ -189,6 +189,8 @@ struct Frame {
     group @0 :UInt64;
     id @1 :UInt64;
     highest @2 :UInt32;
+    build @3 :UInt64;
+    program @4 :Data;
   }
   struct NodeCall {
     id @0 :UInt64;

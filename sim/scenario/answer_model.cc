@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/marks.h"
 #include "framework/service/service_format.h"
+#include "sim/cluster/exemptions.h"
 #include "sim/report/difference.h"
 
 namespace lockstep::sim {
@@ -256,7 +257,8 @@ void AnswerModel::Count(std::string_view command, ReplayedMachine::Outcome outco
   const bool has_other_sender =
       options_.is_typed && service::SplitRequest(command).method == service::kTypesCommand;
   // A call that waits for an event runs several times without effect.
-  if (!IsWaitingResult(outcome.result) && ++tally.executed > tally.sent && !has_other_sender) {
+  if (!IsWaitingResult(outcome.result) && ++tally.executed > tally.sent &&
+      !Exempts(has_other_sender, {"exemption.types_of_two_senders"})) {
     Report("exactly once",
            absl::StrCat("a command took effect more often than it was sent: ", Describe(command),
                         " has ", tally.executed, " executions and ", tally.sent, " calls"));

@@ -292,6 +292,10 @@ class ObservedProgram final : public ObservedMachine, public machine::ChangingPr
   }
   std::string DescribeGroup() const override { return program_.DescribeGroup(); }
   bool HasSlots() const override { return program_.HasSlots(); }
+  std::string EncodeTypes() const override { return program_.EncodeTypes(); }
+  std::optional<std::string> FindConflictWith(std::string_view types) const override {
+    return program_.FindConflictWith(types);
+  }
   absl::Status FinishMigrations(Fiber& fiber, machine::GroupStore& rows,
                                 ApplyCommand apply) override {
     return program_.FinishMigrations(fiber, rows, apply);

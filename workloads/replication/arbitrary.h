@@ -173,7 +173,8 @@ class Arbitrary final {
                            Bytes(),
                            Flag()};
       case 15:
-        return VersionPoll{GroupId(Number()), Number(), static_cast<uint32_t>(Number())};
+        return VersionPoll{GroupId(Number()), Number(), static_cast<uint32_t>(Number()), Number(),
+                           Bytes()};
       case 16:
         return NodeCall{Number(), Flag(), static_cast<uint8_t>(Number()),
                         static_cast<int64_t>(Number()), Bytes()};

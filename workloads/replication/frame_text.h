@@ -38,7 +38,9 @@ class FrameText final {
   void operator()(const NodeCall& f) {
     Line("call", f.id, f.is_reply, int{f.code}, f.timeout_ns, f.body);
   }
-  void operator()(const VersionPoll& f) { Line("poll", f.group, f.id, f.highest); }
+  void operator()(const VersionPoll& f) {
+    Line("poll", f.group, f.id, f.highest, f.build, f.program);
+  }
   void operator()(const Echo& f) { Line("echo", f.sent_ns, f.is_answer); }
   void operator()(const RaftMessages& f) {
     for (const GroupMessage& m : f.messages) Put(m);

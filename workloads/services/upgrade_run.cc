@@ -105,6 +105,7 @@ class UpgradeRun final {
     AddModule<InsideUpgrades>(member.options);
     if ((&program == &previous_ && is_of_old_release_) || &member == straggler_)
       member.options.protocol_version_max = kProtocolBeforePauses;
+    if (has_builds_) member.options.replay.build = &member == odd_build_ ? 2 : 1;
     member.Start(stage_);
   }
 
@@ -139,6 +140,7 @@ class UpgradeRun final {
   }
 
   absl::Status UpgradeOrGiveUp(Fiber& fiber) {
+    if (has_builds_) RETURN_IF_ERROR(TryMixedBuilds(fiber));
     if (slots_.count > 0 && manners_.OneIn(3)) RETURN_IF_ERROR(TryUnsafeUpgrade(fiber));
     if (straggler_ != nullptr) {
       if (endings_.OneIn(3)) return absl::OkStatus();
@@ -236,6 +238,25 @@ class UpgradeRun final {
     }
     ASSIGN_OR_RETURN(version_, ReadVersion(fiber));
     return judge_.Same("version after an unsafe upgrade", version_, 1);
+  }
+
+  // Any leader's build could decide the migration, so each way to raise the version refuses.
+  absl::Status TryMixedBuilds(Fiber& fiber) {
+    odd_build_ = &builds_.From(members_);
+    DeployAll(fiber, next_);
+    const char* const method = builds_.Pick(
+        {kAgreeMethod, kAgreeOnMethod, slots_.count == 0 ? kRaiseAloneMethod : kAgreeMethod});
+    const uint32_t protocol = builds_.Pick({kProtocolBeforePauses, wire::kProtocolVersion});
+    RETURN_IF_ERROR(AwaitLong(fiber, [&] {
+      const absl::Status raised =
+          Call(fiber, builds_.From(members_), method, method == kRaiseAloneMethod ? 0 : protocol);
+      return Require(absl::StrContains(raised.message(), "run different builds"),
+                     "mixed builds are not refused: " + raised.ToString());
+    }));
+    ASSIGN_OR_RETURN(version_, ReadVersion(fiber));
+    odd_build_ = nullptr;
+    DeployAll(fiber, previous_);
+    return judge_.Same("version with mixed builds", version_, 1);
   }
 
   absl::Status TryUnderLoad(Fiber& fiber) {
@@ -405,6 +426,7 @@ class UpgradeRun final {
   Dice dice_{stage_.seed()};
   Dice manners_{stage_.seed() + 1};  // of asking for an upgrade
   Dice endings_{stage_.seed() + 2};
+  Dice builds_{stage_.seed() + 3};
   Judge judge_;
   const size_t size_ = dice_.OneIn(3) ? 1 : 3;
   const Slots slots_{dice_.Pick({0u, 2u, 3u, 3u}), dice_.Pick({1u, 3u})};
@@ -415,12 +437,14 @@ class UpgradeRun final {
   bool is_of_old_release_ = dice_.OneIn(3);  // the previous program
   const bool has_long_conversion_ = target_ > 2 && dice_.OneIn(2);
   bool allows_steps_ = dice_.OneIn(2);
+  const bool has_builds_ = size_ > 1 && builds_.OneIn(4);  // otherwise members tell no build
   sim::SimNode& desk_ = stage_.AddHost({NodeId(101), "desk"});
   std::deque<ApiCluster::Member> members_;
   std::vector<Show> shows_;
   Client* client_ = nullptr;                 // while Direct runs
   const Service* program_ = nullptr;         // that the members run
   ApiCluster::Member* straggler_ = nullptr;  // has the next program on the old release
+  ApiCluster::Member* odd_build_ = nullptr;  // has another build than the rest
   bool is_deployed_ = false;
   uint64_t kills_ = 0;    // during upgrades
   uint32_t version_ = 1;  // as last read

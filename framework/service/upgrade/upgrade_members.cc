@@ -1,8 +1,6 @@
 #include "framework/service/upgrade/upgrade_members.h"
 
 #include <algorithm>
-#include <array>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -14,7 +12,7 @@
 #include "framework/node/peers/node_methods.h"
 #include "framework/raft/configuration.h"
 #include "framework/replica/crashed_queries.h"
-#include "framework/replica/group_build.h"
+#include "framework/replica/same_program.h"
 #include "framework/service/leader_types.h"
 #include "framework/service/service_format.h"
 
@@ -47,27 +45,12 @@ const auto& ReplayOptionsOf(ServiceGroups& groups) {
   return replica::GroupModules::OfNode(groups.main().client()).node().replay;
 }
 
-// Comparing outcomes is not enough. After a rollout, any leader's build may decide the migration.
-// If that is the wrong one, the right program cannot load the group's state.
 absl::Status CheckSameProgram(ServiceGroups& groups, const UpgradePoll& poll) {
   // The coordinator has better advice for that.
   if (poll.program.version != groups.handlers().version()) return absl::OkStatus();
-  if (const auto conflict = FindConflictWith(groups.handlers(), poll.program)) {
-    return absl::AbortedError(absl::StrCat("and the leader run programs that differ in ", *conflict,
-                                           ": start the right one on all members"));
-  }
-  const auto& replay = ReplayOptionsOf(groups);
-  // The operator's word must name the leader's build too, which may be the wrong one.
-  const std::array tokens = {replica::BuildToken(replay.build), replica::BuildToken(poll.build)};
-  const auto is_accepted = [&](const std::string& token) {
-    return std::ranges::count(replay.accepted, token) > 0;
-  };
-  if (poll.build == replay.build || std::ranges::all_of(tokens, is_accepted))
-    return absl::OkStatus();
-  return absl::AbortedError(absl::StrCat(
-      "and the leader run different builds: start the same one on all members. If both are built "
-      "from the same source, start that member with --accept-replay ",
-      tokens[0], ",", tokens[1]));
+  const std::string difference = replica::DescribeOtherProgram(
+      FindConflictWith(groups.handlers(), poll.program), ReplayOptionsOf(groups), poll.build);
+  return difference.empty() ? absl::OkStatus() : absl::AbortedError("and the leader " + difference);
 }
 
 absl::Status OfMember(NodeId node, const absl::Status& status) {

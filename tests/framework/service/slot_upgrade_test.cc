@@ -7,8 +7,10 @@
 #include <stdexcept>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "framework/calls/slot_group.h"
+#include "framework/replica/group_build.h"
 #include "lockstep/module.h"
 #include "tests/framework/service/test_cluster.h"
 
@@ -33,6 +35,8 @@ struct OfficeScript final {
   std::set<std::string> old_members{"n0:1", "n1:1", "n2:1"};  // speak kOldProtocol
   // The migration of the marked slot passes so many times, as if a bad row were written then.
   int passes_left = 1000;
+  std::string odd_member;  // runs build 2, and the others build 1
+  std::vector<std::string> accepted;
   NodeId caller;  // makes the call once
   InsideCall call;
   std::optional<absl::Status> outcome;
@@ -40,14 +44,16 @@ struct OfficeScript final {
 
 class Office final : public Adder {
  public:
-  Office(uint32_t version, OfficeScript& script) : Adder(version), script_(script) {
-    Declare(Slots{kOfficeSlots});
+  Office(uint32_t version, OfficeScript& script, uint32_t slots = kOfficeSlots)
+      : Adder(version), script_(script) {
+    Handle(kMainVersion, [](View& view, Empty) { return view.version(); });
+    if (slots == 0) return;
+    Declare(Slots{slots});
     Handle(kMarkSlot, [](Transaction& tx, const std::string&) {
       kMarkRow.Put(tx, {}, {});
       return Empty();
     });
     Handle(kSlotVersion, [](View& view, const std::string&) { return view.version(); });
-    Handle(kMainVersion, [](View& view, Empty) { return view.version(); });
   }
 
   void Migrate(Transaction& tx, uint32_t /*version*/) const override {
@@ -58,6 +64,8 @@ class Office final : public Adder {
     Service::Configure(options);
     if (script_.old_members.contains(options.client_listen.front()))
       options.protocol_version_max = kOldProtocol;
+    options.replay.build = options.client_listen.front() == script_.odd_member ? 2 : 1;
+    options.replay.accepted = script_.accepted;
     AddTask(options, [this](Fiber& fiber, const Group& main, runtime::Environment& own) {
       for (;; fiber.SleepFor(Milliseconds(10))) {
         if (script_.caller != own.node) continue;
@@ -183,6 +191,34 @@ TEST_F(SlotUpgrade, AReplicaDoesNotRaiseItsGroupAlone) {
       EXPECT_THAT(raised.ToString(), HasSubstr("could leave a slot behind"));
     }
     EXPECT_EQ(Versions(), std::set<uint32_t>{1});
+  });
+}
+
+TEST_F(SlotUpgrade, WithoutSlotsEveryCallComparesTheBuilds) {
+  const Office first{1, script, 0};
+  const Office second{2, script, 0};
+  served = &first;
+  Play([&] {
+    ASSERT_EQ(Call(kIncrement(1)).status(), absl::OkStatus());
+    script.odd_member = "n1:1";
+    for (const std::set<std::string>& old_members : {script.old_members, {}}) {
+      Deploy(second, old_members);
+      const absl::Status of_replica = InLeader([](Fiber& fiber, replica::GroupClient& main) {
+        const MonoTime deadline = fiber.now() + Seconds(10);
+        return main.Ask(fiber, deadline, [deadline](Fiber& own, replica::Replica& one) {
+          return one.FinishUpgrade(own, deadline);
+        });
+      });
+      EXPECT_THAT(of_replica.ToString(), HasSubstr("run different builds"));
+      EXPECT_THAT(AgreeOn().ToString(), HasSubstr("run different builds"));
+      EXPECT_THAT(AskAsOldCommand(), HasSubstr("run different builds"));
+      EXPECT_EQ(Call(kMainVersion()).value_or(0), 1U);
+    }
+    script.accepted = {replica::BuildToken(1), replica::BuildToken(2)};
+    Deploy(second, {});
+    EXPECT_EQ(AskAsOldCommand(), "");
+    EXPECT_EQ(Call(kMainVersion()).value_or(0), 2U);
+    EXPECT_EQ(Protocol(), kOldProtocol);
   });
 }
 
