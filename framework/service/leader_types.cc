@@ -105,18 +105,22 @@ ProgramTypes ProgramTypes::Of(Handlers handlers) {
     program.types.push_back({key, std::move(declared)});
   const std::vector<RecordName> earlier = DeclaredNames(handlers, program.version - 1);
   for (const RecordName& name : DeclaredNames(handlers, program.version)) {
-    if (name.storage == internal::Storage::kMigration && !std::ranges::binary_search(earlier, name))
-      program.new_migrations.push_back(name.name);
+    const bool fills_rows =
+        name.storage == internal::Storage::kMigration || name.storage == internal::Storage::kIndex;
+    if (fills_rows && !std::ranges::binary_search(earlier, name))
+      program.novelties.push_back(RecordKey(name.storage, name.name));
   }
+  std::ranges::sort(program.novelties);
   return program;
 }
 
 std::optional<std::string> FindConflictWith(Handlers handlers, const ProgramTypes& other) {
   if (other.version != handlers.version()) return std::nullopt;
   std::vector<std::string> in_one;
-  std::ranges::set_symmetric_difference(ProgramTypes::Of(handlers).new_migrations,
-                                        other.new_migrations, std::back_inserter(in_one));
-  if (!in_one.empty()) return Named(internal::Storage::kMigration, in_one.front());
+  std::ranges::set_symmetric_difference(ProgramTypes::Of(handlers).novelties, other.novelties,
+                                        std::back_inserter(in_one));
+  if (const auto name = in_one.empty() ? std::nullopt : NameOfRecord(in_one.front()))
+    return Named(name->storage, name->name);
   // Either program may lack a table, or a migration that has ended.
   for (const RecordName& name : DeclaredNames(handlers, other.version)) {
     const auto type =

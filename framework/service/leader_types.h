@@ -48,10 +48,13 @@ struct ProgramTypes final {
 
   uint32_t version = 0;
   std::vector<LeaderTypesChange::Type> types{};
-  std::vector<std::string> new_migrations{};  // those to that version, sorted
+  // The record keys of the migrations and indexes that this version brings, sorted. A program that
+  // lacks one cannot load the state that the other has migrated.
+  std::vector<std::string> novelties{};
 };
 
-// Names a type or a migration in which the programs conflict, if their versions are equal.
+// Names a type, an index or a migration in which the programs conflict, if their versions are
+// equal.
 std::optional<std::string> FindConflictWith(Handlers handlers, const ProgramTypes& other);
 
 // Returns the command's result. It is empty unless this program has already recorded something that

@@ -91,6 +91,17 @@ def a_slow_migration_gets_its_time(tools, directory):
         check(versions(cluster.nodes[0]) == {3}, "a slot was left behind")
 
 
+def the_old_command_outlasts_a_slow_migration_without_slots(tools, directory):
+    with office(tools, directory, 3) as cluster:
+        for node in cluster.nodes:
+            node.command.insert(2, "TEST_WITHOUT_SLOTS=1")
+        deploy(cluster.nodes, 1, [OLD_PROTOCOL])
+        must(cluster.nodes[0], "Set", show="0", code="slow")
+        deploy(cluster.nodes, 2)
+        wait_until("the upgrade", lambda: admin(tools, cluster, "upgrade", "finish", "--protocol-version", "8")[0] == 0, 120)
+        wait_until("the new version", lambda: all(call(node, "Stats", show="0").get("version") == 2 for node in cluster.nodes), 60)
+
+
 def a_crashing_migration_ends_one_member(tools, directory):
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     with office(tools, directory, 4) as cluster:
@@ -148,4 +159,5 @@ def an_index_answers_during_a_conversion(tools, directory):
 
 if __name__ == "__main__":
     main([a_failure_in_one_slot_leaves_all_at_the_old_version, a_slow_migration_gets_its_time, a_crashing_migration_ends_one_member,
-          a_jump_over_a_long_conversion_needs_consent, an_index_answers_during_a_conversion])
+          a_jump_over_a_long_conversion_needs_consent, an_index_answers_during_a_conversion,
+          the_old_command_outlasts_a_slow_migration_without_slots])

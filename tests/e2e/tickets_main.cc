@@ -73,7 +73,7 @@ Ticket Stats(View& view, Ticket ticket) {
 class Office final : public lockstep::Service {
  public:
   explicit Office(uint32_t version) : Service("tickets", version) {
-    Declare(lockstep::Slots{.count = 4});
+    if (std::getenv("TEST_WITHOUT_SLOTS") == nullptr) Declare(lockstep::Slots{.count = 4});
     Declare(kOldByCode);
     Handle(Command{"tickets.Tickets/Print", ShowOf}, Print);
     Handle(Command{"tickets.Tickets/Set", ShowOf}, Set);

@@ -140,6 +140,7 @@ class UpgradeRun final {
   }
 
   absl::Status UpgradeOrGiveUp(Fiber& fiber) {
+    if (has_builds_ && is_of_old_release_) RETURN_IF_ERROR(ServeWithOneCap(fiber));
     if (has_builds_) RETURN_IF_ERROR(TryMixedBuilds(fiber));
     if (slots_.count > 0 && manners_.OneIn(3)) RETURN_IF_ERROR(TryUnsafeUpgrade(fiber));
     if (straggler_ != nullptr) {
@@ -238,6 +239,22 @@ class UpgradeRun final {
     }
     ASSIGN_OR_RETURN(version_, ReadVersion(fiber));
     return judge_.Same("version after an unsafe upgrade", version_, 1);
+  }
+
+  // The operator takes --max-protocol-version from one member after the other.
+  absl::Status ServeWithOneCap(Fiber& fiber) {
+    straggler_ = &builds_.From(members_);
+    is_of_old_release_ = false;
+    DeployAll(fiber, previous_);
+    Client of_capped(desk_.environment(ShardId(0)), {.endpoints = {straggler_->address()},
+                                                     .timeout = kLongestUpgradeOutage,
+                                                     .discovers_members = false});
+    Client* const usual = std::exchange(client_, &of_capped);
+    absl::Status sold = SellOne(fiber, shows_.front());
+    client_ = usual;
+    straggler_ = nullptr;
+    is_of_old_release_ = true;
+    return sold;
   }
 
   // Any leader's build could decide the migration, so each way to raise the version refuses.
@@ -437,7 +454,9 @@ class UpgradeRun final {
   bool is_of_old_release_ = dice_.OneIn(3);  // the previous program
   const bool has_long_conversion_ = target_ > 2 && dice_.OneIn(2);
   bool allows_steps_ = dice_.OneIn(2);
-  const bool has_builds_ = size_ > 1 && builds_.OneIn(4);  // otherwise members tell no build
+  const bool has_builds_ = size_ > 1 &&
+                           builds_.OneIn(slots_.count == 0 ? 2
+                                                           : 4);  // otherwise members tell no build
   sim::SimNode& desk_ = stage_.AddHost({NodeId(101), "desk"});
   std::deque<ApiCluster::Member> members_;
   std::vector<Show> shows_;

@@ -152,7 +152,7 @@ void PeerTransport::Drop(NodeId to) {
 
 uint32_t PeerTransport::VersionOf(NodeId peer) const {
   const auto it = heard_.find(peer);
-  return it == heard_.end() ? 0 : it->second.version;
+  return it == heard_.end() ? 0 : std::min(it->second.version, options_.protocol_version_max);
 }
 
 bool PeerTransport::IsConnected(NodeId peer) const {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
 #include "framework/base/costly_checks.h"
@@ -70,10 +71,11 @@ absl::Status UpgradeAttempt::RaiseInSteps(Fiber& fiber) {
     progress_ = "it tries the migration while the service goes on";
     const MonoTime begun = fiber.now();
     ASSIGN_OR_RETURN(const uint32_t next, Rehearse(fiber, protocol));
-    if (!may_pause) return absl::OkStatus();
     // The loop's clock stands still during a migration.
     fiber.SleepFor(Duration(1));
-    timeout_ = kShortestTimeout + (fiber.now() - begun) * kRehearsalsPerTimeout;
+    const Duration rehearsal = fiber.now() - begun;
+    timeout_ = kShortestTimeout + rehearsal * kRehearsalsPerTimeout;
+    if (!may_pause) return RaiseWithoutPause(fiber, fiber.now() + rehearsal);
     // Otherwise another coordinator has been faster, and its migrations are running.
     if (next <= version_) continue;
     RETURN_IF_ERROR(CheckReaches(next));
@@ -81,6 +83,21 @@ absl::Status UpgradeAttempt::RaiseInSteps(Fiber& fiber) {
     progress_ = absl::StrCat("commands pause for the migration to version ", next);
     RETURN_IF_ERROR(main.agreed_version < kUpgradePauseVersion ? RaiseProtocolAndCommit(fiber, next)
                                                                : Commit(fiber, next));
+  }
+}
+
+// A slow rehearsal costs this member its leadership, and perhaps its connections. If the next
+// leader had to go on, it would begin with another rehearsal.
+absl::Status UpgradeAttempt::RaiseWithoutPause(Fiber& fiber, MonoTime patient_until) {
+  progress_ = absl::StrCat("it migrates to version ", target_);
+  for (;; fiber.SleepFor(kUpgradeRetryPause)) {
+    const MonoTime deadline = fiber.now() + kShortestTimeout + timeout_;
+    absl::Status raised = groups_.main().client().Ask(
+        fiber, deadline,
+        [deadline](Fiber& own, replica::Replica& one) { return one.FinishUpgrade(own, deadline); });
+    is_deciding_ = !absl::IsFailedPrecondition(raised);
+    const bool misses_member = absl::EndsWith(raised.message(), ", or remove it");
+    if (!misses_member || fiber.now() >= patient_until) return raised;
   }
 }
 

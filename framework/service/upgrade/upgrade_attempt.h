@@ -28,9 +28,7 @@ class UpgradeAttempt final {
   UpgradeAttempt(ServiceGroups& groups, UpgradeMembers& members, Terms terms)
       : groups_(groups), members_(members), terms_(terms) {}
 
-  // An error names the group, the cause and the version at which the cluster is. Without slots and
-  // below kUpgradePauseVersion, it only tries the migrations, and leaves the rest to the caller.
-  // Suspends.
+  // An error names the group, the cause and the version at which the cluster is. Suspends.
   absl::Status Run(Fiber& fiber);
   const Terms& terms() const { return terms_; }
   // Of the main group, as Run has last seen it.
@@ -43,6 +41,8 @@ class UpgradeAttempt final {
   static constexpr Duration kShortestTimeout = Seconds(3);
 
   absl::Status RaiseInSteps(Fiber& fiber);
+  // For a service without slots, below kUpgradePauseVersion.
+  absl::Status RaiseWithoutPause(Fiber& fiber, MonoTime patient_until);
   // Waits until no group is paused, and none is below the main group's version.
   absl::StatusOr<States> Settle(Fiber& fiber);
   absl::Status RaiseProtocolForLaggards(Fiber& fiber);

@@ -168,6 +168,17 @@ TEST_F(SlotUpgrade, AMemberOfTheOldReleaseIsNamed) {
   });
 }
 
+TEST_F(SlotUpgrade, AMemberWithACappedProtocolFollowsALeaderWithout) {
+  served = &previous;
+  Play([&] {
+    ASSERT_EQ(Call(kMarkSlot("0")).status(), absl::OkStatus());
+    Deploy(previous, {"n1:1"});
+    while (Leader() == 1) Deploy(previous, {"n1:1"});
+    Client capped(*environment, {.endpoints = {"n1:1"}, .discovers_members = false});
+    EXPECT_EQ(capped.Call(*self, kIncrement(1)).status(), absl::OkStatus());
+  });
+}
+
 TEST_F(SlotUpgrade, AgreeOnRaisesAllSlotsOrNone) {
   PlayDeployed({}, [&] {
     script.passes_left = 0;
