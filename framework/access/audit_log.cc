@@ -42,16 +42,17 @@ AuditLog::AuditLog(runtime::Environment& environment, std::string path)
 }
 
 void AuditLog::Note(Fiber& fiber, Asked asked, MonoTime deadline, edge::GrpcStatus status,
-                    absl::FunctionRef<void(edge::GrpcStatus&)> serve) {
+                    absl::FunctionRef<void(Outcome&)> serve) {
+  Outcome outcome{std::move(status)};
   absl::Cleanup note_later = [&] {
     if (scope_.cancelled()) return;
     scope_.Spawn("access.audit_given_up",
-                 [this, asked, status](Fiber& own) { Add(LineOf(own, asked, status)); });
+                 [this, asked, outcome](Fiber& own) { Add(LineOf(own, asked, outcome)); });
   };
   // The token may expire during the call, or be ended by it.
   asked.user = asked.find_user(fiber);
-  serve(status);
-  Add(LineOf(fiber, asked, status));
+  serve(outcome);
+  Add(LineOf(fiber, asked, outcome));
   std::move(note_later).Cancel();
   const uint64_t mine = noted_;
   while (written_ < mine && last_write_.ok() && fiber.now() < deadline) done_.Wait(fiber, deadline);
@@ -79,7 +80,8 @@ void AuditLog::DropOldest() {
   for (; waiting_.size() > kLinesWaitingMax; ++lost_) waiting_.pop_front();
 }
 
-std::string AuditLog::LineOf(Fiber& fiber, const Asked& asked, const edge::GrpcStatus& status) {
+std::string AuditLog::LineOf(Fiber& fiber, const Asked& asked, const Outcome& outcome) {
+  const edge::GrpcStatus& status = outcome.status;
   const std::string user = asked.user.empty() ? asked.find_user(fiber) : asked.user;
   const absl::Time now = absl::FromUnixNanos(environment_.clock.Wall().ns);
   std::string line = absl::StrCat(
@@ -89,6 +91,8 @@ std::string AuditLog::LineOf(Fiber& fiber, const Asked& asked, const edge::GrpcS
   AppendAuditText(line, "method", asked.method);
   absl::StrAppend(&line, ",\"code\":", static_cast<int>(status.code));
   if (!status.ok()) AppendAuditText(line, "error", status.message);
+  // A string, as in the request, because many readers round large numbers.
+  if (outcome.revision != 0) AppendAuditText(line, "revision", std::to_string(outcome.revision));
   if (!asked.request.empty()) absl::StrAppend(&line, ",\"request\":", asked.request);
   return line + "}";
 }

@@ -38,6 +38,11 @@ class AuditLog final {
     std::string user{};  // "": not found yet
   };
 
+  struct Outcome final {
+    edge::GrpcStatus status;
+    int64_t revision = 0;  // that the call has made; 0: none
+  };
+
   AuditLog(runtime::Environment& environment, std::string path);
   AuditLog(const AuditLog&) = delete;
   AuditLog& operator=(const AuditLog&) = delete;
@@ -46,7 +51,7 @@ class AuditLog final {
   // `status`. Suspends until the line is on the disk, or until the deadline; while the disk takes
   // none, lines wait and calls do not.
   void Note(Fiber& fiber, Asked asked, MonoTime deadline, edge::GrpcStatus status,
-            absl::FunctionRef<void(edge::GrpcStatus&)> serve);
+            absl::FunctionRef<void(Outcome&)> serve);
   // Reports it while its lines cannot be written.
   void Examine(std::vector<Condition>& conditions) const;
 
@@ -54,7 +59,7 @@ class AuditLog final {
   void Add(std::string line);
   // Of what waits, if that is too much.
   void DropOldest();
-  std::string LineOf(Fiber& fiber, const Asked& asked, const edge::GrpcStatus& status);
+  std::string LineOf(Fiber& fiber, const Asked& asked, const Outcome& outcome);
   // Writes what waits, for ever.
   void Run(Fiber& fiber);
   absl::Status Write(Fiber& fiber);

@@ -128,9 +128,10 @@ edge::GrpcStatus Gate::Audit(const Call& call, MethodPolicy policy,
   AuditLog::Asked asked =
       Describe(call.method(), call.message(), request.peer, CredentialsOf(request));
   audit_->Note(call.fiber, std::move(asked), request.deadline, status,
-               [&](edge::GrpcStatus& noted) {
+               [&](AuditLog::Outcome& noted) {
                  if (is_always_noted) status = serve();
-                 noted = status.ok() ? RefusalIn(call) : status;
+                 noted.status = status.ok() ? RefusalIn(call) : status;
+                 if (noted.status.ok()) noted.revision = RevisionIn(call);
                });
   return status;
 }
@@ -140,7 +141,7 @@ void Gate::NoteRefusal(Fiber& fiber, std::string_view method, std::string_view m
                        const edge::GrpcStatus& status) {
   if (audit_ == nullptr || !LacksPermission(status)) return;
   audit_->Note(fiber, Describe(method, message, peer, credentials), fiber.now(), status,
-               [](edge::GrpcStatus&) {});
+               [](AuditLog::Outcome&) {});
 }
 
 AuditLog::Asked Gate::Describe(std::string_view method, std::string_view message,

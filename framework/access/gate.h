@@ -72,6 +72,8 @@ class Gate {
   }
   // The refusal in the response of a method that has returned OK.
   virtual edge::GrpcStatus RefusalIn(const Call& /*call*/) const { return {}; }
+  // The revision that a call has made, by its response. 0: none, or the service has no revisions.
+  virtual int64_t RevisionIn(const Call& /*call*/) const { return 0; }
   virtual bool LacksPermission(const edge::GrpcStatus& status) const;
 
  private:

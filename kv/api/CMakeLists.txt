@@ -4,7 +4,7 @@ find_library(CRYPT_LIBRARY crypt REQUIRED)
 lockstep_library(kv_api
   SOURCES
     caller.cc capped_writes.cc cluster_service.cc errors.cc gate.cc kv_service.cc leader_absence.cc maintenance_service.cc members.cc
-    large_reads.cc method_policy.cc range_stream.cc request_size.cc services.cc snapshot_messages.cc top_viewer.cc
+    large_reads.cc made_revision.cc method_policy.cc range_stream.cc request_size.cc services.cc snapshot_messages.cc top_viewer.cc
     auth/auth_service.cc auth/bcrypt.cc auth/identities.cc auth/json_tokens.cc
     auth/passwords.cc auth/tokens.cc
     lease/lease_renewals.cc lease/lease_service.cc
@@ -16,7 +16,7 @@ lockstep_library(kv_api
     watch/watch_service.cc watch/watch_source.cc watch/watch_stream.cc watch/watcher_index.cc
   HEADERS
     caller.h capped_writes.h cluster_service.h errors.h gate.h kv_service.h leader_absence.h maintenance_service.h members.h method_policy.h
-    large_reads.h mutants.h options.h range_stream.h request_size.h services.h snapshot_messages.h top_viewer.h
+    large_reads.h made_revision.h mutants.h options.h range_stream.h request_size.h services.h snapshot_messages.h top_viewer.h
     auth/auth_service.h auth/bcrypt.h auth/identities.h auth/json_tokens.h auth/passwords.h
     auth/tokens.h
     lease/lease_renewals.h lease/lease_service.h

@@ -17,6 +17,7 @@
 #include "framework/edge/grpc/grpc_service.h"
 #include "kv/api/caller.h"
 #include "kv/api/errors.h"
+#include "kv/api/made_revision.h"
 #include "kv/api/method_policy.h"
 #include "kv/gateway/request_summary.h"
 
@@ -91,6 +92,7 @@ class Gate final : public access::Gate {
   edge::GrpcStatus TooLarge(size_t) const override { return ToGrpcStatus(kRequestTooLarge); }
   std::string Summarize(std::string_view method, std::string_view message) override;
   edge::GrpcStatus RefusalIn(const Call& call) const override;
+  int64_t RevisionIn(const Call& call) const override { return RevisionMadeBy(call); }
   bool LacksPermission(const edge::GrpcStatus& status) const override;
 
   edge::GrpcStatus Admit(const Call& call, Need need);
