@@ -62,7 +62,7 @@ void GroupCommandsInHelp(CLI::App& root) {
         "clock", "entry", "service", "outbox", "admin", "doctor", "top", "ui"}},
       {"Development and testing commands", {"sim", "check", "new"}},
       {"Security commands", {"cert", "audit", "auth", "user", "role"}},
-      {"Backup and migration commands", {"snapshot", "backup", "import", "make-mirror"}},
+      {"Backup and migration commands", {"undo", "snapshot", "backup", "import", "make-mirror"}},
       {"Document memory commands", {"docs"}},
   };
   for (CLI::App* const command : root.get_subcommands([](CLI::App*) { return true; })) {
@@ -126,6 +126,7 @@ void Application::AddAll(std::string_view first_word) {
   Add({AddLeader(*app_, *manner_), AddUpgrade(*app_), AddSim(*app_), AddCheck(*app_)});
   Add(AddCheckCommands(*app_->get_subcommand("check"), *manner_));
   Add(AddCert(*app_));
+  Add({AddUndo(*app_)});
   Add(AddSnapshot(*app_));
   Add(AddBackup(*app_));
   Add(doctor::AddBackupSchedule(*app_->get_subcommand("backup")));

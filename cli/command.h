@@ -42,6 +42,7 @@ std::vector<Command> AddCert(CLI::App& root);
 std::vector<Command> AddSnapshot(CLI::App& root);
 std::vector<Command> AddBackup(CLI::App& root);
 Command AddImport(CLI::App& root);
+Command AddUndo(CLI::App& root);
 std::vector<Command> AddDocs(CLI::App& root);
 
 // What this program is and which API it speaks, in lines.

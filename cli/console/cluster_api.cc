@@ -26,15 +26,11 @@ namespace lockstep::console {
 namespace {
 
 constexpr std::string_view kReadMethods[] = {
-    "/etcdserverpb.KV/Range",
-    "/etcdserverpb.Lease/LeaseLeases",
-    "/etcdserverpb.Lease/LeaseTimeToLive",
-    "/etcdserverpb.Auth/AuthStatus",
-    "/etcdserverpb.Auth/UserList",
-    "/etcdserverpb.Auth/UserGet",
-    "/etcdserverpb.Auth/RoleList",
-    "/etcdserverpb.Auth/RoleGet",
-    "/lockstep.admin.v1.Admin/Status",
+    "/etcdserverpb.KV/Range",          "/lockstep.kv.Revisions/Times",
+    "/etcdserverpb.Lease/LeaseLeases", "/etcdserverpb.Lease/LeaseTimeToLive",
+    "/etcdserverpb.Auth/AuthStatus",   "/etcdserverpb.Auth/UserList",
+    "/etcdserverpb.Auth/UserGet",      "/etcdserverpb.Auth/RoleList",
+    "/etcdserverpb.Auth/RoleGet",      "/lockstep.admin.v1.Admin/Status",
     "/lockstep.admin.v1.Admin/List",
 };
 constexpr std::string_view kWriteMethods[] = {

@@ -8,6 +8,7 @@
 #include "kv/api/errors.h"
 #include "kv/api/mutants.h"
 #include "kv/api/range_stream.h"
+#include "kv/proto/revisions.pb.h"
 #include "kv/proto/rpc.pb.h"
 #include "kv/state/request_checks.h"
 
@@ -77,6 +78,8 @@ void KvService::AddTo(Gate& gate) {
   gate.Add("/etcdserverpb.KV/Txn", this, &KvService::Txn);
   gate.Add("/etcdserverpb.KV/Compact", this, &KvService::Compact);
   gate.Add("/lockstep.kv.Revisions/Advance", this, &KvService::AdvanceRevision);
+  gate.Add("/lockstep.kv.Revisions/Times", this, &KvService::Times);
+  gate.Add("/lockstep.kv.Revisions/ChangedKeys", this, &KvService::ChangedKeys);
 }
 
 GrpcStatus KvService::Range(const Call& call, const etcdserverpb::RangeRequest& range) {
@@ -151,6 +154,22 @@ GrpcStatus KvService::AdvanceRevision(const Call& call, const etcdserverpb::Comp
   if (absl::IsFailedPrecondition(agreed)) return GrpcStatus::Of(agreed);
   if (!agreed.ok()) return ToGrpcStatus(agreed);
   return caller_.Write(call, CommandKind::kAdvanceRevision);
+}
+
+GrpcStatus KvService::Times(const Call& call, const TimesRequest&) {
+  GrpcStatus read =
+      caller_.Read(call, CommandKind::kTimes, Consistency::kLinearizable, /*is_lookup=*/true);
+  if (!read.ok()) return read;
+  // The state machine has no clock. A reader merges the two messages.
+  TimesResponse clock;
+  clock.set_now_ms(Duration(caller_.environment().clock.Wall().ns) / Milliseconds(1));
+  clock.AppendToString(call.response);
+  return read;
+}
+
+GrpcStatus KvService::ChangedKeys(const Call& call, const ChangedKeysRequest& request) {
+  runtime::NoteKeys(call.fiber, request.key(), request.range_end());
+  return caller_.Read(call, CommandKind::kChangedKeys, Consistency::kLinearizable);
 }
 
 GrpcStatus KvService::AwaitSweep(const Call& call) {

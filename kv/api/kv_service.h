@@ -23,6 +23,9 @@ class TxnRequest;
 
 namespace lockstep::kv {
 
+class ChangedKeysRequest;
+class TimesRequest;
+
 // The consistency of a valid request that only reads; nothing for any other. Notes the keys in the
 // fiber's timeline.
 std::optional<replica::Consistency> PlanRead(Fiber& fiber, const etcdserverpb::RangeRequest& range,
@@ -54,6 +57,9 @@ class KvService final {
   edge::GrpcStatus Compact(const Call& call, const etcdserverpb::CompactionRequest& compaction);
   // Not in etcd: see CommandKind::kAdvanceRevision.
   edge::GrpcStatus AdvanceRevision(const Call& call, const etcdserverpb::CompactionRequest&);
+  // Nor these: see kv/proto/revisions.proto.
+  edge::GrpcStatus Times(const Call& call, const TimesRequest&);
+  edge::GrpcStatus ChangedKeys(const Call& call, const ChangedKeysRequest& request);
   edge::GrpcStatus Write(const Call& call, CommandKind kind, bool answers_keys);
   // Whether there is room for what the call's request puts.
   edge::GrpcStatus AdmitPuts(const Call& call, CommandKind kind, size_t put_cost);

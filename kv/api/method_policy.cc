@@ -96,6 +96,8 @@ constexpr std::pair<std::string_view, MethodPolicy> kRows[] = {
 
     // The state machine wants root, or write permission on all keys.
     {"/lockstep.kv.Revisions/Advance", {kUser, kWrites}},
+    {"/lockstep.kv.Revisions/Times", {kPermission, kInReadOnly}},
+    {"/lockstep.kv.Revisions/ChangedKeys", {kPermission, kInReadOnly}},
 
     // The catalog's size is bounded, and it is where a quota is raised.
     {"/lockstep.admin.v1.Admin/Init", {kRootNow, kWrites}},

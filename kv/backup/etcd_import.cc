@@ -63,7 +63,7 @@ class Import final {
     if (row.key().empty()) return absl::OkStatus();
     // A restored cluster has agreed on the newest protocol, so no older program reads these rows.
     RETURN_IF_ERROR(layout_.Separate(fiber, *transaction_, recent_));
-    Changes changes(*transaction_, head_, recent_, layout_.inline_bytes_max());
+    Changes changes(*transaction_, head_, recent_, /*time_ms=*/0, layout_.inline_bytes_max());
     if (place.is_tombstone) {
       // (etcd keeps the deletion at the compacted revision, without what was deleted.)
       RETURN_IF_ERROR(changes.ImportDeletion(fiber, row.key(), place.revision).status());

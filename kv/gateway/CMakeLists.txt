@@ -2,7 +2,7 @@
 find_package(Protobuf REQUIRED)
 set(descriptor_set ${PROJECT_BINARY_DIR}/generated/kv/gateway/descriptors.pb)
 set(descriptors ${PROJECT_BINARY_DIR}/generated/kv/gateway/descriptors.cc)
-foreach(name auth election kv lock rpc)
+foreach(name auth election kv lock rpc revisions)
   list(APPEND protos ${PROJECT_SOURCE_DIR}/kv/proto/${name}.proto)
 endforeach()
 list(APPEND protos ${PROJECT_SOURCE_DIR}/kv/partitions/proto/ranges.proto ${PROJECT_SOURCE_DIR}/kv/cluster/proto/admin.proto)

@@ -9,6 +9,7 @@ lockstep_library(kv_state
     mvcc/key_sizes.cc mvcc/keyspace.cc mvcc/proto_fields.cc mvcc/put_growth.cc mvcc/range.cc mvcc/range_writer.cc
     mvcc/recent_keys.cc mvcc/record.cc mvcc/stored_bytes.cc mvcc/txn.cc mvcc/write.cc
     mvcc/planned_range.cc mvcc/planned_response.cc mvcc/response_bound.cc mvcc/value_layout.cc mvcc/value_reader.cc
+    mvcc/changed_keys.cc mvcc/revision_times.cc
     watch/change_query.cc watch/recent_changes.cc
   HEADERS
     alarms.h command.h hash_checks.h invariants.h kv_counts.h kv_machine.h marks.h mutants.h request_checks.h response_meter.h
@@ -20,6 +21,7 @@ lockstep_library(kv_state
     mvcc/key_sizes.h mvcc/keyspace.h mvcc/proto_fields.h mvcc/put_growth.h mvcc/range.h mvcc/range_writer.h mvcc/recent_keys.h
     mvcc/record.h mvcc/revision.h mvcc/revision_gap.h mvcc/scan_pacer.h mvcc/sweep_pace.h mvcc/stored_bytes.h mvcc/txn.h mvcc/write.h
     mvcc/planned_range.h mvcc/planned_response.h mvcc/response_bound.h mvcc/value_layout.h mvcc/value_reader.h
+    mvcc/changed_keys.h mvcc/revision_times.h
     watch/change_query.h watch/recent_changes.h
   DEPS lockstep_base lockstep_fiber lockstep_machine lockstep_kv_proto
   LIBS absl::status absl::statusor absl::strings absl::btree absl::function_ref)

@@ -115,6 +115,7 @@ Verdict Alarms::Refusal(CommandKind kind, bool puts) const {
     case CommandKind::kCompact:
     case CommandKind::kRange:
     case CommandKind::kRangePart:
+    case CommandKind::kChangedKeys:
     case CommandKind::kLeaseGrant:
     case CommandKind::kLeaseRevoke:
     case CommandKind::kLeaseRenew:

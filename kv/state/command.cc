@@ -89,6 +89,10 @@ const char* NameOf(CommandKind kind) {
       return "StoredBytes";
     case CommandKind::kCapped:
       return "Capped";
+    case CommandKind::kTimes:
+      return "Times";
+    case CommandKind::kChangedKeys:
+      return "ChangedKeys";
   }
   return "Unknown";
 }

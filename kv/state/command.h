@@ -61,6 +61,8 @@ enum class CommandKind : uint8_t {
   kKeyCount = 32,     // nothing; answers a RangeResponse with the count of all keys
   kStoredBytes = 33,  // stored_bytes.h, for the quota
   kCapped = 34,       // capped_query.h: another query, with a lower limit for its response
+  kTimes = 35,        // TimesRequest
+  kChangedKeys = 36,  // ChangedKeysRequest
 };
 
 // etcd's name of the request, for logs and metrics: "Put".

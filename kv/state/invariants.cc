@@ -55,12 +55,18 @@ class KeySpaceCheck final {
 
   absl::Status ReadChanges(Fiber& fiber) {
     auto rows = view_.NewIterator(Column::kIndex);
+    int64_t time_ms = 1;
     for (rows->Seek(fiber, RevisionKey({})); rows->Valid() && rows->key() < kRevisionsEnd;
          rows->Next(fiber)) {
       ASSIGN_OR_RETURN(const Revision at, DecodeRevisionKey(rows->key()));
       ASSIGN_OR_RETURN(const Change change, DecodeChange(rows->value(), at));
       if (at.main > head_.revision) return Broken("the future", change.key, at);
       if (head_.gap.Contains(at.main)) return Broken("a skipped revision", change.key, at);
+      if (head_.time_ms != 0 && at.main >= head_.timed_from) {
+        if (change.time_ms < std::exchange(time_ms, change.time_ms) ||
+            change.time_ms > head_.time_ms)
+          return Broken("a time out of order", change.key, at);
+      }
       const Record& record = change.record;
       if (!change.is_tombstone &&
           (record.version < 1 || record.create < kFirstRevision + 1 || record.create > at.main)) {

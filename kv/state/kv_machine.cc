@@ -16,10 +16,12 @@
 #include "kv/state/invariants.h"
 #include "kv/state/lease/renewal_prediction.h"
 #include "kv/state/mutants.h"
+#include "kv/state/mvcc/changed_keys.h"
 #include "kv/state/mvcc/changes.h"
 #include "kv/state/mvcc/compaction.h"
 #include "kv/state/mvcc/hash_kv.h"
 #include "kv/state/mvcc/range.h"
+#include "kv/state/mvcc/revision_times.h"
 #include "kv/state/mvcc/stored_bytes.h"
 #include "kv/state/mvcc/sweep_pace.h"
 #include "kv/state/mvcc/txn.h"
@@ -187,11 +189,11 @@ absl::StatusOr<std::string> KvMachine::ApplyPermitted(Fiber& fiber, std::string_
   const std::string_view body = command.substr(1);
   switch (static_cast<CommandKind>(command.front())) {
     case CommandKind::kPut:
-      return ApplyPut(fiber, body, store, answer);
+      return ApplyPut(fiber, body, store, RevisionTimeOf(context), answer);
     case CommandKind::kDeleteRange:
-      return ApplyDeleteRange(fiber, body, store, answer);
+      return ApplyDeleteRange(fiber, body, store, RevisionTimeOf(context), answer);
     case CommandKind::kTxn:
-      return ApplyTxn(fiber, body, store, answer);
+      return ApplyTxn(fiber, body, store, RevisionTimeOf(context), answer);
     case CommandKind::kCompact:
       return ApplyCompact(fiber, body, store);
     case CommandKind::kSweep:
@@ -215,7 +217,7 @@ absl::StatusOr<std::string> KvMachine::ApplyPermitted(Fiber& fiber, std::string_
 }
 
 absl::StatusOr<std::string> KvMachine::ApplyPut(Fiber& fiber, std::string_view body,
-                                                machine::StoreTransaction& store,
+                                                machine::StoreTransaction& store, int64_t time_ms,
                                                 WriteResponse& answer) {
   Messages messages;
   auto* const request = &messages.New<etcdserverpb::PutRequest>();
@@ -231,7 +233,7 @@ absl::StatusOr<std::string> KvMachine::ApplyPut(Fiber& fiber, std::string_view b
     if (bound->is_over_cap()) return answer.AskForRoom();
   }
   auto& response = messages.New<etcdserverpb::PutResponse>();
-  Changes changes(store, head_, recent_, layout_.inline_bytes_max());
+  Changes changes(store, head_, recent_, time_ms, layout_.inline_bytes_max());
   RETURN_IF_ERROR(ExecutePut(fiber, changes, *request, response, answer.meter(), value));
   ++counts_.puts;
   counts_.put_bytes += request->key().size() + value->size();
@@ -240,7 +242,7 @@ absl::StatusOr<std::string> KvMachine::ApplyPut(Fiber& fiber, std::string_view b
 
 absl::StatusOr<std::string> KvMachine::ApplyDeleteRange(Fiber& fiber, std::string_view body,
                                                         machine::StoreTransaction& store,
-                                                        WriteResponse& answer) {
+                                                        int64_t time_ms, WriteResponse& answer) {
   Messages messages;
   const auto* request = messages.Parse<etcdserverpb::DeleteRangeRequest>(body);
   if (request == nullptr) return EncodeRefusal(kUnknownCommand);
@@ -255,14 +257,14 @@ absl::StatusOr<std::string> KvMachine::ApplyDeleteRange(Fiber& fiber, std::strin
     if (bound->is_over_cap()) return answer.AskForRoom();
   }
   auto& response = messages.New<etcdserverpb::DeleteRangeResponse>();
-  Changes changes(store, head_, recent_);
+  Changes changes(store, head_, recent_, time_ms);
   RETURN_IF_ERROR(ExecuteDeleteRange(fiber, changes, *request, response, answer.meter()));
   ++counts_.deletes;
   return answer.FinishWith([&] { return EncodePaced(fiber, response); });
 }
 
 absl::StatusOr<std::string> KvMachine::ApplyTxn(Fiber& fiber, std::string_view body,
-                                                machine::StoreTransaction& store,
+                                                machine::StoreTransaction& store, int64_t time_ms,
                                                 WriteResponse& answer) {
   Messages messages;
   const auto* request = messages.Parse<etcdserverpb::TxnRequest>(body);
@@ -272,7 +274,7 @@ absl::StatusOr<std::string> KvMachine::ApplyTxn(Fiber& fiber, std::string_view b
   const bool puts = PutCost(*request) > 0 && !mutant::Enabled(mutant::kM78QuotaIgnoredByTxn);
   if (Verdict verdict = alarms_.Refusal(CommandKind::kTxn, puts)) return EncodeRefusal(*verdict);
   auto& response = messages.New<etcdserverpb::TxnResponse>();
-  Changes changes(store, head_, recent_, layout_.inline_bytes_max());
+  Changes changes(store, head_, recent_, time_ms, layout_.inline_bytes_max());
   ResponseBound* const bound = answer.BoundOf(body, head_);
   ASSIGN_OR_RETURN(const Verdict verdict, ExecuteTxn(fiber, changes, lessor_.leases(), *request,
                                                      response, answer.meter(), bound));
@@ -441,6 +443,10 @@ absl::StatusOr<std::string> KvMachine::Query(Fiber& fiber, std::string_view requ
       return QueryMayRenew(fiber, auth_, actor, body, view);
     case CommandKind::kUserSpace:
       return QueryUserSpace(fiber, auth_, actor, body, view, key_sizes_);
+    case CommandKind::kTimes:
+      return QueryTimes(fiber, view, body);
+    case CommandKind::kChangedKeys:
+      return QueryChangedKeys(fiber, view, body, meter);
     case CommandKind::kChanges:
       return ExecuteChangeQuery(fiber, view, changes_, body);
     default:

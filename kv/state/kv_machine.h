@@ -74,12 +74,14 @@ class KvMachine final : public machine::StateMachine {
                                              const machine::ApplyContext& context,
                                              WriteResponse& answer);
   absl::StatusOr<std::string> ApplyPut(Fiber& fiber, std::string_view body,
-                                       machine::StoreTransaction& store, WriteResponse& answer);
+                                       machine::StoreTransaction& store, int64_t time_ms,
+                                       WriteResponse& answer);
   absl::StatusOr<std::string> ApplyDeleteRange(Fiber& fiber, std::string_view body,
-                                               machine::StoreTransaction& store,
+                                               machine::StoreTransaction& store, int64_t time_ms,
                                                WriteResponse& answer);
   absl::StatusOr<std::string> ApplyTxn(Fiber& fiber, std::string_view body,
-                                       machine::StoreTransaction& store, WriteResponse& answer);
+                                       machine::StoreTransaction& store, int64_t time_ms,
+                                       WriteResponse& answer);
   absl::StatusOr<std::string> ApplyCompact(Fiber& fiber, std::string_view body,
                                            machine::StoreTransaction& store);
   absl::StatusOr<std::string> ApplySweep(Fiber& fiber, machine::StoreTransaction& store);

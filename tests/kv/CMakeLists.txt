@@ -6,7 +6,7 @@ lockstep_test(kv_test
     state/auth_test.cc state/change_query_test.cc state/command_test.cc state/compaction_test.cc
     state/key_codec_test.cc state/key_counts_test.cc state/key_sizes_test.cc state/kv_machine_test.cc state/lease_clock_test.cc
     state/lessor_test.cc state/range_writer_test.cc state/recent_keys_test.cc state/request_checks_test.cc state/tick_pace_test.cc
-    state/hash_checks_test.cc state/user_space_test.cc state/response_meter_test.cc api/large_revision_test.cc
+    state/hash_checks_test.cc state/revision_times_test.cc state/user_space_test.cc state/response_meter_test.cc api/large_revision_test.cc
   MUTANTS DEPS lockstep_kv LABELS kv)
 lockstep_test(kv_state_test
   SOURCES state/auth_book_test.cc state/auth_checks_test.cc state/damaged_store_test.cc state/decoding_test.cc

@@ -19,6 +19,8 @@ export interface TreePage<Entry> {
   next?: string;
 }
 
+const TIMES_PER_CALL = 128;
+
 export const addRevisions = (revision: string, step: number) => String(BigInt(revision) + BigInt(step));
 
 export function readTree<T>(api: Api, call: "keys" | "usage", prefix: Bytes, from: string | undefined, serializable: boolean): Promise<T> {
@@ -27,6 +29,17 @@ export function readTree<T>(api: Api, call: "keys" | "usage", prefix: Bytes, fro
 
 export async function readKey(api: Api, key: Bytes, serializable: boolean, revision = "0"): Promise<KeyValue | undefined> {
   return (await api.etcd<{ kvs?: KeyValue[] }>("KV/Range", { key: btoa(key), revision, serializable })).kvs?.[0];
+}
+
+/** When each revision was made, in milliseconds since 1970. Older members, and etcd, know none. */
+export async function readTimes(api: Api, revisions: string[]): Promise<Map<string, number>> {
+  const times = new Map<string, number>();
+  for (let from = 0; from < revisions.length; from += TIMES_PER_CALL) {
+    const some = revisions.slice(from, from + TIMES_PER_CALL);
+    const answer = await api.call<{ times_ms?: string[] }>("lockstep.kv.Revisions/Times", { revisions: some }).catch(() => undefined);
+    answer?.times_ms?.forEach((ms, i) => ms !== "0" && times.set(some[i], Number(ms)));
+  }
+  return times;
 }
 
 /** Puts a value or, without one, deletes. Returns false unless the key is still `base`, or still missing. The key keeps its lease. */

@@ -7,6 +7,7 @@
 #include "framework/base/bytes.h"
 #include "framework/base/status_macros.h"
 #include "kv/proto/lease_commands.pb.h"
+#include "kv/proto/revisions.pb.h"
 #include "kv/proto/rpc.pb.h"
 #include "kv/state/auth/auth_refusals.h"
 
@@ -40,6 +41,15 @@ template <typename Request>
 Verdict CheckRead(const Rights& rights, std::string_view body) {
   Request request;
   return ParseBody(body, request) ? CheckRights(rights, request) : &kUnknownCommand;
+}
+
+Verdict CheckChangedKeys(const Rights& rights, std::string_view body) {
+  ChangedKeysRequest request;
+  if (!ParseBody(body, request)) return &kUnknownCommand;
+  etcdserverpb::RangeRequest range;
+  range.set_key(request.key());
+  range.set_range_end(request.range_end());
+  return CheckRights(rights, range);
 }
 
 bool HasRole(const AuthBook& book, std::string_view user_name, const std::string& role) {
@@ -82,6 +92,10 @@ Verdict CheckQueryOf(const AuthBook& book, const Actor& actor, const Rights& rig
       return CheckRead<etcdserverpb::RangeRequest>(rights, body);
     case CommandKind::kTxn:
       return CheckRead<etcdserverpb::TxnRequest>(rights, body);
+    case CommandKind::kTimes:
+      return nullptr;
+    case CommandKind::kChangedKeys:
+      return CheckChangedKeys(rights, body);
     case CommandKind::kAuthFacts:
       return CheckAuthQuery(book, actor, rights, body);
     default:

@@ -63,6 +63,11 @@ void DeleteLeaseRow(int64_t id, machine::StoreTransaction& store) {
   store.Delete(Column::kIndex, NumberedKey(kLeasePrefix, id));
 }
 
+absl::StatusOr<bool> HasLeaseRow(Fiber& fiber, const machine::StoreView& view, int64_t id) {
+  ASSIGN_OR_RETURN(const auto row, view.Get(fiber, Column::kIndex, NumberedKey(kLeasePrefix, id)));
+  return row.has_value();
+}
+
 void PutLeaseUntil(int64_t since, int64_t until, machine::StoreTransaction& store) {
   store.Put(Column::kIndex, NumberedKey(kUntilPrefix, since),
             base::BigEndian64(static_cast<uint64_t>(until)));

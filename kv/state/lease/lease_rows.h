@@ -36,6 +36,7 @@ struct LeaseRow final {
 
 void PutLeaseRow(int64_t id, const LeaseRow& row, machine::StoreTransaction& store);
 void DeleteLeaseRow(int64_t id, machine::StoreTransaction& store);
+absl::StatusOr<bool> HasLeaseRow(Fiber& fiber, const machine::StoreView& view, int64_t id);
 void PutLeaseUntil(int64_t since, int64_t until, machine::StoreTransaction& store);
 void DeleteLeaseUntil(int64_t since, machine::StoreTransaction& store);
 void PutLeaseGrace(const LeaseGrace& grace, machine::StoreTransaction& store);

@@ -14,6 +14,7 @@
 #include "kv/state/mvcc/changes.h"
 #include "kv/state/mvcc/key_codec.h"
 #include "kv/state/mvcc/proto_fields.h"
+#include "kv/state/mvcc/revision_times.h"
 #include "kv/state/tunables.h"
 #include "kv/state/verdict.h"
 
@@ -84,6 +85,7 @@ absl::StatusOr<std::string> Lessor::Apply(Fiber& fiber, CommandKind kind, std::s
                                           const machine::ApplyContext& context) {
   has_grace_ = context.protocol_version() >= kLeaseGraceVersion;
   applied_term_ = context.term();
+  applied_time_ms_ = RevisionTimeOf(context);
   switch (kind) {
     case CommandKind::kLeaseGrant:
       // An outage before the only lease does not matter. But a new leader may apply older grants.
@@ -182,7 +184,7 @@ absl::StatusOr<std::string> Lessor::Tick(Fiber& fiber, std::string_view body,
 
 absl::StatusOr<int64_t> Lessor::End(Fiber& fiber, int64_t id, machine::StoreTransaction& store) {
   std::optional<Changes> changes;
-  changes.emplace(store, head_, recent_);
+  changes.emplace(store, head_, recent_, applied_time_ms_);
   const auto ignore = [](std::string_view, const Record&) { return absl::OkStatus(); };
   int64_t deleted = 0;
   std::string from;
@@ -191,7 +193,8 @@ absl::StatusOr<int64_t> Lessor::End(Fiber& fiber, int64_t id, machine::StoreTran
                      KeysOfLease(fiber, store, id, from, kKeysChunk()));
     marks::Sometimes(deleted > 0 && !keys.empty(), kMarkSecondLeaseChunk);
     for (const std::string& key : keys) {
-      if (mutant::Enabled(mutant::kM303LeaseEndsInPieces)) changes.emplace(store, head_, recent_);
+      if (mutant::Enabled(mutant::kM303LeaseEndsInPieces))
+        changes.emplace(store, head_, recent_, applied_time_ms_);
       ASSIGN_OR_RETURN(const int64_t count, changes->Delete(fiber, KeyRange(key, ""), ignore));
       deleted += count;
     }

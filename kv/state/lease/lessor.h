@@ -122,6 +122,7 @@ class Lessor final {
   TickAttempts attempts_;
   std::optional<MonoTime> confirmed_at_;  // when it proposed its last tick that took effect
   uint64_t applied_term_ = 0;             // of the last lease command
+  int64_t applied_time_ms_ = 0;           // likewise, for the revisions that it makes
   absl::btree_map<int64_t, MonoTime> promised_until_;  // by lease, until it is renewed or ends
 };
 

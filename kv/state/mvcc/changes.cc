@@ -39,7 +39,12 @@ Revision Changes::NextRevision() {
   if (count_ == 0) head_.revision = head_.gap.Successor(base_revision_);
   CHECK_EQ(head_.revision, head_.gap.Successor(base_revision_));
   const Revision revision{head_.revision, count_++};
-  if (count_ == 1) WriteHead(head_, store_);
+  if (count_ > 1) return revision;
+  // The time goes back after the clocks were corrected, or on the hosts of a restored cluster.
+  if (head_.time_ms == 0 || time_ms_ < head_.time_ms)
+    head_.timed_from = time_ms_ == 0 ? 0 : head_.revision;
+  head_.time_ms = time_ms_;
+  WriteHead(head_, store_);
   return revision;
 }
 
@@ -116,6 +121,7 @@ absl::Status Changes::Store(std::string_view key, const Record& record,
   }
   newest.record = record.value.size() > inline_bytes_max_ ? record.WithoutValue() : record;
   change.record = record;
+  change.time_ms = time_ms_;
   const std::string row = EncodeNewest(newest);
   store_.Put(Column::kPrimary, PrimaryKey(key), row);
   store_.Put(Column::kIndex, RevisionKey(record.mod), EncodeChange(change, record.mod));
@@ -136,6 +142,7 @@ absl::Status Changes::DeleteOne(std::string_view key, const Newest& previous, Re
   Change change;
   change.is_tombstone = true;
   change.previous = previous.record.mod;
+  change.time_ms = time_ms_;
   change.key = key;
   ASSIGN_OR_RETURN(change.block,
                    StoreBlock(key, at, PrependOlder(at, previous.record.mod, previous.older)));

@@ -29,12 +29,13 @@ namespace lockstep::kv {
 // suspend.
 class Changes final {
  public:
-  // A caller that puts passes ValueLayout::inline_bytes_max().
-  Changes(machine::StoreTransaction& store, Head& head, RecentKeys& recent,
+  // `time_ms` is from RevisionTimeOf. A caller that puts passes ValueLayout::inline_bytes_max().
+  Changes(machine::StoreTransaction& store, Head& head, RecentKeys& recent, int64_t time_ms,
           size_t inline_bytes_max = SIZE_MAX)
       : store_(store),
         head_(head),
         recent_(recent),
+        time_ms_(time_ms),
         inline_bytes_max_(inline_bytes_max),
         base_revision_(head.revision) {}
   Changes(const Changes&) = delete;
@@ -91,6 +92,7 @@ class Changes final {
   machine::StoreTransaction& store_;
   Head& head_;
   RecentKeys& recent_;
+  int64_t time_ms_;
   size_t inline_bytes_max_;
   int64_t base_revision_;
   int64_t count_ = 0;  // changes so far

@@ -13,6 +13,7 @@ namespace {
 constexpr size_t kHeadBytes = 16;
 constexpr size_t kLeasedHeadBytes = 24;
 constexpr size_t kRestoredHeadBytes = 40;
+constexpr size_t kTimedHeadBytes = 56;
 
 }  // namespace
 
@@ -21,15 +22,19 @@ absl::StatusOr<Head> ReadHead(Fiber& fiber, const machine::StoreView& view) {
   Head head;
   if (!row.has_value()) return head;
   if (row->size() != kHeadBytes && row->size() != kLeasedHeadBytes &&
-      row->size() != kRestoredHeadBytes) {
+      row->size() != kRestoredHeadBytes && row->size() != kTimedHeadBytes) {
     return absl::DataLossError("malformed head of the key space");
   }
   std::memcpy(&head.revision, row->data(), 8);
   std::memcpy(&head.compacted, row->data() + 8, 8);
   if (row->size() >= kLeasedHeadBytes) std::memcpy(&head.lease_time, row->data() + 16, 8);
-  if (row->size() == kRestoredHeadBytes) {
+  if (row->size() >= kRestoredHeadBytes) {
     std::memcpy(&head.gap.start, row->data() + 24, 8);
     std::memcpy(&head.gap.end, row->data() + 32, 8);
+  }
+  if (row->size() == kTimedHeadBytes) {
+    std::memcpy(&head.time_ms, row->data() + 40, 8);
+    std::memcpy(&head.timed_from, row->data() + 48, 8);
   }
   if (head.revision < kFirstRevision || head.compacted > head.revision) {
     return absl::DataLossError("impossible head of the key space");
@@ -39,14 +44,17 @@ absl::StatusOr<Head> ReadHead(Fiber& fiber, const machine::StoreView& view) {
 
 void WriteHead(const Head& head, machine::StoreTransaction& store) {
   CHECK_LE(head.compacted, head.revision);
-  char row[kRestoredHeadBytes];
+  char row[kTimedHeadBytes];
   std::memcpy(row, &head.revision, 8);
   std::memcpy(row + 8, &head.compacted, 8);
   std::memcpy(row + 16, &head.lease_time, 8);
   std::memcpy(row + 24, &head.gap.start, 8);
   std::memcpy(row + 32, &head.gap.end, 8);
+  std::memcpy(row + 40, &head.time_ms, 8);
+  std::memcpy(row + 48, &head.timed_from, 8);
   size_t bytes = head.lease_time == kNeverLeased ? kHeadBytes : kLeasedHeadBytes;
   if (head.gap.start > 0) bytes = kRestoredHeadBytes;
+  if (head.time_ms != 0) bytes = kTimedHeadBytes;
   store.Put(machine::Column::kPrimary, kHeadKey, {row, bytes});
 }
 

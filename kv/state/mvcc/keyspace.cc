@@ -85,43 +85,84 @@ std::optional<Revision> NewestUpTo(const Revisions& newest_first, int64_t revisi
   return std::nullopt;
 }
 
-// One key at one revision: where its version is, and the visit.
-class OldVersion final {
+// The versions of one key. Borrows its arguments.
+class KeyHistory final {
  public:
-  OldVersion(const machine::StoreView& view, int64_t revision, VersionVisitor visitor)
-      : view_(view), revision_(revision), visitor_(visitor) {}
-
-  // `row`: the key's in kPrimary, if it has one. True: go on with the next key.
-  absl::StatusOr<bool> Visit(Fiber& fiber, const std::string& key,
-                             std::optional<std::string_view> row, HistoryCursor& history) const {
+  // `row`: the key's in kPrimary, if it has one. REQUIRES: `blocks` has not passed the key.
+  static absl::StatusOr<KeyHistory> Of(const std::string& key, std::optional<std::string_view> row,
+                                       HistoryCursor& blocks) {
+    KeyHistory history(key, blocks);
     if (row.has_value()) {
-      ASSIGN_OR_RETURN(const Newest newest, DecodeNewest(*row));
-      if (newest.record.mod.main <= revision_) return visitor_(key, newest.record);
-      ASSIGN_OR_RETURN(const Revisions older, DecodeOlder(newest.record.mod, newest.older));
-      if (const auto at = NewestUpTo(older, revision_)) return VisitChange(fiber, key, *at);
+      ASSIGN_OR_RETURN(history.newest_, DecodeNewest(*row));
     }
-    if (!history.Valid() || history.key() != key) return true;
-    if (!history.SeekBlock(fiber, key, revision_)) return true;
-    ASSIGN_OR_RETURN(const Revisions block, DecodeBlock(history.block()));
-    const auto at = NewestUpTo(block, revision_);
+    return history;
+  }
+
+  // As VersionFinder.
+  absl::StatusOr<std::optional<Revision>> Find(Fiber& fiber, int64_t revision) const {
+    if (newest_.has_value()) {
+      if (newest_->record.mod.main <= revision) return std::optional(newest_->record.mod);
+      ASSIGN_OR_RETURN(const Revisions older, DecodeOlder(newest_->record.mod, newest_->older));
+      if (const auto at = NewestUpTo(older, revision)) return at;
+    }
+    if (!has_blocks_) return std::optional<Revision>();
+    if (!blocks_->SeekBlock(fiber, *key_, revision)) {
+      RETURN_IF_ERROR(blocks_->status());
+      return std::optional<Revision>();
+    }
+    ASSIGN_OR_RETURN(const Revisions block, DecodeBlock(blocks_->block()));
+    const auto at = NewestUpTo(block, revision);
     if (!at.has_value()) return absl::DataLossError("a block of revisions in the wrong place");
-    return VisitChange(fiber, key, *at);
+    return at;
+  }
+
+  // Visits the key as it was at that revision. True: go on with the next key.
+  absl::StatusOr<bool> Visit(Fiber& fiber, const machine::StoreView& view, int64_t revision,
+                             VersionVisitor visitor) const {
+    if (newest_.has_value() && newest_->record.mod.main <= revision)
+      return visitor(*key_, newest_->record);
+    ASSIGN_OR_RETURN(const std::optional<Revision> at, Find(fiber, revision));
+    if (!at.has_value()) return true;
+    std::string row;
+    ASSIGN_OR_RETURN(const Change change, ReadChangeOfKey(fiber, view, *key_, *at, row));
+    if (change.is_tombstone) return true;
+    return visitor(*key_, change.record);
   }
 
  private:
-  absl::StatusOr<bool> VisitChange(Fiber& fiber, const std::string& key, Revision at) const {
-    ASSIGN_OR_RETURN(const auto row, view_.Get(fiber, Column::kIndex, RevisionKey(at)));
-    if (!row.has_value()) return absl::DataLossError("a version of a key is missing");
-    ASSIGN_OR_RETURN(const Change change, DecodeChange(*row, at));
-    if (change.key != key) return absl::DataLossError("a version under another key's revision");
-    if (change.is_tombstone) return true;
-    return visitor_(key, change.record);
-  }
+  KeyHistory(const std::string& key, HistoryCursor& blocks)
+      : key_(&key), blocks_(&blocks), has_blocks_(blocks.Valid() && blocks.key() == key) {}
 
-  const machine::StoreView& view_;
-  int64_t revision_;
-  VersionVisitor visitor_;
+  const std::string* key_;
+  HistoryCursor* blocks_;
+  bool has_blocks_;
+  std::optional<Newest> newest_;
 };
+
+// Walks both columns in step: a key that does not exist any more has blocks only.
+absl::Status WalkHistories(
+    Fiber& fiber, const machine::StoreView& view, const KeyRange& range,
+    absl::FunctionRef<absl::StatusOr<bool>(const std::string& key, const KeyHistory&)> visit) {
+  NewestCursor newest(fiber, view, range);
+  HistoryCursor blocks(fiber, view, range);
+  ScanPacer pacer;
+  // A cursor that has failed would hide keys or versions.
+  while (newest.status().ok() && blocks.status().ok() && (newest.Valid() || blocks.Valid())) {
+    const bool in_newest =
+        newest.Valid() && (!blocks.Valid() || newest.key() <= std::string_view(blocks.key()));
+    const std::string key = in_newest ? std::string(newest.key()) : blocks.key();
+    std::optional<std::string_view> row;
+    if (in_newest) row = newest.row();
+    ASSIGN_OR_RETURN(const KeyHistory history, KeyHistory::Of(key, row, blocks));
+    ASSIGN_OR_RETURN(const bool more, visit(key, history));
+    if (!more) break;
+    pacer.Pass(fiber, row.value_or("").size());
+    blocks.SkipKey(fiber, key);
+    if (in_newest) newest.Next(fiber);
+  }
+  RETURN_IF_ERROR(newest.status());
+  return blocks.status();
+}
 
 }  // namespace
 
@@ -158,33 +199,35 @@ absl::Status VisitNewest(Fiber& fiber, const machine::StoreView& view, const Key
   return values.Flush(fiber).status();
 }
 
-// Walks both columns in step: a key that does not exist any more has blocks only.
 absl::Status VisitAt(Fiber& fiber, const machine::StoreView& view, const KeyRange& range,
                      int64_t revision, VersionVisitor visitor, ValueFilter wants) {
   if (revision < 0) return absl::OkStatus();  // before everything
-  NewestCursor newest(fiber, view, range);
-  HistoryCursor history(fiber, view, range);
   ValueReader values(view, range, visitor, wants);
   const auto add = [&](std::string_view key, const Record& record) {
     return values.Add(fiber, key, record);
   };
-  const OldVersion old(view, revision, add);
-  ScanPacer pacer;
-  while (newest.Valid() || history.Valid()) {
-    const bool in_newest =
-        newest.Valid() && (!history.Valid() || newest.key() <= std::string_view(history.key()));
-    const std::string key = in_newest ? std::string(newest.key()) : history.key();
-    std::optional<std::string_view> row;
-    if (in_newest) row = newest.row();
-    ASSIGN_OR_RETURN(const bool more, old.Visit(fiber, key, row, history));
-    if (!more) break;  // A cursor may have failed before, and hidden keys.
-    pacer.Pass(fiber, row.value_or("").size());
-    history.SkipKey(fiber, key);
-    if (in_newest) newest.Next(fiber);
-  }
-  RETURN_IF_ERROR(newest.status());
-  RETURN_IF_ERROR(history.status());
+  RETURN_IF_ERROR(
+      WalkHistories(fiber, view, range, [&](const std::string&, const KeyHistory& history) {
+        return history.Visit(fiber, view, revision, add);
+      }));
   return values.Flush(fiber).status();
+}
+
+absl::Status VisitHistories(Fiber& fiber, const machine::StoreView& view, const KeyRange& range,
+                            HistoryVisitor visitor) {
+  return WalkHistories(fiber, view, range, [&](const std::string& key, const KeyHistory& history) {
+    return visitor(key, [&](int64_t revision) { return history.Find(fiber, revision); });
+  });
+}
+
+absl::StatusOr<Change> ReadChangeOfKey(Fiber& fiber, const machine::StoreView& view,
+                                       std::string_view key, Revision at, std::string& row) {
+  ASSIGN_OR_RETURN(auto stored, view.Get(fiber, Column::kIndex, RevisionKey(at)));
+  if (!stored.has_value()) return absl::DataLossError("a version of a key is missing");
+  row = *std::move(stored);
+  ASSIGN_OR_RETURN(const Change change, DecodeChange(row, at));
+  if (change.key != key) return absl::DataLossError("a version under another key's revision");
+  return change;
 }
 
 absl::StatusOr<std::optional<Revision>> FindPrevKv(Fiber& fiber, const machine::StoreView& view,
@@ -198,10 +241,11 @@ absl::StatusOr<std::optional<Revision>> FindPrevKv(Fiber& fiber, const machine::
   };
   // VisitAt would seek in kPrimary, and so pass over all deleted keys that follow this one.
   ASSIGN_OR_RETURN(const auto row, GetNewestRow(fiber, view, change.key));
-  HistoryCursor history(fiber, view, KeyRange(change.key, ""));
-  const OldVersion before(view, at.main - 1, note);
-  RETURN_IF_ERROR(before.Visit(fiber, std::string(change.key), row, history).status());
-  RETURN_IF_ERROR(history.status());
+  HistoryCursor blocks(fiber, view, KeyRange(change.key, ""));
+  const std::string key(change.key);
+  ASSIGN_OR_RETURN(const KeyHistory history, KeyHistory::Of(key, row, blocks));
+  RETURN_IF_ERROR(history.Visit(fiber, view, at.main - 1, note).status());
+  RETURN_IF_ERROR(blocks.status());
   return found;
 }
 

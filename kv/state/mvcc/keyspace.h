@@ -47,6 +47,18 @@ absl::Status VisitNewestRows(Fiber& fiber, const machine::StoreView& view, const
 absl::Status VisitAt(Fiber& fiber, const machine::StoreView& view, const KeyRange& range,
                      int64_t revision, VersionVisitor visitor, ValueFilter wants = AllValues);
 
+// Finds one key's last change up to a revision that is not compacted. That may be a deletion.
+// May suspend.
+using VersionFinder = absl::FunctionRef<absl::StatusOr<std::optional<Revision>>(int64_t revision)>;
+using HistoryVisitor =
+    absl::FunctionRef<absl::StatusOr<bool>(const std::string& key, VersionFinder find)>;
+// Visits the keys of the range that exist or have a stored version, in order.
+absl::Status VisitHistories(Fiber& fiber, const machine::StoreView& view, const KeyRange& range,
+                            HistoryVisitor visitor);
+// The result refers into `row`. DATA_LOSS: the key has no such change.
+absl::StatusOr<Change> ReadChangeOfKey(Fiber& fiber, const machine::StoreView& view,
+                                       std::string_view key, Revision at, std::string& row);
+
 // Whether the change replaced a version of its own revision: a transaction can change a key twice.
 inline bool IsRepeatedChange(const Change& change, Revision at) {
   return change.previous.has_value() && change.previous->main == at.main;

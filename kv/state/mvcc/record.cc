@@ -13,7 +13,9 @@ constexpr uint8_t kPreviousFlag = 2;
 constexpr uint8_t kBlockFlag = 4;
 constexpr uint8_t kLeaseFlag = 8;
 constexpr uint8_t kSeparateFlag = 16;
-constexpr uint8_t kChangeFlags = kTombstoneFlag | kPreviousFlag | kBlockFlag | kLeaseFlag;
+constexpr uint8_t kTimeFlag = 32;
+constexpr uint8_t kChangeFlags =
+    kTombstoneFlag | kPreviousFlag | kBlockFlag | kLeaseFlag | kTimeFlag;
 constexpr uint8_t kNewestFlags = kLeaseFlag | kSeparateFlag;
 
 // More than any row has besides key, value and older revisions.
@@ -177,9 +179,11 @@ std::string EncodeChange(const Change& change, Revision mod) {
   out.push_back(static_cast<char>((change.is_tombstone ? kTombstoneFlag : 0) |
                                   (change.previous.has_value() ? kPreviousFlag : 0) |
                                   (change.block.has_value() ? kBlockFlag : 0) |
-                                  (has_lease ? kLeaseFlag : 0)));
+                                  (has_lease ? kLeaseFlag : 0) |
+                                  (change.time_ms != 0 ? kTimeFlag : 0)));
   if (change.previous.has_value()) AppendDistance(mod, *change.previous, out);
   if (change.block.has_value()) AppendDistance(mod, *change.block, out);
+  if (change.time_ms != 0) AppendVarint(change.time_ms, out);
   if (!change.is_tombstone) {
     CHECK(change.record.mod == mod);
     AppendRest(change.record, out);
@@ -199,6 +203,8 @@ std::string EncodeChange(const Change& change, Revision mod) {
     ok = ConsumeDistance(bytes, mod, change.previous.emplace());
   }
   if (ok && (flags & kBlockFlag) != 0) ok = ConsumeDistance(bytes, mod, change.block.emplace());
+  if (ok && (flags & kTimeFlag) != 0)
+    ok = ConsumeVarint(bytes, change.time_ms) && change.time_ms > 0;
   if (ok && !change.is_tombstone) {
     change.record.mod = mod;
     ok = ConsumeRest(bytes, flags, change.record);

@@ -61,7 +61,7 @@ absl::StatusOr<Revisions> DecodeBlock(std::string_view bytes);
 
 // The value of a row in kIndex: what happened at a revision. A tombstone has no record.
 //   flags:1  [varint mod.main - previous.main  varint previous.sub]
-//   [varint mod.main - block.main  varint block.sub]
+//   [varint mod.main - block.main  varint block.sub]  [varint time_ms]
 //   [varint mod.main - create  varint version  [varint lease]]  varint bytes of the key  key  value
 struct Change final {
   bool is_tombstone = false;
@@ -72,6 +72,7 @@ struct Change final {
   std::optional<Revision> block;
   std::string_view key;  // borrowed
   Record record;
+  int64_t time_ms = 0;  // since 1970; 0: it has none (revision_times.h)
 };
 std::string EncodeChange(const Change& change, Revision mod);
 absl::StatusOr<Change> DecodeChange(std::string_view bytes, Revision mod);

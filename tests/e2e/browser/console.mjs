@@ -81,6 +81,7 @@ await step("the keyboard reaches a key, its history and the dark theme", async (
   root("put", "app/search", "off");
   root("del", "app/mailer");
   await see("mailer", changes);
+  await history.locator("time").first().waitFor();
   await history.getByText("v2").click();
   await see('"replicas": 4', page.locator("mark"));
   await shoot("keys");

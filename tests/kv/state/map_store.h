@@ -73,16 +73,20 @@ class MachineOnMap final {
  public:
   class Context final : public machine::ApplyContext {
    public:
-    explicit Context(machine::StoreTransaction& store) : store_(store) {}
+    explicit Context(machine::StoreTransaction& store, WallTime time = {})
+        : store_(store), time_(time) {}
     machine::StoreTransaction& store() override { return store_; }
     uint64_t index() const override { return 1; }
     uint64_t term() const override { return 1; }
-    WallTime time() const override { return {}; }
+    WallTime time() const override { return time_; }
     void Publish(std::string) override {}
 
    private:
     machine::StoreTransaction& store_;
+    WallTime time_;
   };
+
+  WallTime time;  // of the next entries
 
   MachineOnMap() { Load(); }
 
@@ -94,7 +98,7 @@ class MachineOnMap final {
   std::string Apply(std::string_view command) {
     std::string result;
     InFiber([&](Fiber& fiber) {
-      Context context(store_);
+      Context context(store_, time);
       const auto outcome = machine_->Apply(fiber, command, context);
       CHECK(outcome.ok()) << outcome.status().ToString();
       result = *outcome;

@@ -32,6 +32,6 @@ lockstep_library(kv_models
 
 lockstep_library(kv_methods
   SOURCES methods/admin_commands.cc methods/any_flags.cc methods/any_method.cc methods/hold_commands.cc methods/method_table.cc
-    methods/layout_commands.cc methods/methods.cc methods/repair_commands.cc methods/served_cluster.cc
-  DEPS lockstep_conformance lockstep_client lockstep_diagnostics lockstep_system lockstep_system_proto lockstep_telemetry
+    methods/layout_commands.cc methods/methods.cc methods/repair_commands.cc methods/served_cluster.cc methods/undo_commands.cc
+  DEPS lockstep_conformance lockstep_client lockstep_diagnostics lockstep_kv_undo lockstep_system lockstep_system_proto lockstep_telemetry
   LIBS protobuf::libprotobuf)

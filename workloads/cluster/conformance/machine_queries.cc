@@ -1,11 +1,13 @@
 // Queries for the state machine, also those that only the node's own services make.
 #include <algorithm>
 #include <cstdint>
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "kv/api/watch/watch_batch.h"
+#include "kv/proto/revisions.pb.h"
 #include "kv/state/auth/user_space.h"
 #include "kv/state/watch/change_query.h"
 #include "workloads/cluster/conformance/machine_script.h"
@@ -247,6 +249,73 @@ void ReadChanges(MachineScript& script) {
   } while (script.followed < script.revision() && script.Chance(80));
 }
 
+// The keys that have changed after a revision, with their last changes up to another one and now.
+void ReadChangedKeys(MachineScript& script) {
+  if (script.model.HasAlarm(pb::CORRUPT)) return;
+  kv::ChangedKeysRequest request;
+  request.set_key(script.OneOf<std::string>({kZeroKey, script.Key()}));
+  request.set_range_end(script.OneOf<std::string>({"", "k2", kZeroKey}));
+  request.set_after(
+      std::clamp(script.Revision(), std::max<int64_t>(script.compacted(), 1), script.revision()));
+  request.set_until(std::min(script.Revision(), script.revision()));
+  std::map<std::string, std::pair<int64_t, int64_t>> changes;
+  for (const mvccpb::Event& event : script.events) {
+    const mvccpb::KeyValue& row = event.kv();
+    if (row.mod_revision() <= request.after() ||
+        !InRange(row.key(), request.key(), request.range_end()))
+      continue;
+    if (row.mod_revision() <= request.until()) changes[row.key()].first = row.mod_revision();
+    if (changes.contains(row.key())) changes[row.key()].second = row.mod_revision();
+  }
+  while (!request.key().empty()) {
+    const Answer answer = script.Query(kMember, EncodeCommand(kChangedKeys, request));
+    if (script.limits.bytes_max < kv::kResponseBytesCeiling &&
+        answer == Refuse(kv::kResponseOverLimit))
+      return;
+    script.Expect(answer.code, 0);
+    const auto page = Parse<kv::ChangedKeysResponse>(answer.body);
+    for (const kv::ChangedKey& found : page.keys()) {
+      script.Require(!changes.empty() && changes.begin()->first == found.key() &&
+                         changes.begin()->second ==
+                             std::pair(found.changed().revision(), found.newest().revision()),
+                     "the next changed key, with its revisions");
+      changes.erase(changes.begin());
+      pb::RangeRequest range = RangeOf(found.key());
+      range.set_revision(request.after());
+      const std::vector<mvccpb::KeyValue> old = script.model.Rows(range);
+      script.Expect(found.has_before(), !old.empty());
+      if (old.empty()) continue;
+      script.Require(found.value_before() == old.front().value() &&
+                         found.before().lease() == old.front().lease(),
+                     "the old version");
+      script.Expect(found.lease_has_ended(),
+                    old.front().lease() != 0 &&
+                        !script.model.keys().LeaseTtls().contains(old.front().lease()));
+    }
+    request.set_key(page.next_key());
+  }
+  script.Expect(std::ssize(changes), 0);
+}
+
+// Each revision that is not compacted has a time, and that time leads back to a revision before it.
+void ReadTimes(MachineScript& script) {
+  if (script.events.empty()) return;
+  const int64_t revision = script.events[script.Below(script.events.size())].kv().mod_revision();
+  if (revision <= script.compacted()) return;
+  kv::TimesRequest request;
+  request.add_revisions(revision);
+  const auto ask = [&] {
+    return Parse<kv::TimesResponse>(script.Query(kMember, EncodeCommand(kTimes, request)).body);
+  };
+  request.set_before_ms(ask().times_ms(0) + 1);
+  script.Require(request.before_ms() > 1, "a time for each revision");
+  const int64_t last = ask().revision_before();
+  script.Require(revision <= last && last <= script.revision(), "the last revision before a time");
+  request.set_revisions(0, last + 1);
+  script.Require(last == script.revision() || ask().times_ms(0) >= request.before_ms(),
+                 "no later revision before a time");
+}
+
 void ReadMalformed(MachineScript& script) {
   if (script.model.HasAlarm(pb::CORRUPT)) return;
   pb::RangeRequest filtered = AllKeysAt();
@@ -254,9 +323,10 @@ void ReadMalformed(MachineScript& script) {
   filtered.set_min_mod_revision(1);
   const std::string changes = kv::EncodeChangeQuery({.range_end = ""});
   for (const std::string& query :
-       {EncodeCommand(script.OneOf({kRange, kRangePart, kTxn, kHashKv, kAlarms, kLeaseTimeToLive,
-                                    kMayRenew, kHashPart, kStoredBytes, kAuthFacts, kPut}),
-                      kGarbage),
+       {EncodeCommand(
+            script.OneOf({kRange, kRangePart, kTxn, kHashKv, kAlarms, kLeaseTimeToLive, kMayRenew,
+                          kHashPart, kStoredBytes, kAuthFacts, kPut, kTimes, kChangedKeys}),
+            kGarbage),
         EncodeCommand(
             kAuthFacts,
             kv::EncodeAuthRequest(script.OneOf({AuthOp::kUserGet, AuthOp::kRoleGet}), kGarbage)),
@@ -311,8 +381,9 @@ void ReadWholeMachine(MachineScript& script) {
 }
 
 std::vector<MachineStep> MachineQueries() {
-  return {{120, ReadKeys}, {40, ReadCounts},    {8, ReadHashes},   {35, ReadLeases},
-          {30, ReadUsers}, {60, ReadUserSpace}, {70, ReadChanges}, {6, ReadMalformed}};
+  return {{120, ReadKeys},       {40, ReadCounts},    {8, ReadHashes},   {35, ReadLeases},
+          {30, ReadUsers},       {60, ReadUserSpace}, {70, ReadChanges}, {6, ReadMalformed},
+          {25, ReadChangedKeys}, {10, ReadTimes}};
 }
 
 }  // namespace lockstep::mixed

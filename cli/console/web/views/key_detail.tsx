@@ -2,9 +2,9 @@
 import { useMemo, useState } from "preact/hooks";
 import type { Api } from "../api";
 import { type Bytes, escapeBytes, fromBase64, toArray } from "../bytes";
-import { count, leaseId, size } from "../format";
+import { ago, count, leaseId, size } from "../format";
 import { link, useApp, useLoad } from "../hooks";
-import { addRevisions, type KeyValue, readKey, writeIfUnchanged } from "../kv";
+import { addRevisions, type KeyValue, readKey, readTimes, writeIfUnchanged } from "../kv";
 import { inspect, type Inspected, summaryOf } from "../values";
 import { Action, Await, Badge, Card, Empty, Failure } from "../widgets";
 import { KeyEditor } from "./key_editor";
@@ -36,7 +36,26 @@ async function readHistory(api: Api, key: Bytes, revision: string, limit: number
 
 const useInspected = (kv?: KeyValue) => useMemo(() => kv && inspect(fromBase64(kv.key), fromBase64(kv.value)), [kv?.mod_revision]);
 
+type Times = Map<string, number> | undefined;
+
+/** A revision, with its time if that is known. */
+function Revision({ revision, times }: { revision: string; times: Times }) {
+  const ms = times?.get(revision);
+  const time = ms === undefined ? undefined : new Date(ms).toISOString();
+  return (
+    <>
+      rev {count(revision)}
+      {ms !== undefined && (
+        <time dateTime={time} title={time}>
+          , {ago(ms)}
+        </time>
+      )}
+    </>
+  );
+}
+
 interface ValueProps {
+  times: Times;
   shown: KeyValue;
   value: Inspected;
   current?: KeyValue;
@@ -44,7 +63,7 @@ interface ValueProps {
   onReveal(isRevealed: boolean): void;
 }
 
-function Value({ shown, value, current, ...reveal }: ValueProps) {
+function Value({ shown, value, current, times, ...reveal }: ValueProps) {
   const isCurrent = shown.mod_revision === current?.mod_revision;
   const other = useInspected(isCurrent ? undefined : current);
   return (
@@ -52,11 +71,15 @@ function Value({ shown, value, current, ...reveal }: ValueProps) {
       <dl>
         <div>
           <dt>Modified</dt>
-          <dd>rev {count(shown.mod_revision)}</dd>
+          <dd>
+            <Revision revision={shown.mod_revision} times={times} />
+          </dd>
         </div>
         <div>
           <dt>Created</dt>
-          <dd>rev {count(shown.create_revision)}</dd>
+          <dd>
+            <Revision revision={shown.create_revision} times={times} />
+          </dd>
         </div>
         <div>
           <dt>Size</dt>
@@ -86,14 +109,23 @@ function Value({ shown, value, current, ...reveal }: ValueProps) {
   );
 }
 
-function Versions({ versions, shown, onPick }: { versions: KeyValue[]; shown?: KeyValue; onPick(version: KeyValue): void }) {
+interface VersionsProps {
+  versions: KeyValue[];
+  times: Times;
+  shown?: KeyValue;
+  onPick(version: KeyValue): void;
+}
+
+function Versions({ versions, times, shown, onPick }: VersionsProps) {
   return (
     <div class="list" role="group" aria-label="History">
       {versions.map((version) => (
         <button key={version.mod_revision} aria-current={version.mod_revision === shown?.mod_revision} onClick={() => onPick(version)}>
           <Badge>v{version.version}</Badge>
           <span class="mono clip grow">{summaryOf(version)}</span>
-          <small>rev {count(version.mod_revision)}</small>
+          <small>
+            <Revision revision={version.mod_revision} times={times} />
+          </small>
         </button>
       ))}
     </div>
@@ -122,6 +154,8 @@ export function KeyDetail({ name, onWrite }: { name: Bytes; onWrite(): void }) {
   const from = key.data?.lastSeen ?? params.get("at") ?? "";
   const history = useLoad(() => readHistory(api, name, from, limit, serializable), [current?.mod_revision ?? from, limit]);
   const shown = picked ?? current ?? history.data?.versions[0];
+  const revisions = [...(history.data?.versions ?? []), ...(shown ? [shown] : [])].flatMap((one) => [one.mod_revision, one.create_revision]);
+  const times = useLoad(() => readTimes(api, [...new Set(revisions)]), [revisions.join()]).data;
   const value = useInspected(shown);
   const isMasked = value?.isSecret && !isRevealed;
 
@@ -158,7 +192,7 @@ export function KeyDetail({ name, onWrite }: { name: Bytes; onWrite(): void }) {
       <Await value={key}>
         {() =>
           shown && value ? (
-            <Value shown={shown} value={value} current={current} isRevealed={isRevealed} onReveal={setRevealed} />
+            <Value shown={shown} value={value} current={current} times={times} isRevealed={isRevealed} onReveal={setRevealed} />
           ) : (
             <Empty title="This key does not exist" />
           )
@@ -168,6 +202,7 @@ export function KeyDetail({ name, onWrite }: { name: Bytes; onWrite(): void }) {
       <Failure error={history.error} />
       <Versions
         versions={history.data?.versions ?? []}
+        times={times}
         shown={shown}
         onPick={(version) => setPicked(version.mod_revision === current?.mod_revision ? undefined : version)}
       />

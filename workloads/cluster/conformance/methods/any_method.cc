@@ -73,7 +73,7 @@ class AnyMethod final {
     const bool is_parsed_late =
         absl::StrContains("Auth Lease Maintenance", method.descriptor->service()->name()) &&
         !method.descriptor->client_streaming();
-    api_.Require(method.path.starts_with("/lockstep.")
+    api_.Require(method.path.starts_with("/lockstep.") && !method.path.starts_with("/lockstep.kv.")
                      ? answer.code != 0 && absl::StrContains(answer.body, "malformed")
                      : answer == Refuse(kv::kMalformed) ||
                            (is_parsed_late && answer == Refuse(kv::kUnknownCommand)),

@@ -27,6 +27,8 @@ constexpr TraitRow kTraitRows[] = {
     {"KV", "Range RangeStream", kLocal},
     {"KV", "Put DeleteRange Compact", kWrites},
     {"KV", "Txn", kAnyUser | kWrites | kLocal},
+    {"Revisions", "Times", kAnyUser | kVaries},
+    {"Revisions", "ChangedKeys", 0},
     // Each watch of the stream has its own refusal.
     {"Watch", "Watch", kAnybody | kWaits | kLocal},
     {"Lease", "LeaseGrant LeaseRevoke", kAnyUser | kWrites},
@@ -96,8 +98,9 @@ void MethodTable::Add(const google::protobuf::MethodDescriptor& descriptor) {
   }
   if (descriptor.service()->name() == "Ranges")
     method.json_paths.push_back("/v3/ranges/" + absl::AsciiStrToLower(descriptor.name()));
-  script_.Expect(method.json_paths.empty(),
-                 descriptor.service()->name() == "Admin" || descriptor.name() == "RangeStream");
+  script_.Expect(method.json_paths.empty(), descriptor.service()->name() == "Admin" ||
+                                                descriptor.service()->name() == "Revisions" ||
+                                                descriptor.name() == "RangeStream");
   const auto policy = kv::PolicyOf(path);
   script_.Require(
       policy && (!method.Has(kWrites) || (policy->Has(access::MethodPolicy::kAudited) &&

@@ -12,13 +12,11 @@ struct MethodScript final {
   void (*run)(ServedCluster& cluster);
 };
 
-constexpr MethodScript kMethodScripts[] = {{"any method", 33, 1, RunAnyMethod},
-                                           {"layout", 12, 1, RunLayoutCommands},
-                                           {"any flags", 10, 5, RunAnyFlags},
-                                           {"admin", 15, 1, RunAdminCommands},
-                                           {"holds", 10, 1, RunHoldCommands},
-                                           {"repair", 16, 1, RunRepairCommands},
-                                           {"second loss", 4, 1, RunRepairAfterSecondLoss}};
+constexpr MethodScript kMethodScripts[] = {
+    {"any method", 25, 1, RunAnyMethod},  {"undo", 8, 3, RunUndoCommands},
+    {"layout", 12, 1, RunLayoutCommands}, {"any flags", 10, 5, RunAnyFlags},
+    {"admin", 15, 1, RunAdminCommands},   {"holds", 10, 1, RunHoldCommands},
+    {"repair", 16, 1, RunRepairCommands}, {"second loss", 4, 1, RunRepairAfterSecondLoss}};
 
 }  // namespace
 

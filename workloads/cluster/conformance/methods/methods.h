@@ -15,6 +15,7 @@ void RunAnyFlags(ServedCluster& cluster);
 void RunAdminCommands(ServedCluster& cluster);
 void RunHoldCommands(ServedCluster& cluster);
 void RunLayoutCommands(ServedCluster& cluster);
+void RunUndoCommands(ServedCluster& cluster);
 void RunRepairCommands(ServedCluster& cluster);
 void RunRepairAfterSecondLoss(ServedCluster& cluster);  // in repair_commands.cc
 

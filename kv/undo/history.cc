@@ -1,0 +1,19 @@
+#include "kv/undo/history.h"
+
+#include "absl/time/time.h"
+
+namespace lockstep::undo {
+
+WriteState StateOf(const Write& write, const std::string* value, int64_t lease, int64_t revision) {
+  if (revision == write.expected_revision) return WriteState::kPending;
+  const bool is_done =
+      value == nullptr ? !write.value : *value == write.value && lease == write.lease;
+  return is_done ? WriteState::kDone : WriteState::kOvertaken;
+}
+
+std::string FormatMillis(int64_t time_ms) {
+  return absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ", absl::FromUnixMillis(time_ms),
+                          absl::UTCTimeZone());
+}
+
+}  // namespace lockstep::undo

@@ -1,0 +1,373 @@
+// `lockstep undo` on an etcd keyspace or the partitions. The model is a list of whole states.
+#include <algorithm>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "absl/strings/match.h"
+#include "kv/partitions/client/connected.h"
+#include "kv/undo/keyspace_history.h"
+#include "kv/undo/partition_history.h"
+#include "kv/undo/undo.h"
+#include "workloads/cluster/conformance/methods/methods.h"
+#include "workloads/cluster/conformance/migration_clusters.h"
+
+namespace lockstep::mixed {
+namespace {
+
+constexpr size_t kUndoneKeys = 14;
+
+class UndoCommands final {
+ public:
+  explicit UndoCommands(ServedCluster& cluster) : cluster_(cluster) { Record(); }
+
+  void Put() {
+    const int64_t lease = leases_.empty() || api_.Chance(60) ? 0 : PickFrom(api_, leases_);
+    const bool is_lock = lease != 0 && api_.Chance(15);
+    PutKey(is_lock ? absl::StrCat("k/", absl::Hex(lease)) : DrawKey(), absl::StrCat(api_.Below(3)),
+           lease);
+    Record();
+  }
+
+  void PutAll() {
+    for (size_t i = 0; i < kUndoneKeys; ++i) PutKey(absl::StrCat("k", i), "0", 0);
+    Record();
+  }
+
+  void Delete() {
+    const std::string key = DrawKey();
+    const ranges::Span span = api_.Chance(50) ? ranges::Span::OfKey(key) : ranges::Span{key, "l"};
+    if (has_partitions_) {
+      api_.ValueOf(partitions_.Apply(api_.fiber(),
+                                     {{ranges::Write::Op::kDeleteRange, span.begin, span.end}}));
+    } else {
+      api_.Succeed("KV/DeleteRange", RangeOf(span.begin, span.end));
+    }
+    Record();
+  }
+
+  void ChangeLease() {
+    if (has_partitions_) return;
+    if (leases_.size() < 2 || api_.Chance(50)) {
+      api_.Succeed("Lease/LeaseGrant", LeaseOf(*leases_.insert(++last_lease_).first, 5000));
+    } else {
+      Revoke(PickFrom(api_, leases_));
+    }
+    Record();
+  }
+
+  void Compact() {
+    const int64_t revision = PickFrom(api_, states_).revision;
+    if (has_partitions_ || revision <= compacted_) return;
+    api_.Succeed("KV/Compact", Numbers(compacted_ = revision));
+  }
+
+  void Undo() {
+    const auto pick = [&] {
+      return states_.size() - 1 - api_.Below(std::min<size_t>(states_.size(), 12));
+    };
+    Choice choice{.first = pick(), .last = states_.size() - 1};
+    undo::Request& request = choice.request;
+    request.span = api_.OneOf<ranges::Span>(
+        {{"", ""}, {"k", "l"}, {"k1", "k6"}, ranges::Span::OfKey(DrawKey())});
+    request.ignores_leases = api_.Chance(30);
+    request.since = MomentAfter(states_[choice.first], 1);
+    if (api_.Chance(60)) {
+      choice.last = std::max(choice.first, pick());
+      // A stamp and a time of the same state are not in order.
+      request.until =
+          choice.last == choice.first ? request.since : MomentAfter(states_[choice.last], 0);
+      if (choice.last == choice.first) --request.until->value;
+    }
+    const fiber::Event never;
+    undo::Undo preview(history(), request, never);
+    const absl::Status planned =
+        preview.MakePlan(api_.fiber(), false, [](const auto&, undo::Action) {});
+    if (states_[choice.first].revision < compacted_) {
+      return api_.Require(
+          absl::IsOutOfRange(planned) && absl::StrContains(planned.message(), "compacted"),
+          "a refusal that names the compaction, not " + planned.ToString());
+    }
+    api_.ExpectOk(planned);
+    api_.Require(ReadRows() == states_.back().rows, "a preview writes nothing");
+    api_.Expect(CountWrites(preview.plan()), std::ssize(Wanted(choice)));
+    Apply(choice, preview.plan());
+    Record();
+  }
+
+  // The user "u" may read and write the keys from "k" to "l".
+  void UndoAsUser() {
+    if (has_partitions_) return;
+    PutKey("l", "0", 0);
+    PutKey("k1", "0", 0);
+    Record();
+    api_.Succeed("KV/DeleteRange", RangeOf("k1", "m"));
+    api_.EnableAuth();
+    api_.LogIn("u");
+    endpoints_.AddMetadata("token", api_.token);
+    api_.LogIn("root");
+    const undo::Moment since = MomentAfter(states_.back(), 1);
+    undo::Outcome outcome;
+    api_.Require(absl::IsPermissionDenied(Run({{"k", "m"}, since}, outcome)),
+                 "an undo needs to read all its keys");
+    api_.Succeed("Auth/RoleAdd", Strings("reader"));
+    api_.Succeed("Auth/RoleGrantPermission",
+                 PermissionOf("reader", "l", "m", authpb::Permission::READ));
+    api_.Succeed("Auth/UserGrantRole", Strings("u", "reader"));
+    api_.LogIn("u");
+    CopyEndpoints endpoints(api_, 1);
+    endpoints.AddMetadata("token", api_.token);
+    kv::SteadyClient steady(endpoints, "the cluster");
+    undo::KeyspaceHistory history(steady);
+    const fiber::Event never;
+    undo::Undo undo(history, {{"k", "m"}, since}, never);
+    api_.ExpectOk(undo.MakePlan(api_.fiber(), true, [](const auto&, undo::Action) {}));
+    api_.ExpectOk(undo.Apply(api_.fiber(), [](const auto&, const auto&) {}));
+    api_.LogIn("root");
+    const Rows rows = ReadRows();
+    api_.Require(undo.outcome().refused == 1 && rows.contains("k1") && !rows.contains("l"),
+                 "an undo writes the permitted keys, and no other");
+  }
+
+  // Deleted values stay in the history, so putting them back takes as much again.
+  void UndoBeyondQuota() {
+    if (has_partitions_) return;
+    const int64_t room = api_.Status().dbsizequota() - api_.Status().dbsize();
+    std::string value;
+    while (std::ssize(value) < room / 8) value += static_cast<char>(api_.Below(256));
+    for (int i = 0; i < 5; ++i) PutKey(absl::StrCat("q", i), value, 0);
+    Record();
+    api_.Succeed("KV/DeleteRange", RangeOf("q", "r"));
+    undo::Outcome outcome;
+    const absl::Status undone = Run({{"q", "r"}, MomentAfter(states_.back(), 1)}, outcome);
+    api_.Require(absl::IsResourceExhausted(undone) && outcome.written == 0,
+                 "an undo beyond the quota is refused at once, not " + undone.ToString());
+    api_.Put("q", "no alarm is raised");
+  }
+
+ private:
+  struct Row final {
+    std::string value;
+    int64_t lease = 0;
+    int64_t revision = 0;
+    int64_t created = 0;
+
+    bool operator==(const Row&) const = default;
+  };
+  using Rows = std::map<std::string, Row>;
+  // A key changes at most once from one state to the next.
+  struct State final {
+    int64_t revision = 0;
+    int64_t time_ms = 0;  // after the last change, and before the next
+    Rows rows;
+  };
+  // Undoes what has happened from the state `first` to the state `last`.
+  struct Choice final {
+    size_t first = 0;
+    size_t last = 0;
+    undo::Request request{};
+  };
+  using Writes = std::map<std::string, std::optional<Row>>;
+
+  undo::History& history() {
+    return has_partitions_ ? static_cast<undo::History&>(partition_history_) : keyspace_history_;
+  }
+  std::string DrawKey() { return absl::StrCat("k", api_.Below(kUndoneKeys)); }
+
+  void PutKey(const std::string& key, const std::string& value, int64_t lease) {
+    if (has_partitions_) return api_.Expect(cluster_.Put(key, value).code, 0);
+    api_.Put(key, value, lease);
+  }
+
+  void Revoke(int64_t lease) {
+    api_.Succeed("Lease/LeaseRevoke", Numbers(lease));
+    leases_.erase(lease);
+  }
+
+  Rows ReadRows() {
+    Rows rows;
+    if (has_partitions_) {
+      api_.ExpectOk(partitions_.Scan(api_.fiber(), {}, {}, 0, [&](const ranges::Rows& page) {
+        for (const ranges::Row& row : page.rows) rows[row.key] = {row.value, 0, row.stamp};
+      }));
+      return rows;
+    }
+    const pb::RangeResponse all = api_.AllKeys();
+    for (const mvccpb::KeyValue& row : all.kvs())
+      rows[row.key()] = {row.value(), row.lease(), row.mod_revision(), row.create_revision()};
+    return rows;
+  }
+
+  void Record() {
+    api_.Sleep(Milliseconds(20));
+    const undo::Present present = api_.ValueOf(history().ReadPresent(api_.fiber()));
+    states_.push_back({present.revision, present.time_ms, ReadRows()});
+    api_.Sleep(Milliseconds(20));
+  }
+
+  undo::Moment MomentAfter(const State& state, int64_t offset) {
+    using enum undo::Moment::Kind;
+    return api_.Chance(50) ? undo::Moment{kRevision, state.revision + offset}
+                           : undo::Moment{kTime, state.time_ms + offset};
+  }
+
+  std::optional<Row> RowAt(size_t state, const std::string& key) const {
+    const auto row = states_[state].rows.find(key);
+    return row == states_[state].rows.end() ? std::nullopt : std::optional(row->second);
+  }
+
+  // From the state `from` to the state `to`.
+  int CountChanges(const std::string& key, size_t from, size_t to) const {
+    int count = 0;
+    for (; from < to; ++from) count += RowAt(from, key) != RowAt(from + 1, key) ? 1 : 0;
+    return count;
+  }
+
+  // What the manual promises.
+  Writes Wanted(const Choice& choice) const {
+    const size_t newest = states_.size() - 1;
+    std::set<std::string> keys;
+    for (const size_t state : {choice.first, newest}) {
+      for (const auto& [key, row] : states_[state].rows) keys.insert(key);
+    }
+    Writes writes;
+    for (const std::string& key : keys) {
+      std::optional<Row> old = RowAt(choice.first, key);
+      const std::optional<Row> now = RowAt(newest, key);
+      if (!choice.request.span.Contains(key) || key.starts_with("k/") ||
+          CountChanges(key, choice.first, choice.last) == 0 ||
+          CountChanges(key, choice.last, newest) > 0)
+        continue;
+      if (!choice.request.until && (now || CountChanges(key, choice.first, newest) > 1)) continue;
+      const bool has_new_lease = now && now->lease != 0 && now->lease != old.value_or(Row()).lease;
+      const bool has_lost_lease = old && old->lease != 0 && !leases_.contains(old->lease);
+      if ((has_new_lease || has_lost_lease) && !choice.request.ignores_leases) continue;
+      if (old && has_lost_lease) old->lease = 0;
+      if (!old || !now || old->value != now->value || old->lease != now->lease) writes[key] = old;
+    }
+    return writes;
+  }
+
+  static int64_t CountWrites(const undo::Plan& plan) {
+    uint64_t writes = 0;
+    for (const auto& [action, count] : plan.counts) writes += undo::Writes(action) ? count : 0;
+    return static_cast<int64_t>(writes);
+  }
+
+  absl::Status Run(const undo::Request& request, undo::Outcome& outcome,
+                   const fiber::Event& stop = fiber::Event()) {
+    undo::Undo undo(history(), request, stop);
+    absl::Status status = undo.MakePlan(api_.fiber(), true, [](const auto&, undo::Action) {});
+    if (status.ok()) status = undo.Apply(api_.fiber(), [](const auto&, const auto&) {});
+    outcome = undo.outcome();
+    return status;
+  }
+
+  // Another client writes, or revokes a lease, after the plan and before the first write.
+  void Disturb(const Choice& choice, Writes& wanted) {
+    if (wanted.empty() || api_.Chance(50)) return;
+    const auto [key, row] = PickFrom(api_, wanted);
+    if (!row || row->lease == 0 ||
+        std::ranges::any_of(states_.back().rows, [lease = row->lease](const auto& one) {
+          return one.second.lease == lease;
+        })) {
+      PutKey(key, "meanwhile", 0);
+      wanted[key] = Row{"meanwhile"};
+      return;
+    }
+    Revoke(row->lease);
+    wanted = Wanted(choice);
+  }
+
+  // The operator may interrupt it, and then runs it again with the revisions that it has printed.
+  void Apply(const Choice& choice, const undo::Plan& plan) {
+    const undo::Window window = plan.window;
+    Writes wanted = Wanted(choice);
+    fiber::Event stop;
+    const size_t stops_at = api_.Below(6);
+    size_t commits = 0;
+    endpoints_.intercept = [&](std::string_view method) {
+      if (!method.ends_with("/Txn") && !method.ends_with("/Commit")) return std::nullopt;
+      if (commits == 0) Disturb(choice, wanted);
+      if (commits++ == stops_at) stop.Set();
+      return std::nullopt;
+    };
+    endpoints_.answers_to_lose = api_.Between(0, 2);
+    undo::Outcome outcome;
+    const absl::Status undone = Run(choice.request, outcome, stop);
+    endpoints_.intercept = nullptr;
+    endpoints_.answers_to_lose = 0;
+    undo::Request again = choice.request;
+    again.since = {undo::Moment::Kind::kRevision, window.after + 1};
+    if (again.until) again.until = {undo::Moment::Kind::kRevision, window.until};
+    api_.ExpectOk(absl::IsCancelled(undone) && stop.is_set() ? Run(again, outcome) : undone);
+
+    const Rows rows = ReadRows();
+    Rows expected = states_.back().rows;
+    for (const auto& [key, row] : wanted) {
+      expected.erase(key);
+      if (!row) continue;
+      const Row found = rows.contains(key) ? rows.at(key) : Row();
+      expected[key] = {row->value, row->lease, found.revision, found.created};
+    }
+    api_.Require(rows == expected,
+                 "the keys" + Show(expected) + " after an undo, not" + Show(rows));
+    if (!has_partitions_ && !plan.exceeds_memory) CheckOrder(choice, rows);
+    api_.ExpectOk(Run(again, outcome));
+    api_.Require(outcome.written == 0 && ReadRows() == rows, "a repeated undo writes nothing");
+  }
+
+  // A key that was created before another does not come back after it.
+  void CheckOrder(const Choice& choice, const Rows& rows) {
+    std::map<std::pair<int64_t, int64_t>, int64_t> written;
+    for (const auto& [key, row] : rows) {
+      const std::optional<Row> old = RowAt(choice.first, key);
+      if (old && row.revision > states_.back().revision && row.value != "meanwhile")
+        written[{old->created, row.revision}] = row.revision;
+    }
+    api_.Require(std::ranges::is_sorted(written, {}, [](const auto& one) { return one.second; }),
+                 "writes in the order of the keys' creation");
+  }
+
+  static std::string Show(const Rows& rows) {
+    std::string text;
+    for (const auto& [key, row] : rows)
+      absl::StrAppend(&text, " ", key, "=", row.value, "/", row.lease, "@", row.revision);
+    return text;
+  }
+
+  ServedCluster& cluster_;
+  ApiScript& api_ = cluster_.api;
+  const bool has_partitions_ = api_.Chance(35);
+  CopyEndpoints endpoints_{api_, 1};
+  kv::SteadyClient steady_{endpoints_, "the cluster"};
+  ranges::Client partitions_{ranges::EndpointsOver(endpoints_), api_.environment().random};
+  undo::KeyspaceHistory keyspace_history_{steady_};
+  undo::PartitionHistory partition_history_{partitions_};
+  std::vector<State> states_;
+  std::set<int64_t> leases_;  // that run
+  int64_t last_lease_ = 0;
+  int64_t compacted_ = 0;
+};
+
+}  // namespace
+
+void RunUndoCommands(ServedCluster& cluster) {
+  using Self = UndoCommands;
+  cluster.api.settings.quota_backend_bytes = 1 << 20;
+  cluster.api.Start();
+  Self script(cluster);
+  RunSteps(cluster.api, script, 100,
+           {{"put", 30, &Self::Put},
+            {"put all", 3, &Self::PutAll},
+            {"delete", 15, &Self::Delete},
+            {"lease", 8, &Self::ChangeLease},
+            {"compact", 2, &Self::Compact},
+            {"undo", 12, &Self::Undo}});
+  if (cluster.api.Chance(30)) return script.UndoBeyondQuota();
+  script.UndoAsUser();
+}
+
+}  // namespace lockstep::mixed
