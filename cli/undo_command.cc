@@ -69,6 +69,13 @@ std::optional<absl::Duration> ParseTimeSpan(const std::string& text) {
   return span >= absl::Milliseconds(1) && span < kLongestSpan ? std::optional(span) : std::nullopt;
 }
 
+// In milliseconds: 100 for "14:03:07.4Z".
+int SpanOfFraction(const std::string& time) {
+  const size_t point = time.find('.');
+  const size_t digits = time.find_first_not_of("0123456789", point + 1) - point - 1;
+  return digits == 1 ? 100 : (digits == 2 ? 10 : 1);
+}
+
 absl::StatusOr<undo::Moment> ParseMoment(const std::string& flag, const std::string& text) {
   using Kind = undo::Moment::Kind;
   if (text == "now") return undo::Moment{Kind::kAgo, 0};
@@ -82,7 +89,7 @@ absl::StatusOr<undo::Moment> ParseMoment(const std::string& flag, const std::str
   const std::string zoned = absl::StrReplaceAll(text, {{"UTC", "Z"}});
   for (const char* const separator : {"%ET", " "}) {
     for (const auto& [clock, span_ms] :
-         {std::pair("%H:%M", 60'000), {"%H:%M:%S", 1000}, {"%H:%M:%E*S", 1}}) {
+         {std::pair("%H:%M", 60'000), {"%H:%M:%S", 1000}, {"%H:%M:%E*S", SpanOfFraction(text)}}) {
       const std::string format = absl::StrCat("%Y-%m-%d", separator, clock);
       absl::Time time;
       const auto parses = [&](const std::string& form) {
@@ -121,6 +128,13 @@ absl::StatusOr<undo::Request> UndoRequestOf(const UndoFlags& flags) {
   if (flags.until) {
     ASSIGN_OR_RETURN(request.until, ParseMoment("--until", *flags.until));
   }
+  // Seconds or milliseconds since 1970 would be a stamp before all keys.
+  constexpr int64_t kFirstLikelyStamp = 100'000'000'000'000'000;
+  if (flags.keyspace == kPartitionsKeyspace &&
+      request.since.kind == undo::Moment::Kind::kRevision &&
+      request.since.value < kFirstLikelyStamp)
+    return absl::InvalidArgumentError(
+        "--since is too small for a stamp, which counts nanoseconds since 1970");
   return request;
 }
 

@@ -44,6 +44,10 @@ ActionText TextOf(Action action) {
               "key without it"};
     case Action::kLeaseHeld:
       return {"keep", "held by a new lease, and kept; --ignore-leases undoes that too"};
+    case Action::kMarked:
+      return {"skip",
+              "skipped, because Kubernetes had begun to delete it; begin earlier, with the change "
+              "that marked it"};
     case Action::kLock:
       break;
   }
@@ -61,13 +65,19 @@ std::string KeyLine(const char* verb, const std::string& key, const std::string&
 std::string UndoText::Reason(const undo::ChangedKey& key, Action action) const {
   const char* const what = key.changed.is_deletion ? "deleted" : (key.old ? "changed" : "created");
   std::string reason = absl::StrCat(what, " at ", history_.Describe(key.changed));
-  if (key.deleted_put != 0)
-    absl::StrAppend(&reason, ", after a write at ", history_.Describe({key.deleted_put}));
+  // A key that stays needs no revision for another try.
+  for (size_t i = 0;
+       i < key.earlier.size() && action != Action::kKeepOpen && action != Action::kKeepLater; ++i)
+    absl::StrAppend(&reason, i == 0 ? ", after changes at " : ", ",
+                    history_.Describe(key.earlier[i]));
   const int64_t old_lease = key.old ? key.old->lease : 0;
   if (action == Action::kKeepLater) {
     absl::StrAppend(&reason,
                     key.newest.is_deletion ? "; deleted later, at " : "; written later, at ",
                     history_.Describe(key.newest));
+  } else if (action == Action::kMarked) {
+    absl::StrAppend(&reason, "; Kubernetes had marked it for deletion by ",
+                    history_.Describe({key.old->revision}));
   } else if (action == Action::kLock) {
     reason += "; it belongs to a lock or an election";
   } else if (action == Action::kLeaseHeld) {
@@ -123,7 +133,8 @@ std::string UndoText::Summary(const undo::Plan& plan) const {
 
 std::string UndoText::PinnedFlags(const undo::Plan& plan) const {
   return absl::StrCat("--since ", plan.window.after + 1,
-                      request_.until ? absl::StrCat(" --until ", plan.window.until) : "", " --yes");
+                      request_.until ? absl::StrCat(" --until ", plan.window.until) : "",
+                      request_.ignores_leases ? " --ignore-leases" : "", " --yes");
 }
 
 std::string UndoText::LeftOutLine(const std::string& key, const std::string& reason) {

@@ -40,8 +40,8 @@ struct Change final {
 struct ChangedKey final {
   // What it was before the window.
   struct Old final {
-    std::string value{};  // may be left out, unless the scan wants values
-    size_t value_bytes = 0;
+    std::string value{};
+    int64_t revision = 0;
     int64_t lease = 0;
     bool lease_has_ended = false;
     int64_t create_revision = 0;  // 0: the keyspace has none
@@ -53,8 +53,8 @@ struct ChangedKey final {
   Change newest{};
   int64_t lease = 0;           // of the newest version
   bool has_old_value = false;  // the newest version
-  // If `changed` is a deletion: the put in the window that it has deleted. 0: it has deleted `old`.
-  int64_t deleted_put = 0;
+  // Some or all of the changes in the window before `changed`, newest first.
+  std::vector<Change> earlier{};
 };
 
 struct Write final {
@@ -83,8 +83,7 @@ class History {
   virtual absl::StatusOr<int64_t> RevisionBefore(Fiber& fiber, int64_t time_ms) = 0;
   // Visits in key order, and ends at the visitor's first error. The visitor may suspend.
   // OUT_OF_RANGE: the history does not reach back to the window's beginning.
-  virtual absl::Status Scan(Fiber& fiber, const Span& span, Window window, bool wants_values,
-                            Visitor visit) = 0;
+  virtual absl::Status Scan(Fiber& fiber, const Span& span, Window window, Visitor visit) = 0;
 
   // Writes all or none. False: a key is not at its expected revision, possibly because of an
   // unanswered attempt of this call. NOT_FOUND: a lease has ended. PERMISSION_DENIED and

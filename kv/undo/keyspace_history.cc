@@ -32,11 +32,10 @@ ChangedKey ChangedKeyOf(kv::ChangedKey& found) {
                  .lease = found.newest().lease(),
                  .has_old_value = found.has_same_value()};
   const kv::KeyVersion& before = found.before();
-  if (key.changed.is_deletion && found.changed().previous_revision() != before.revision())
-    key.deleted_put = found.changed().previous_revision();
+  for (const kv::KeyVersion& version : found.earlier()) key.earlier.push_back(ChangeOf(version));
   if (!found.has_before()) return key;
-  key.old = {std::move(*found.mutable_value_before()), static_cast<size_t>(before.value_bytes()),
-             before.lease(), found.lease_has_ended(), before.create_revision()};
+  key.old = {std::move(*found.mutable_value_before()), before.revision(), before.lease(),
+             found.lease_has_ended(), before.create_revision()};
   return key;
 }
 
@@ -55,8 +54,9 @@ absl::StatusOr<int64_t> KeyspaceHistory::RevisionBefore(Fiber& fiber, int64_t ti
   RETURN_IF_ERROR(client_.Call(fiber, kTimesMethod, request, times));
   if (times.revision_before() != 0) return times.revision_before();
   const std::string earliest = Describe({times.earliest_revision(), times.earliest_ms()});
-  std::string cause = "the usable times begin with " + earliest +
-                      ", after an upgrade, an import, a restore or a corrected clock";
+  std::string cause =
+      "an upgrade, an import, a restore or a corrected clock leaves only the times after " +
+      earliest;
   if (times.earliest_revision() == 0) {
     cause =
         "no change has a time yet. Times begin after `lockstep upgrade finish`, an import or a "
@@ -69,15 +69,13 @@ absl::StatusOr<int64_t> KeyspaceHistory::RevisionBefore(Fiber& fiber, int64_t ti
                                             AdviseRevision(times.compacted())));
 }
 
-absl::Status KeyspaceHistory::Scan(Fiber& fiber, const Span& span, Window window, bool wants_values,
-                                   Visitor visit) {
+absl::Status KeyspaceHistory::Scan(Fiber& fiber, const Span& span, Window window, Visitor visit) {
   kv::ChangedKeysRequest request;
   // No key is empty, and etcd spells both open ends as a zero byte.
   request.set_key(span.begin.empty() ? std::string(kv::kNoEnd) : span.begin);
   request.set_range_end(span.end.empty() ? std::string(kv::kNoEnd) : span.end);
   request.set_after(window.after);
   request.set_until(window.until);
-  request.set_keys_only(!wants_values);
   do {
     kv::ChangedKeysResponse page;
     const absl::Status read = client_.Call(fiber, kChangedKeysMethod, request, page);

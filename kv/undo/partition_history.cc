@@ -11,6 +11,7 @@ namespace {
 
 constexpr int64_t kStampsPerMillisecond = 1'000'000;
 constexpr size_t kKeysOfOneRead = 512;
+constexpr size_t kEarlierStampsMax = 8;
 
 Change ChangeOf(const ranges::Change& change) {
   return {change.stamp, change.stamp / kStampsPerMillisecond, !change.value.has_value()};
@@ -34,7 +35,8 @@ struct FedKeys final {
     ChangedKey& key = keys.back();
     key.newest = ChangeOf(change);
     if (change.stamp <= until) {
-      key.deleted_put = change.value ? 0 : key.changed.revision;
+      if (key.changed.revision != 0) key.earlier.insert(key.earlier.begin(), key.changed);
+      if (key.earlier.size() > kEarlierStampsMax) key.earlier.pop_back();
       key.changed = key.newest;
     }
     values.back() = std::move(change.value);
@@ -55,8 +57,7 @@ absl::StatusOr<int64_t> PartitionHistory::RevisionBefore(Fiber& /*fiber*/, int64
   return std::min(time_ms, ranges::kNewest / kStampsPerMillisecond) * kStampsPerMillisecond - 1;
 }
 
-absl::Status PartitionHistory::Scan(Fiber& fiber, const Span& span, Window window,
-                                    bool /*wants_values*/, Visitor visit) {
+absl::Status PartitionHistory::Scan(Fiber& fiber, const Span& span, Window window, Visitor visit) {
   ASSIGN_OR_RETURN(const Present present, ReadPresent(fiber));
   ranges::ChangeCursor cursor{.range = span, .after = window.after};
   FedKeys fed;
@@ -77,8 +78,7 @@ absl::Status PartitionHistory::Scan(Fiber& fiber, const Span& span, Window windo
       ChangedKey& key = fed.keys[places[index]];
       if (old != nullptr) {
         key.has_old_value = fed.values[places[index]] == old->value;
-        const size_t bytes = old->value.size();
-        key.old = {std::move(old->value), bytes};
+        key.old = {std::move(old->value), old->stamp};
       }
       return visit(std::move(key));
     }));

@@ -16,8 +16,7 @@ class PartitionHistory final : public History {
 
   absl::StatusOr<Present> ReadPresent(Fiber& fiber) override;
   absl::StatusOr<int64_t> RevisionBefore(Fiber& fiber, int64_t time_ms) override;
-  absl::Status Scan(Fiber& fiber, const Span& span, Window window, bool wants_values,
-                    Visitor visit) override;
+  absl::Status Scan(Fiber& fiber, const Span& span, Window window, Visitor visit) override;
   absl::StatusOr<bool> Apply(Fiber& fiber, std::span<const Write> writes) override;
   absl::StatusOr<std::vector<WriteState>> Check(Fiber& fiber,
                                                 std::span<const Write> writes) override;

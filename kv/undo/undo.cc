@@ -8,6 +8,7 @@
 #include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
+#include "kv/undo/kubernetes_objects.h"
 
 namespace lockstep::undo {
 namespace {
@@ -92,12 +93,14 @@ Action Undo::Decide(const ChangedKey& key) const {
   if (!request_.until && exists) return Action::kKeepOpen;
   // The old value may be a password that was changed on purpose. The deleted one may be a part of
   // the mistake: Kubernetes marks an object before it deletes it.
-  if (!request_.until && key.deleted_put != 0) return Action::kAmbiguous;
+  if (!request_.until && !key.earlier.empty()) return Action::kAmbiguous;
   if (!request_.ignores_leases) {
     if (key.lease != 0 && key.lease != old_lease) return Action::kLeaseHeld;
     if (has_ended) return Action::kLeaseEnded;
   }
   if (!key.old) return Action::kDelete;
+  // The deletion would go on, and that of a namespace would take all that has just come back.
+  if (IsMarkedForDeletion(key.old->value)) return Action::kMarked;
   return exists ? Action::kRevert : Action::kRestore;
 }
 
@@ -107,12 +110,12 @@ absl::Status Undo::CheckNotStopped() const {
 
 absl::Status Undo::MakePlan(Fiber& fiber, bool will_apply, const OnPlanned& on_planned) {
   RETURN_IF_ERROR(ResolveWindow(fiber));
-  return history_.Scan(fiber, request_.span, plan_.window, will_apply, [&](ChangedKey key) {
+  return history_.Scan(fiber, request_.span, plan_.window, [&](ChangedKey key) {
     const Action action = Decide(key);
     ++plan_.counts[action];
     on_planned(key, action);
     if (!Writes(action)) return CheckNotStopped();
-    const int64_t bytes = QuotaBytes(key.key, key.old ? key.old->value_bytes : 0);
+    const int64_t bytes = QuotaBytes(key.key, key.old ? key.old->value.size() : 0);
     plan_.bytes += bytes;
     if (key.old && key.old->lease != 0 && !key.old->lease_has_ended) ++plan_.leased;
     if (plan_.exceeds_memory) return CheckNotStopped();
@@ -161,8 +164,7 @@ absl::Status Undo::ApplyUnkept(Fiber& fiber, const OnLeftOut& on_left_out) {
     return Writes(Decide(key)) ? Add(fiber, WriteOf(std::move(key)), on_left_out)
                                : CheckNotStopped();
   };
-  absl::Status scanned = history_.Scan(fiber, {unkept_from_, request_.span.end}, plan_.window,
-                                       /*wants_values=*/true, add);
+  absl::Status scanned = history_.Scan(fiber, {unkept_from_, request_.span.end}, plan_.window, add);
   if (!scanned.ok() && !absl::IsOutOfRange(scanned)) return scanned;
   // Also after a compaction, because these values exist nowhere else.
   RETURN_IF_ERROR(Flush(fiber, on_left_out));

@@ -157,6 +157,29 @@ def a_rough_time_brings_back_no_outdated_value(tools, directory):
         check(values(node) == before, "other keys after the undo")
 
 
+def an_object_that_kubernetes_was_deleting_stays_deleted(tools, directory):
+    def field(number, data):
+        return bytes([number << 3 | 2, len(data)]) + data
+
+    def objects(is_marked):
+        metadata = field(1, b"shop") + (field(9, b"\x08\x01") if is_marked else b"")
+        custom = {"apiVersion": "a/v1", "metadata": {"deletionTimestamp": "2027-01-05T14:03:07Z" if is_marked else None}}
+        return [put("k/namespace", b"k8s\0" + field(1, b"") + field(2, field(1, metadata))), put("k/custom", json.dumps(custom))]
+    with serving(tools, directory) as cluster:
+        node = cluster.nodes[0]
+        must(node, "kv/txn", success=objects(False))
+        before = values(node)
+        marked = must(node, "kv/txn", success=objects(True))["header"]["revision"]
+        must(node, "kv/txn", success=objects(True))
+        deleted = delete_all(node)
+        output = lockstep(tools, cluster, "undo", "--prefix", "k/", "--since", "1m")
+        check(f"revision {marked} (" in output, output)
+        output = lockstep(tools, cluster, "undo", "--prefix", "k/", "--since", deleted, "--yes")
+        check(not values(node) and output.count("had marked it") == 2, output)
+        lockstep(tools, cluster, "undo", "--prefix", "k/", "--since", marked, "--until", deleted, "--yes")
+        check(values(node) == before, "other keys after the undo")
+
+
 def deletions_count_against_the_quota(tools, directory):
     with serving(tools, directory, flags=["--quota-backend-bytes=1000000"]) as cluster:
         before = fill(cluster.nodes[0], 5000)
@@ -194,4 +217,4 @@ if __name__ == "__main__":
     main([a_deleted_prefix_comes_back_and_later_edits_stay, an_undo_resumes_after_a_kill_and_outlasts_a_failover,
           times_begin_with_the_upgrade_and_end_with_a_compaction, bad_moments_are_refused,
           a_rough_time_brings_back_no_outdated_value, deletions_count_against_the_quota,
-          lower_limits_make_smaller_transactions, the_partitions_are_undone_too])
+          an_object_that_kubernetes_was_deleting_stays_deleted, lower_limits_make_smaller_transactions, the_partitions_are_undone_too])

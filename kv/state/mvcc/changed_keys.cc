@@ -17,6 +17,7 @@ namespace {
 
 constexpr limits::Tunable<size_t> kKeysOfChangedPage{"kv.changed_page_keys", 10'000, 1, 8};
 constexpr size_t kBytesOfChangedPage = size_t{1} << 20;
+constexpr int kEarlierChangesMax = 8;
 
 // Fills one response. Borrows its arguments.
 class ChangedKeysPage final {
@@ -42,9 +43,14 @@ class ChangedKeysPage final {
     *found.mutable_changed() = found.newest();
     if (newest != changed)
       RETURN_IF_ERROR(Describe(fiber, key, *changed, *found.mutable_changed()).status());
+    for (Revision at = *changed; found.earlier_size() < kEarlierChangesMax;) {
+      ASSIGN_OR_RETURN(const std::optional<Revision> earlier, find(at.main - 1));
+      if (!earlier || earlier->main <= request_.after()) break;
+      at = *earlier;
+      RETURN_IF_ERROR(Describe(fiber, key, at, *found.add_earlier()).status());
+    }
     if (before) RETURN_IF_ERROR(AddBefore(fiber, *before, value, found));
-    if (!meter_.Add(fiber, 4 * kKeyObjectBytes + key.size() + found.value_before().size()))
-      return false;
+    if (!meter_.Add(fiber, 2 * kKeyObjectBytes + 2 * found.ByteSizeLong())) return false;
     *response_.add_keys() = std::move(found);
     return true;
   }
@@ -56,7 +62,7 @@ class ChangedKeysPage final {
     ASSIGN_OR_RETURN(std::string value, Describe(fiber, found.key(), at, before));
     if (before.is_deletion()) return absl::OkStatus();
     found.set_has_same_value(!found.newest().is_deletion() && value == newest_value);
-    if (!request_.keys_only()) found.set_value_before(std::move(value));
+    found.set_value_before(std::move(value));
     if (before.lease() != 0) {
       ASSIGN_OR_RETURN(const bool has_lease, HasLeaseRow(fiber, view_, before.lease()));
       found.set_lease_has_ended(!has_lease);
@@ -75,8 +81,6 @@ class ChangedKeysPage final {
     version.set_is_deletion(change.is_tombstone);
     version.set_create_revision(change.record.create);
     version.set_lease(change.record.lease);
-    version.set_value_bytes(static_cast<int64_t>(change.record.value.size()));
-    version.set_previous_revision(change.previous.value_or(Revision()).main);
     bytes_read_ += row.size() + kKeyObjectBytes;
     pacer_.Pass(fiber, row.size());
     return std::string(change.record.value);

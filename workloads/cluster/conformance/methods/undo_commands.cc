@@ -18,6 +18,8 @@ namespace lockstep::mixed {
 namespace {
 
 constexpr size_t kUndoneKeys = 14;
+constexpr char kMarkedJson[] = R"({"apiVersion":"v1","metadata":{"deletionTimestamp":"t"}})";
+constexpr std::string_view kMarkedProtobuf{"k8s\0\x12\x04\x0a\x02\x4a\0", 10};
 
 class UndoCommands final {
  public:
@@ -26,8 +28,7 @@ class UndoCommands final {
   void Put() {
     const int64_t lease = leases_.empty() || api_.Chance(60) ? 0 : PickFrom(api_, leases_);
     const bool is_lock = lease != 0 && api_.Chance(15);
-    PutKey(is_lock ? absl::StrCat("k/", absl::Hex(lease)) : DrawKey(), absl::StrCat(api_.Below(3)),
-           lease);
+    PutKey(is_lock ? absl::StrCat("k/", absl::Hex(lease)) : DrawKey(), DrawValue(), lease);
     Record();
   }
 
@@ -176,6 +177,16 @@ class UndoCommands final {
   }
   std::string DrawKey() { return absl::StrCat("k", api_.Below(kUndoneKeys)); }
 
+  // Some are objects of Kubernetes, or look like one.
+  std::string DrawValue() {
+    using std::string_literals::operator""s;
+    if (api_.Chance(80)) return absl::StrCat(api_.Below(3));
+    return api_.OneOf({kMarkedJson + ""s, std::string(kMarkedProtobuf),
+                       "k8s\0\x12\x04\x0a\x02\x48\x01"s, "k8s\0\xff"s, "{}"s,
+                       R"({"metadata":{"deletionTimestamp":"t"}})"s,
+                       R"({"metadata":{"deletionTimestamp":null}})"s, R"({"deletionTimestamp")"s});
+  }
+
   void PutKey(const std::string& key, const std::string& value, int64_t lease) {
     if (has_partitions_) return api_.Expect(cluster_.Put(key, value).code, 0);
     api_.Put(key, value, lease);
@@ -244,6 +255,7 @@ class UndoCommands final {
       const bool has_new_lease = now && now->lease != 0 && now->lease != old.value_or(Row()).lease;
       const bool has_lost_lease = old && old->lease != 0 && !leases_.contains(old->lease);
       if ((has_new_lease || has_lost_lease) && !choice.request.ignores_leases) continue;
+      if (old && (old->value == kMarkedJson || old->value == kMarkedProtobuf)) continue;
       if (old && has_lost_lease) old->lease = 0;
       if (!old || !now || old->value != now->value || old->lease != now->lease) writes[key] = old;
     }
