@@ -65,7 +65,8 @@ class UpgradeWait final {
 
   void NoteFailure(const Client::Answer& answer, bool has_timed_out) {
     constexpr int kSilentCallsMax = 12;
-    if (!answer.may_pass()) return;
+    const bool may_go_on = has_begun() && answer.failures.ends_with(service::kUpgradeMayGoOn);
+    if (!answer.may_pass() && !may_go_on) return;
     if (const size_t at = answer.failures.find(service::kUpgradeIsRunning);
         at != std::string::npos) {
       Show(answer.failures.substr(at, answer.failures.find(';', at) - at));

@@ -57,6 +57,12 @@ absl::StatusOr<std::vector<GroupOptions>> GroupsOf(const NodeOptions& options) {
     groups.push_back(std::move(more));
   }
   for (const GroupOptions& one : options.groups) LiftPortLimits(options, groups.emplace_back(one));
+  // A service with slots could never create them.
+  if (options.describe_hosted && options.protocol_version_max < options.assumed_protocol_version) {
+    return absl::InvalidArgumentError(absl::StrCat("this service needs protocol version ",
+                                                   options.assumed_protocol_version,
+                                                   ": raise or remove --max-protocol-version"));
+  }
   std::set<GroupId> seen;
   for (const GroupOptions& one : groups) {
     if (seen.insert(one.group).second) continue;

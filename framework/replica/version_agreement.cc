@@ -135,7 +135,10 @@ absl::Status VersionAgreement::AgreeOn(Fiber& fiber, uint32_t version, MonoTime 
   if (version < wire::kAgreeingVersion || version > options_.protocol_version_max) {
     return absl::InvalidArgumentError(
         absl::StrCat("protocol version ", version, " is not from ", wire::kAgreeingVersion, " to ",
-                     options_.protocol_version_max, ", which this node speaks"));
+                     options_.protocol_version_max, ", which this node speaks",
+                     options_.protocol_version_max < wire::kProtocolVersion
+                         ? " because of --max-protocol-version"
+                         : ""));
   }
   if (replica_.raft().role() != raft::Role::kLeader) {
     return absl::FailedPreconditionError("this node does not lead");
@@ -284,7 +287,8 @@ absl::Status VersionAgreement::FinishUpgrade(Fiber& fiber, MonoTime deadline) {
   if (applier_.machine_version() >= highest) return absl::OkStatus();
   return absl::FailedPreconditionError(absl::StrCat(
       "the migration failed, and the cluster stays at version ", applier_.machine_version(),
-      "; the leader's log has the cause. Correct the program and try again"));
+      "; the leader's log has the cause. Correct the program and try again. The log now has the "
+      "attempt, so the previous program may no longer start"));
 }
 
 }  // namespace lockstep::replica

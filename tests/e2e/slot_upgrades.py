@@ -14,8 +14,10 @@ SHOWS = [str(number) for number in range(16)]
 OLD_PROTOCOL = "--max-protocol-version=8"
 
 
-def office(tools, directory, count):
+def office(tools, directory, count, has_slots=True):
     command = ["env", "TEST_VERSION=1", os.path.join(tools.build, "tests", "tickets-server"), FIXED_MEMORY]
+    if not has_slots:
+        command.insert(2, "TEST_WITHOUT_SLOTS=1")
     return Cluster(command, count, directory)
 
 
@@ -56,6 +58,12 @@ def admin(tools, cluster, *words):
     return done.returncode, done.stdout + done.stderr
 
 
+def finish_slowly(tools, cluster, *flags):
+    code, text = admin(tools, cluster, "upgrade", "finish", *flags)
+    check("stays at version" not in text, "a refusal is called final while the upgrade may go on: " + text)
+    return code == 0
+
+
 def versions(node):
     return {must(node, "Stats", show=show)["version"] for show in SHOWS}
 
@@ -86,30 +94,29 @@ def a_slow_migration_gets_its_time(tools, directory):
         deploy(cluster.nodes, 1)
         must(cluster.nodes[0], "Set", show="0", code="slow")
         deploy(cluster.nodes, 3)
-        wait_until("the upgrade", lambda: admin(tools, cluster, "upgrade", "finish")[0] == 0, 200)
+        wait_until("the upgrade", lambda: finish_slowly(tools, cluster), 200)
         deploy(cluster.nodes, 3)
         check(versions(cluster.nodes[0]) == {3}, "a slot was left behind")
 
 
 def the_old_command_outlasts_a_slow_migration_without_slots(tools, directory):
-    with office(tools, directory, 3) as cluster:
-        for node in cluster.nodes:
-            node.command.insert(2, "TEST_WITHOUT_SLOTS=1")
+    with office(tools, directory, 3, has_slots=False) as cluster:
         deploy(cluster.nodes, 1, [OLD_PROTOCOL])
         must(cluster.nodes[0], "Set", show="0", code="slow")
         deploy(cluster.nodes, 2)
-        wait_until("the upgrade", lambda: admin(tools, cluster, "upgrade", "finish", "--protocol-version", "8")[0] == 0, 120)
+        wait_until("the upgrade", lambda: finish_slowly(tools, cluster, "--protocol-version", "8"), 200)
         wait_until("the new version", lambda: all(call(node, "Stats", show="0").get("version") == 2 for node in cluster.nodes), 60)
 
 
-def a_crashing_migration_ends_one_member(tools, directory):
+def a_crashing_migration_ends_one_member(tools, directory, is_old=False):
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
-    with office(tools, directory, 4) as cluster:
-        deploy(cluster.nodes, 1)
+    finish = ["upgrade", "finish"] + (["--protocol-version", "8"] if is_old else [])
+    with office(tools, directory, 4, has_slots=not is_old) as cluster:
+        deploy(cluster.nodes, 1, [OLD_PROTOCOL] if is_old else [])
         must(cluster.nodes[0], "Set", show="0", code="fatal")
         deploy(cluster.nodes, 2)
         with concurrent.futures.ThreadPoolExecutor() as pool:
-            refusal = pool.submit(wait_until, "the refusal", lambda: "has crashed" in admin(tools, cluster, "upgrade", "finish")[1], 120)
+            refusal = pool.submit(wait_until, "the refusal", lambda: "has crashed" in admin(tools, cluster, *finish)[1], 120)
 
             def supervise():
                 for node in cluster.nodes:
@@ -123,6 +130,16 @@ def a_crashing_migration_ends_one_member(tools, directory):
         check(sum(crashes) == 1, f"crashes: {crashes}")
         wait_until("commands go on", lambda: "message" not in call(cluster.nodes[0], "Set", show="0", code="fine"), 60)
         check(versions(cluster.nodes[0]) == {1}, "a slot was raised")
+
+
+def so_it_does_with_the_old_command_without_slots(tools, directory):
+    a_crashing_migration_ends_one_member(tools, directory, is_old=True)
+
+
+def slots_refuse_a_protocol_that_lacks_them(tools, directory):
+    with office(tools, directory, 1) as cluster:
+        done = run(cluster.nodes[0].command + ["--max-protocol-version=7"])
+        check(done.returncode != 0 and "needs protocol version 8" in done.stdout + done.stderr, done)
 
 
 def a_jump_over_a_long_conversion_needs_consent(tools, directory):
@@ -160,4 +177,5 @@ def an_index_answers_during_a_conversion(tools, directory):
 if __name__ == "__main__":
     main([a_failure_in_one_slot_leaves_all_at_the_old_version, a_slow_migration_gets_its_time, a_crashing_migration_ends_one_member,
           a_jump_over_a_long_conversion_needs_consent, an_index_answers_during_a_conversion,
-          the_old_command_outlasts_a_slow_migration_without_slots])
+          the_old_command_outlasts_a_slow_migration_without_slots, so_it_does_with_the_old_command_without_slots,
+          slots_refuse_a_protocol_that_lacks_them])

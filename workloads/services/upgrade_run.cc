@@ -387,12 +387,9 @@ class UpgradeRun final {
 
   // As `lockstep upgrade finish` of this release or of 0.5.0, or as a program.
   absl::Status Finish(Fiber& fiber) {
-    const bool has_slots = slots_.count > 0;
-    const uint32_t protocol =
-        has_slots && manners_.OneIn(2) ? kProtocolBeforePauses : wire::kProtocolVersion;
+    const uint32_t protocol = manners_.OneIn(2) ? kProtocolBeforePauses : wire::kProtocolVersion;
     // A program cannot allow steps.
-    const char* const method =
-        has_slots && !allows_steps_ && manners_.OneIn(2) ? kAgreeOnMethod : kAgreeMethod;
+    const char* const method = !allows_steps_ && manners_.OneIn(2) ? kAgreeOnMethod : kAgreeMethod;
     absl::Status answer;
     for (size_t at = 0, refused = 0; refused < 40 * size_; ++at) {
       answer = Call(fiber, members_[at % size_], method, protocol);

@@ -59,7 +59,7 @@ class GroupModules final : private HealthChecks {
   std::vector<Condition> Conditions(Fiber& fiber);
   // Answers the request "cluster" of kDiagnoseMethod. Null: the node has no health module.
   std::function<absl::StatusOr<std::string>(Fiber&)> examine_cluster;
-  // Raises the version of a typed service in all slots or in none, before GroupClient::AgreeOn
+  // Raises the version of a typed service in all groups or in none, before GroupClient::AgreeOn
   // does the rest. May be null.
   std::function<absl::Status(Fiber&, uint32_t protocol, MonoTime deadline)> upgrade_slots;
   // The last timestamp that a module returns, or 0.

@@ -9,6 +9,7 @@
 #include "framework/base/costly_checks.h"
 #include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
+#include "framework/calls/upgrade_progress.h"
 #include "framework/fiber/parallel.h"
 #include "framework/service/leader_types.h"
 #include "framework/service/service_format.h"
@@ -30,17 +31,23 @@ constexpr Duration kTrialReturnTimeout = Seconds(60);
 
 absl::Status UpgradeAttempt::Run(Fiber& fiber) {
   absl::Status raised = RaiseInSteps(fiber);
-  if (raised.ok() || version_ == 0) return raised;
-  return {raised.code(), absl::StrCat(raised.message(), ". ", Standing())};
+  // These say where the cluster stands.
+  const bool is_complete = absl::StartsWith(raised.message(), kUpgradeIsRunning) ||
+                           absl::StrContains(raised.message(), "luster stays at version");
+  if (raised.ok() || version_ == 0 || is_complete) return raised;
+  return {raised.code(), absl::StrCat(raised.message(), ". ", Standing(fiber))};
 }
 
-std::string UpgradeAttempt::Standing() const {
+std::string UpgradeAttempt::Standing(Fiber& fiber) const {
   if (is_deciding_)
     return "The upgrade may have been decided, so keep this program, and run the command again";
   if (version_ > first_version_ || version_ >= target_) {
     return absl::StrCat("The cluster has decided on version ", version_,
                         ", so keep this program, and run the command again after the repair");
   }
+  // A slow trial costs a member its leadership, and its attempt goes on beside the next leader's.
+  if (!members_.CheckNoOtherAttempt(fiber).ok())
+    return absl::StrCat("The cluster is at version ", version_, ", ", kUpgradeMayGoOn);
   return absl::StrCat("The cluster stays at version ", version_,
                       has_raised_protocol_
                           ? ", but with the new protocol: to go back, build the previous program "
@@ -60,7 +67,10 @@ absl::Status UpgradeAttempt::RaiseInSteps(Fiber& fiber) {
     const bool may_pause = protocol >= kUpgradePauseVersion;
     const MonoTime patient_until =
         fiber.now() + (version_ > first_version_ ? timeout_ : Duration());
-    if (may_pause) RETURN_IF_ERROR(AwaitMembers(fiber, patient_until));
+    members_protocol_ = may_pause ? kUpgradePauseVersion : wire::kStateReportsVersion;
+    if (!has_begun_) RETURN_IF_ERROR(members_.CheckNoOtherAttempt(fiber));
+    has_begun_ = true;
+    RETURN_IF_ERROR(AwaitMembers(fiber, patient_until));
     ASSIGN_OR_RETURN(const bool may_begin, AreMigrationsOver(states));
     if (!may_begin) {
       fiber.SleepFor(kMigrationLookPause);
@@ -73,9 +83,8 @@ absl::Status UpgradeAttempt::RaiseInSteps(Fiber& fiber) {
     ASSIGN_OR_RETURN(const uint32_t next, Rehearse(fiber, protocol));
     // The loop's clock stands still during a migration.
     fiber.SleepFor(Duration(1));
-    const Duration rehearsal = fiber.now() - begun;
-    timeout_ = kShortestTimeout + rehearsal * kRehearsalsPerTimeout;
-    if (!may_pause) return RaiseWithoutPause(fiber, fiber.now() + rehearsal);
+    timeout_ = kShortestTimeout + (fiber.now() - begun) * kRehearsalsPerTimeout;
+    if (!may_pause) return RaiseWithoutPause(fiber);
     // Otherwise another coordinator has been faster, and its migrations are running.
     if (next <= version_) continue;
     RETURN_IF_ERROR(CheckReaches(next));
@@ -86,19 +95,26 @@ absl::Status UpgradeAttempt::RaiseInSteps(Fiber& fiber) {
   }
 }
 
-// A slow rehearsal costs this member its leadership, and perhaps its connections. If the next
-// leader had to go on, it would begin with another rehearsal.
-absl::Status UpgradeAttempt::RaiseWithoutPause(Fiber& fiber, MonoTime patient_until) {
-  progress_ = absl::StrCat("it migrates to version ", target_);
-  for (;; fiber.SleepFor(kUpgradeRetryPause)) {
-    const MonoTime deadline = fiber.now() + kShortestTimeout + timeout_;
-    absl::Status raised = groups_.main().client().Ask(
-        fiber, deadline,
-        [deadline](Fiber& own, replica::Replica& one) { return one.FinishUpgrade(own, deadline); });
+// The entry that raises the version shuts out the previous program, even if its migration fails. So
+// the members hold their writes, and the last trial sees what the migration will see.
+absl::Status UpgradeAttempt::RaiseWithoutPause(Fiber& fiber) {
+  const auto raise = [&]() -> absl::Status {
+    RETURN_IF_ERROR(AwaitMembers(fiber, fiber.now() + timeout_));
+    progress_ = absl::StrCat("commands pause for the migration to version ", target_);
+    // That trial may take half of the time.
+    timeout_ *= 2;
+    ASSIGN_OR_RETURN(const MonoTime deadline, HoldWrites(fiber));
+    replica::GroupClient& main = groups_.main().client();
+    RETURN_IF_ERROR(main.CatchUp(fiber, deadline));
+    absl::Status raised = main.Ask(fiber, deadline, [deadline](Fiber& own, replica::Replica& one) {
+      return one.FinishUpgrade(own, deadline);
+    });
     is_deciding_ = !absl::IsFailedPrecondition(raised);
-    const bool misses_member = absl::EndsWith(raised.message(), ", or remove it");
-    if (!misses_member || fiber.now() >= patient_until) return raised;
-  }
+    return raised;
+  };
+  absl::Status raised = raise();
+  members_.HoldWrites(fiber, members_protocol_, Duration(0)).IgnoreError();
+  return raised;
 }
 
 absl::StatusOr<UpgradeAttempt::States> UpgradeAttempt::Settle(Fiber& fiber) {
@@ -141,7 +157,7 @@ absl::Status UpgradeAttempt::RaiseProtocolForLaggards(Fiber& fiber) {
   ASSIGN_OR_RETURN(const replica::ReplicaStatus status, main.Status(fiber, fiber.now() + timeout_));
   if (terms_.protocol < kUpgradePauseVersion || status.agreed_version >= terms_.protocol)
     return absl::OkStatus();
-  RETURN_IF_ERROR(members_.Check(fiber));
+  RETURN_IF_ERROR(members_.Check(fiber, kUpgradePauseVersion));
   return main.EnsureAgreed(fiber, terms_.protocol, fiber.now() + timeout_);
 }
 
@@ -235,8 +251,7 @@ absl::StatusOr<uint32_t> UpgradeAttempt::TryGroup(Fiber& fiber, uint32_t slot,
     if (!absl::IsDeadlineExceeded(result.status()) || fiber.now() >= deadline ||
         tries > groups_.handlers().slots().replicas)
       return result.status();
-    if (trial.protocol >= kUpgradePauseVersion)
-      RETURN_IF_ERROR(AwaitMembers(fiber, std::min(deadline, fiber.now() + kTrialReturnTimeout)));
+    RETURN_IF_ERROR(AwaitMembers(fiber, std::min(deadline, fiber.now() + kTrialReturnTimeout)));
   }
 }
 
@@ -244,7 +259,7 @@ absl::StatusOr<uint32_t> UpgradeAttempt::TryGroup(Fiber& fiber, uint32_t slot,
 absl::StatusOr<MonoTime> UpgradeAttempt::HoldWrites(Fiber& fiber) {
   for (const MonoTime deadline = fiber.now() + timeout_;; fiber.SleepFor(kUpgradeRetryPause)) {
     const MonoTime held_until = fiber.now() + timeout_;
-    absl::Status held = members_.HoldWrites(fiber, timeout_);
+    absl::Status held = members_.HoldWrites(fiber, members_protocol_, timeout_);
     if (held.ok()) return held_until;
     if (fiber.now() >= deadline) return held;
   }
@@ -264,7 +279,7 @@ absl::Status UpgradeAttempt::RaiseProtocolAndCommit(Fiber& fiber, uint32_t versi
   };
   absl::Status raised = raise();
   // A member that misses this waits for the timeout.
-  members_.HoldWrites(fiber, Duration(0)).IgnoreError();
+  members_.HoldWrites(fiber, members_protocol_, Duration(0)).IgnoreError();
   return raised;
 }
 
@@ -327,7 +342,7 @@ absl::Status UpgradeAttempt::PauseAndDecide(Fiber& fiber, uint64_t attempt, uint
 // After a slow trial the members have to reconnect.
 absl::Status UpgradeAttempt::AwaitMembers(Fiber& fiber, MonoTime deadline) {
   for (;; fiber.SleepFor(kUpgradeRetryPause)) {
-    absl::Status checked = members_.Check(fiber);
+    absl::Status checked = members_.Check(fiber, members_protocol_);
     if (checked.ok() || IsCrashedTrial(checked) || fiber.now() >= deadline) return checked;
   }
 }

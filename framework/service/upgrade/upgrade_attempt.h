@@ -8,6 +8,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
+#include "framework/service/service_format.h"
 #include "framework/service/upgrade/migration_trial.h"
 #include "framework/service/upgrade/upgrade_members.h"
 
@@ -33,6 +34,8 @@ class UpgradeAttempt final {
   const Terms& terms() const { return terms_; }
   // Of the main group, as Run has last seen it.
   uint32_t version() const { return version_; }
+  // Whether Run has found that no other member makes an attempt.
+  bool has_begun() const { return has_begun_; }
   // For the operator: what Run is doing.
   const std::string& progress() const { return progress_; }
 
@@ -42,7 +45,7 @@ class UpgradeAttempt final {
 
   absl::Status RaiseInSteps(Fiber& fiber);
   // For a service without slots, below kUpgradePauseVersion.
-  absl::Status RaiseWithoutPause(Fiber& fiber, MonoTime patient_until);
+  absl::Status RaiseWithoutPause(Fiber& fiber);
   // Waits until no group is paused, and none is below the main group's version.
   absl::StatusOr<States> Settle(Fiber& fiber);
   absl::Status RaiseProtocolForLaggards(Fiber& fiber);
@@ -69,7 +72,7 @@ class UpgradeAttempt final {
   absl::Status InGroups(Fiber& fiber, uint32_t first,
                         absl::FunctionRef<absl::Status(Fiber&, uint32_t slot)> work);
   absl::Status OfGroup(uint32_t slot, const absl::Status& status) const;
-  std::string Standing() const;
+  std::string Standing(Fiber& fiber) const;
 
   ServiceGroups& groups_;
   UpgradeMembers& members_;
@@ -78,9 +81,11 @@ class UpgradeAttempt final {
   std::string progress_;
   // Of a step, and of a pause until its decision. It grows by what the rehearsal took.
   Duration timeout_ = kShortestTimeout;
-  uint32_t first_version_ = 0;  // of the main group; 0: not known yet
-  uint32_t version_ = 0;        // likewise, the latest
-  bool is_deciding_ = false;    // version_ may have risen
+  uint32_t first_version_ = 0;                        // of the main group; 0: not known yet
+  uint32_t version_ = 0;                              // likewise, the latest
+  uint32_t members_protocol_ = kUpgradePauseVersion;  // that all members must speak
+  bool has_begun_ = false;
+  bool is_deciding_ = false;  // version_ may have risen
   bool has_raised_protocol_ = false;
 };
 

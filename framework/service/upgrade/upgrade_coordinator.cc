@@ -44,7 +44,7 @@ void UpgradeCoordinator::AddMethods(edge::GrpcRegistry& registry) {
 }
 
 void UpgradeCoordinator::InterceptAgreeOn() {
-  if (groups_.slots() == 0 || groups_.handlers().version() == machine::kFirstMachineVersion) return;
+  if (groups_.handlers().version() == machine::kFirstMachineVersion) return;
   replica::GroupModules::OfNode(groups_.main().client()).upgrade_slots =
       [this](Fiber& fiber, uint32_t protocol, MonoTime deadline) {
         // The method of AddMethods arrives here too, after its own attempt.
@@ -52,6 +52,14 @@ void UpgradeCoordinator::InterceptAgreeOn() {
         if (is_over || !FinishesUpgrade(protocol)) return absl::OkStatus();
         return Finish(fiber, {protocol}, deadline);
       };
+}
+
+// Until the caller has this member's refusal, it must not get the upgrade from another.
+bool UpgradeCoordinator::IsUpgrading() const {
+  if (job_ == nullptr || !job_->attempt.has_begun()) return false;
+  return !job_->done.is_set() ||
+         (absl::IsFailedPrecondition(job_->outcome) &&
+          groups_.environment().scheduler.now() - job_->ended <= kUpgradeRefusalLifetime);
 }
 
 uint32_t UpgradeCoordinator::StaleMainVersion(Fiber& fiber) {

@@ -37,12 +37,13 @@ class UpgradeCoordinator final {
   };
 
   absl::Status Finish(Fiber& fiber, UpgradeAttempt::Terms terms, MonoTime deadline);
+  bool IsUpgrading() const;
   // 0: this member cannot read it.
   uint32_t StaleMainVersion(Fiber& fiber);
   [[noreturn]] void RunJobs(Fiber& fiber);
 
   ServiceGroups& groups_;
-  UpgradeMembers members_{groups_};
+  UpgradeMembers members_{groups_, [this] { return IsUpgrading(); }};
   UpgradeRecovery recovery_{groups_};
   std::shared_ptr<Job> job_;  // until a caller has got its outcome
   fiber::WaitQueue job_wanted_;

@@ -7,6 +7,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
+#include "framework/calls/upgrade_progress.h"
 #include "framework/fiber/parallel.h"
 #include "framework/node/modules/group_modules.h"
 #include "framework/node/peers/node_methods.h"
@@ -23,6 +24,7 @@ constexpr Duration kUpgradePollTimeout = Seconds(2);
 constexpr Duration kLongestWriteHold = Seconds(3600);
 constexpr Duration kOpeningLookPause = Milliseconds(50);
 constexpr char kCrashedTrialError[] = "has crashed in a trial of the migration of ";
+constexpr char kRunsAttempt[] = "has begun it";
 
 // The answer is the version of the member's program.
 struct UpgradePoll final {
@@ -30,10 +32,16 @@ struct UpgradePoll final {
   // These two are the coordinator's.
   ProgramTypes program{};
   uint64_t build = 0;
+  bool asks_for_attempt = false;
 };
 
-absl::Status CheckSpeaks(uint32_t protocol) {
-  if (protocol >= kUpgradePauseVersion) return absl::OkStatus();
+absl::Status CheckSpeaks(uint32_t protocol, uint32_t needed) {
+  if (protocol >= needed) return absl::OkStatus();
+  if (needed < kUpgradePauseVersion) {
+    return absl::FailedPreconditionError(absl::StrCat("speaks protocol version ", protocol,
+                                                      ", not ", needed,
+                                                      ": upgrade it first, or remove it"));
+  }
   return absl::FailedPreconditionError(
       absl::StrCat("speaks protocol version ", protocol, ", and an all-or-nothing upgrade needs ",
                    kUpgradePauseVersion,
@@ -86,7 +94,9 @@ void UpgradeMembers::Serve(Fiber& fiber) {
   const auto serve = [this](Fiber& own, const std::string& request,
                             MonoTime deadline) -> absl::StatusOr<std::string> {
     const UpgradePoll poll = Codec<UpgradePoll>::Decode(request).value_or(UpgradePoll());
-    if (const auto hold_ns = poll.hold_ns) {
+    if (poll.asks_for_attempt) {
+      if (is_upgrading_()) return absl::AbortedError(kRunsAttempt);
+    } else if (const auto hold_ns = poll.hold_ns) {
       const MonoTime until = own.now() + std::clamp(Duration(*hold_ns), {}, kLongestWriteHold);
       for (uint32_t slot = 0; slot <= groups_.slots(); ++slot)
         groups_.local(slot).HoldWrites(until);
@@ -104,12 +114,12 @@ void UpgradeMembers::Serve(Fiber& fiber) {
   groups_.main().client().node_calls().Serve(fiber, replica::kUpgradeMethod, serve);
 }
 
-absl::Status UpgradeMembers::AskAll(Fiber& fiber, std::optional<Duration> hold) {
+absl::Status UpgradeMembers::AskAll(Fiber& fiber, const Question& question) {
   const MonoTime deadline = fiber.now() + kUpgradePollTimeout;
   replica::GroupClient& main = groups_.main().client();
   // First, because this member's limit would look like that of its peers.
   const uint32_t own_limit = replica::GroupModules::OfNode(main).node().protocol_version_max;
-  RETURN_IF_ERROR(OfMember(groups_.environment().node, CheckSpeaks(own_limit)));
+  RETURN_IF_ERROR(OfMember(groups_.environment().node, CheckSpeaks(own_limit, question.protocol)));
   ASSIGN_OR_RETURN(const auto list, main.Members(fiber, deadline));
   ASSIGN_OR_RETURN(const replica::ReplicaStatus status, main.Status(fiber, deadline));
   // A removed member stays in the configuration while it has slots.
@@ -119,29 +129,42 @@ absl::Status UpgradeMembers::AskAll(Fiber& fiber, std::optional<Duration> hold) 
   }
   std::vector<absl::Status> answers(nodes.size());
   fiber::RunInParallel(fiber, "service.call", nodes.size(), [&](Fiber& own, size_t i) {
-    answers[i] = Ask(own, nodes[i], hold, deadline);
+    answers[i] = Ask(own, nodes[i], question, deadline);
   });
+  for (size_t i = 0; i < nodes.size(); ++i) {
+    if (answers[i].message() == kRunsAttempt)
+      return absl::UnavailableError(
+          absl::StrCat(kUpgradeIsRunning, OfMember(nodes[i], answers[i]).message()));
+  }
   for (size_t i = 0; i < nodes.size(); ++i) RETURN_IF_ERROR(OfMember(nodes[i], answers[i]));
   return absl::OkStatus();
 }
 
-absl::Status UpgradeMembers::Ask(Fiber& fiber, NodeId node, std::optional<Duration> hold,
+absl::Status UpgradeMembers::Ask(Fiber& fiber, NodeId node, const Question& question,
                                  MonoTime deadline) {
   replica::NodeCalls& calls = groups_.main().client().node_calls();
-  const uint32_t speaks =
-      node == groups_.environment().node ? kUpgradePauseVersion : calls.VersionOf(node);
+  const bool is_self = node == groups_.environment().node;
+  const uint32_t speaks = is_self ? kUpgradePauseVersion : calls.VersionOf(node);
   if (speaks == 0)
     return absl::UnavailableError("is not connected, and may be too old: start it, or remove it");
-  RETURN_IF_ERROR(CheckSpeaks(speaks));
-  UpgradePoll poll;
-  if (hold) {
-    poll.hold_ns = hold->count();
+  RETURN_IF_ERROR(CheckSpeaks(speaks, question.protocol));
+  UpgradePoll poll{.asks_for_attempt = question.asks_for_attempt};
+  if (question.asks_for_attempt) {
+    if (is_self || speaks < wire::kNodeCallsVersion) return absl::OkStatus();
+  } else if (question.hold) {
+    poll.hold_ns = question.hold->count();
   } else {
     poll.program = ProgramTypes::Of(groups_.handlers());
     poll.build = ReplayOptionsOf(groups_).build;
   }
   const auto reply = calls.Call(fiber, node, replica::kUpgradeMethod, Encoded(poll), deadline);
   if (absl::IsAborted(reply.status())) return reply.status();
+  // Release 0.5.0 says this of a method that it lacks.
+  const bool lacks_method = reply.status().message() == "the node is starting or stopping";
+  if (question.asks_for_attempt && (reply.ok() || lacks_method)) return absl::OkStatus();
+  if (lacks_method && speaks < kUpgradePauseVersion)
+    return absl::UnavailableError(
+        "runs a build of an earlier release, or is starting: upgrade it first, or remove it");
   const uint32_t version = Codec<uint32_t>::Decode(reply.value_or("")).value_or(0);
   if (version == groups_.handlers().version()) return absl::OkStatus();
   if (version == 0)

@@ -3,7 +3,9 @@
 #define LOCKSTEP_FRAMEWORK_SERVICE_UPGRADE_UPGRADE_MEMBERS_H_
 
 #include <cstdint>
+#include <functional>
 #include <optional>
+#include <utility>
 
 #include "absl/status/status.h"
 #include "framework/service/service_groups.h"
@@ -16,24 +18,40 @@ bool IsCrashedTrial(const absl::Status& status);
 // For the fibers of shard 0. Borrows the groups. All methods suspend.
 class UpgradeMembers final {
  public:
-  explicit UpgradeMembers(ServiceGroups& groups) : groups_(groups) {}
+  // `is_upgrading`: whether this member's own attempt has begun, and its outcome is not delivered.
+  UpgradeMembers(ServiceGroups& groups, std::function<bool()> is_upgrading)
+      : groups_(groups), is_upgrading_(std::move(is_upgrading)) {}
 
   // Answers the other members until it is unwound.
   void Serve(Fiber& fiber);
   // FAILED_PRECONDITION: a member is down, lacks the protocol, has another version than this
   // program, another build or conflicting types, or has just been crashed by a trial.
-  absl::Status Check(Fiber& fiber) { return AskAll(fiber, std::nullopt); }
+  absl::Status Check(Fiber& fiber, uint32_t protocol) { return AskAll(fiber, {protocol}); }
   // The same, and each member then proposes no command of a client or an inbox for that long. It
   // leaves no trace in the log, and a member that restarts forgets it. Zero ends it.
   // FAILED_PRECONDITION also if an earlier command is still open.
-  absl::Status HoldWrites(Fiber& fiber, Duration time) { return AskAll(fiber, time); }
+  absl::Status HoldWrites(Fiber& fiber, uint32_t protocol, Duration time) {
+    return AskAll(fiber, {protocol, time});
+  }
+  // UNAVAILABLE, with kUpgradeIsRunning: another member is upgrading the cluster.
+  // FAILED_PRECONDITION: one does not answer. It may be down, or in a trial that does not suspend.
+  absl::Status CheckNoOtherAttempt(Fiber& fiber) {
+    return AskAll(fiber, {.asks_for_attempt = true});
+  }
 
  private:
+  struct Question final {
+    uint32_t protocol = 0;  // that the members must speak
+    std::optional<Duration> hold{};
+    bool asks_for_attempt = false;
+  };
+
   absl::Status CheckOwnTrials(Fiber& fiber, MonoTime deadline);
-  absl::Status AskAll(Fiber& fiber, std::optional<Duration> hold);
-  absl::Status Ask(Fiber& fiber, NodeId node, std::optional<Duration> hold, MonoTime deadline);
+  absl::Status AskAll(Fiber& fiber, const Question& question);
+  absl::Status Ask(Fiber& fiber, NodeId node, const Question& question, MonoTime deadline);
 
   ServiceGroups& groups_;
+  const std::function<bool()> is_upgrading_;
 };
 
 }  // namespace lockstep::service

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "framework/calls/slot_group.h"
+#include "framework/calls/upgrade_progress.h"
 #include "framework/replica/group_build.h"
 #include "lockstep/module.h"
 #include "tests/framework/service/test_cluster.h"
@@ -202,6 +203,14 @@ TEST_F(SlotUpgrade, AReplicaDoesNotRaiseItsGroupAlone) {
       EXPECT_THAT(raised.ToString(), HasSubstr("could leave a slot behind"));
     }
     EXPECT_EQ(Versions(), std::set<uint32_t>{1});
+  });
+}
+
+TEST_F(SlotUpgrade, ARefusalIsNotFinalWhileAMemberIsSilent) {
+  PlayDeployed({}, [&] {
+    hosts[(Leader() + 1) % kNodes].Kill();
+    self->SleepFor(Seconds(5));
+    EXPECT_THAT(AskAsOldCommand(), testing::EndsWith(kUpgradeMayGoOn));
   });
 }
 
