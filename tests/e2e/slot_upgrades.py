@@ -103,7 +103,7 @@ def the_old_command_outlasts_a_slow_migration_without_slots(tools, directory):
     with office(tools, directory, 3, has_slots=False) as cluster:
         deploy(cluster.nodes, 1, [OLD_PROTOCOL])
         must(cluster.nodes[0], "Set", show="0", code="slow")
-        deploy(cluster.nodes, 2)
+        deploy(cluster.nodes, 2, [OLD_PROTOCOL])
         wait_until("the upgrade", lambda: finish_slowly(tools, cluster, "--protocol-version", "8"), 200)
         wait_until("the new version", lambda: all(call(node, "Stats", show="0").get("version") == 2 for node in cluster.nodes), 60)
 
@@ -114,7 +114,7 @@ def a_crashing_migration_ends_one_member(tools, directory, is_old=False):
     with office(tools, directory, 4, has_slots=not is_old) as cluster:
         deploy(cluster.nodes, 1, [OLD_PROTOCOL] if is_old else [])
         must(cluster.nodes[0], "Set", show="0", code="fatal")
-        deploy(cluster.nodes, 2)
+        deploy(cluster.nodes, 2, [OLD_PROTOCOL] if is_old else [])
         with concurrent.futures.ThreadPoolExecutor() as pool:
             refusal = pool.submit(wait_until, "the refusal", lambda: "has crashed" in admin(tools, cluster, *finish)[1], 120)
 

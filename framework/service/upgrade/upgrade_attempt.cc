@@ -61,15 +61,17 @@ absl::Status UpgradeAttempt::RaiseInSteps(Fiber& fiber) {
     if (version_ >= target_) return absl::OkStatus();
     ASSIGN_OR_RETURN(const replica::ReplicaStatus main,
                      groups_.main().client().Status(fiber, fiber.now() + timeout_));
-    // Without the pause a slot could stay behind, so slots get it whatever the caller asks for.
-    const uint32_t needed = groups_.slots() > 0 ? kUpgradePauseVersion : 0;
-    const uint32_t protocol = std::max({terms_.protocol, main.agreed_version, needed});
+    if (!has_begun_) RETURN_IF_ERROR(members_.CheckNoOtherAttempt(fiber));
+    has_begun_ = true;
+    // Only the pause is all or nothing, so a service gets it whatever the caller asks for. Without
+    // slots, the operator may opt out by --max-protocol-version.
+    const bool may_opt_out = groups_.slots() == 0 && members_.HasOlderProtocol(fiber);
+    const uint32_t protocol =
+        std::max({terms_.protocol, main.agreed_version, may_opt_out ? 0 : kUpgradePauseVersion});
     const bool may_pause = protocol >= kUpgradePauseVersion;
     const MonoTime patient_until =
         fiber.now() + (version_ > first_version_ ? timeout_ : Duration());
     members_protocol_ = may_pause ? kUpgradePauseVersion : wire::kStateReportsVersion;
-    if (!has_begun_) RETURN_IF_ERROR(members_.CheckNoOtherAttempt(fiber));
-    has_begun_ = true;
     RETURN_IF_ERROR(AwaitMembers(fiber, patient_until));
     ASSIGN_OR_RETURN(const bool may_begin, AreMigrationsOver(states));
     if (!may_begin) {

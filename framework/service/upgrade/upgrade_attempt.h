@@ -20,7 +20,7 @@ class UpgradeAttempt final {
  public:
   // What the operator allows.
   struct Terms final {
-    uint32_t protocol = 0;      // a new version of a service with slots may need a higher one
+    uint32_t protocol = 0;      // a new version of the service may need a higher one
     bool allows_steps = false;  // the cluster may stay at a version in between
 
     bool operator==(const Terms&) const = default;
@@ -44,7 +44,7 @@ class UpgradeAttempt final {
   static constexpr Duration kShortestTimeout = Seconds(3);
 
   absl::Status RaiseInSteps(Fiber& fiber);
-  // For a service without slots, below kUpgradePauseVersion.
+  // For a service without slots, while a member cannot speak kUpgradePauseVersion.
   absl::Status RaiseWithoutPause(Fiber& fiber);
   // Waits until no group is paused, and none is below the main group's version.
   absl::StatusOr<States> Settle(Fiber& fiber);

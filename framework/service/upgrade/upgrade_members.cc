@@ -114,6 +114,17 @@ void UpgradeMembers::Serve(Fiber& fiber) {
   groups_.main().client().node_calls().Serve(fiber, replica::kUpgradeMethod, serve);
 }
 
+bool UpgradeMembers::HasOlderProtocol(Fiber& fiber) {
+  replica::GroupClient& main = groups_.main().client();
+  if (replica::GroupModules::OfNode(main).node().protocol_version_max < kUpgradePauseVersion)
+    return true;
+  const auto list = main.Members(fiber, fiber.now() + kUpgradePollTimeout);
+  return list.ok() && std::ranges::any_of((*list)->members, [&](const replica::Member& member) {
+           const uint32_t speaks = main.node_calls().VersionOf(member.id);
+           return speaks > 0 && speaks < kUpgradePauseVersion;
+         });
+}
+
 absl::Status UpgradeMembers::AskAll(Fiber& fiber, const Question& question) {
   const MonoTime deadline = fiber.now() + kUpgradePollTimeout;
   replica::GroupClient& main = groups_.main().client();

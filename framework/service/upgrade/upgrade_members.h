@@ -38,6 +38,8 @@ class UpgradeMembers final {
   absl::Status CheckNoOtherAttempt(Fiber& fiber) {
     return AskAll(fiber, {.asks_for_attempt = true});
   }
+  // Whether this member or a connected one cannot speak kUpgradePauseVersion.
+  bool HasOlderProtocol(Fiber& fiber);
 
  private:
   struct Question final {

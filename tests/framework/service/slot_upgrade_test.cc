@@ -214,6 +214,19 @@ TEST_F(SlotUpgrade, ARefusalIsNotFinalWhileAMemberIsSilent) {
   });
 }
 
+TEST_F(SlotUpgrade, WithoutSlotsAndCapsTheOldCommandTakesThePause) {
+  const Office first{1, script, 0};
+  const Office second{2, script, 0};
+  served = &first;
+  Play([&] {
+    ASSERT_EQ(Call(kIncrement(1)).status(), absl::OkStatus());
+    Deploy(second, {});
+    EXPECT_EQ(AskAsOldCommand(), "");
+    EXPECT_EQ(Call(kMainVersion()).value_or(0), 2U);
+    EXPECT_EQ(Protocol(), 9U);
+  });
+}
+
 TEST_F(SlotUpgrade, WithoutSlotsEveryCallComparesTheBuilds) {
   const Office first{1, script, 0};
   const Office second{2, script, 0};
@@ -235,7 +248,7 @@ TEST_F(SlotUpgrade, WithoutSlotsEveryCallComparesTheBuilds) {
       EXPECT_EQ(Call(kMainVersion()).value_or(0), 1U);
     }
     script.accepted = {replica::BuildToken(1), replica::BuildToken(2)};
-    Deploy(second, {});
+    Deploy(second, {"n2:1"});
     EXPECT_EQ(AskAsOldCommand(), "");
     EXPECT_EQ(Call(kMainVersion()).value_or(0), 2U);
     EXPECT_EQ(Protocol(), kOldProtocol);
