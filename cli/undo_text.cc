@@ -47,7 +47,7 @@ ActionText TextOf(Action action) {
     case Action::kMarked:
       return {"skip",
               "skipped, because Kubernetes had begun to delete it; begin earlier, with the change "
-              "that marked it"};
+              "that marked it, or name that key alone"};
     case Action::kLock:
       break;
   }
@@ -63,11 +63,11 @@ std::string KeyLine(const char* verb, const std::string& key, const std::string&
 }  // namespace
 
 std::string UndoText::Reason(const undo::ChangedKey& key, Action action) const {
-  const char* const what = key.changed.is_deletion ? "deleted" : (key.old ? "changed" : "created");
+  const char* const what = key.changed.is_deletion
+                               ? "deleted"
+                               : (key.old || !key.earlier.empty() ? "changed" : "created");
   std::string reason = absl::StrCat(what, " at ", history_.Describe(key.changed));
-  // A key that stays needs no revision for another try.
-  for (size_t i = 0;
-       i < key.earlier.size() && action != Action::kKeepOpen && action != Action::kKeepLater; ++i)
+  for (size_t i = 0; i < key.earlier.size(); ++i)
     absl::StrAppend(&reason, i == 0 ? ", after changes at " : ", ",
                     history_.Describe(key.earlier[i]));
   const int64_t old_lease = key.old ? key.old->lease : 0;

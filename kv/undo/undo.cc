@@ -100,7 +100,8 @@ Action Undo::Decide(const ChangedKey& key) const {
   }
   if (!key.old) return Action::kDelete;
   // The deletion would go on, and that of a namespace would take all that has just come back.
-  if (IsMarkedForDeletion(key.old->value)) return Action::kMarked;
+  if (request_.span != Span::OfKey(key.key) && IsMarkedForDeletion(key.old->value))
+    return Action::kMarked;
   return exists ? Action::kRevert : Action::kRestore;
 }
 

@@ -51,7 +51,8 @@ enum class Action : uint8_t {
   kLeaseEnded,  // it would have expired by now
   kLeaseHeld,   // a client holds it by a new lease
   kLock,        // it stands for the owner of a lock, or for a candidate in an election
-  kMarked,      // its old value is an object that Kubernetes was already deleting
+  kMarked,  // its old value is an object that Kubernetes was already deleting, and it is not named
+            // alone
 };
 inline bool Writes(Action action) { return action <= Action::kDelete; }
 

@@ -178,6 +178,9 @@ def an_object_that_kubernetes_was_deleting_stays_deleted(tools, directory):
         check(not values(node) and output.count("had marked it") == 2, output)
         lockstep(tools, cluster, "undo", "--prefix", "k/", "--since", marked, "--until", deleted, "--yes")
         check(values(node) == before, "other keys after the undo")
+        must(node, "kv/txn", success=objects(True))
+        lockstep(tools, cluster, "undo", "k/custom", "--since", delete_all(node), "--yes")
+        check(list(values(node)) == [encode("k/custom")], "a key that is named alone is not restored")
 
 
 def deletions_count_against_the_quota(tools, directory):

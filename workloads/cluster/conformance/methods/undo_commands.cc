@@ -255,7 +255,9 @@ class UndoCommands final {
       const bool has_new_lease = now && now->lease != 0 && now->lease != old.value_or(Row()).lease;
       const bool has_lost_lease = old && old->lease != 0 && !leases_.contains(old->lease);
       if ((has_new_lease || has_lost_lease) && !choice.request.ignores_leases) continue;
-      if (old && (old->value == kMarkedJson || old->value == kMarkedProtobuf)) continue;
+      if (old && choice.request.span != ranges::Span::OfKey(key) &&
+          (old->value == kMarkedJson || old->value == kMarkedProtobuf))
+        continue;
       if (old && has_lost_lease) old->lease = 0;
       if (!old || !now || old->value != now->value || old->lease != now->lease) writes[key] = old;
     }
