@@ -24,8 +24,8 @@ adopts the new protocol version, and rejects programs that do not support it. Ev
 be up and listed in --endpoints.
 
 A service with handlers gets its new version in all slots or in none. The command waits for that,
-also beyond --command-timeout. If you interrupt it, the upgrade goes on. With slots, a new version
-also adopts protocol version 9, whatever --protocol-version says.)";
+also beyond --command-timeout. If you interrupt it, the upgrade goes on. A new version also adopts
+protocol version 9, whatever --protocol-version says, unless a member has --max-protocol-version.)";
 
 struct UpgradeOptions final {
   ClientOptions client;
@@ -111,6 +111,8 @@ int Finish(Fiber& fiber, Client& client, const UpgradeOptions& options, UpgradeW
   } else {
     if (wait.has_begun() && answer.may_pass())
       answer.failures += ". The upgrade may still take effect, so run this command again";
+    if (client.size() == 1 && answer.last.message == "this node does not lead")
+      answer.failures += ". Give all members in --endpoints";
     PrintError("upgrade finish", answer.failures);
   }
   return cli::ExitCodeOf(answer);

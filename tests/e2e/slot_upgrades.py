@@ -21,10 +21,10 @@ def office(tools, directory, count, has_slots=True):
     return Cluster(command, count, directory)
 
 
-def call(node, method, **fields):
+def call(node, method, headers=(), **fields):
     connection = http.client.HTTPConnection(node.client, timeout=60)
     try:
-        connection.request("POST", "/tickets.Tickets/" + method, json.dumps(fields), {"Idempotency-Key": uuid.uuid4().hex})
+        connection.request("POST", "/tickets.Tickets/" + method, json.dumps(fields), {"Idempotency-Key": uuid.uuid4().hex, **dict(headers)})
         return json.loads(connection.getresponse().read())
     except (OSError, http.client.HTTPException) as error:
         return {"code": -1, "message": str(error)}
@@ -108,6 +108,24 @@ def the_old_command_outlasts_a_slow_migration_without_slots(tools, directory):
         wait_until("the new version", lambda: all(call(node, "Stats", show="0").get("version") == 2 for node in cluster.nodes), 60)
 
 
+def writes_go_on_when_the_coordinator_dies_in_the_last_trial(tools, directory):
+    with office(tools, directory, 3, has_slots=False) as cluster:
+        deploy(cluster.nodes, 1, [OLD_PROTOCOL])
+        must(cluster.nodes[0], "Set", show="0", code="slow")
+        deploy(cluster.nodes, 2, [OLD_PROTOCOL])
+        leader = wait_until("a leader", lambda: tools.leader(cluster.nodes))
+        other = next(node for node in cluster.nodes if node is not leader)
+
+        def refusal():
+            return call(other, "Set", {"Grpc-Timeout": "1S"}, show="0", code="slow").get("message", "")
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            pool.submit(run, [tools.lockstep, "upgrade", "finish", "--protocol-version", "8", "--endpoints", leader.client], timeout=200)
+            wait_until("the hold", lambda: "commands pause" in refusal(), 60)
+            leader.kill()
+            # The hold itself has 30 s left.
+            wait_until("a write", lambda: not refusal(), 20)
+
+
 def a_crashing_migration_ends_one_member(tools, directory, is_old=False):
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     finish = ["upgrade", "finish"] + (["--protocol-version", "8"] if is_old else [])
@@ -178,4 +196,4 @@ if __name__ == "__main__":
     main([a_failure_in_one_slot_leaves_all_at_the_old_version, a_slow_migration_gets_its_time, a_crashing_migration_ends_one_member,
           a_jump_over_a_long_conversion_needs_consent, an_index_answers_during_a_conversion,
           the_old_command_outlasts_a_slow_migration_without_slots, so_it_does_with_the_old_command_without_slots,
-          slots_refuse_a_protocol_that_lacks_them])
+          slots_refuse_a_protocol_that_lacks_them, writes_go_on_when_the_coordinator_dies_in_the_last_trial])

@@ -41,13 +41,17 @@ absl::Status UpgradeAttempt::Run(Fiber& fiber) {
 std::string UpgradeAttempt::Standing(Fiber& fiber) const {
   if (is_deciding_)
     return "The upgrade may have been decided, so keep this program, and run the command again";
-  if (version_ > first_version_ || version_ >= target_) {
+  const bool has_decided = version_ > first_version_ || version_ >= target_;
+  // A slow trial costs a member its leadership, and its attempt goes on beside the next leader's.
+  if (!members_.CheckNoOtherAttempt(fiber).ok()) {
+    return absl::StrCat(
+        has_decided ? "The cluster has decided on version " : "The cluster is at version ",
+        version_, ", ", kUpgradeMayGoOn);
+  }
+  if (has_decided) {
     return absl::StrCat("The cluster has decided on version ", version_,
                         ", so keep this program, and run the command again after the repair");
   }
-  // A slow trial costs a member its leadership, and its attempt goes on beside the next leader's.
-  if (!members_.CheckNoOtherAttempt(fiber).ok())
-    return absl::StrCat("The cluster is at version ", version_, ", ", kUpgradeMayGoOn);
   return absl::StrCat("The cluster stays at version ", version_,
                       has_raised_protocol_
                           ? ", but with the new protocol: to go back, build the previous program "

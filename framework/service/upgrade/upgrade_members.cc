@@ -6,6 +6,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
 #include "framework/calls/upgrade_progress.h"
 #include "framework/fiber/parallel.h"
@@ -23,6 +24,7 @@ namespace {
 constexpr Duration kUpgradePollTimeout = Seconds(2);
 constexpr Duration kLongestWriteHold = Seconds(3600);
 constexpr Duration kOpeningLookPause = Milliseconds(50);
+constexpr Duration kHolderLookPause = Milliseconds(500);
 constexpr char kCrashedTrialError[] = "has crashed in a trial of the migration of ";
 constexpr char kRunsAttempt[] = "has begun it";
 
@@ -33,6 +35,7 @@ struct UpgradePoll final {
   ProgramTypes program{};
   uint64_t build = 0;
   bool asks_for_attempt = false;
+  uint64_t coordinator = 0;
 };
 
 absl::Status CheckSpeaks(uint32_t protocol, uint32_t needed) {
@@ -82,12 +85,35 @@ absl::Status UpgradeMembers::CheckOwnTrials(Fiber& fiber, MonoTime deadline) {
       const auto answer = groups_.local(slot).QueryStale(fiber, kTrialQuery, "", deadline);
       if (answer.ok()) break;
       if (!replica::IsCrashedQuery(answer.status())) continue;
-      return absl::AbortedError(absl::StrCat(
-          kCrashedTrialError, GroupName(slot),
-          ". Deploy a corrected program, or correct the rows and try again in a minute"));
+      return absl::AbortedError(
+          absl::StrCat(kCrashedTrialError, GroupName(slot),
+                       ". Deploy a corrected program, or correct the rows and try again in a "
+                       "minute. If it was only killed during the trial, just try again then"));
     }
   }
   return absl::OkStatus();
+}
+
+void UpgradeMembers::SetHold(MonoTime until) {
+  held_until_ = until;
+  for (uint32_t slot = 0; slot <= groups_.slots(); ++slot) groups_.local(slot).HoldWrites(until);
+  hold_begun_.WakeAll();
+}
+
+// A hold lasts several trials, which may be minutes. Its coordinator cannot renew a shorter one,
+// because a trial need not suspend. So a silent coordinator keeps it while it stays connected.
+void UpgradeMembers::EndOrphanedHolds(Fiber& fiber) {
+  for (;; fiber.SleepFor(kHolderLookPause)) {
+    while (held_until_ <= fiber.now() || holder_ == groups_.environment().node)
+      hold_begun_.Wait(fiber);
+    const MonoTime asked_for = held_until_;
+    const bool is_over =
+        Ask(fiber, holder_, {.asks_for_attempt = true}, fiber.now() + kUpgradePollTimeout).ok();
+    const bool is_gone = groups_.main().client().node_calls().VersionOf(holder_) == 0;
+    if (held_until_ != asked_for || !(is_over || is_gone)) continue;
+    marks::Reach({"service.orphaned_hold_ended"});
+    SetHold(fiber.now());
+  }
 }
 
 void UpgradeMembers::Serve(Fiber& fiber) {
@@ -97,9 +123,8 @@ void UpgradeMembers::Serve(Fiber& fiber) {
     if (poll.asks_for_attempt) {
       if (is_upgrading_()) return absl::AbortedError(kRunsAttempt);
     } else if (const auto hold_ns = poll.hold_ns) {
-      const MonoTime until = own.now() + std::clamp(Duration(*hold_ns), {}, kLongestWriteHold);
-      for (uint32_t slot = 0; slot <= groups_.slots(); ++slot)
-        groups_.local(slot).HoldWrites(until);
+      holder_ = NodeId(poll.coordinator);
+      SetHold(own.now() + std::clamp(Duration(*hold_ns), {}, kLongestWriteHold));
       for (uint32_t slot = 0; *hold_ns > 0 && slot <= groups_.slots(); ++slot) {
         if (groups_.local(slot).AwaitHeld(own, deadline - kUpgradePollTimeout / 2)) continue;
         return absl::AbortedError("has commands for " + GroupName(slot) +
@@ -111,6 +136,8 @@ void UpgradeMembers::Serve(Fiber& fiber) {
     }
     return Encoded(groups_.handlers().version());
   };
+  fiber::Scope watch(fiber.scheduler());
+  watch.Spawn("service.upgrade_hold", [this](Fiber& own) { EndOrphanedHolds(own); });
   groups_.main().client().node_calls().Serve(fiber, replica::kUpgradeMethod, serve);
 }
 
@@ -159,7 +186,8 @@ absl::Status UpgradeMembers::Ask(Fiber& fiber, NodeId node, const Question& ques
   if (speaks == 0)
     return absl::UnavailableError("is not connected, and may be too old: start it, or remove it");
   RETURN_IF_ERROR(CheckSpeaks(speaks, question.protocol));
-  UpgradePoll poll{.asks_for_attempt = question.asks_for_attempt};
+  UpgradePoll poll{.asks_for_attempt = question.asks_for_attempt,
+                   .coordinator = groups_.environment().node.value()};
   if (question.asks_for_attempt) {
     if (is_self || speaks < wire::kNodeCallsVersion) return absl::OkStatus();
   } else if (question.hold) {
@@ -173,6 +201,9 @@ absl::Status UpgradeMembers::Ask(Fiber& fiber, NodeId node, const Question& ques
   // Release 0.5.0 says this of a method that it lacks.
   const bool lacks_method = reply.status().message() == "the node is starting or stopping";
   if (question.asks_for_attempt && (reply.ok() || lacks_method)) return absl::OkStatus();
+  if (question.asks_for_attempt)
+    return absl::UnavailableError(
+        "does not answer, which a slow migration can cause: try again, or remove it if it is lost");
   if (lacks_method && speaks < kUpgradePauseVersion)
     return absl::UnavailableError(
         "runs a build of an earlier release, or is starting: upgrade it first, or remove it");

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "absl/status/status.h"
+#include "framework/fiber/sync.h"
 #include "framework/service/service_groups.h"
 
 namespace lockstep::service {
@@ -28,8 +29,9 @@ class UpgradeMembers final {
   // program, another build or conflicting types, or has just been crashed by a trial.
   absl::Status Check(Fiber& fiber, uint32_t protocol) { return AskAll(fiber, {protocol}); }
   // The same, and each member then proposes no command of a client or an inbox for that long. It
-  // leaves no trace in the log, and a member that restarts forgets it. Zero ends it.
-  // FAILED_PRECONDITION also if an earlier command is still open.
+  // leaves no trace in the log, and a member that restarts forgets it. Zero ends it, and so does
+  // the end of this member's attempt or process. FAILED_PRECONDITION also if an earlier command is
+  // still open.
   absl::Status HoldWrites(Fiber& fiber, uint32_t protocol, Duration time) {
     return AskAll(fiber, {protocol, time});
   }
@@ -48,12 +50,18 @@ class UpgradeMembers final {
     bool asks_for_attempt = false;
   };
 
+  void SetHold(MonoTime until);
+  [[noreturn]] void EndOrphanedHolds(Fiber& fiber);
   absl::Status CheckOwnTrials(Fiber& fiber, MonoTime deadline);
   absl::Status AskAll(Fiber& fiber, const Question& question);
   absl::Status Ask(Fiber& fiber, NodeId node, const Question& question, MonoTime deadline);
 
   ServiceGroups& groups_;
   const std::function<bool()> is_upgrading_;
+  // Of this member's writes.
+  MonoTime held_until_;
+  NodeId holder_;
+  fiber::WaitQueue hold_begun_;
 };
 
 }  // namespace lockstep::service
