@@ -110,8 +110,8 @@ SERVICES = {
         "LogLevel": Row(PERMITTED, WRITES, b"info"),
     },
     "lockstep.kv.Revisions": {"Advance": Row(PERMITTED, WRITES, b"\x08\x01"),
-                              "Times": Row(USER, READS, b"\x08\x01"),
-                              "ChangedKeys": Row(PERMITTED, READS, b"\x0a\x01k\x18\x01\x20\x01")},
+                              "Times": Row(USER, READS, b"\x08\x01", in_system=True),
+                              "ChangedKeys": Row(PERMITTED, READS, b"\x0a\x01k\x18\x01\x20\x01", in_system=True)},
     "lockstep.admin.v1.Admin": {
         "Init": Row(PERMITTED, WRITES, {}),
         "CreateKeyspace": Row(PERMITTED, WRITES, {"name": "events"}),

@@ -188,7 +188,7 @@ TEST_F(PeerTransportTest, WhatAPeerSpeaksIsKnownWhileItIsConnected) {
   wire::Hello hello = GoodHello();
   hello.version_max = wire::kProtocolVersion + 6;
   ClosedAfter(Bytes(hello) + Bytes(HeartbeatFrom(kPeer)));
-  EXPECT_EQ(version_then_, wire::kProtocolVersion + 6);
+  EXPECT_EQ(version_then_, wire::kProtocolVersion) << "this node speaks no newer one";
   edge::RunUntil(scheduler_, [&] { return heard_.back() == "lost 2"; });
   EXPECT_EQ(transport_->VersionOf(kPeer), 0u);
   // Programs of before do not say.

@@ -260,14 +260,20 @@ std::vector<std::string> AuditLinesAfterPowerLoss(ApiScript& api, const std::str
 }
 
 // Makes a call, and returns what its audit record must say after the peer. Empty: there is none.
-std::string MakeAuditedCall(ApiScript& api) {
+std::string MakeAuditedCall(ApiScript& api, int64_t& newest_revision) {
   const std::string key = api.OneOf({"k", "x"});
   const std::string shown = R"({"key":")" + absl::Base64Escape(key) + "\"";
   const auto call = [&](const std::string& method, const Message& request,
                         const std::string& json) {
     const Answer answer = api.Call(method, request);
     if (method == "KV/Range" && answer.code == 0) return std::string();
+    const bool has_header = answer.code == 0 && method.starts_with("KV/");
+    const int64_t revision = has_header
+                                 ? Parse<pb::CompactionResponse>(answer.body).header().revision()
+                                 : newest_revision;
+    const bool has_written = revision > std::exchange(newest_revision, revision);
     return absl::StrCat(method, R"(","code":)", answer.code,
+                        has_written ? absl::StrCat(R"(,"revision":")", revision, "\"") : "",
                         answer.code == 0 ? "" : R"(,"error":")" + answer.body + "\"",
                         json.empty() ? "" : R"(,"request":)", json, R"(,"hash")");
   };
@@ -276,6 +282,18 @@ std::string MakeAuditedCall(ApiScript& api) {
   if (api.Chance(20))
     return call("KV/Txn", PutsOf(2, "secret"),
                 R"({"success":[{"request_put":{"key":"azA="}},{"request_put":{"key":"azE="}}]})");
+  if (api.Chance(15)) return call("KV/DeleteRange", RangeOf(key), shown + "}");
+  if (api.Chance(15)) {
+    pb::TxnRequest nested;
+    nested.add_success()
+        ->mutable_request_txn()
+        ->add_success()
+        ->mutable_request_delete_range()
+        ->set_key("k0");
+    return call(
+        "KV/Txn", nested,
+        R"({"success":[{"request_txn":{"success":[{"request_delete_range":{"key":"azA="}}]}}]})");
+  }
   if (api.Chance(25))
     return call("Auth/UserAdd", UserOf("a\"b", "secret", "secret", true),
                 R"({"name":"a\"b","options":{"no_password":true}})");
@@ -316,10 +334,11 @@ void AuditRecords(ApiScript& api) {
   api.Restart(1);
   std::vector<std::pair<std::string, std::string>> records;
   if (!torn.empty()) records.emplace_back(absl::StrCat("{\"torn\":", torn.size(), ","), "");
+  int64_t newest_revision = 1;
   for (int i = 0; i < 25; ++i) {
     const std::string user = api.OneOf({"root", "u", "u", ""});
     api.token = tokens[user];
-    if (std::string record = MakeAuditedCall(api); !record.empty())
+    if (std::string record = MakeAuditedCall(api, newest_revision); !record.empty())
       records.emplace_back(R"(Z","user":")" + user + R"(","peer":"n0)", record);
   }
   api.token = tokens["root"];

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "framework/edge/group_protocol.h"
+#include "kv/proto/revisions.pb.h"
 #include "kv/state/auth/auth_actor.h"
 #include "workloads/cluster/mixed/operations.h"
 
@@ -146,6 +147,44 @@ void Advance(Turn& turn) {
   turn.Write("/lockstep.kv.Revisions/Advance", CommandKind::kAdvanceRevision, request);
 }
 
+void ReadTimes(Turn& turn) {
+  const Reply reply = turn.Call("/lockstep.kv.Revisions/Times", "");
+  if (!turn.JudgeAccess(reply, reply.fresh, /*needs_root=*/false) || !reply.ok()) return;
+  const auto times = Parse<kv::TimesResponse>(reply.answer.body);
+  turn.Judge(reply, reply.fresh, [&](const State& state) {
+    const bool is_of_state =
+        times.header().revision() == state.model.keys().revision() &&
+        times.compacted() == std::max<int64_t>(state.model.keys().compacted(), 0);
+    return is_of_state ? reply.answer : Answer();
+  });
+}
+
+// It is refused whenever a read of the old revision is, and has that revision's values.
+void ReadChangedKeys(Turn& turn) {
+  pb::RangeRequest range = PrefixRange("k");
+  range.set_revision(std::max<int64_t>(turn.revision() - turn.Between(0, 20), 1));
+  kv::ChangedKeysRequest request;
+  request.set_key(range.key());
+  request.set_range_end(range.range_end());
+  request.set_after(range.revision());
+  request.set_until(turn.revision());
+  const Reply reply = turn.Call("/lockstep.kv.Revisions/ChangedKeys", request.SerializeAsString());
+  turn.Judge(reply, reply.fresh, [&](const State& state) {
+    Answer old = state.model.Try(turn.login, kv::EncodeCommand(CommandKind::kRange, range));
+    if (old.code != 0 || !reply.ok()) return old;
+    const auto rows = Parse<pb::RangeResponse>(old.body).kvs();
+    const auto is_right = [&](const kv::ChangedKey& found) {
+      const auto row = std::find_if(rows.begin(), rows.end(),
+                                    [&](const auto& one) { return one.key() == found.key(); });
+      return row == rows.end() ? !found.has_before()
+                               : row->mod_revision() == found.before().revision() &&
+                                     row->value() == found.value_before();
+    };
+    const auto page = Parse<kv::ChangedKeysResponse>(reply.answer.body);
+    return std::all_of(page.keys().begin(), page.keys().end(), is_right) ? reply.answer : old;
+  });
+}
+
 void HashKv(Turn& turn) {
   pb::HashKVRequest request;
   if (turn.Chance(50))
@@ -204,6 +243,8 @@ std::vector<Operation> KvOperations() {
           {Feature::kKv, 10, ListInPages},
           {Feature::kKv, 10, StreamRange},
           {Feature::kKv, 5, HashKv, kAsRoot},
+          {Feature::kKv, 2, ReadTimes},
+          {Feature::kKv, 4, ReadChangedKeys},
           {Feature::kCompaction, 12, Compact, kAsRoot},
           {Feature::kCompaction, 8, ReadAtCompaction},
           {Feature::kCompaction, 2, Advance},
