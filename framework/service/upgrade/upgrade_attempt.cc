@@ -277,6 +277,8 @@ absl::Status UpgradeAttempt::RaiseProtocolAndCommit(Fiber& fiber, uint32_t versi
   const auto raise = [&]() -> absl::Status {
     ASSIGN_OR_RETURN(const MonoTime deadline, HoldWrites(fiber));
     RETURN_IF_ERROR(TryAll(fiber, {version}, deadline).status());
+    RETURN_IF_ERROR(AwaitMembers(fiber, deadline));
+    RETURN_IF_ERROR(members_.CheckHolds(fiber));
     const absl::Status agreed =
         groups_.main().client().EnsureAgreed(fiber, kUpgradePauseVersion, deadline);
     has_raised_protocol_ = !absl::IsFailedPrecondition(agreed);

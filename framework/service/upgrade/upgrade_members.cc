@@ -35,6 +35,7 @@ struct UpgradePoll final {
   ProgramTypes program{};
   uint64_t build = 0;
   bool asks_for_attempt = false;
+  bool confirms_hold = false;
   uint64_t coordinator = 0;
 };
 
@@ -122,6 +123,9 @@ void UpgradeMembers::Serve(Fiber& fiber) {
     const UpgradePoll poll = Codec<UpgradePoll>::Decode(request).value_or(UpgradePoll());
     if (poll.asks_for_attempt) {
       if (is_upgrading_()) return absl::AbortedError(kRunsAttempt);
+    } else if (poll.confirms_hold) {
+      if (held_until_ <= own.now())
+        return absl::AbortedError("has restarted or was cut off during the last trial: try again");
     } else if (const auto hold_ns = poll.hold_ns) {
       holder_ = NodeId(poll.coordinator);
       SetHold(own.now() + std::clamp(Duration(*hold_ns), {}, kLongestWriteHold));
@@ -187,12 +191,13 @@ absl::Status UpgradeMembers::Ask(Fiber& fiber, NodeId node, const Question& ques
     return absl::UnavailableError("is not connected, and may be too old: start it, or remove it");
   RETURN_IF_ERROR(CheckSpeaks(speaks, question.protocol));
   UpgradePoll poll{.asks_for_attempt = question.asks_for_attempt,
+                   .confirms_hold = question.confirms_hold,
                    .coordinator = groups_.environment().node.value()};
   if (question.asks_for_attempt) {
     if (is_self || speaks < wire::kNodeCallsVersion) return absl::OkStatus();
   } else if (question.hold) {
     poll.hold_ns = question.hold->count();
-  } else {
+  } else if (!question.confirms_hold) {
     poll.program = ProgramTypes::Of(groups_.handlers());
     poll.build = ReplayOptionsOf(groups_).build;
   }

@@ -35,6 +35,8 @@ class UpgradeMembers final {
   absl::Status HoldWrites(Fiber& fiber, uint32_t protocol, Duration time) {
     return AskAll(fiber, {protocol, time});
   }
+  // FAILED_PRECONDITION also if a member's hold has ended, so that it may have taken writes.
+  absl::Status CheckHolds(Fiber& fiber) { return AskAll(fiber, {.confirms_hold = true}); }
   // UNAVAILABLE, with kUpgradeIsRunning: another member is upgrading the cluster.
   // FAILED_PRECONDITION: one does not answer. It may be down, or in a trial that does not suspend.
   absl::Status CheckNoOtherAttempt(Fiber& fiber) {
@@ -48,6 +50,7 @@ class UpgradeMembers final {
     uint32_t protocol = 0;  // that the members must speak
     std::optional<Duration> hold{};
     bool asks_for_attempt = false;
+    bool confirms_hold = false;
   };
 
   void SetHold(MonoTime until);
