@@ -32,7 +32,7 @@ bool IsMarkedForDeletion(std::string_view value) {
     return HasNestedField(value.substr(kProtobufMagic.size()), kPath);
   if (!value.starts_with('{') || value.find("\"deletionTimestamp\"") == std::string_view::npos)
     return false;
-  boost::json::error_code error;
+  boost::system::error_code error;
   constexpr size_t kDepthMax = 200;
   const boost::json::value object =
       boost::json::parse({value.data(), value.size()}, error, {}, {.max_depth = kDepthMax});

@@ -64,6 +64,7 @@ def follow_the_runbook(book):
     book.tools.await_leader(book.nodes)
     book.ok("admin", "partitions", "create", "--split-at", "m", "--command-timeout", "30s")
     book.ok("admin", "keyspace", "create", "events", "--port-offset", "5", "--command-timeout", "30s")
+    book.follow("Undo a mistake")
     for words in (("user", "add", "root:secret"), ("user", "grant-role", "root", "root"), ("auth", "enable")):
         book.ok(*words, nodes=[first])
     book.write("monday", first)
