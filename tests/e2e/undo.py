@@ -183,6 +183,16 @@ def an_object_that_kubernetes_was_deleting_stays_deleted(tools, directory):
         check(list(values(node)) == [encode("k/custom")], "a key that is named alone is not restored")
 
 
+def owners_come_back_before_the_keys_that_were_created_after_them(tools, directory):
+    with serving(tools, directory) as cluster:
+        node = cluster.nodes[0]
+        must(node, "kv/put", key=encode("k/owner"), value="")
+        fill(node, 250)
+        lockstep(tools, cluster, "undo", "--prefix", "k/", "--since", delete_all(node), "--yes")
+        revisions = [int(one["mod_revision"]) for one in must(node, "kv/range", **prefix("k"))["kvs"]]
+        check(revisions[-1] == min(revisions) < max(revisions), revisions)
+
+
 def deletions_count_against_the_quota(tools, directory):
     with serving(tools, directory, flags=["--quota-backend-bytes=1000000"]) as cluster:
         before = fill(cluster.nodes[0], 5000)
@@ -220,4 +230,5 @@ if __name__ == "__main__":
     main([a_deleted_prefix_comes_back_and_later_edits_stay, an_undo_resumes_after_a_kill_and_outlasts_a_failover,
           times_begin_with_the_upgrade_and_end_with_a_compaction, bad_moments_are_refused,
           a_rough_time_brings_back_no_outdated_value, deletions_count_against_the_quota,
-          an_object_that_kubernetes_was_deleting_stays_deleted, lower_limits_make_smaller_transactions, the_partitions_are_undone_too])
+          an_object_that_kubernetes_was_deleting_stays_deleted, lower_limits_make_smaller_transactions, the_partitions_are_undone_too,
+          owners_come_back_before_the_keys_that_were_created_after_them])

@@ -22,6 +22,6 @@ run kv-methods --seeds 12 --double 100
 run components --seeds 25 --double 100
 for workload in commands hub-machine queries recall; do run "$workload" --seeds 6 --double 100; done
 for mutant in M530 M535 M540; do finds kv-models "$mutant" 24; done
-for mutant in M74 M78 M303 M320 M324 M325 M360 M424; do finds kv-machine "$mutant"; done
-finds kv-machine M313 8  # about two of three seeds find it
+for mutant in M78 M303 M320 M324 M325 M360 M424; do finds kv-machine "$mutant"; done
+for mutant in M74 M313; do finds kv-machine "$mutant" 8; done  # about two of three seeds find each
 for mutant in M75 M323 M350 M361 M363 M364; do finds kv-api "$mutant"; done
