@@ -115,6 +115,12 @@ class EntryResolution final {
           calls_.NameOf(node), " has not applied the entry, and may have crashed again (",
           retried.message(), "). No further member has tried it; run `lockstep doctor`"));
     }
+    // A member that has just started may have asked no peer yet, and has now passed a skip.
+    ASSIGN_OR_RETURN(const EntryViews later, Survey());
+    if (FindView(later, [](const EntryView& view) { return view.skipped_at > raft::Index(0); })) {
+      marks::Reach({"hold.retry_meets_skip"});
+      return Lift(later, /*has_aborted=*/false);
+    }
     return absl::StrCat("the entry ", token_, " is applied");
   }
 
