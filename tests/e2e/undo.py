@@ -134,7 +134,8 @@ def bad_moments_are_refused(tools, directory):
         for flags, words in ((["--since", "2027-01-05 14:03"], "no time zone"), (["--since", "2027-01-05T14:03:00"], "no time zone"),
                              (["--since", "yesterday"], "is not a revision"), (["--since", "0"], "from 1 on"),
                              (["--since", "2200-01-01T00:00Z"], "future"), (["--since", "99"], "future"),
-                             (["--since", "2", "--until", "1799169612"], "future"), (["--since", "2", "--until", "2200-01-01 00:00 UTC"], "future"),
+                             (["--since", "2", "--until", "1799169612"], "future"),
+                             (["--since", "2", "--until", "2200-01-01 00:00 UTC"], "future"),
                              (["--since", "4", "--until", "2"], "before --since"), (["--since", "2", "--until", ""], "is not a revision")):
             refusal = lockstep(tools, cluster, "undo", "--prefix", "k/", *flags, "--yes", code=2)
             check(words in refusal, refusal)
