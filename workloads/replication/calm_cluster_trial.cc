@@ -242,8 +242,14 @@ class CalmClusterTrial final {
         version <= common_version_ && (!migrates || model_.version == 2 || model_.CanMigrate());
     // It decides by what it has applied.
     Read(member, kPromptly);
+    // A follower may apply the new protocol first. The leader then drops the migration that it
+    // forwards, and it sends that again.
+    const bool may_resend =
+        sim::Exempts(migrates && &member != leader_ && member.replica().agreed_version() < version,
+                     {"exemption.follower_agrees_first"});
     Call(member, "an agreement", succeeds ? StatusCode::kOk : StatusCode::kFailedPrecondition,
-         kPromptly, [&](Fiber& fiber, Replica& replica, MonoTime deadline) {
+         may_resend ? Duration(Seconds(2)) : kPromptly,
+         [&](Fiber& fiber, Replica& replica, MonoTime deadline) {
            RETURN_IF_ERROR(migrates ? replica.FinishUpgrade(fiber, deadline)
                                     : replica.EnsureAgreed(fiber, version, deadline));
            trial_.Expect(replica.agreed_version() >= version, "a version is not agreed on");
