@@ -11,6 +11,7 @@
 #include "kv/undo/keyspace_history.h"
 #include "kv/undo/partition_history.h"
 #include "kv/undo/undo.h"
+#include "sim/cluster/exemptions.h"
 #include "workloads/cluster/conformance/methods/methods.h"
 #include "workloads/cluster/conformance/migration_clusters.h"
 
@@ -96,6 +97,43 @@ class UndoCommands final {
     api_.Expect(CountWrites(preview.plan()), std::ssize(Wanted(choice)));
     Apply(choice, preview.plan());
     Record();
+  }
+
+  void UndoBadWindow() {
+    using enum undo::Moment::Kind;
+    const undo::Present present = api_.ValueOf(history().ReadPresent(api_.fiber()));
+    const int64_t far = has_partitions_ ? Duration(Seconds(3600)).count() : 2;
+    const undo::Moment now{kAgo, api_.Between(0, 1)};
+    const undo::Moment future = api_.OneOf<undo::Moment>(
+        {{kRevision, present.revision + far}, {kTime, present.time_ms + 60'000}});
+    undo::Outcome outcome;
+    for (const undo::Request& bad :
+         {undo::Request{{}, future}, {{}, now, future}, {{}, now, undo::Moment{kRevision, 0}}})
+      api_.Require(absl::IsInvalidArgument(Run(bad, outcome)),
+                   "a refusal of a window that makes no sense");
+    api_.ExpectOk(Run({{}, now}, outcome));
+    api_.Require(ReadRows() == states_.back().rows, "no write for a bad or empty window");
+  }
+
+  // What the plan holds in memory comes back, and the error says where the rest begins.
+  void UndoBesideCompaction() {
+    if (has_partitions_) return;
+    PutAll();
+    const undo::Moment since = MomentAfter(states_.back(), 1);
+    const int64_t deleted = api_.Succeed("KV/DeleteRange", RangeOf("k0", "l")).header().revision();
+    Record();
+    const fiber::Event never;
+    undo::Undo undo(history(), {{"k0", "l"}, since}, never);
+    api_.ExpectOk(undo.MakePlan(api_.fiber(), true, [](const auto&, undo::Action) {}));
+    api_.Succeed("KV/Compact", Numbers(compacted_ = deleted));
+    const absl::Status applied = undo.Apply(api_.fiber(), [](const auto&, const auto&) {});
+    Record();
+    const auto count =
+        std::distance(states_.back().rows.lower_bound("k0"), states_.back().rows.end());
+    api_.Expect(static_cast<int64_t>(undo.outcome().written), count);
+    api_.Require(undo.plan().exceeds_memory ? absl::StrContains(applied.message(), "are not undone")
+                                            : applied.ok() && count == kUndoneKeys,
+                 "all keys, or the place of the rest, not " + applied.ToString());
   }
 
   // The user "u" may read and write the keys from "k" to "l".
@@ -295,14 +333,17 @@ class UndoCommands final {
     wanted = Wanted(choice);
   }
 
-  // The operator may interrupt it, and then runs it again with the revisions that it has printed.
+  // It may be interrupted, or a call may fail. The operator then runs it again with the revisions
+  // that it has printed.
   void Apply(const Choice& choice, const undo::Plan& plan) {
     const undo::Window window = plan.window;
     Writes wanted = Wanted(choice);
     fiber::Event stop;
     const size_t stops_at = api_.Below(6);
     size_t commits = 0;
-    endpoints_.intercept = [&](std::string_view method) {
+    int64_t good_calls = api_.Chance(40) ? api_.Between(0, 9) : INT64_MAX;
+    endpoints_.intercept = [&](std::string_view method) -> std::optional<edge::GrpcStatus> {
+      if (good_calls-- == 0) return edge::GrpcStatus{edge::GrpcCode::kDataLoss, "injected"};
       if (!method.ends_with("/Txn") && !method.ends_with("/Commit")) return std::nullopt;
       if (commits == 0) Disturb(choice, wanted);
       if (commits++ == stops_at) stop.Set();
@@ -316,7 +357,11 @@ class UndoCommands final {
     undo::Request again = choice.request;
     again.since = {undo::Moment::Kind::kRevision, window.after + 1};
     if (again.until) again.until = {undo::Moment::Kind::kRevision, window.until};
-    api_.ExpectOk(absl::IsCancelled(undone) && stop.is_set() ? Run(again, outcome) : undone);
+    api_.ExpectOk(
+        (absl::IsCancelled(undone) && stop.is_set()) ||
+                sim::Exempts(good_calls < 0 && !undone.ok(), {"exemption.injected_failure"})
+            ? Run(again, outcome)
+            : undone);
 
     const Rows rows = ReadRows();
     Rows expected = states_.back().rows;
@@ -379,6 +424,8 @@ void RunUndoCommands(ServedCluster& cluster) {
             {"delete", 15, &Self::Delete},
             {"lease", 8, &Self::ChangeLease},
             {"compact", 2, &Self::Compact},
+            {"bad window", 1, &Self::UndoBadWindow},
+            {"undo beside a compaction", 1, &Self::UndoBesideCompaction},
             {"undo", 12, &Self::Undo}});
   if (cluster.api.Chance(30)) return script.UndoBeyondQuota();
   script.UndoAsUser();
