@@ -99,6 +99,15 @@ def a_slow_migration_gets_its_time(tools, directory):
         check(versions(cluster.nodes[0]) == {3}, "a slot was left behind")
 
 
+def the_holds_outlast_a_slow_trial_before_the_protocol_rises(tools, directory):
+    with office(tools, directory, 3, has_slots=False) as cluster:
+        deploy(cluster.nodes, 1, [OLD_PROTOCOL])
+        must(cluster.nodes[0], "Set", show="0", code="slow")
+        deploy(cluster.nodes, 2)
+        wait_until("the upgrade", lambda: finish_slowly(tools, cluster), 200)
+        check(versions(cluster.nodes[0]) == {2}, "the command returned before the version rose")
+
+
 def the_old_command_outlasts_a_slow_migration_without_slots(tools, directory):
     with office(tools, directory, 3, has_slots=False) as cluster:
         deploy(cluster.nodes, 1, [OLD_PROTOCOL])
@@ -196,4 +205,5 @@ if __name__ == "__main__":
     main([a_failure_in_one_slot_leaves_all_at_the_old_version, a_slow_migration_gets_its_time, a_crashing_migration_ends_one_member,
           a_jump_over_a_long_conversion_needs_consent, an_index_answers_during_a_conversion,
           the_old_command_outlasts_a_slow_migration_without_slots, so_it_does_with_the_old_command_without_slots,
-          slots_refuse_a_protocol_that_lacks_them, writes_go_on_when_the_coordinator_dies_in_the_last_trial])
+          slots_refuse_a_protocol_that_lacks_them, writes_go_on_when_the_coordinator_dies_in_the_last_trial,
+          the_holds_outlast_a_slow_trial_before_the_protocol_rises])
