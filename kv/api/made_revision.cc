@@ -1,11 +1,9 @@
 #include "kv/api/made_revision.h"
 
-#include <google/protobuf/io/coded_stream.h>
-#include <google/protobuf/wire_format_lite.h>
-
 #include <string_view>
 
 #include "absl/functional/function_ref.h"
+#include "framework/gateway/wire_field.h"
 #include "kv/proto/rpc.pb.h"
 
 namespace lockstep::kv {
@@ -16,17 +14,9 @@ namespace {
 void VisitResponseFields(
     std::string_view message,
     absl::FunctionRef<void(int field, int64_t number, std::string_view bytes)> visit) {
-  using google::protobuf::internal::WireFormatLite;
-  google::protobuf::io::CodedInputStream in(reinterpret_cast<const uint8_t*>(message.data()),
-                                            static_cast<int>(message.size()));
-  uint64_t number = 0;
-  for (uint32_t tag = in.ReadTag(); tag != 0 && in.ReadVarint64(&number); tag = in.ReadTag()) {
-    std::string_view bytes;
-    if (WireFormatLite::GetTagWireType(tag) == WireFormatLite::WIRETYPE_LENGTH_DELIMITED) {
-      bytes = message.substr(static_cast<size_t>(in.CurrentPosition()), number);
-      in.Skip(static_cast<int>(bytes.size()));
-    }
-    visit(WireFormatLite::GetTagFieldNumber(tag), static_cast<int64_t>(number), bytes);
+  while (const auto field = gateway::FirstField(message)) {
+    visit(field->number, static_cast<int64_t>(field->value), field->payload);
+    message.remove_prefix(field->bytes.size());
   }
 }
 
