@@ -55,6 +55,10 @@ const EntryView* FindView(const EntryViews& views, const Predicate& holds) {
   return nullptr;
 }
 
+bool HasSkip(const EntryViews& views) {
+  return FindView(views, [](const EntryView& view) { return view.skipped_at > raft::Index(0); });
+}
+
 // A replica that is added after the entry gets no log from the held ones. So it can neither hear of
 // a decision nor reach the entry.
 bool MayReachEntry(const EntryViews& views, NodeId node, raft::Index entry) {
@@ -73,8 +77,7 @@ class EntryResolution final {
 
   absl::StatusOr<std::string> Skip() {
     ASSIGN_OR_RETURN(const EntryViews views, Survey());
-    if (FindView(views, &EntryView::has_crashed) == nullptr &&
-        FindView(views, [](const EntryView& view) { return view.skipped_at > raft::Index(0); }))
+    if (FindView(views, &EntryView::has_crashed) == nullptr && HasSkip(views))
       return absl::StrCat("the entry ", token_, " is skipped already");
     RETURN_IF_ERROR(CheckMaySkip(views));
     ASSIGN_OR_RETURN(const raft::Index prepared_at, Decide({EntryDecision::Verb::kPrepare}));
@@ -115,13 +118,9 @@ class EntryResolution final {
           calls_.NameOf(node), " has not applied the entry, and may have crashed again (",
           retried.message(), "). No further member has tried it; run `lockstep doctor`"));
     }
-    // A member that has just started may have asked no peer yet, and has now passed a skip.
-    ASSIGN_OR_RETURN(const EntryViews later, Survey());
-    if (FindView(later, [](const EntryView& view) { return view.skipped_at > raft::Index(0); })) {
-      marks::Reach({"hold.retry_meets_skip"});
-      return Lift(later, /*has_aborted=*/false);
-    }
-    return absl::StrCat("the entry ", token_, " is applied");
+    // After a known skip, this was another crash, and the first one must stay refused.
+    if (HasSkip(views)) return Applied();
+    return LiftUnheardSkip(crashed);
   }
 
  private:
@@ -142,6 +141,22 @@ class EntryResolution final {
     return calls_.Decide(fiber_, decision, deadline_);
   }
 
+  // A member that has just started may have asked no peer yet, and so its retry passes a skip.
+  absl::StatusOr<std::string> LiftUnheardSkip(const std::vector<NodeId>& retried) {
+    const EntryViews views = Survey().value_or(EntryViews());
+    if (HasSkip(views)) {
+      marks::Reach({"hold.retry_meets_skip"});
+      return Lift(views, /*has_aborted=*/false);
+    }
+    if (std::ranges::any_of(retried, [&](NodeId node) { return views.contains(node); }))
+      return Applied();
+    return absl::StrCat("the entry ", token_,
+                        " is no longer held, but no member has said whether it was skipped. If "
+                        "its calls are still refused, run this command again");
+  }
+
+  std::string Applied() const { return absl::StrCat("the entry ", token_, " is applied"); }
+
   absl::Status NotHeld() const {
     return absl::NotFoundError(absl::StrCat("no running member has crashed at the entry ", token_,
                                             "; `lockstep doctor` names the held entries"));
@@ -153,7 +168,7 @@ class EntryResolution final {
       AwaitKnown(lifted_at);
     } else if (has_aborted) {
       return absl::StrCat("the entry ", token_, " is no longer held");
-    } else if (!FindView(views, [](const EntryView& one) { return one.skipped_at.value() > 0; })) {
+    } else if (!HasSkip(views)) {
       return NotHeld();
     }
     return absl::StrCat("the entry ", token_,
