@@ -58,8 +58,8 @@ absl::StatusOr<Definitions> LoadDefinitions(Fiber& fiber, const machine::StoreVi
        rows->Next(fiber)) {
     const std::string name(rows->key().substr(prefix.size()));
     const size_t end = name.find('\0');
-    definitions[{name.substr(0, end), name.substr(end + 1)}] =
-        Document::FromBytes(std::string(rows->value()));
+    Document& spec = definitions[{name.substr(0, end), name.substr(end + 1)}];
+    ASSIGN_OR_RETURN(spec, ParseDocument(rows->value()));
   }
   RETURN_IF_ERROR(rows->status());
   return definitions;
@@ -125,10 +125,11 @@ absl::StatusOr<Document> ChangeHubCatalog(Fiber& fiber, machine::StoreTransactio
 absl::StatusOr<CollectionPolicy> ReadSharedPolicy(Fiber& fiber, const machine::StoreView& view,
                                                   std::string_view scope,
                                                   const std::string& collection) {
-  ASSIGN_OR_RETURN(
-      auto row, view.Get(fiber, machine::Column::kPrimary, DefinitionKey(scope, {collection, ""})));
+  ASSIGN_OR_RETURN(const auto row, view.Get(fiber, machine::Column::kPrimary,
+                                            DefinitionKey(scope, {collection, ""})));
   if (!row) return CollectionPolicy();
-  return ParsePolicySpec(Document::FromBytes(*std::move(row)));
+  ASSIGN_OR_RETURN(const Document spec, ParseDocument(*row));
+  return ParsePolicySpec(spec);
 }
 
 absl::StatusOr<bool> HasSharedIndex(Fiber& fiber, const machine::StoreView& view,

@@ -441,7 +441,7 @@ absl::StatusOr<HubReply> PutSchema(Fiber& fiber, const HubCall& call, const Clai
   const std::string key = SchemaKey(ScopeOf(tenant, space), collection);
   if (!fields.Has("schema")) {
     ASSIGN_OR_RETURN(const auto row, store.Get(fiber, Column::kPrimary, key));
-    const Document known = row ? Document::FromBytes(*row) : Document();
+    ASSIGN_OR_RETURN(const Document known, row ? ParseDocument(*row) : Document());
     return HubReply{200, Document{{"schema", Value(known)}}};
   }
   if (schema.empty()) {

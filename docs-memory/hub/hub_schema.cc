@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "docs-memory/bson/parse.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
@@ -19,7 +20,8 @@ absl::StatusOr<const Schema*> HubSchemas::Of(Fiber& fiber, const machine::StoreV
                      view.Get(fiber, machine::Column::kPrimary, SchemaKey(scope, collection)));
     std::optional<Schema> schema;
     if (row) {
-      ASSIGN_OR_RETURN(schema, Schema::Parse(*row));
+      ASSIGN_OR_RETURN(const Document rules, ParseDocument(*row));
+      ASSIGN_OR_RETURN(schema, Schema::Parse(rules.view()));
     }
     known = known_.emplace(collection, std::move(schema)).first;
   }

@@ -29,8 +29,10 @@ absl::StatusOr<TokenFilters> TokenFilters::Load(Fiber& fiber, const machine::Sto
   TokenFilters loaded;
   loaded.ids_ = claims.filters;
   for (const uint64_t id : claims.filters) {
-    ASSIGN_OR_RETURN(auto row, view.Get(fiber, machine::Column::kPrimary, FilterKey(scope, id)));
-    if (row) loaded.texts_.push_back(Document::FromBytes(*std::move(row)));
+    ASSIGN_OR_RETURN(const auto row,
+                     view.Get(fiber, machine::Column::kPrimary, FilterKey(scope, id)));
+    if (!row) continue;
+    ASSIGN_OR_RETURN(loaded.texts_.emplace_back(), ParseDocument(*row));
   }
   for (const Document& text : loaded.texts_) {
     auto filter = Filter::Parse(text.view(), FilterWords::kPortable);
