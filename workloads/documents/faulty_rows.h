@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "framework/base/checksum.h"
 #include "framework/base/status_macros.h"
 #include "framework/machine/ordered_store.h"
 
@@ -41,6 +42,7 @@ class FaultyRows final : public machine::OrderedStore {
   bool commits_fail = false;
   bool flushes_fail = false;
   int failing_read = 0;  // counts from 1, as `reads` does
+  int short_read = 0;    // that read gets only the beginning of its value
   int reads = 0;         // each Get, and each move of an iterator
   int commits = 0;
   int flushes = 0;
@@ -50,6 +52,11 @@ class FaultyRows final : public machine::OrderedStore {
   using Row = absl::StatusOr<std::optional<std::string>>;
 
   absl::Status CountRead() { return ++reads == failing_read ? Fault() : absl::OkStatus(); }
+
+  // The length depends on the value, so that a run needs no draw for it.
+  static std::string_view Shortened(std::string_view value) {
+    return value.substr(0, value.empty() ? 0 : base::Checksum64(value) % value.size());
+  }
 
   class Iterator final : public machine::Iterator {
    public:
@@ -69,17 +76,21 @@ class FaultyRows final : public machine::OrderedStore {
     }
     bool Valid() const override { return status_.ok() && inner_->Valid(); }
     std::string_view key() const override { return inner_->key(); }
-    std::string_view value() const override { return inner_->value(); }
+    std::string_view value() const override {
+      return is_short_ ? Shortened(inner_->value()) : inner_->value();
+    }
     absl::Status status() const override { return status_.ok() ? inner_->status() : status_; }
 
    private:
     bool Moves() {
       status_.Update(owner_.CountRead());
+      is_short_ = owner_.reads == owner_.short_read;
       return status_.ok();
     }
     const std::unique_ptr<machine::Iterator> inner_;
     FaultyRows& owner_;
     absl::Status status_;
+    bool is_short_ = false;
   };
 
   template <typename Base>
@@ -87,7 +98,10 @@ class FaultyRows final : public machine::OrderedStore {
     View(std::unique_ptr<Base> view, FaultyRows& rows) : inner(std::move(view)), owner(rows) {}
     Row Get(Fiber& fiber, Column column, std::string_view key) const override {
       RETURN_IF_ERROR(owner.CountRead());
-      return inner->Get(fiber, column, key);
+      const bool is_short = owner.reads == owner.short_read;
+      Row row = inner->Get(fiber, column, key);
+      if (is_short && row.ok() && *row) (*row)->resize(Shortened(**row).size());
+      return row;
     }
     std::unique_ptr<machine::Iterator> NewIterator(Column column) const override {
       return std::make_unique<Iterator>(inner->NewIterator(column), owner);

@@ -2,9 +2,11 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "docs-memory/bson/error.h"
 #include "docs-memory/bson/json.h"
 #include "docs-memory/hub/hub_gate.h"
 #include "docs-memory/hub/hub_request.h"
+#include "framework/base/checksum.h"
 #include "framework/base/status_macros.h"
 #include "framework/members/member_book.h"
 #include "workloads/documents/faulty_rows.h"
@@ -205,6 +207,19 @@ std::string LoneHub::RunWithFailingReads(Work work) {
   return result;
 }
 
+// A row may end after any of its optional fields, so the work may also succeed.
+void LoneHub::RunWithShortRow(Work work) {
+  FaultyRows faulty(store_);
+  const auto rows = faulty.Group(GroupId(1));
+  const uint64_t choice = base::Checksum64(turns_.Must(work(*rows))) + status.applied.value();
+  if (faulty.reads == 0) return;
+  faulty.short_read =
+      faulty.reads + 1 + static_cast<int>(choice % static_cast<uint64_t>(faulty.reads));
+  const absl::Status outcome = work(*rows).status();
+  turns_.Expect(outcome.ok() || absl::IsDataLoss(outcome) || CodeOf(outcome) == "E_BSON",
+                "a truncated row gives another error", outcome.ToString());
+}
+
 absl::StatusOr<std::string> LoneHub::Propose(Fiber& fiber, std::string command, MonoTime,
                                              machine::Purpose) {
   RETURN_IF_ERROR(MaybeFail());
@@ -212,10 +227,12 @@ absl::StatusOr<std::string> LoneHub::Propose(Fiber& fiber, std::string command, 
     command = With(Document::FromBytes(command), "space_limit", trim_limit).bytes();
   std::optional<std::string> twin;
   if (turns_.OneIn(3)) {
-    twin = RunWithFailingReads([&](machine::GroupStore& rows) {
+    const auto apply = [&](machine::GroupStore& rows) {
       LoneEntry entry(*this, rows);
       return HubMachine().Apply(fiber, command, entry);
-    });
+    };
+    twin = RunWithFailingReads(apply);
+    RunWithShortRow(apply);
   }
   LoneEntry entry(*this, *rows_);
   std::string result = turns_.Must(machine_.Apply(fiber, command, entry));
@@ -233,8 +250,11 @@ absl::StatusOr<std::string> LoneHub::Query(Fiber& fiber, std::string request, re
   const auto query = [&](machine::GroupStore& rows) {
     return machine_.Query(fiber, request, *rows.Snapshot());
   };
-  if (turns_.OneIn(8)) return RunWithFailingReads(query);
-  return query(*rows_);
+  if (!turns_.OneIn(8)) return query(*rows_);
+  RunWithShortRow([&](machine::GroupStore& rows) {
+    return HubMachine().Query(fiber, request, *rows.Snapshot());
+  });
+  return RunWithFailingReads(query);
 }
 
 absl::StatusOr<raft::Index> LoneHub::AwaitApplied(Fiber& fiber, raft::Index at_least,

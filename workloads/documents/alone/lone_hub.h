@@ -2,7 +2,8 @@
 // sets.
 //
 // Some commands and queries first run on a twin without caches, which must give the same result,
-// and must fail when one of its reads does. The machine's invariants hold after each command.
+// must fail when one of its reads does, and must not crash on a truncated row. The machine's
+// invariants hold after each command.
 #ifndef LOCKSTEP_WORKLOADS_DOCUMENTS_ALONE_LONE_HUB_H_
 #define LOCKSTEP_WORKLOADS_DOCUMENTS_ALONE_LONE_HUB_H_
 
@@ -79,6 +80,7 @@ class LoneHub final : private replica::GroupClient, private runtime::Clock {
   LoneHub(Turns& turns, std::unique_ptr<replica::ShardDirectory> shards);
   absl::Status MaybeFail();
   std::string RunWithFailingReads(Work work);
+  void RunWithShortRow(Work work);
 
   Turns& turns_;
   const std::unique_ptr<replica::ShardDirectory> shards_;

@@ -17,6 +17,8 @@ sim::RunOptions ChooseRun(uint64_t seed);
 void RunProtocol(Turns& turns);
 // Concurrent edits of fields against multi-value registers.
 void RunMerges(Turns& turns);
+// Stores change a memory's tags, vector, owner and shape at once.
+void RunMergeRules(Turns& turns);
 // Stores correct texts and change other fields, while their hub is restored.
 void RunCorrections(Turns& turns);
 // A restore loses a purge, and the document is written again before stores repeat it.
@@ -25,6 +27,8 @@ void RunLostPurges(Turns& turns);
 void RunFloods(Turns& turns);
 // Each turn has a new hub, and tries its settings over their ranges or one of its limits.
 void RunLimits(Turns& turns);
+// Each turn has a new hub, and tries a rule of its API, its memory budget or its own check.
+void RunApiRules(Turns& turns);
 // Every route of the OpenAPI document, with drawn tokens, fields and limits.
 void RunRoutes(Turns& turns);
 // Stores whose reads fail sync with a hub whose answers are lost or malformed.
