@@ -397,11 +397,23 @@ absl::StatusOr<HubReply> ReadDevice(Fiber& fiber, const HubCall& call, const Cla
                                     const machine::StoreView& view) {
   const auto push = DecodePushRequest(call.body.view());
   if (!push.ok()) return Malformed(push.status());
-  if (auto refusal = CheckScope(claims, kMayPush, push->tenant, push->space, push->node))
+  if (auto refusal = CheckScope(claims, kMayPull, push->tenant, push->space, push->node))
     return *std::move(refusal);
   const std::string key = NodeKey(ScopeOf(push->tenant, push->space), push->node);
   ASSIGN_OR_RETURN(const auto row, view.Get(fiber, Column::kPrimary, key));
   return row ? HubReply() : Refuse(404, "E_NOT_FOUND", "there is no such store");
+}
+
+// An erasure must reach a store that may only pull, also after its token is revoked. The row has no
+// time, so retention does not wait for that store.
+absl::Status NoteReader(Fiber& fiber, const Claims& claims, const PushRequest& report,
+                        machine::StoreTransaction& store) {
+  if (CheckScope(claims, kMayPull, report.tenant, report.space, report.node))
+    return absl::OkStatus();
+  const std::string key = NodeKey(ScopeOf(report.tenant, report.space), report.node);
+  ASSIGN_OR_RETURN(const auto row, store.Get(fiber, Column::kPrimary, key));
+  if (!row) store.Put(Column::kPrimary, key, EncodeHubNode({}));
+  return absl::OkStatus();
 }
 
 // Its id is made of what it says: the same filter is registered once, and never changes.
@@ -741,6 +753,8 @@ absl::StatusOr<HubReply> HubMachine::Push(Fiber& fiber, const HubCall& call,
   };
   if (auto refusal =
           CheckScope(admission.claims, kMayPush, request->tenant, request->space, request->node)) {
+    if (context.machine_version() >= kHubTrimVersion)
+      RETURN_IF_ERROR(NoteReader(fiber, admission.claims, *request, store));
     return refuse(*std::move(refusal));
   }
   ASSIGN_OR_RETURN(const uint64_t epoch, EpochOf(fiber, store));
@@ -902,11 +916,12 @@ absl::StatusOr<HubReply> HubMachine::Answer(Fiber& fiber, const HubCall& call,
   if (call.what == "pull") return ReadPull(fiber, call, admission.claims, view);
   if (call.what == "screen") return ScreenPush(fiber, call, admission.claims, view);
   if (call.what == "push-growth" || call.what == "commit-growth") {
-    ASSIGN_OR_RETURN(const access::Growth growth,
+    ASSIGN_OR_RETURN(const access::WriteEffect effect,
                      call.what == "push-growth"
-                         ? GrowthOfPush(fiber, view, admission.claims, call.body)
-                         : GrowthOfCommit(fiber, view, call.body));
-    return HubReply{200, Document{{"growth", Value(static_cast<int64_t>(growth))}}};
+                         ? EffectOfPush(fiber, view, admission.claims, call.body)
+                         : EffectOfCommit(fiber, view, call.body));
+    return HubReply{200, Document{{"growth", static_cast<int64_t>(effect.growth)},
+                                  {"added", effect.added_bytes}}};
   }
   if (call.what == "lineage") return ReadLineage(fiber, call, admission.claims, view);
   if (call.what == "device") return ReadDevice(fiber, call, admission.claims, view);

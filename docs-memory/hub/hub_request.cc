@@ -126,7 +126,8 @@ std::string_view MethodsOf(std::string_view path) {
   return ApiCallOf(path).empty() ? kRead : kWrite;
 }
 
-Document FirstOf(const Document& envelope) {
+Document FirstOf(const Document& envelope, size_t bytes_max) {
+  bytes_max = std::min(bytes_max, kEntryBytesMax());
   std::string bytes;
   Writer writer(bytes);
   ElementReader reader(envelope.view());
@@ -141,7 +142,7 @@ Document FirstOf(const Document& envelope) {
     ElementReader changes(element.value);
     Element change;
     for (size_t i = 0; changes.Next(&change); ++i) {
-      if (i > 0 && bytes.size() - start + change.value.bytes.size() > kEntryBytesMax()) break;
+      if (i > 0 && bytes.size() - start + change.value.bytes.size() > bytes_max) break;
       if (change.value.is(Type::kDocument) && change.value.bytes.size() > kChangeBytesMax) {
         const size_t one = writer.Begin(std::to_string(i), Type::kDocument);
         ElementReader fields(change.value);

@@ -51,8 +51,9 @@ absl::StatusOr<Document> EnvelopeOf(const edge::HttpRequest& request);
 absl::StatusOr<Document> EnvelopeOfQuery(const edge::HttpRequest& request);
 // "/v1/docs/{coll}/{id}": the id is Extended JSON, or else a string.
 absl::StatusOr<Document> EnvelopeOfPath(const edge::HttpRequest& request);
-// A push with as many of its changes as fit into an entry of the log.
-Document FirstOf(const Document& envelope);
+// A push with as many of its changes as fit into an entry of the log and into `bytes_max`, and at
+// least one.
+Document FirstOf(const Document& envelope, size_t bytes_max = SIZE_MAX);
 
 }  // namespace lockstep::docs
 

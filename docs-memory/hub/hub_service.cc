@@ -241,18 +241,22 @@ HubReply HubService::Propose(Fiber& fiber, const HubCall& call) {
 
 HubReply HubService::ProposeWrite(Fiber& fiber, const HubCall& call, const Claims& claims) {
   std::optional<HubReply> examined;
-  const auto examine = [&]() -> absl::StatusOr<access::Growth> {
+  const auto in_flight = std::make_shared<char>();
+  const auto examine = [&]() -> absl::StatusOr<access::WriteEffect> {
     if (!examined) {
       const HubCaller caller{call.token_hash, call.vouched};
       examined = AskFreshly(fiber, caller.Call(call.what + "-growth", call.body));
     }
     if (examined->status != 200) return absl::AbortedError("the reply is the answer");
-    return static_cast<access::Growth>(examined->body.Find("growth")->int64());
+    access::WriteEffect effect(static_cast<access::Growth>(examined->body.Find("growth")->int64()),
+                               examined->body.Find("added")->int64());
+    effect.in_flight = in_flight;
+    return effect;
   };
   const std::string space = Fields(call.body.view()).StringOr("ns", "");
-  // Apply refuses it, and a made-up name must not get an account.
+  // Apply refuses it and at most notes the device. A made-up name must not get an account.
   if (space_quota_.is_on() && CheckScope(claims, kMayPush, claims.tenant, space, 0))
-    return Propose(fiber, call);
+    return ProposeWithMetadata(fiber, call, claims);
   struct Limit final {
     access::Quota& quota;
     std::string owner;
@@ -273,7 +277,7 @@ HubReply HubService::ProposeWrite(Fiber& fiber, const HubCall& call, const Claim
     return Fail(
         507, "E_QUOTA",
         absl::StrCat(limit.name, " has reached its quota of ", limit.quota.bytes_max(),
-                     " bytes: ", limit.remedy,
+                     " bytes, or would with this write: ", limit.remedy,
                      call.what == "push" ? ". The changes stay queued in the store, and its later "
                                            "deletions wait behind them until they free as much"
                                          : ""));
@@ -356,6 +360,15 @@ HubReply HubService::Push(Fiber& fiber, const edge::HttpRequest& request, const 
     if (HubReply screened = Screen(fiber, call); screened.status != 200) return screened;
   }
   HubReply reply = ProposeWrite(fiber, call, *granted);
+  if (CodeIn(reply) == "E_QUOTA") {
+    // Its first changes may still fit. The store pushes the others again.
+    Document fewer = FirstOf(call.body, SmallestQuotaMargin());
+    if (fewer != call.body) {
+      HubCall shorter = call;
+      shorter.body = std::move(fewer);
+      reply = ProposeWrite(fiber, shorter, *granted);
+    }
+  }
   // The deletion of an id that the hub lacks must not hold up those that free space.
   if (auto deletions =
           CodeIn(reply) == "E_QUOTA" ? AsDeletionsOverQuota(call.body) : std::nullopt) {
@@ -366,6 +379,14 @@ HubReply HubService::Push(Fiber& fiber, const edge::HttpRequest& request, const 
       reply = ProposeWithMetadata(fiber, call, *granted);
   }
   return ProtectOlderStore(fiber, request, caller, pulled, std::move(reply));
+}
+
+size_t HubService::SmallestQuotaMargin() const {
+  int64_t bytes = INT64_MAX;
+  for (const access::Quota* const quota : {&space_quota_, &tenant_quota_, &quota_}) {
+    if (quota->is_on()) bytes = std::min(bytes, quota->margin());
+  }
+  return static_cast<size_t>(bytes);
 }
 
 // It refuses only until the hub's first upgrade, so it waits once if that is about to happen.
@@ -408,7 +429,7 @@ HubReply HubService::Pull(Fiber& fiber, const edge::HttpRequest& request, const 
   if (!pull.ok()) return Malformed(pull.status());
   const HubCall call = caller.Call("pull", *std::move(envelope));
   if (auto too_fast = Throttle(fiber, caller)) return *std::move(too_fast);
-  if (pull->since == 0 && pull->node != 0 && !caller.vouched.empty()) {
+  if (pull->since == 0 && pull->node != 0) {
     if (HubReply known = NoteDevice(fiber, caller, *pull); known.status >= 500) return known;
   }
   HubReply reply = pull->is_linear ? AskFreshly(fiber, call) : AwaitNews(fiber, call, *pull);

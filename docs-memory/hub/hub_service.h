@@ -149,6 +149,7 @@ class HubService final : public edge::HttpHandler {
   // The same for a push or a commit, unless a quota forbids it.
   HubReply ProposeWrite(Fiber& fiber, const HubCall& call, const Claims& claims);
   // Proposes the call, unless the namespace has too much metadata (CountMetadataBytes).
+  size_t SmallestQuotaMargin() const;
   HubReply ProposeWithMetadata(Fiber& fiber, const HubCall& call, const Claims& claims);
   absl::StatusOr<int64_t> AskBytes(const char* query, Fiber& fiber, const std::string& owner);
   // `owner`: see CountHubBytes.

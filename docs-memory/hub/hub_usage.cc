@@ -75,8 +75,8 @@ absl::StatusOr<int64_t> CountHubBytes(Fiber& fiber, const machine::StoreView& vi
   }
 }
 
-absl::StatusOr<access::Growth> GrowthOfPush(Fiber& fiber, const machine::StoreView& view,
-                                            const Claims& claims, const Document& body) {
+absl::StatusOr<access::WriteEffect> EffectOfPush(Fiber& fiber, const machine::StoreView& view,
+                                                 const Claims& claims, const Document& body) {
   const auto push = DecodePushRequest(body.view());
   if (!push.ok() || CheckScope(claims, kMayPush, push->tenant, push->space, push->node))
     return access::Growth::kNone;
@@ -86,6 +86,7 @@ absl::StatusOr<access::Growth> GrowthOfPush(Fiber& fiber, const machine::StoreVi
   ASSIGN_OR_RETURN(const HubNode node, row ? DecodeHubNode(*row) : HubNode());
   size_t added = 0;
   size_t freed = 0;
+  int64_t net = 0;
   std::map<std::string, size_t> sizes;  // of the documents, after the changes so far
   for (const PushChange& change : push->changes) {
     if (change.is_skipped || change.number <= node.last) continue;
@@ -103,24 +104,36 @@ absl::StatusOr<access::Growth> GrowthOfPush(Fiber& fiber, const machine::StoreVi
       }
     }
     if (head.deleted) freed += size->second;
+    net -= static_cast<int64_t>(size->second);
     size->second = head.deleted ? 0 : head.document.size();
     added += size->second;
+    net += static_cast<int64_t>(size->second);
   }
   if (added == 0) return access::Growth::kNone;
   // A store pushes in order, so its deletions queue behind the change that was refused.
-  if (Fields(body.view()).BoolOr("deletions_follow", false)) return access::Growth::kCleanup;
-  return freed >= added ? access::Growth::kCleanup : access::Growth::kData;
+  const bool cleans_up = freed >= added || Fields(body.view()).BoolOr("deletions_follow", false);
+  return access::WriteEffect(cleans_up ? access::Growth::kCleanup : access::Growth::kData, net);
 }
 
-absl::StatusOr<access::Growth> GrowthOfCommit(Fiber& fiber, const machine::StoreView& view,
-                                              const Document& body) {
+absl::StatusOr<access::WriteEffect> EffectOfCommit(Fiber& fiber, const machine::StoreView& view,
+                                                   const Document& body) {
   const auto commit = DecodeHubCommit(body);
   const auto writes = [](const CommitEdit& edit) { return edit.document.has_value(); };
   if (!commit.ok() || std::ranges::none_of(commit->edits, writes)) return access::Growth::kNone;
-  if (commit->request_id.empty()) return access::Growth::kData;
-  const std::string key = HubReceiptKey(ScopeOf(commit->tenant, commit->space), commit->request_id);
-  ASSIGN_OR_RETURN(const auto receipt, ReadHubReceipt(fiber, view, key));
-  return receipt ? access::Growth::kNone : access::Growth::kData;
+  const std::string scope = ScopeOf(commit->tenant, commit->space);
+  if (!commit->request_id.empty()) {
+    ASSIGN_OR_RETURN(const auto receipt,
+                     ReadHubReceipt(fiber, view, HubReceiptKey(scope, commit->request_id)));
+    if (receipt) return access::Growth::kNone;
+  }
+  int64_t net = 0;
+  for (const CommitEdit& edit : commit->edits) {
+    ASSIGN_OR_RETURN(const Heads heads,
+                     ReadHubHeads(fiber, view, scope, commit->collection, edit.id));
+    if (!heads.all.empty()) net -= std::ssize(heads.winner()->document);
+    if (edit.document) net += std::ssize(edit.document->bytes());
+  }
+  return access::WriteEffect(access::Growth::kData, net);
 }
 
 absl::StatusOr<int64_t> CountMetadataBytes(Fiber& fiber, const machine::StoreView& view,

@@ -27,10 +27,10 @@ absl::StatusOr<int64_t> CountHubBytes(Fiber& fiber, const machine::StoreView& vi
                                       std::string_view owner);
 
 // Of the body of a command. A repetition adds nothing, nor does what Apply refuses whole.
-absl::StatusOr<access::Growth> GrowthOfPush(Fiber& fiber, const machine::StoreView& view,
-                                            const Claims& claims, const Document& body);
-absl::StatusOr<access::Growth> GrowthOfCommit(Fiber& fiber, const machine::StoreView& view,
-                                              const Document& body);
+absl::StatusOr<access::WriteEffect> EffectOfPush(Fiber& fiber, const machine::StoreView& view,
+                                                 const Claims& claims, const Document& body);
+absl::StatusOr<access::WriteEffect> EffectOfCommit(Fiber& fiber, const machine::StoreView& view,
+                                                   const Document& body);
 
 // The rows of a scope that are no documents and cannot be trimmed without breaking a promise:
 // devices, their unconfirmed verdicts, receipts, filters and schemas.

@@ -96,8 +96,15 @@ HubReply HubService::NoteDevice(Fiber& fiber, const HubCaller& caller, const Pul
   if (HubReply known = Ask(fiber, call); known.status != 404) return known;
   call.what = "push";
   call.salt = environment_.random.Draw("hub.epoch") >> 1;
-  const auto claims = DecodeClaims(caller.vouched.view());
-  return claims.ok() ? ProposeWithMetadata(fiber, call, *claims) : Malformed(claims.status());
+  const bool is_jwt = !caller.vouched.empty();
+  HubReply granted = is_jwt ? HubReply{200, caller.vouched} : AskClaims(fiber, caller);
+  if (granted.status != 200) return granted;
+  const auto claims = DecodeClaims(granted.body.view());
+  if (!claims.ok()) return Malformed(claims.status());
+  if (is_jwt) return ProposeWithMetadata(fiber, call, *claims);
+  // The hub refuses a reader's push, but notes its store. A full hub must still serve it.
+  if ((claims->permissions & kMayPush) == 0) ProposeWithMetadata(fiber, call, *claims);
+  return {};
 }
 
 // POST /v1/users/erase {tenant, ns or subject, wait_ms?, force?}

@@ -20,6 +20,8 @@ constexpr Duration kFindingWait = Milliseconds(250);
 constexpr int64_t kCountPauseFactor = 9;
 // Other members admit writes too, and rows are larger than requests.
 constexpr int64_t kAllowanceShare = 8;
+constexpr int64_t kMarginShare = 4;
+constexpr int64_t kMarginBytesMin = int64_t{64} * 1024;
 
 }  // namespace
 
@@ -38,12 +40,15 @@ absl::StatusOr<int64_t> CountRowBytes(Fiber& fiber, const machine::StoreView& vi
   }
 }
 
+int64_t Quota::margin() const { return std::max(bytes_max_ / kMarginShare, kMarginBytesMin); }
+
 absl::StatusOr<bool> Quota::Admit(Fiber& fiber, const std::string& owner, size_t bytes,
-                                  absl::FunctionRef<absl::StatusOr<Growth>()> examine) {
+                                  absl::FunctionRef<absl::StatusOr<WriteEffect>()> examine) {
   if (!is_on()) return true;
   Account& account = accounts_[owner];
   if (account.allowance <= static_cast<int64_t>(bytes)) {
-    ASSIGN_OR_RETURN(const Growth growth, examine());
+    ASSIGN_OR_RETURN(const WriteEffect effect, examine());
+    const Growth growth = effect.growth;
     if (growth == Growth::kNone) return true;
     const uint64_t awaited = RequestCount(owner, account);
     const MonoTime deadline = fiber.now() + kCountWait;
@@ -51,7 +56,14 @@ absl::StatusOr<bool> Quota::Admit(Fiber& fiber, const std::string& owner, size_t
     const bool waits = growth == Growth::kData || account.used / 2 >= bytes_max_;
     while (waits && account.ended < awaited && counted_.Wait(fiber, deadline)) {
     }
-    if (account.used / (growth == Growth::kCleanup ? 2 : 1) >= bytes_max_) return false;
+    const int64_t factor = growth == Growth::kCleanup ? 2 : 1;
+    if (account.used / factor >= bytes_max_) return false;
+    if (effect.added_bytes > 0) {
+      const int64_t after = account.used + account.added + effect.added_bytes;
+      if ((after - margin()) / factor > bytes_max_) return false;
+      account.added += effect.added_bytes;
+      account.in_flight.push_back(effect);
+    }
   } else if (fiber.now() >= account.fresh_until && account.ended == account.requested) {
     RequestCount(owner, account);
   }
@@ -105,6 +117,10 @@ void Quota::Run(Fiber& fiber) {
     Account& account = accounts_.at(queue_.front());
     const MonoTime began = fiber.now();
     const int64_t allowance = account.allowance;
+    std::erase_if(account.in_flight,
+                  [](const WriteEffect& one) { return one.in_flight.expired(); });
+    int64_t counted = account.added;
+    for (const WriteEffect& one : account.in_flight) counted -= one.added_bytes;
     ++account.started;
     if (base::AreCostlyChecksOn())
       CHECK_EQ(account.started, account.requested) << "an owner is not queued once per count";
@@ -116,6 +132,7 @@ void Quota::Run(Fiber& fiber) {
     account.used = *used;
     // The count lacks what was admitted meanwhile.
     account.allowance += (bytes_max_ - *used) / kAllowanceShare - allowance;
+    account.added -= counted;
     account.fresh_until = fiber.now() + kCountLasts;
     fiber.SleepFor((fiber.now() - began) * kCountPauseFactor);
   }

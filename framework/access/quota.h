@@ -2,7 +2,8 @@
 //
 // It counts rows and not files, so a deletion makes room at once. Counting reads all those rows. It
 // runs in the background while clients write, for at most a tenth of the time. The rows can exceed
-// the limit by what members admit between two counts.
+// the limit by what members admit between two counts. For writes whose size is known, each member
+// keeps that within a margin.
 #ifndef LOCKSTEP_FRAMEWORK_ACCESS_QUOTA_H_
 #define LOCKSTEP_FRAMEWORK_ACCESS_QUOTA_H_
 
@@ -10,6 +11,7 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -31,6 +33,16 @@ enum class Growth {
   kData,     // admitted below the limit
 };
 
+struct WriteEffect final {
+  // NOLINTNEXTLINE(google-explicit-constructor): most callers know only the kind.
+  WriteEffect(Growth kind, int64_t bytes = 0) : growth(kind), added_bytes(bytes) {}
+
+  Growth growth;
+  int64_t added_bytes;  // minus those that it replaces or deletes; 0 if that is unknown
+  // The caller holds this until the write has ended. A count that begins earlier may miss it.
+  std::weak_ptr<void> in_flight = {};
+};
+
 // Of the keys with the prefix, and their values. Suspends.
 absl::StatusOr<int64_t> CountRowBytes(Fiber& fiber, const machine::StoreView& view,
                                       machine::Column column, std::string_view prefix);
@@ -44,10 +56,12 @@ class Quota final {
 
   bool is_on() const { return bytes_max_ > 0; }
   int64_t bytes_max() const { return bytes_max_; }
+  // How far a write may take an owner beyond the limit.
+  int64_t margin() const;
   // Whether a write of about `bytes` may be proposed. Unless there is clearly room, it calls
   // `examine`, which must first catch up with the leader, and whose error it returns. Suspends.
   absl::StatusOr<bool> Admit(Fiber& fiber, const std::string& owner, size_t bytes,
-                             absl::FunctionRef<absl::StatusOr<Growth>()> examine);
+                             absl::FunctionRef<absl::StatusOr<WriteEffect>()> examine);
   // Reports the owner "" if it uses more than 90 %, or will soon use all. Waits briefly for a new
   // count. Suspends.
   void Examine(Fiber& fiber, std::vector<Condition>& conditions);
@@ -58,8 +72,10 @@ class Quota final {
 
  private:
   struct Account final {
-    int64_t used = 0;       // at the last count
-    int64_t allowance = 0;  // admitted without waiting for the next
+    int64_t used = 0;                    // at the last count
+    int64_t allowance = 0;               // admitted without waiting for the next
+    int64_t added = 0;                   // by examined writes that the last count may lack
+    std::vector<WriteEffect> in_flight;  // those of them that were not seen to end
     MonoTime fresh_until;
     uint64_t requested = 0;  // counts, as the next two
     uint64_t started = 0;

@@ -56,6 +56,17 @@ void UseQuota(Script& script) {
   can_count = true;
   used = 200;
   script.Require(admits(200, Growth::kData), "a deletion makes room at once");
+  // No count sees the first of these writes until it has ended.
+  auto in_flight = std::make_shared<char>();
+  access::WriteEffect large(Growth::kData, quota.margin());
+  large.in_flight = in_flight;
+  for (const bool fits : {true, false}) {
+    script.Expect(script.ValueOf(quota.Admit(script.fiber(), "", 200, [&] { return large; })),
+                  fits);
+  }
+  in_flight.reset();
+  script.Require(script.ValueOf(quota.Admit(script.fiber(), "", 200, [&] { return large; })),
+                 "a write that has ended keeps no room");
   quota.Examine(script.fiber(), conditions);
   used = limit;
   const Duration pause = Milliseconds(script.OneOf({0, 1100}));
