@@ -95,6 +95,7 @@ absl::Status RunSyncStatus(CommandContext& context, const CommandCall&, Writer& 
   ASSIGN_OR_RETURN(const SyncReport report, context.store.SyncProgress());
   reply.AppendBool("running", report.is_running);
   reply.AppendBool("caughtUp", report.is_caught_up);
+  if (report.state.scope != nullptr) reply.Append("scope", report.state.scope->Describe().ref());
   AppendSyncCounts(report, reply);
   if (!report.last_failure.ok()) {
     const size_t failure = reply.Begin("lastFailure", Type::kDocument);

@@ -32,6 +32,13 @@ await late.sync(hub, { ...scope, live: true, token: () => tokens.shift() ?? Prom
 tokens.push(lasting);
 await until(() => late.collection("notes").findOne({}));
 await late.close();
+const widened = await open("widened");
+const answers = [null, "refused", lasting];
+await widened.sync(hub, { ...scope, live: true, filter: { _id: 0 }, token: () => (answers.length > 0 ? answers.shift() : lasting) });
+await widened.sync(hub, { ...scope, filter: {}, token: lasting });
+await until(async () => answers.length === 0 && (await widened.syncStatus()).caughtUp);
+assert.ok(await widened.collection("notes").findOne({}), "a renewal brings back the old filter");
+await widened.close();
 await post("/v1/users/erase", admin, { tenant: "acme", subject: "ann@example.com" });
 await until(async () => (await store.syncStatus()).lastFailure?.code === "E_ERASED" && !(await notes.findOne({})));
 await store.stopSync();

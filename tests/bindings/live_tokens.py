@@ -35,6 +35,16 @@ with Store("live") as store:
         late.sync(hub, tokens.pop, live=True, **scope)
         tokens.append(lasting)
         until(lambda: late.notes.find_one())
+    with Store("widened") as widened:
+        asked = []
+
+        def get_token():
+            asked.append(None)
+            return [None, "refused"][len(asked) - 1] if len(asked) < 3 else lasting
+        widened.sync(hub, get_token, live=True, filter={"_id": 0}, **scope)
+        widened.sync(hub, lasting, filter={}, **scope)
+        until(lambda: len(asked) >= 3 and widened.sync_status()["caughtUp"])
+        assert widened.notes.find_one(), "a renewal brings back the old filter"
     post("/v1/users/erase", admin, tenant="acme", subject="ann@example.com")
     until(lambda: store.sync_status().get("lastFailure", {}).get("code") == "E_ERASED" and not store.notes.find_one())
     store.stop_sync()

@@ -1,6 +1,7 @@
 // Syncs with the JWTs of an application. python/lockstep_docs/tokens.py does the same.
 import { createHash } from "node:crypto";
 import { setTimeout } from "node:timers/promises";
+import { isDeepStrictEqual } from "node:util";
 import type { Document } from "bson";
 import type { Connection } from "./connection";
 import { hasCode } from "./errors";
@@ -30,9 +31,15 @@ function renewalTime(token: string): number {
   return performance.now() + (left > 0 ? (left * 2) / 3 : RETRY_MS);
 }
 
+async function ask(getToken: TokenSource): Promise<string> {
+  const token = await getToken();
+  if (!token) throw new TypeError(`the token function returned ${JSON.stringify(token)}`);
+  return token;
+}
+
 export async function firstToken(connection: Connection, command: Document, getToken: TokenSource): Promise<string> {
   try {
-    return await getToken();
+    return await ask(getToken);
   } catch (error) {
     // An erased user gets no token any more, but the hub recognizes the device without one.
     const answer = await connection.wait({ ...command, token: NO_TOKEN, live: false }).catch((refusal: unknown) => refusal);
@@ -48,10 +55,11 @@ export async function firstToken(connection: Connection, command: Document, getT
 export class TokenRenewal {
   private isStopped = false;
   private restart: Promise<unknown> = Promise.resolve();
+  private first?: Document;
 
   constructor(
     private readonly connection: Connection,
-    private readonly command: Document,
+    private command: Document,
     private readonly getToken: TokenSource,
   ) {
     void this.run();
@@ -65,10 +73,11 @@ export class TokenRenewal {
   private async run(): Promise<void> {
     let due = renewalTime(this.command.token);
     let asked = -Infinity;
+    await this.readStatus().catch(() => undefined);
     for (;;) {
       await setTimeout(CHECK_MS, undefined, { ref: false });
       if (this.isStopped) return;
-      const failure = await this.connection.run({ syncStatus: 1 }).then(
+      const failure = await this.readStatus().then(
         (status) => status.lastFailure?.code,
         (error) => error.code,
       );
@@ -79,10 +88,21 @@ export class TokenRenewal {
     }
   }
 
+  /** Once the store has taken a new scope, a renewal must not send the old one again. */
+  private async readStatus(): Promise<Document> {
+    const status = await this.connection.run({ syncStatus: 1 });
+    this.first ??= status;
+    if (!isDeepStrictEqual(status.scope, this.first.scope)) {
+      this.command = Object.fromEntries(Object.entries(this.command).filter(([name]) => name !== "collections" && name !== "filter"));
+    }
+    return status;
+  }
+
   /** Returns when to do it again. */
   private async renew(): Promise<number> {
     try {
-      const token = await this.getToken();
+      const token = await ask(this.getToken);
+      await this.readStatus();
       if (!this.isStopped) await (this.restart = this.connection.wait({ ...this.command, token }));
       return renewalTime(token);
     } catch (error) {

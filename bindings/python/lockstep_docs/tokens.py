@@ -36,9 +36,16 @@ def _renewal_time(token: str) -> float:
     return time.monotonic() + (left * 2 / 3 if left > 0 else _RETRY_SECONDS)
 
 
+def _ask(get_token: Callable[[], str]) -> str:
+    token = get_token()
+    if not token:
+        raise ValueError(f"the token function returned {token!r}")
+    return token
+
+
 def first_token(connection: Connection, command: Document, get_token: Callable[[], str]) -> str:
     try:
-        return get_token()
+        return _ask(get_token)
     except Exception as error:
         # An erased user gets no token any more, but the hub recognizes the device without one.
         try:
@@ -59,6 +66,7 @@ class TokenRenewal:
 
     def __init__(self, connection: Connection, command: Document, get_token: Callable[[], str]) -> None:
         self._connection, self._command, self._get_token = connection, command, get_token
+        self._first_scope = connection.run({"syncStatus": 1}).get("scope")
         self._stopped = threading.Event()
         self._restarting = threading.Lock()
         threading.Thread(target=self._run, name="lockstep-token", daemon=True).start()
@@ -71,7 +79,7 @@ class TokenRenewal:
         due, asked = _renewal_time(self._command["token"]), -math.inf
         while not self._stopped.wait(_CHECK_SECONDS):
             try:
-                failure = self._connection.run({"syncStatus": 1}).get("lastFailure", {}).get("code")
+                failure = self._read_status().get("lastFailure", {}).get("code")
                 if failure == "E_ERASED":
                     return
                 if time.monotonic() >= due or (failure == "E_AUTH" and time.monotonic() >= asked + _RETRY_SECONDS):
@@ -81,12 +89,20 @@ class TokenRenewal:
                 if error.code == "E_CLOSED":
                     return
 
+    def _read_status(self) -> Document:
+        """Once the store has taken a new scope, a renewal must not send the old one again."""
+        status = self._connection.run({"syncStatus": 1})
+        if status.get("scope") != self._first_scope:
+            self._command = {name: value for name, value in self._command.items() if name not in ("collections", "filter")}
+        return status
+
     def _renew(self) -> float:
         """Returns when to do it again."""
         try:
-            token = self._get_token()
+            token = _ask(self._get_token)
             with self._restarting:
                 if not self._stopped.is_set():
+                    self._read_status()
                     self._connection.run_long({**self._command, "token": token})
         except Exception as error:
             warnings.warn(f"the token of a live sync was not renewed: {error!r}", LockstepWarning, stacklevel=1)
