@@ -217,6 +217,7 @@ class FieldMerger final {
       return KeepUnchanged(path, edited, values);
     }
     Assign(path, edited, values);
+    PutCorrectionsFirst(path, edited, values);
     // The same correction on two devices differs only in its date.
     const uint64_t text = Hash(TextOf(edited));
     if (text == kNoFieldHash || text == base_.content()) return;
@@ -224,6 +225,22 @@ class FieldMerger final {
     const auto first = std::ranges::find_if(values, is_same);
     if (first != values.end())
       values.erase(std::remove_if(first + 1, values.end(), is_same), values.end());
+  }
+
+  // A new date for the old text conflicts with a correction, but must not hide it.
+  void PutCorrectionsFirst(const MergePath& path, const Slot& edited, Slots& values) const {
+    if (merge_.seen.size() != 1 || merge_.is_upload() || Hash(edited) == base_.Of(path)) return;
+    const auto has_old_text = [&](const Slot& value) {
+      return Hash(TextOf(value)) == base_.content();
+    };
+    const auto is_redated = [&](const Slot& value) {
+      return has_old_text(value) && Hash(value) != base_.Of(path);
+    };
+    if (std::ranges::none_of(values, is_redated) || !HasSeenText(base_.content())) return;
+    std::ranges::stable_partition(values, [&](const Slot& value) {
+      return !has_old_text(value) &&
+             (Hash(value) == Hash(edited) || SightOf(path, value) == Sight::kUnseen);
+    });
   }
 
   // A policy sets the expiry with every write, so two changes are no conflict: the later holds.

@@ -31,6 +31,14 @@ bool IsFrameworkItem(const Head& head) {
          FindField(head.document, "updatedAt");
 }
 
+bool EndsBeforeItBegins(const Head& memory) {
+  if (memory.deleted) return false;
+  const auto begin = FindField(memory.document, "at");
+  const auto end = FindField(memory.document, "validUntil");
+  return begin && end && begin->is(Type::kDate) && end->is(Type::kDate) &&
+         end->int64() < begin->int64();
+}
+
 bool IsNamedBy(const Edit& edit, const Head& head) {
   return head.rev == edit.base || std::ranges::count(edit.resolves, head.rev) > 0;
 }
@@ -206,9 +214,14 @@ class MergePlanner final {
     }
     if (merge_.seen.empty()) return absl::OkStatus();
     for (size_t i = 0; i < std::min(edit_.resolves.size(), kHeadsMax); ++i) {
-      // An upload also names the ancestors of its base.
-      if (!merge_.is_upload() || heads_.Find(edit_.resolves[i]) != nullptr)
-        RETURN_IF_ERROR(AddSeen(fiber, edit_.resolves[i]));
+      const Revision& rev = edit_.resolves[i];
+      if (auto sent = ResolvedOfRequest(input_.request, edit_.head, rev)) {
+        merge_.seen.push_back(*std::move(sent));
+        RETURN_IF_ERROR(See(fiber, rev));
+      } else if (!merge_.is_upload() || heads_.Find(rev) != nullptr) {
+        // An upload also names the ancestors of its base.
+        RETURN_IF_ERROR(AddSeen(fiber, rev));
+      }
     }
     return absl::OkStatus();
   }
@@ -219,6 +232,10 @@ class MergePlanner final {
     // A stale upload must not undo a deletion, and a merge must not bring back erased fields.
     if (heads_.winner() == nullptr || heads_.winner()->deleted || FollowsLostErasure())
       return absl::OkStatus();
+    return LoadNewestAncestor(fiber);
+  }
+
+  absl::Status LoadNewestAncestor(Fiber& fiber) {
     std::vector<Revision> named = edit_.resolves;
     std::ranges::sort(named, std::greater());
     for (size_t i = 0; i < std::min(named.size(), kAncestorLookupsMax) && merge_.seen.empty(); ++i)
@@ -264,9 +281,16 @@ class MergePlanner final {
            (merge_.rules != MergeRules::kMemory || (is_same("user") && is_same("agent")));
   }
 
+  // One device has ended a fact, and another has let it begin anew after that.
+  bool MakesEmptyPeriod(const Head& merged) const {
+    return merge_.rules == MergeRules::kMemory && EndsBeforeItBegins(merged) &&
+           !EndsBeforeItBegins(edit_.head) &&
+           std::ranges::none_of(merge_.versions, EndsBeforeItBegins);
+  }
+
   bool MayWrite(const Head& head) const {
     return Canonicalize(Document::FromBytes(head.document), kPortableRules).ok() &&
-           input_.may_access(head) &&
+           input_.may_access(head) && !MakesEmptyPeriod(head) &&
            (hub_schema_ == nullptr || hub_schema_->Check(head.document).ok()) &&
            (shared_.schema == nullptr || shared_.policy.schema_warns ||
             shared_.schema->Check(FromPortable(head.document)).ok());
@@ -355,8 +379,16 @@ class MergePlanner final {
     const auto is_same = [this](const Head& last) {
       return HasSameContentAndDate({merge_.rules, last}, {merge_.rules, edit_.head});
     };
-    if (!has_expired && std::ranges::all_of(merge_.versions, is_same))
+    if (!has_expired && std::ranges::all_of(merge_.versions, is_same)) {
       Replace(RevisionsOfHeads(/*deleted=*/true), {Tombstone()});
+      return absl::OkStatus();
+    }
+    if (has_expired || edit_.head.rev > heads_.winner()->rev || FollowsLostErasure())
+      return absl::OkStatus();
+    // A lost correction shows, as it would have if it had arrived first.
+    RETURN_IF_ERROR(LoadNewestAncestor(fiber));
+    if (!merge_.seen.empty() && merge_.seen[0].content() != ContentOf(edit_.head))
+      Replace({edit_.head.rev}, {edit_.head});
     return absl::OkStatus();
   }
 

@@ -378,7 +378,8 @@ absl::StatusOr<std::string> HubPush::LatenessOf(Fiber& fiber, const PushChange& 
     ASSIGN_OR_RETURN(may_be_deleted,
                      MayHaveDroppedTombstone(fiber, store_, KeyOfDocument(change), rev));
   }
-  if (may_be_deleted && !is_first) return std::string(kDeleted);
+  // The erasure would have taken an insertion that had arrived before it.
+  if (may_be_deleted && (!is_first || (merges_ && rev < erased))) return std::string(kDeleted);
   // (Of what is not there, nothing but a purge has taken versions away.)
   const bool may_be_forgotten = !is_new && rev <= std::max(document.forgotten, counts_.forgotten);
   if (!may_be_deleted && !may_be_forgotten) return std::string();

@@ -15,6 +15,8 @@
 #include "docs-memory/memory/mutants.h"
 #include "docs-memory/memory/timeline.h"
 #include "docs-memory/store/collection.h"
+#include "docs-memory/store/document_past.h"
+#include "docs-memory/store/sync_reader.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs::memory {
@@ -174,6 +176,28 @@ absl::StatusOr<std::vector<Document>> FindLink(Fiber& fiber, const MemoryView& v
       fiber, IdFilter(LinkId(related.relation.type, memory.id(), related.other.id()).ref()));
 }
 
+// The history has no text of this id. The files, the hub or other stores may still have one.
+absl::StatusOr<bool> MayPurgeWithoutHistory(Fiber& fiber, const MemoryView& view, ValueRef id) {
+  const ReadState& state = *view.state;
+  const CollectionInfo* const info = state.catalog->Find(view.collection);
+  if (info == nullptr) return false;
+  ASSIGN_OR_RETURN(const Heads heads, ReadHeads(fiber, state, view.collection, id));
+  const Head* const last = heads.winner();
+  if (last != nullptr && !last->deleted) {
+    // An expired memory, another's, or no memory at all.
+    const Document document = Document::FromBytes(last->document);
+    return view.scope.Contains(document) && document.Find("text").has_value();
+  }
+  if (last == nullptr && state.state.history_from == 1) return false;
+  if (!state.state.sync.Covers(view.collection) || view.scope.ToDocument().empty()) return true;
+  ASSIGN_OR_RETURN(const DocumentPast past, ReadDocumentPast(fiber, state, *info, id));
+  if (last != nullptr && last->rev == past.erased) return false;
+  // The hub would erase whatever has that id.
+  return Error(ErrorCode::kSynced, "id", ToText(id),
+               "this store no longer knows whose memory had this id, if any. Purge the id in the "
+               "collection, or without a user and an agent");
+}
+
 }  // namespace
 
 absl::StatusOr<Written> MemoryWriter::Remember(Fiber& fiber, const Draft& draft,
@@ -309,13 +333,21 @@ absl::StatusOr<bool> MemoryWriter::Purge(Fiber& fiber, ValueRef id) {
   const MemoryView everybody{view.state, collection_, {}, view.now_ms};
   ASSIGN_OR_RETURN(const auto own, VersionsInScope(fiber, view, id));
   ASSIGN_OR_RETURN(const auto all, VersionsInScope(fiber, everybody, id));
-  // Another scope may have taken the id since.
-  if (own.empty() || own.back().rev != all.back().rev) return false;
+  if (own.empty() && !all.empty()) return false;
+  if (!own.empty() && own.back().rev != all.back().rev) {
+    return Error(ErrorCode::kCommand, "id", ToText(id),
+                 "another user or agent has taken this id since, and a purge would erase that "
+                 "memory too. If both may go, purge the id in the collection");
+  }
+  if (all.empty()) {
+    ASSIGN_OR_RETURN(const bool may_purge, MayPurgeWithoutHistory(fiber, view, id));
+    if (!may_purge) return false;
+  }
   Operation purge = PurgeOp(collection_, id);
   purge.options.actor = actor_;
-  RETURN_IF_ERROR(store_.Write(fiber, std::move(purge)).status());
+  ASSIGN_OR_RETURN(const WriteResult purged, store_.Write(fiber, std::move(purge)));
   RETURN_IF_ERROR(Commit(fiber, {DeleteMetaOp(MetaFilter(id))}).status());
-  return true;
+  return !all.empty() || purged.deleted > 0;
 }
 
 absl::Status MemoryWriter::SetLink(Fiber& fiber, ValueRef from, ValueRef to, std::string_view type,

@@ -61,7 +61,8 @@ class MemoryWriter final {
                                  std::optional<Revision> expect_rev = {});
   // Deletes the memory, its links and its use counts atomically. Returns whether it existed.
   absl::StatusOr<bool> Forget(Fiber& fiber, ValueRef id);
-  // Also erases its history, even if it was forgotten before. E_SYNCED.
+  // Also erases its history, even if it was forgotten before. E_COMMAND or E_SYNCED if that
+  // might erase a memory of another scope.
   absl::StatusOr<bool> Purge(Fiber& fiber, ValueRef id);
   // E_COMMAND, NOT_FOUND.
   absl::Status SetLink(Fiber& fiber, ValueRef from, ValueRef to, std::string_view type,

@@ -1,5 +1,6 @@
 #include "docs-memory/memory/timeline.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "docs-memory/bson/compare.h"
@@ -71,6 +72,13 @@ bool IsLater(const std::optional<Memory>& other, const Memory& memory) {
   return other && other->moment() > memory.moment();
 }
 
+bool IsMutual(const Memory& memory, const Link& link) {
+  return std::ranges::any_of(memory.links, [&](const Link& one) {
+    return one.type == link.type && one.is_outgoing != link.is_outgoing &&
+           Equal(one.other, link.other);
+  });
+}
+
 bool Replaces(const std::optional<Memory>& other, const Memory& memory) {
   return IsLater(other, memory) && RepeatSignature(other->text()) != RepeatSignature(memory.text());
 }
@@ -136,6 +144,8 @@ absl::Status Timeline::PlaceByLinks(Fiber& fiber, Memory& memory, bool has_begun
     if (link.type != kSupersedes && !is_rival) continue;
     ASSIGN_OR_RETURN(const auto other, view_.Get(fiber, link.other));
     if (!other) continue;
+    // Two devices have linked the memories in opposite directions. The later memory holds.
+    if (!is_rival && IsMutual(memory, link) && link.is_outgoing == IsLater(other, memory)) continue;
     ASSIGN_OR_RETURN(const bool by_first, HasBegun(fiber, view_, *other, asked_.first));
     ASSIGN_OR_RETURN(const bool by_last, HasBegun(fiber, view_, *other, asked_.last));
     if (is_rival) {

@@ -18,6 +18,14 @@ FieldDigest DigestOnWire(MergeRules rules, Head version) {
   return {rules, version};
 }
 
+std::optional<FieldDigest> DecodeDigest(const Document& request, const Head& edited,
+                                        const std::optional<ValueRef>& hashes) {
+  constexpr size_t kBinaryHeaderBytes = 5;
+  const auto rules = RulesOfRequest(request);
+  if (!rules || !hashes || !hashes->is(Type::kBinary)) return std::nullopt;
+  return FieldDigest(*rules, edited).DecodeBase(hashes->bytes.substr(kBinaryHeaderBytes));
+}
+
 }  // namespace
 
 std::optional<MergeRules> MergeRulesOf(const CollectionInfo& info) {
@@ -31,6 +39,22 @@ Document MakeMergeRequest(MergeRules rules, Head base, Head edited) {
       DigestOnWire(rules, std::move(edited)).EncodeBase(DigestOnWire(rules, std::move(base)));
   if (!hashes) return {{"rules", NameOfRules(rules)}};
   return {{"rules", NameOfRules(rules)}, {"base", Value::Binary(0, *hashes)}};
+}
+
+Document WithResolvedVersions(const Document& request, MergeRules rules, const Heads& heads,
+                              const Edit& edit) {
+  const FieldDigest edited = DigestOnWire(rules, edit.head);
+  DocumentBuilder resolved;
+  for (const Revision& rev : edit.resolves) {
+    const Head* const head = heads.Find(rev);
+    if (head == nullptr) continue;
+    if (const auto hashes = edited.EncodeBase(DigestOnWire(rules, *head)))
+      resolved.Add(rev.ToText(), Value::Binary(0, *hashes));
+  }
+  DocumentBuilder extended;
+  extended.AddAll(request);
+  extended.Add("resolved", resolved.Build());
+  return extended.Build();
 }
 
 absl::StatusOr<Document> ReadMergeRequest(Fiber& fiber, const ReadState& state,
@@ -58,11 +82,14 @@ std::optional<MergeRules> RulesOfRequest(const Document& request) {
 }
 
 std::optional<FieldDigest> BaseOfRequest(const Document& request, const Head& edited) {
-  constexpr size_t kBinaryHeaderBytes = 5;
-  const auto rules = RulesOfRequest(request);
-  const auto base = request.Find("base");
-  if (!rules || !base || !base->is(Type::kBinary)) return std::nullopt;
-  return FieldDigest(*rules, edited).DecodeBase(base->bytes.substr(kBinaryHeaderBytes));
+  return DecodeDigest(request, edited, request.Find("base"));
+}
+
+std::optional<FieldDigest> ResolvedOfRequest(const Document& request, const Head& edited,
+                                             const Revision& rev) {
+  const auto resolved = request.Find("resolved");
+  if (!resolved || !resolved->is(Type::kDocument)) return std::nullopt;
+  return DecodeDigest(request, edited, FindField(*resolved, rev.ToText()));
 }
 
 }  // namespace lockstep::docs

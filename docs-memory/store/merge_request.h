@@ -1,4 +1,5 @@
-// What a pushed change tells the hub about merging it: {rules?, base?, erased?, upload?}.
+// What a pushed change tells the hub about merging it: {rules?, base?, resolved?, erased?,
+// upload?}.
 //
 // A store records it when it queues the change. By the time of the push, both the store and the hub
 // may have trimmed the version that the change replaced.
@@ -22,13 +23,18 @@ inline constexpr char kMemoryScopeIndex[] = "memory_scope";
 std::optional<MergeRules> MergeRulesOf(const CollectionInfo& info);
 
 Document MakeMergeRequest(MergeRules rules, Head base, Head edited);
+// Also describes those of the heads that the edit resolves.
+Document WithResolvedVersions(const Document& request, MergeRules rules, const Heads& heads,
+                              const Edit& edit);
 // It has no rules if the change is not to be merged.
 absl::StatusOr<Document> ReadMergeRequest(Fiber& fiber, const ReadState& state,
                                           const QueuedChange& change);
 
-// Both return nothing for a part that is missing or malformed.
+// These return nothing for a part that is missing or malformed.
 std::optional<MergeRules> RulesOfRequest(const Document& request);
 std::optional<FieldDigest> BaseOfRequest(const Document& request, const Head& edited);
+std::optional<FieldDigest> ResolvedOfRequest(const Document& request, const Head& edited,
+                                             const Revision& rev);
 
 }  // namespace lockstep::docs
 

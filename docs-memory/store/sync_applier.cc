@@ -191,9 +191,49 @@ absl::Status DropBodiesOfDeadLetters(Fiber& fiber, const machine::StoreView& vie
   return row->status();
 }
 
+// It keeps its number and revision, which the hub may know.
+void EraseQueued(uint64_t number, Mutation& queued, Change& change) {
+  if (queued.op == MutationOp::kPut) {
+    queued.op = MutationOp::kDelete;
+    queued.expires_ms = 0;
+    queued.document.clear();
+  }
+  // Without the merge request: a short text can be guessed from its hash.
+  PutQueued(number, queued, change);
+}
+
+// Whether the pulled heads bring an erasure for which the hub will reject the document's queued
+// changes. A store that cannot push never hears that verdict, and would keep showing the text.
+absl::StatusOr<bool> IsQueueErased(Fiber& fiber, const machine::StoreView& view,
+                                   const Mutation& pull, const Heads& pulled) {
+  if (pulled.erased.none()) return false;
+  const std::string id = KeyOf(pull.id);
+  ASSIGN_OR_RETURN(const auto known,
+                   view.Get(fiber, Column::kHistory, ErasedKey(pull.collection, id)));
+  std::string erased;
+  pulled.erased.AppendTo(erased);
+  if (known == erased) return false;
+  bool is_first = true;
+  const std::string prefix = QueuedOfPrefix(pull.collection, id);
+  const auto queue = view.NewIterator(Column::kHistory);
+  for (queue->Seek(fiber, prefix); queue->Valid() && queue->key().starts_with(prefix);
+       queue->Next(fiber), is_first = false) {
+    ASSIGN_OR_RETURN(auto queued,
+                     QueuedAt(fiber, view, FromBigEndian(queue->key().substr(prefix.size()))));
+    if (!queued) return absl::DataLossError("documents: a queued change is missing");
+    const Edit edit = EditOf(*std::move(queued));
+    const bool is_upload = !queue->value().empty() && FindField(queue->value(), "upload");
+    const bool is_later_insertion = is_first && edit.base.none() && edit.head.rev > pulled.erased;
+    if (is_upload || is_later_insertion || IsPurge(edit) || pulled.Find(edit.head.rev) != nullptr ||
+        pulled.Find(edit.base) != nullptr)
+      return false;
+  }
+  RETURN_IF_ERROR(queue->status());
+  return !is_first;
+}
+
 }  // namespace
 
-// Queued versions become deletions. They keep their numbers and revisions, which the hub may know.
 absl::Status PurgeSyncRows(Fiber& fiber, const machine::StoreView& view, Change& change) {
   const uint32_t collection = change.mutation.collection;
   const std::string id = KeyOf(change.mutation.id);
@@ -203,14 +243,7 @@ absl::Status PurgeSyncRows(Fiber& fiber, const machine::StoreView& view, Change&
        queue->Next(fiber)) {
     const uint64_t number = FromBigEndian(queue->key().substr(prefix.size()));
     ASSIGN_OR_RETURN(auto queued, QueuedAt(fiber, view, number));
-    if (!queued) continue;
-    if (queued->op == MutationOp::kPut) {
-      queued->op = MutationOp::kDelete;
-      queued->expires_ms = 0;
-      queued->document.clear();
-    }
-    // Without the merge request: a short text can be guessed from its hash.
-    PutQueued(number, *queued, change);
+    if (queued) EraseQueued(number, *queued, change);
   }
   RETURN_IF_ERROR(queue->status());
   ASSIGN_OR_RETURN(const auto old_base, view.Get(fiber, Column::kHistory, BaseKey(collection, id)));
@@ -312,7 +345,12 @@ absl::Status Applier::PrepareQueued(Fiber& fiber, const machine::StoreView& view
   std::string merge_request;
   if (const auto rules = MergeRulesOf(info); rules && old_row && !KeepsTimeOfBase(mutation)) {
     ASSIGN_OR_RETURN(const Record old, DecodeRecord(*old_row));
-    Document request = MakeMergeRequest(*rules, HeadOf(old), EditOf(mutation).head);
+    const Edit edit = EditOf(mutation);
+    Document request = MakeMergeRequest(*rules, HeadOf(old), edit.head);
+    if (base_row && !edit.resolves.empty() && !IsPurge(edit)) {
+      ASSIGN_OR_RETURN(const Heads heads, DecodeHeads(*base_row));
+      request = WithResolvedVersions(request, *rules, heads, edit);
+    }
     ASSIGN_OR_RETURN(request, WithKnownErasure(fiber, view, mutation, request));
     merge_request = request.bytes();
   }
@@ -373,9 +411,13 @@ absl::Status Applier::PreparePull(Fiber& fiber, const machine::StoreView& view,
   change.sync = state_.sync;
   for (const Head& head : pulled.heads.all)
     change.sync->seen = std::max(change.sync->seen, head.rev);
-  RETURN_IF_ERROR(
-      Rebase(fiber, view, *info, change.mutation.id, pulled.heads, pulled.dropped, change));
+  ASSIGN_OR_RETURN(bool is_queue_erased, IsQueueErased(fiber, view, change.mutation, pulled.heads));
+  // A restored hub may have repeated a purge that is older than the queued changes.
+  is_queue_erased = is_queue_erased && !state_.sync.lineage.is_broken;
+  RETURN_IF_ERROR(Rebase(fiber, view, *info, change.mutation.id, pulled.heads, pulled.dropped,
+                         change, is_queue_erased));
   if (pulled.heads.erased.none()) return absl::OkStatus();
+  change.erases = change.erases || is_queue_erased;
   // Queued bookkeeping has the content too, and may be dropped after the erasure was carried out.
   const Head* const winner = pulled.heads.winner();
   if (!pulled.dropped.empty() && winner != nullptr && winner->rev == pulled.heads.erased)
@@ -405,7 +447,8 @@ absl::Status Applier::CarryOutErasure(Fiber& fiber, const machine::StoreView& vi
 
 absl::Status Applier::Rebase(Fiber& fiber, const machine::StoreView& view,
                              const CollectionInfo& info, ValueRef id, const Heads& base,
-                             const std::vector<uint64_t>& dropped, Change& change) const {
+                             const std::vector<uint64_t>& dropped, Change& change,
+                             bool is_queue_erased) const {
   const std::string key = KeyOf(id);
   const std::string base_key = BaseKey(info.id, key);
   ASSIGN_OR_RETURN(const auto old_base, view.Get(fiber, Column::kHistory, base_key));
@@ -428,6 +471,7 @@ absl::Status Applier::Rebase(Fiber& fiber, const machine::StoreView& view,
         if (!mutant::Enabled(mutant::kM255MendedClockRepeats))
           change.sync->seen = std::max(change.sync->seen, mutation->rev);
       } else {
+        if (is_queue_erased) EraseQueued(number, *mutation, change);
         Edit edit = EditOf(*std::move(mutation));
         if (FollowBookkeeping(heads, edit)) heads.Apply(edit);
         ++left;

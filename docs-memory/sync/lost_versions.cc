@@ -203,9 +203,11 @@ absl::StatusOr<RefillVerdict> FindLostVersions(Fiber& fiber, const ReadState& st
   }
   if (pulled.heads.erased < past.erased) {
     pulled.heads.erased = past.erased;
-    verdict.hub_has_erased_text = std::erase_if(pulled.heads.all, [&](const Head& head) {
-                                    return !head.deleted && comparison.WasErased(head);
-                                  }) > 0;
+    const size_t erased = std::erase_if(pulled.heads.all, [&](const Head& head) {
+      return !head.deleted && comparison.WasErased(head);
+    });
+    // A store repeats a user's purge by itself.
+    verdict.hub_has_erased_text = erased > 0 && (past.erased.node == 0 || !rules.may_push);
   }
   return verdict;
 }

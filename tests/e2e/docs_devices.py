@@ -319,6 +319,35 @@ def a_conflict_shows_until_it_is_decided(tools, directory):
         equal([(one["text"], one.get("conflicts")) for one in recalled(phone).values()], [(day["text"], None)])
 
 
+def a_store_that_has_only_the_deletion_can_purge(tools, directory):
+    with Site(tools, directory) as site:
+        desk, phone = site.store("desk"), site.store("phone")
+        memorize(desk, "remember", "pin", text="The PIN is 9876", user="ann")
+        memorize(desk, "forget", "pin", user="ann")
+        desk.sync()
+        phone.sync()
+        equal(phone.ask({"forget": "memories", "id": "pin", "purge": True, "user": "bob"})["code"], "E_SYNCED")
+        equal(memorize(phone, "forget", "pin", purge=True)["n"], 1)
+        phone.sync()
+        desk.sync()
+        equal(desk.ask({"memoryHistory": "memories", "id": "pin"})["code"], "NOT_FOUND")
+        equal(memorize(desk, "forget", "pin", purge=True, user="ann")["n"], 0)
+
+
+def opposite_links_leave_the_later_fact(tools, directory):
+    with Site(tools, directory) as site:
+        desk, phone = site.store("desk"), site.store("phone")
+        for city, year in ("Oslo", 2001), ("Bern", 2005):
+            memorize(desk, "remember", city, text="Ann lives in " + city, at={"$date": f"{year}-01-01T00:00:00Z"}, detect=False)
+        desk.sync()
+        phone.sync()
+        desk.must({"link": "memories", "from": "Oslo", "to": "Bern", "type": "supersedes"})
+        phone.must({"link": "memories", "from": "Bern", "to": "Oslo", "type": "supersedes"})
+        for store in desk, phone, desk:
+            store.sync()
+        equal({id: one.get("supersededBy") for id, one in recalled(desk).items()}, {"Oslo": "Bern", "Bern": None})
+
+
 def a_collection_opts_in_to_merging(tools, directory):
     with Site(tools, directory) as site:
         one, other = site.store("one", perms="push,pull,admin"), site.store("other")
@@ -351,4 +380,5 @@ if __name__ == "__main__":
           expiry_loses_against_edits_and_refreshes, a_store_changes_its_filter_and_adds_collections,
           a_filtered_token_is_refused_before_it_harms_a_store, a_filtered_token_keeps_what_it_cannot_give_a_restored_hub,
           a_store_with_other_users_documents_pulls_and_keeps_them, metadata_undoes_neither_a_correction_nor_forgetting,
-          a_conflict_shows_until_it_is_decided, a_collection_opts_in_to_merging, the_last_write_or_clock_does_not_choose_the_current_fact])
+          a_conflict_shows_until_it_is_decided, a_collection_opts_in_to_merging, the_last_write_or_clock_does_not_choose_the_current_fact,
+          a_store_that_has_only_the_deletion_can_purge, opposite_links_leave_the_later_fact])

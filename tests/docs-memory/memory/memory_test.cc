@@ -248,6 +248,15 @@ TEST_F(MemoryTest, HistoryLastsUntilAPurge) {
   EXPECT_EQ(Code("memoryHistory", {{"id", "a"}}), "NOT_FOUND");
 }
 
+TEST_F(MemoryTest, APurgeRefusesAnIdThatAnotherUserHasTaken) {
+  const Document ann{{"user", "ann"}};
+  Put("a", "tea", ann);
+  Do("forget", {{"id", "a"}}, ann);
+  Put("a", "coffee", {{"user", "bob"}});
+  EXPECT_EQ(Code("forget", {{"id", "a"}, {"purge", true}}, ann), "E_COMMAND");
+  EXPECT_EQ(Ids({{"user", "bob"}}), "a");
+}
+
 TEST_F(MemoryTest, LinksExpireWithTheirMemory) {
   Put("a", "tea", {{"expiresAt", InDays(1)}});
   Put("b", "tea");

@@ -139,8 +139,8 @@ bool SpaceModel::IsRepeatedPurge(const std::string& id, const Revision& rev) con
          (document.heads.erased > rev && document.versions.begin()->first > rev);
 }
 
-std::string SpaceModel::LatenessOf(const Pushed& pushed, const DocumentModel& document,
-                                   const Edit& edit) const {
+std::string SpaceModel::LatenessOf(const HubRules& rules, const Pushed& pushed,
+                                   const DocumentModel& document, const Edit& edit) const {
   const Revision& rev = edit.head.rev;
   const bool is_erased = !document.heads.erased.none();
   const bool has_base =
@@ -152,12 +152,14 @@ std::string SpaceModel::LatenessOf(const Pushed& pushed, const DocumentModel& do
                  }));
   marks::Sometimes(is_old && !predates, {"hub.change_saved_by_marks"});
   const bool is_copied = copied_stores.contains(rev.node);
-  if (predates && (is_copied || !edit.base.none())) return "E_DELETED";
+  const bool precedes_erasure = rules.version >= 5 && rev < document.heads.erased;
+  if (predates && (is_copied || !edit.base.none() || precedes_erasure)) return "E_DELETED";
   const bool is_aged = pushed.is_called_forgotten && !document.versions.empty() && rev <= aged;
   return is_copied && (rev <= document.forgotten || is_aged) ? "E_FORGOTTEN" : "";
 }
 
-bool SpaceModel::MayRepeatPurge(const Pushed& pushed, const DocumentModel& document) const {
+bool SpaceModel::MayRepeatPurge(const HubRules& rules, const Pushed& pushed,
+                                const DocumentModel& document) const {
   const Edit& edit = pushed.change.edit;
   const Revision& rev = edit.head.rev;
   if (document.purges.contains(rev)) return true;
@@ -168,7 +170,7 @@ bool SpaceModel::MayRepeatPurge(const Pushed& pushed, const DocumentModel& docum
   if (HeadOfWrite(document.heads, edit.base) != nullptr) return false;
   if (rev <= document.forgotten || (pushed.is_called_forgotten && rev <= aged)) return true;
   if (document.heads.erased.none())
-    return LatenessOf(pushed, document, {edit.head, {}, {}}) == "E_DELETED";
+    return LatenessOf(rules, pushed, document, {edit.head, {}, {}}) == "E_DELETED";
   return rev < document.heads.erased || std::ranges::any_of(dropped, [&](const Dropped& one) {
            return rev <= one.rev && (one.is_aged || one.id == IdOf(pushed.change));
          });
@@ -198,7 +200,7 @@ ChangeVerdict SpaceModel::Decide(const HubRules& rules, const Pushed& pushed) {
                 });
   if (edit.erases && copied_stores.contains(rev.node) && IsRepeatedPurge(id, rev))
     return VerdictOf(Verdict::kDuplicate, document.heads.sequence);
-  if (edit.erases && MayRepeatPurge(pushed, document)) {
+  if (edit.erases && MayRepeatPurge(rules, pushed, document)) {
     if (!std::ranges::all_of(document.heads.all, &Head::deleted))
       documents.at(id).heads.sequence = ++last;
     return reject("E_FORGOTTEN");
@@ -207,7 +209,7 @@ ChangeVerdict SpaceModel::Decide(const HubRules& rules, const Pushed& pushed) {
     if (rules.version >= 3 && pushed.is_filtered && IsForbidden(pushed.change))
       return reject("E_FORBIDDEN");
     if (HeadOfWrite(document.heads, rev) != nullptr) return reject("E_SUPERSEDED");
-    if (const std::string late = LatenessOf(pushed, document, edit); !late.empty())
+    if (const std::string late = LatenessOf(rules, pushed, document, edit); !late.empty())
       return reject(late);
   }
   if (edit.erases && documents.contains(id)) ForgetPurgesAbove(rev, documents.at(id));

@@ -101,10 +101,11 @@ struct SpaceModel final {
  private:
   const DocumentModel& Find(const std::string& id, const DocumentModel& otherwise) const;
   std::string FlawOf(const HubRules& rules, const Pushed& pushed);
-  std::string LatenessOf(const Pushed& pushed, const DocumentModel& document,
+  std::string LatenessOf(const HubRules& rules, const Pushed& pushed, const DocumentModel& document,
                          const Edit& edit) const;
   ChangeVerdict Decide(const HubRules& rules, const Pushed& pushed);
-  bool MayRepeatPurge(const Pushed& pushed, const DocumentModel& document) const;
+  bool MayRepeatPurge(const HubRules& rules, const Pushed& pushed,
+                      const DocumentModel& document) const;
   void Drop(const std::string& id, bool is_aged);
   int64_t DropOldTombstones(const HubRules& rules);
 };

@@ -27,10 +27,15 @@ class MergeRuleRun final {
           .Write(*CreateIndexOp("c", {{"user", 1}}, {.name = kMemoryScopeIndex}));
     }
     SetSchemas();
+    hub_.Granted(hub_.Post(LoneHub::kAdmin, "/v1/retention", {{"versions_max", 11}}));
     turns_.Take(8, {{"tags", 6, [this] { ChangeTags(); }},
                     {"vectors", 3, [this] { ChangeVectors(); }},
                     {"positions", 1, [this] { ChangePositions(); }},
                     {"opposite resolutions", 2, [this] { ResolveTwice(); }},
+                    {"late decision", 2, [this] { DecideLate(); }},
+                    {"new date", 1, [this] { ChangeDate(); }},
+                    {"empty period", 1, [this] { EndCorrectedFact(); }},
+                    {"lost correction", 1, [this] { ForgetLostCorrection(); }},
                     {"another owner", 2, [this] { ChangeOwner(); }},
                     {"framework item", 1, [this] { ChangeFrameworkItem(); }},
                     {"another type", 2, [this] { ChangeType(); }},
@@ -177,6 +182,51 @@ class MergeRuleRun final {
     turns_.Same(ValuesOf(Settle(), field), ValuesOf(chosen, field), "values after resolutions");
   }
 
+  // The hub trims the conflicting versions before it hears how a user has decided them.
+  void DecideLate() {
+    Begin({});
+    Set(devices_[0], {{"text", "x"}});
+    Set(devices_[1], {{"text", "y"}});
+    if (!turns_.Same(ValuesOf(Settle(), "text"), "x,y", "values of a conflict")) return;
+    const WriteOptions options{.resolves = {HeadsAt(devices_[0])[1].rev}};
+    const bool forgets = turns_.OneIn(2);
+    const Document by_id{{"_id", id_}};
+    devices_[0].Write(forgets ? DeleteOp("c", by_id, false, options)
+                              : ReplaceOp("c", by_id, {{"text", "z"}}, options));
+    for (int i = 0; i < 6; ++i) {
+      Set(devices_[1], {{"importance", i}});
+      Sync(devices_[1]);
+    }
+    turns_.Same(ValuesOf(Settle(), "text"), forgets ? "" : "z", "texts after a decision");
+  }
+
+  void ChangeDate() {
+    Begin({{"at", Value::Date(1)}});
+    const int corrector = turns_.Below(2);
+    for (const int i : {0, 1})
+      Set(devices_[i],
+          i == corrector ? Document{{"text", "second"}} : Document{{"at", Value::Date(2)}});
+    const std::vector<Document> versions = Settle();
+    if (!turns_.Same(ValuesOf(versions, "text"), "first,second", "texts of a conflict")) return;
+    turns_.Same(TextAt(versions[0], "text"), "second", "winner over a new date");
+  }
+
+  void ForgetLostCorrection() {
+    Begin({});
+    const AllRows backup = hub_.Rows();
+    Set(devices_[0], {{"text", "second"}});
+    Sync(devices_[0]);
+    turns_.fiber.SleepFor(Milliseconds(2));
+    devices_[1].Delete(id_);
+    hub_.Load(backup);
+    hub_.Granted(hub_.Post(LoneHub::kAdmin, "/v1/epoch", {}));
+    Settle();
+    const std::vector<Head> heads = HeadsAt(devices_[2]);
+    turns_.Same(devices_[2].Read()[id_], "second", "text of a forgotten correction");
+    turns_.Expect(heads.size() > 1 && std::ranges::any_of(heads, &Head::deleted),
+                  "a deletion is no conflict");
+  }
+
   // Two stores make one change each, and the hub must keep both versions as they are.
   void ExpectWholeVersions(const Document& one, const Document& other) {
     Update(devices_[0], one);
@@ -193,6 +243,12 @@ class MergeRuleRun final {
     Begin({{"user", "ann"}, {"agent", "ann"}});
     ExpectWholeVersions({{"$set", Document{{turns_.Pick({"user", "agent"}), "bob"}}}},
                         Json("{'$set': {'source': 'private'}}"));
+  }
+
+  void EndCorrectedFact() {
+    Begin({{"at", Value::Date(1)}});
+    ExpectWholeVersions({{"$set", Document{{"validUntil", Value::Date(2)}}}},
+                        {{"$set", Document{{"text", "second"}, {"at", Value::Date(3)}}}});
   }
 
   void ChangeFrameworkItem() {

@@ -9,7 +9,9 @@ namespace {
 class RefusedSync final {
  public:
   RefusedSync(Turns& turns, int number)
-      : turns_(turns), device_(turns, wire_, absl::StrCat("store", number), token_, "n") {}
+      : turns_(turns),
+        name_(absl::StrCat("store", number)),
+        device_(turns, wire_, name_, token_, "n") {}
 
   void FillQuota() {
     HubServiceOptions options;
@@ -29,6 +31,72 @@ class RefusedSync final {
     turns_.OneIn(3) ? device_.Write(PurgeOp("c", Value(gone))) : device_.Delete(gone);
     texts_.erase(gone);
     ExpectSynced();
+  }
+
+  // Neither one push nor one call takes a user far beyond the quota.
+  void ExceedQuotaAtOnce() {
+    HubServiceOptions options;
+    options.space_bytes_max = 100'000;
+    hub_.Serve(options);
+    const auto put = [this](int id, size_t bytes) {
+      const Document document{{"_id", id}, {"text", std::string(bytes, 'x')}};
+      return OutcomeOf(
+          hub_.Post(token_, "/v1/put", {{"ns", "n"}, {"coll", "d"}, {"doc", document}}));
+    };
+    turns_.Same(put(1, 200'000), "507 E_QUOTA", "answer to a write of twice the quota");
+    for (int i = 0; i < 2; ++i)
+      turns_.Same(put(1, 90'000), "200", "answer to a write that leaves room");
+    turns_.Same(put(1, 0), "200", "answer to a write that frees room");
+    for (int id = 0; id < 12; ++id) Put(id, 20'000);
+    turns_.Same(device_.Sync(), "E_QUOTA", "outcome of a sync");
+    const int64_t used = NumberAt(hub_.Read("usage", {{"owner", "t"}}), "bytes");
+    turns_.Expect(used >= 100'000 && used <= 170'000, "a push stops far from the quota",
+                  absl::StrCat(used));
+  }
+
+  // Another store purges a document that this one has changed or inserted, and cannot push.
+  void MeetPurge() {
+    Device other(turns_, wire_, name_ + "other", token_, "n");
+    const bool inserts = turns_.OneIn(3);
+    ExpectSynced();
+    if (inserts) device_.Put(1, "a secret");
+    turns_.fiber.SleepFor(Milliseconds(2));
+    other.Put(1, "a secret");
+    turns_.Same(other.Sync(), "", "outcome of a sync");
+    const auto edit = [this] {
+      device_.Write(UpdateOp("c", {{"_id", 1}}, Json("{'$inc': {'n': 1}}"), false));
+    };
+    if (!inserts) turns_.Same(device_.Sync(), "", "outcome of a sync");
+    if (turns_.OneIn(2)) edit();
+    turns_.fiber.SleepFor(Milliseconds(2));
+    other.Write(PurgeOp("c", Value(1)));
+    turns_.Same(other.Sync(), "", "outcome of a sync");
+    turns_.fiber.SleepFor(Milliseconds(2));
+    edit();
+    if (!inserts) {
+      device_.sync.hub.token = hub_.MakeToken({{"perms", Value::Array({"pull"})}});
+      ExpectOutcome("E_FORBIDDEN", {});
+      turns_.Same(RowWith(device_.Rows(), "secret"), "", "row of a purged document");
+      device_.sync.hub.token = token_;
+    }
+    ExpectSynced();
+    turns_.Expect(device_.CountDeadLetters() > 0, "an erased change leaves no dead letter");
+    for (const AllRows& rows : {hub_.Rows(), device_.Rows()})
+      turns_.Same(RowWith(rows, "secret"), "", "row of a purged document");
+  }
+
+  void MeetErasureAsReader() {
+    hub_.Granted(
+        hub_.Post(token_, "/v1/put",
+                  Json("{'ns': 'n', 'coll': 'c', 'doc': {'_id': 1, 'text': 'a secret'}}")));
+    texts_[1] = "a secret";
+    device_.sync.hub.token = hub_.MakeToken({{"perms", Value::Array({"pull"})}});
+    ExpectSynced();
+    hub_.Granted(
+        hub_.Post(LoneHub::kAdmin, "/v1/tokens/revoke", {{"token", device_.sync.hub.token}}));
+    hub_.Post(LoneHub::kAdmin, "/v1/users/erase", {{"tenant", "t"}, {"ns", "n"}, {"wait_ms", 0}});
+    turns_.Same(device_.Sync(), "E_ERASED", "outcome of an erased user's sync");
+    turns_.Same(RowWith(device_.Rows(), "secret"), "", "row of an erased user");
   }
 
   void ExceedRequestSize() {
@@ -158,6 +226,7 @@ class RefusedSync final {
   LoneHub hub_{turns_, 5};
   Wire wire_{turns_, hub_};
   const std::string token_ = hub_.MakeToken();
+  const std::string name_;
   Device device_;
   Texts texts_;
 };
@@ -168,6 +237,9 @@ void RunRefusedSyncs(Turns& turns) {
   int number = 0;
   turns.Take(10,
              {{"quota", 2, [&] { RefusedSync(turns, ++number).FillQuota(); }},
+              {"quota at once", 1, [&] { RefusedSync(turns, ++number).ExceedQuotaAtOnce(); }},
+              {"purge", 2, [&] { RefusedSync(turns, ++number).MeetPurge(); }},
+              {"erased reader", 1, [&] { RefusedSync(turns, ++number).MeetErasureAsReader(); }},
               {"request size", 1, [&] { RefusedSync(turns, ++number).ExceedRequestSize(); }},
               {"filter", 2, [&] { RefusedSync(turns, ++number).BringDocumentsOutsideFilter(); }},
               {"restore", 2, [&] { RefusedSync(turns, ++number).MeetRestoredHub(); }},
