@@ -2,6 +2,7 @@
 
 #include <pthread.h>
 
+#include <system_error>
 #include <thread>
 #include <utility>
 
@@ -59,7 +60,12 @@ absl::StatusOr<std::unique_ptr<NodeRuntime>> NodeRuntime::Create(const NodeOptio
   const uint32_t threads = options.shard_count + options.client_threads;
   std::vector<Loop*> loops;
   for (uint32_t i = 0; i < threads; ++i) {
-    node->loops_.push_back(std::make_unique<Loop>(options.scheduler, options.threads));
+    try {
+      node->loops_.push_back(std::make_unique<Loop>(options.scheduler, options.threads));
+    } catch (const std::system_error& error) {
+      return absl::ResourceExhaustedError(
+          absl::StrCat(error.what(), "; close some files, or raise `ulimit -n`"));
+    }
     loops.push_back(node->loops_.back().get());
   }
   for (uint32_t i = 0; i < threads; ++i) {

@@ -36,6 +36,13 @@ timespec ToTimespec(Duration d) {
   return {.tv_sec = ns / 1'000'000'000, .tv_nsec = ns % 1'000'000'000};
 }
 
+// NodeRuntime::Create turns the exception into a status.
+UniqueFd OwnOrThrow(int fd, const char* call) {
+  // lint: allow(throw) the released constructor of Loop has no status to return
+  if (fd < 0) throw std::system_error(errno, std::generic_category(), call);
+  return UniqueFd(fd);
+}
+
 }  // namespace
 
 MonoTime ReadMonotonicClock() {
@@ -45,12 +52,10 @@ MonoTime ReadMonotonicClock() {
 }
 
 Loop::Loop(const fiber::Scheduler::Options& options, Threads threads)
-    : epoll_fd_(epoll_create1(EPOLL_CLOEXEC)),
-      wake_fd_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)),
+    : epoll_fd_(OwnOrThrow(epoll_create1(EPOLL_CLOEXEC), "epoll_create1")),
+      wake_fd_(OwnOrThrow(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK), "eventfd")),
       scheduler_(options, this),
       threads_(threads) {
-  CHECK(epoll_fd_.valid()) << "epoll_create1: " << std::generic_category().message(errno);
-  CHECK(wake_fd_.valid()) << "eventfd: " << std::generic_category().message(errno);
   CHECK_OK(Watch(wake_fd_.get(), EPOLLIN, wake_watcher_));
   scheduler_.AdvanceTo(ReadMonotonicClock());
 }

@@ -2,6 +2,7 @@
 
 import array
 import asyncio
+import contextlib
 import enum
 import pickle
 import re
@@ -313,6 +314,19 @@ class Collections(StoreCase):
         with ThreadPoolExecutor(3) as pool:
             self.assertEqual(list(pool.map(lambda n: stores[n // 2].c.find_one()["n"], range(2, 48))), [n // 2 for n in range(2, 48)])
         self.assertEqual(len(list(cursor)), 4)
+
+    def test_opening_a_store_without_descriptors_is_an_error(self):
+        limits = resource.getrlimit(resource.RLIMIT_NOFILE)
+        self.addCleanup(resource.setrlimit, resource.RLIMIT_NOFILE, limits)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (200, limits[1]))
+        with contextlib.ExitStack() as files:
+            with self.assertRaises(OSError):
+                while True:
+                    last = files.enter_context(open("/dev/null", "rb"))
+            self.assertRaisesRegex(docs.LockstepError, "epoll_create1.*ulimit", docs.Store, self.directory + "2")
+            last.close()
+            self.assertRaisesRegex(docs.LockstepError, "eventfd.*ulimit", docs.Store, self.directory + "2")
+        docs.Store(self.directory + "2").close()
 
     def test_stores_with_guests_or_a_failed_sync_are_the_last_to_give_up_their_descriptors(self):
         limits = resource.getrlimit(resource.RLIMIT_NOFILE)
