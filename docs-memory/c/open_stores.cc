@@ -3,6 +3,7 @@
 #include <pthread.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <cstdlib>
 #include <utility>
@@ -23,6 +24,13 @@ constexpr std::chrono::seconds kExitPatience(5);
 constexpr size_t kAwakeStoresMin = 4;
 // Stores open more files as they grow.
 constexpr uint64_t kUsesPerLook = 256;
+// A busy store may be in a watch that only the waiting caller can end. So if no store could wake
+// for this long, the next one takes spare descriptors.
+constexpr std::chrono::seconds kSpareDelay(1);
+// After this long, the call fails.
+constexpr std::chrono::seconds kRoomTimeout(10);
+// Nothing reports that the program has closed a file of its own.
+constexpr std::chrono::milliseconds kRoomPollInterval(50);
 
 void RegisterExitHandler() {
   const int failed =
@@ -54,6 +62,7 @@ OpenStores& OpenStores::Instance() {
 void OpenStores::ForgetParentsStores() {
   std::construct_at(&entries_);
   std::construct_at(&ended_);
+  std::construct_at(&waiting_);
   opening_ = 0;
   first_after_fork_ = next_;
   mutex_.unlock();
@@ -65,7 +74,7 @@ absl::StatusOr<uint64_t> OpenStores::Open(const std::string& directory,
   watched.store.on_rows_opened = [] { std::call_once(after_first_rows, RegisterExitHandler); };
   auto entry = std::make_unique<Entry>(directory, watched);
   std::unique_lock<std::mutex> lock(mutex_);
-  FreeDescriptors(lock);
+  RETURN_IF_ERROR(AwaitRoom(lock, [] { return true; }));
   const absl::Status opened = Wake(lock, *entry);
   std::call_once(after_first_open, RegisterExitHandler);
   RETURN_IF_ERROR(opened);
@@ -89,22 +98,72 @@ absl::StatusOr<OpenStores::Entry*> OpenStores::Find(uint64_t number) const {
 
 absl::StatusOr<OpenStores::Call> OpenStores::Use(uint64_t number) {
   std::unique_lock<std::mutex> lock(mutex_);
+  const auto is_parked = [&] {
+    const Entry* const entry = Find(number).value_or(nullptr);
+    return entry != nullptr && !entry->is_switching && !entry->is_awake();
+  };
   // The lock is released on the way, so the store may have been closed.
-  for (bool has_room = false;;) {
+  for (bool has_looked = false;;) {
     ASSIGN_OR_RETURN(Entry* const entry, Find(number));
     entry->last_use = ++uses_;
     if (entry->is_switching) {
       ended_.wait(lock);
-    } else if (!has_room && (!entry->is_awake() || uses_ % kUsesPerLook == 0)) {
+    } else if (!entry->is_awake()) {
+      RETURN_IF_ERROR(AwaitRoom(lock, is_parked));
+      if (is_parked()) RETURN_IF_ERROR(Wake(lock, **Find(number)));
+      has_looked = true;
+    } else if (!has_looked && waiting_.empty() && uses_ % kUsesPerLook == 0) {
       FreeDescriptors(lock);
-      has_room = true;
-    } else if (entry->is_awake()) {
+      has_looked = true;
+    } else {
       ++entry->calls;
       return Call(*this, *entry);
-    } else {
-      RETURN_IF_ERROR(Wake(lock, *entry));
     }
   }
+}
+
+bool OpenStores::IsShortOfDescriptors() const {
+  return entries_.size() + static_cast<size_t>(opening_) > kAwakeStoresMin &&
+         AreDescriptorsScarce(opening_);
+}
+
+bool OpenStores::IsAnyBusy() const {
+  return opening_ > 0 || std::ranges::any_of(entries_, [](const auto& one) {
+           return one.second != nullptr && one.second->calls > 0;
+         });
+}
+
+// Returns when one more store may wake, or when that is no longer needed. The caller must keep the
+// lock until it wakes the store, or the next call would count on the same descriptors.
+absl::Status OpenStores::AwaitRoom(std::unique_lock<std::mutex>& lock,
+                                   absl::FunctionRef<bool()> is_needed) {
+  const auto arrival = std::chrono::steady_clock::now();
+  const uint64_t ticket = ++uses_;
+  waiting_.insert(ticket);
+  const absl::Cleanup leave = [&] {
+    waiting_.erase(ticket);
+    ended_.notify_all();
+  };
+  ended_.wait(lock, [&] { return *waiting_.begin() == ticket || !is_needed(); });
+  for (; is_needed(); ended_.wait_for(lock, kRoomPollInterval)) {
+    const auto stalled = std::chrono::steady_clock::now() - std::max(arrival, last_admission_);
+    if (IsShortOfDescriptors()) ParkOldest(lock, /*is_last_resort=*/false);
+    const bool is_waiting_futile = !IsAnyBusy();
+    if (is_waiting_futile || stalled >= kSpareDelay) FreeDescriptors(lock);
+    if (is_waiting_futile || !IsShortOfDescriptors() ||
+        (stalled >= kSpareDelay && !AreDescriptorsExhausted(opening_ + 1))) {
+      last_admission_ = std::chrono::steady_clock::now();
+      break;
+    }
+    if (stalled >= kRoomTimeout) {
+      return Error(
+          ErrorCode::kOverloaded, "", "",
+          absl::StrCat("too few file descriptors are free to open this store, and other "
+                       "stores have been busy for ",
+                       kRoomTimeout.count(), " s; use fewer stores at once, or raise `ulimit -n`"));
+    }
+  }
+  return absl::OkStatus();
 }
 
 void OpenStores::Switch(std::unique_lock<std::mutex>& lock, Entry& entry,
@@ -132,7 +191,7 @@ absl::Status OpenStores::Wake(std::unique_lock<std::mutex>& lock, Entry& entry) 
 
 void OpenStores::FreeDescriptors(std::unique_lock<std::mutex>& lock) {
   for (const bool is_last_resort : {false, true}) {
-    if (entries_.size() <= kAwakeStoresMin || !AreDescriptorsScarce(opening_)) return;
+    if (!IsShortOfDescriptors()) return;
     ParkOldest(lock, is_last_resort);
   }
 }
@@ -153,7 +212,7 @@ void OpenStores::ParkOldest(std::unique_lock<std::mutex>& lock, bool is_last_res
 
 void OpenStores::End(Entry& entry) {
   const std::lock_guard<std::mutex> lock(mutex_);
-  if (--entry.calls == 0 && entry.is_closing) ended_.notify_all();
+  if (--entry.calls == 0 && (entry.is_closing || !waiting_.empty())) ended_.notify_all();
 }
 
 absl::Status OpenStores::Close(uint64_t number) {

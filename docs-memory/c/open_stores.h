@@ -2,11 +2,13 @@
 #ifndef LOCKSTEP_DOCS_MEMORY_C_OPEN_STORES_H_
 #define LOCKSTEP_DOCS_MEMORY_C_OPEN_STORES_H_
 
+#include <chrono>
 #include <condition_variable>
 #include <cstdint>
 #include <map>
 #include <memory>
 #include <mutex>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -21,6 +23,7 @@ namespace lockstep::docs {
 //   2. A store is destroyed when no call uses it any more.
 //   3. A forked child neither uses nor destroys its parent's stores, whose threads it lacks.
 //   4. A store is parked only while no call uses it, and only if file descriptors are scarce.
+//   5. While they are scarce and other stores are busy, stores wake in the order of their calls.
 // Any thread may use it. There is one, which is never destroyed.
 class OpenStores final {
  private:
@@ -58,10 +61,10 @@ class OpenStores final {
     Entry* entry_;  // null: moved away
   };
 
-  // Fails as BlockingStore::Open does. Blocks.
+  // Fails as BlockingStore::Open does. Blocks. E_OVERLOADED: busy stores keep the descriptors.
   absl::StatusOr<uint64_t> Open(const std::string& directory, const OpenRequest& request);
   // E_CLOSED: it is not open, or not in this process. A store that is being closed is not open.
-  // Wakes a parked store, which may fail.
+  // Wakes a parked store, which may fail as Open does.
   absl::StatusOr<Call> Use(uint64_t number);
   // E_CLOSED; what BlockingStore::Close says. Blocks until all calls have ended.
   absl::Status Close(uint64_t number);
@@ -74,7 +77,10 @@ class OpenStores final {
   void ForgetParentsStores();
   absl::StatusOr<Entry*> Find(uint64_t number) const;
   void End(Entry& entry);
-  // These four release the lock meanwhile.
+  bool IsShortOfDescriptors() const;
+  bool IsAnyBusy() const;
+  // These five release the lock meanwhile.
+  absl::Status AwaitRoom(std::unique_lock<std::mutex>& lock, absl::FunctionRef<bool()> is_needed);
   void Switch(std::unique_lock<std::mutex>& lock, Entry& entry, absl::FunctionRef<void()> change);
   absl::Status Wake(std::unique_lock<std::mutex>& lock, Entry& entry);
   void FreeDescriptors(std::unique_lock<std::mutex>& lock);
@@ -85,6 +91,8 @@ class OpenStores final {
   std::map<uint64_t, std::unique_ptr<Entry>> entries_;
   uint64_t next_ = 1;
   uint64_t uses_ = 0;
+  std::set<uint64_t> waiting_;  // the calls in AwaitRoom, by the value of `uses_` when they came
+  std::chrono::steady_clock::time_point last_admission_;
   int opening_ = 0;                // stores that are being opened or woken
   uint64_t first_after_fork_ = 0;  // lower numbers belong to the parent; 0: not forked
 };

@@ -12,6 +12,22 @@
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
+namespace {
+
+bool LacksDescriptors(int opening, int spare_max) {
+  constexpr int kPerStore = 24;
+  rlimit limit{};
+  if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return false;
+  // Descriptors are given from the lowest, so free ones are quickly found from the top.
+  auto fd = static_cast<int>(std::min<rlim_t>(limit.rlim_cur, INT32_MAX));
+  int missing = std::min(fd / 4, spare_max) + opening * kPerStore;
+  while (missing > 0 && fd-- > 0) {
+    if (fcntl(fd, F_GETFD) < 0) --missing;
+  }
+  return missing > 0;
+}
+
+}  // namespace
 
 absl::Status StoreHandle::Wake() {
   if (directory_ != nullptr) RETURN_IF_ERROR(FindDirectory());
@@ -61,18 +77,8 @@ absl::Status StoreHandle::Close() {
   return store_ == nullptr ? absl::OkStatus() : std::exchange(store_, nullptr)->Close();
 }
 
-bool AreDescriptorsScarce(int opening) {
-  constexpr int kPerStore = 24;
-  constexpr int kSpareMax = 160;
-  rlimit limit{};
-  if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return false;
-  // Descriptors are given from the lowest, so free ones are quickly found from the top.
-  auto fd = static_cast<int>(std::min<rlim_t>(limit.rlim_cur, INT32_MAX));
-  int missing = std::min(fd / 4, kSpareMax) + opening * kPerStore;
-  while (missing > 0 && fd-- > 0) {
-    if (fcntl(fd, F_GETFD) < 0) --missing;
-  }
-  return missing > 0;
-}
+bool AreDescriptorsScarce(int opening) { return LacksDescriptors(opening, /*spare_max=*/160); }
+
+bool AreDescriptorsExhausted(int opening) { return LacksDescriptors(opening, /*spare_max=*/48); }
 
 }  // namespace lockstep::docs

@@ -45,6 +45,8 @@ class StoreHandle final {
 
 // Whether the process is close to its limit of file descriptors, once so many more stores are open.
 bool AreDescriptorsScarce(int opening);
+// Whether so many more stores would leave too few for those that are open.
+bool AreDescriptorsExhausted(int opening);
 
 }  // namespace lockstep::docs
 

@@ -315,6 +315,31 @@ class Collections(StoreCase):
             self.assertEqual(list(pool.map(lambda n: stores[n // 2].c.find_one()["n"], range(2, 48))), [n // 2 for n in range(2, 48)])
         self.assertEqual(len(list(cursor)), 4)
 
+    def test_more_stores_are_in_use_at_once_than_the_descriptors_allow(self):
+        limits = resource.getrlimit(resource.RLIMIT_NOFILE)
+        self.addCleanup(resource.setrlimit, resource.RLIMIT_NOFILE, limits)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (400, limits[1]))
+
+        def filled(n):
+            store = docs.Store(f"{self.directory}{n}", durability="async")
+            self.addCleanup(store.close)
+            store.c.insert_one({"n": n})
+            return store
+
+        with ThreadPoolExecutor(40) as pool:
+            stores = list(pool.map(filled, range(40)))
+            self.assertEqual(list(pool.map(lambda store: store.c.find_one()["n"], stores * 2)), [*range(40)] * 2)
+
+    def test_a_call_does_not_wait_forever_for_stores_that_are_watched(self):
+        limits = resource.getrlimit(resource.RLIMIT_NOFILE)
+        self.addCleanup(resource.setrlimit, resource.RLIMIT_NOFILE, limits)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (250, limits[1]))
+        with ThreadPoolExecutor(20) as pool, contextlib.ExitStack() as stores:
+            with self.assertRaisesRegex(docs.LockstepError, "E_OVERLOADED.*ulimit"):
+                for n in range(20):
+                    store = stores.enter_context(docs.Store(f"{self.directory}{n}", durability="async"))
+                    pool.submit(store.command, {"getMore": store.command({"watch": "c"})["cursor"]["id"], "maxTimeMS": 60_000})
+
     def test_opening_a_store_without_descriptors_is_an_error(self):
         limits = resource.getrlimit(resource.RLIMIT_NOFILE)
         self.addCleanup(resource.setrlimit, resource.RLIMIT_NOFILE, limits)
