@@ -10,12 +10,6 @@
 
 namespace lockstep::docs::memory {
 
-// Whether a date in ISO 8601 has a time other than midnight, in its own zone.
-inline bool NamesTimeOfDay(std::string_view date) {
-  constexpr size_t kTimeAt = std::string_view("2001-01-01T").size();
-  return date.size() > kTimeAt && !date.substr(kTimeAt).starts_with("00:00");
-}
-
 struct Calendar final {
   TimeZone zone = {};
   // The zone is the machine's, because the caller named none.

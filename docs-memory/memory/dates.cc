@@ -11,15 +11,34 @@ namespace {
 
 // A smaller Unix time is in seconds. As milliseconds, it would be before March 1973.
 constexpr int64_t kUnixSecondsMax = 100'000'000'000;
+// A larger one is in microseconds, and so after June 1979. As milliseconds it would be after the
+// year 9999, which often stands for "never".
+constexpr int64_t kUnixMsMax = 300'000'000'000'000;
 // From reading the clock for `at` to the write.
 constexpr int64_t kWriteDelayMsMax = 10'000;
 
+// A number such as 20260310. As a Unix time, it would be in August or September 1970.
+std::optional<int64_t> DaySpelledBy(ValueRef value) {
+  const int64_t number = IsNumber(value.type) ? Truncated(value).value_or(0) : 0;
+  if (number < 1900'01'01 || number > 2199'12'31) return std::nullopt;
+  const auto day = ParseDate(std::to_string(number).insert(6, "-").insert(4, "-") + "T00:00Z");
+  return day.ok() ? std::optional(day->ms) : std::nullopt;
+}
+
+int64_t UnixTimeMs(int64_t time) {
+  const auto is_below = [&](int64_t max) { return time > -max && time < max; };
+  if (is_below(kUnixSecondsMax)) return time * 1000;
+  if (is_below(kUnixMsMax)) return time;
+  return is_below(kUnixMsMax * 1000) ? time / 1000 : time / 1'000'000;
+}
+
 std::optional<int64_t> DateMsOf(ValueRef value) {
   if (value.is(Type::kDate)) return value.int64();
+  if (const auto day_ms = DaySpelledBy(value)) return day_ms;
   if (IsNumber(value.type)) {
     const auto time = Truncated(value);
     if (!time) return std::nullopt;
-    return *time > -kUnixSecondsMax && *time < kUnixSecondsMax ? *time * 1000 : *time;
+    return UnixTimeMs(*time);
   }
   if (!value.is(Type::kString)) return std::nullopt;
   // Taking UTC for a missing offset is wrong by hours at most; the time of the import by years.
@@ -30,11 +49,31 @@ std::optional<int64_t> DateMsOf(ValueRef value) {
   return std::nullopt;
 }
 
+// Whether a date in ISO 8601 has a time other than midnight, in its own zone.
+bool NamesTimeOfDay(std::string_view date) {
+  constexpr size_t kTimeAt = std::string_view("2001-01-01T").size();
+  return date.size() > kTimeAt && !date.substr(kTimeAt).starts_with("00:00");
+}
+
 }  // namespace
 
 std::optional<int64_t> DateField(const Memory& memory, std::string_view field) {
   const auto ms = DateMsOf(memory.stored.document.Find(field).value_or(ValueRef()));
   return ms ? std::optional(ClampDate(*ms)) : std::nullopt;
+}
+
+bool IsLocalDate(const Memory& memory, std::string_view field) {
+  const ValueRef value = memory.stored.document.Find(field).value_or(ValueRef());
+  if (IsNumber(value.type)) return DaySpelledBy(value).has_value();
+  const auto ms = DateField(memory, field);
+  if (!ms) return false;
+  const std::string_view text = memory.String(field);
+  if (!text.empty() && !ParseDate(text).ok()) return true;
+  // Only `at` has fields that tell a bare day from an instant.
+  if (field != "at") return false;
+  return DateField(memory, "localAt") == ms ||
+         (*ms % kDayMs == 0 && DateField(memory, "timedAt") != ms &&
+          DateField(memory, kClockAt) != ms && !NamesTimeOfDay(text));
 }
 
 std::optional<int64_t> EventDate(const Memory& memory) {

@@ -16,8 +16,12 @@ inline constexpr std::string_view kValidUntil = "validUntil";
 // would stay set when an older release or a plain update changes `at`.
 inline constexpr std::string_view kClockAt = "clockAt";
 
-// A BSON date, ISO 8601 text or a Unix time, clamped. Nothing for any other value.
+// A BSON date, ISO 8601 text, a Unix time or a number such as 20260310, clamped. Nothing for any
+// other value.
 std::optional<int64_t> DateField(const Memory& memory, std::string_view field);
+// Whether it is a bare day or a time without a zone. DateField reads those as UTC, but they must
+// keep their day in every zone.
+bool IsLocalDate(const Memory& memory, std::string_view field);
 
 // When an event happened, if its writer said so. Nothing for a fact with a key.
 std::optional<int64_t> EventDate(const Memory& memory);

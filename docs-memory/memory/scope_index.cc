@@ -6,8 +6,6 @@
 #include <tuple>
 #include <utility>
 
-#include "docs-memory/bson/date_text.h"
-#include "docs-memory/memory/calendar.h"
 #include "docs-memory/memory/dates.h"
 #include "docs-memory/memory/index_reader.h"
 #include "docs-memory/memory/wording.h"
@@ -25,16 +23,6 @@ constexpr limits::Tunable<size_t> kKnownTokensMax{"memory.cached_tokens", 200'00
 constexpr std::string_view kTimeWords =
     "yesterday today tomorrow tonight ago last next recently since week weekend month year monday "
     "tuesday wednesday thursday friday saturday sunday";
-
-// A bare day or a time without a zone is stored as UTC, and must keep its day in every zone.
-bool HasLocalDate(const Memory& memory) {
-  const int64_t at_ms = memory.at_ms();
-  const std::string_view text = memory.String("at");
-  if (DateField(memory, "localAt") == at_ms ||
-      (!text.empty() && ParseDate(std::string(text) + "Z").ok()))
-    return true;
-  return at_ms % kDayMs == 0 && DateField(memory, "timedAt") != at_ms && !NamesTimeOfDay(text);
-}
 
 }  // namespace
 
@@ -94,7 +82,7 @@ void ScopeIndex::Add(std::string id, const Memory& memory, Sequence sequence) {
                       .has_thread = !memory.String("thread").empty(),
                       .has_author = !author.empty(),
                       .is_question = HasQuestionMark(text),
-                      .has_local_date = HasLocalDate(memory)});
+                      .has_local_date = IsLocalDate(memory, "at")});
   sketches_.emplace_back();
   for (const Path& path : paths_) {
     VisitPathAndElements(document, path, [&](const ValueRef* value) {

@@ -7,7 +7,7 @@
 namespace lockstep::docs::memory {
 namespace {
 
-// As Unix times, numbers such as 2021 and 20210314 fall into 1970.
+// As Unix times, numbers such as 2021 and 202103 fall into 1970.
 constexpr int64_t kEndOf1970Ms = 365 * kDayMs;
 
 }  // namespace

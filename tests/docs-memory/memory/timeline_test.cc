@@ -269,6 +269,25 @@ TEST_F(TimelineTest, EventsAndFactsHaveTheDaysOfTheUser) {
   EXPECT_EQ(Code("recall", {{"timeZone", "Mars/Olympus"}}), "E_COMMAND");
 }
 
+TEST_F(TimelineTest, AUnixTimeIsAnInstantInAnyUnit) {
+  const int64_t seconds = Day("2026-03-11").ref().int64() / 1000;
+  for (const int64_t unit : {1, 1000, 1'000'000, 1'000'000'000}) {
+    const std::string id = std::to_string(unit);
+    Import({{"_id", id}, {"text", "Swam"}, {"user", id}, {"at", seconds * unit}});
+    Import({{"text", "Swam"}, {"user", id}, {"at", 20260311}});
+    EXPECT_EQ(FieldOf(id.c_str(), "at"), ToText(Day("2026-03-11")));
+    const auto on = [&](const char* query) {
+      return Ids({{"query", query}, {"user", id}, {"timeZone", "America/Denver"}, {"limit", 1}});
+    };
+    EXPECT_EQ(on("Swam on 10 March 2026"), id);
+    EXPECT_NE(on("Swam on 11 March 2026"), id);
+  }
+  const Value never = Day("9999-12-31");
+  Import({{"_id", "n"}, {"text", "x"}, {"at", 20260310}, {"validUntil", never.ref().int64()}});
+  EXPECT_EQ(FieldOf("n", "at"), ToText(Day("2026-03-10")));
+  EXPECT_EQ(FieldOf("n", "validUntil"), ToText(never));
+}
+
 TEST_F(TimelineTest, AnEventThatRecursIsNotARepeat) {
   Put("a", "Ran a race", {{"at", InDays(-30)}});
   EXPECT_EQ(At(Put("b", "Ran a race", {{"at", InDays(-20)}}), "related.0.type"), "\"similar\"");
@@ -328,7 +347,7 @@ TEST(UnreadFields, AreThoseThatRecallWouldMisread) {
   using memory::DescribeUnreadFields;
   EXPECT_EQ(DescribeUnreadFields({{"text", "x"},
                                   {"at", "2021/03/14"},
-                                  {"validUntil", 20210314},
+                                  {"validUntil", 202103},
                                   {"user", 2},
                                   {"agent_id", "a"}})
                 .size(),

@@ -205,8 +205,8 @@ void CheckRecall(Session& session) {
 // Plain documents count as memories, with dates and weights as text or numbers.
 void CheckInsertedMemories(Session& session) {
   Trial& trial = session.trial;
-  const Term at =
-      trial.Draw("'2024-05-06`T07:08:09`' | '2024-05-06T07:08:09+02:00' | 1700000000`000`");
+  const Term at = trial.Draw(
+      "'2024-05-06`T07:08:09`' | '2024-05-06T07:08:09+02:00' | 1700000000`000``000``000`");
   const Term memory = trial.Draw("{'text': <statement>, 'importance': '0.75'}").With("at", at);
   session.Ask(Document{{"drop", "i"}});
   session.Ask(
