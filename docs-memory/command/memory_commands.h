@@ -85,6 +85,7 @@ inline constexpr FieldRule kRecall[] = {
     {"now", kDate},
     {"asOf", kDate},
     {"timeZone", kString},
+    {"utcDates", kBool},
     {"touch", kBool},
     kUser,
     kAgent,
@@ -98,6 +99,7 @@ inline constexpr FieldRule kSearch[] = {
     {"tags", kStrings},
     {"filter", kDocument},
     {"skip", kCount},
+    {"timeZone", kString},
     kUser,
     kAgent,
 };
@@ -124,8 +126,13 @@ inline constexpr FieldRule kLink[] = {
 inline constexpr FieldRule kHistory[] = {
     {"memoryHistory", kString, true}, {"id", kAny, true}, {"limit", kCount}, kUser, kAgent};
 inline constexpr FieldRule kSummary[] = {{"memorySummary", kString, true}, kUser, kAgent};
-inline constexpr FieldRule kTidy[] = {
-    {"tidyMemories", kString, true}, {"filter", kDocument}, kUser, kAgent, kDurability, kActor};
+inline constexpr FieldRule kTidy[] = {{"tidyMemories", kString, true},
+                                      {"filter", kDocument},
+                                      {"timeZone", kString},
+                                      kUser,
+                                      kAgent,
+                                      kDurability,
+                                      kActor};
 
 absl::Status Remember(CommandContext& context, const CommandCall& call, Writer& reply);
 absl::Status Revise(CommandContext& context, const CommandCall& call, Writer& reply);

@@ -22,10 +22,14 @@ struct Cutoff final {
   // At the end of a day west of UTC: the next day's start in UTC. A fact with exactly that date was
   // given as a bare day, so it has not begun.
   std::optional<int64_t> next_day_ms = {};
+  // Calendar::LocalZone. With it, bare days need no `next_day_ms`.
+  std::optional<TimeZone> zone = {};
 
   // By the store's clock, which may be any amount behind that of a writer.
   static Cutoff Present(int64_t now_ms) { return {now_ms, kEndOfTimeMs}; }
-  bool operator==(const Cutoff&) const = default;
+  bool operator==(const Cutoff& other) const {
+    return ms == other.ms && slack_ms == other.slack_ms && next_day_ms == other.next_day_ms;
+  }
 };
 
 // Invariant: first.ms <= last.ms.

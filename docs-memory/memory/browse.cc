@@ -10,6 +10,7 @@
 #include "docs-memory/bson/error.h"
 #include "docs-memory/memory/caller_filter.h"
 #include "docs-memory/memory/index_reader.h"
+#include "docs-memory/memory/search_in_zone.h"
 #include "docs-memory/memory/shortlist.h"
 #include "docs-memory/memory/tiers.h"
 #include "docs-memory/memory/wording.h"
@@ -122,9 +123,11 @@ absl::StatusOr<std::vector<std::string>> ListNewestMatching(Fiber& fiber, const 
 
 // One more than the budget allows, to show whether there are more.
 absl::StatusOr<std::vector<Memory>> FindPage(Fiber& fiber, const MemoryView& view,
-                                             const SearchRequest& request) {
+                                             const SearchRequest& request,
+                                             const std::optional<TimeZone>& zone) {
   if (request.skip < 0) return Error(ErrorCode::kQuery, "skip", "", "may not be negative");
-  ASSIGN_OR_RETURN(const auto filter, CallerFilter::Parse(view, request.filter, request.search));
+  ASSIGN_OR_RETURN(const auto filter,
+                   CallerFilter::Parse(view, request.filter, request.search, zone));
   const auto wanted = static_cast<size_t>(request.budget.items + 1);
   for (size_t count = static_cast<size_t>(request.skip) + wanted;; count *= 16) {
     std::vector<std::string> ids;
@@ -151,8 +154,14 @@ absl::StatusOr<std::vector<Memory>> FindPage(Fiber& fiber, const MemoryView& vie
 
 absl::StatusOr<Document> SearchMemories(Fiber& fiber, const MemoryView& view,
                                         const SearchRequest& request) {
+  return SearchInZone(fiber, view, request, std::nullopt);
+}
+
+absl::StatusOr<Document> SearchInZone(Fiber& fiber, const MemoryView& view,
+                                      const SearchRequest& request,
+                                      const std::optional<TimeZone>& zone) {
   RETURN_IF_ERROR(request.budget.Check());
-  ASSIGN_OR_RETURN(auto found, FindPage(fiber, view, request));
+  ASSIGN_OR_RETURN(auto found, FindPage(fiber, view, request, zone));
   RETURN_IF_ERROR(view.Annotate(fiber, found));
   ResultList results(request.budget, view.now_ms);
   size_t added = 0;

@@ -3,6 +3,7 @@
 #define LOCKSTEP_DOCS_MEMORY_MEMORY_CALENDAR_H_
 
 #include <cstdint>
+#include <optional>
 #include <string_view>
 
 #include "docs-memory/memory/periods.h"
@@ -14,6 +15,8 @@ struct Calendar final {
   TimeZone zone = {};
   // The zone is the machine's, because the caller named none.
   bool is_assumed = false;
+  // Exact comparisons read dates without a zone as UTC, although the caller named a zone.
+  bool has_utc_dates = false;
 
   // FindPeriods, with the days of the zone.
   NamedPeriods PeriodsIn(std::string_view question, int64_t now_ms) const;
@@ -22,7 +25,11 @@ struct Calendar final {
   // Counted from 1 January 1970.
   int64_t DayOf(int64_t ms) const;
   // The calendar that chooses among facts, most of which begin on a bare day.
-  Calendar ForFacts() const { return is_assumed ? Calendar() : *this; }
+  Calendar ForFacts() const { return is_assumed ? Calendar{.is_assumed = true} : *this; }
+  // The zone in which filters and the periods of facts read dates that have none. Nothing: UTC.
+  std::optional<TimeZone> LocalZone() const {
+    return is_assumed || has_utc_dates ? std::nullopt : std::optional(zone);
+  }
 };
 
 }  // namespace lockstep::docs::memory

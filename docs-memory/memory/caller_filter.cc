@@ -1,6 +1,7 @@
 #include "docs-memory/memory/caller_filter.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "docs-memory/bson/document_builder.h"
@@ -11,13 +12,20 @@
 namespace lockstep::docs::memory {
 namespace {
 
-bool ComparesWithDate(const std::vector<FilterNode>& nodes, std::string_view field) {
-  const auto is_date = [](const Value& value) { return value.type() == Type::kDate; };
-  return std::ranges::any_of(nodes, [&](const FilterNode& node) {
-    return (node.field == field &&
-            (is_date(node.operand) || std::ranges::any_of(node.list, is_date))) ||
-           ComparesWithDate(node.children, field);
-  });
+// The dates with which the conditions compare the field, clamped.
+std::vector<int64_t> DatesComparedWith(const std::vector<FilterNode>& nodes,
+                                       std::string_view field) {
+  std::vector<int64_t> dates;
+  const auto add = [&](const Value& value) {
+    if (value.type() == Type::kDate) dates.push_back(ClampDate(value.ref().int64()));
+  };
+  for (const FilterNode& node : nodes) {
+    std::ranges::copy(DatesComparedWith(node.children, field), std::back_inserter(dates));
+    if (node.field != field) continue;
+    add(node.operand);
+    std::ranges::for_each(node.list, add);
+  }
+  return dates;
 }
 
 // Whether a condition is meant for the field's stored text or number.
@@ -35,24 +43,32 @@ bool TestsStoredForm(const std::vector<FilterNode>& nodes, std::string_view fiel
 
 std::vector<std::string_view> ComparedDateFields(const Filter& filter) {
   std::vector<std::string_view> fields{"at", kValidUntil};
-  std::erase_if(
-      fields, [&](std::string_view field) { return !ComparesWithDate(filter.conjuncts(), field); });
+  std::erase_if(fields, [&](std::string_view field) {
+    return DatesComparedWith(filter.conjuncts(), field).empty();
+  });
   return fields;
 }
 
 // Lets imported dates pass each condition on a date. The other conditions keep their indexes.
-absl::Status AddWidened(ValueRef filter, std::vector<Document>& conditions) {
+absl::Status AddWidened(ValueRef filter, bool has_zone, std::vector<Document>& conditions) {
   ElementReader reader(filter);
   for (Element field; reader.Next(&field);) {
     if (field.name == "$and") {
       ElementReader parts(field.value);
-      for (Element part; parts.Next(&part);) RETURN_IF_ERROR(AddWidened(part.value, conditions));
+      for (Element part; parts.Next(&part);)
+        RETURN_IF_ERROR(AddWidened(part.value, has_zone, conditions));
       continue;
     }
     std::vector<Document> any{Document{{field.name, field.value}}};
     ASSIGN_OR_RETURN(const Filter parsed, Filter::Parse(any[0].view()));
     for (const std::string_view name : ComparedDateFields(parsed))
       any.push_back({{name, Document{{"$type", Value::Array({"string", "number"})}}}});
+    // A zone moves a stored date by less than a day, so only one near a bound can cross it.
+    if (const auto dates = DatesComparedWith(parsed.conjuncts(), "at");
+        has_zone && !dates.empty()) {
+      any.push_back({{"at", Document{{"$gte", Value::Date(std::ranges::min(dates) - kDayMs)},
+                                     {"$lte", Value::Date(std::ranges::max(dates) + kDayMs)}}}});
+    }
     conditions.push_back(any.size() == 1 ? any[0] : Document{{"$or", BuildArray(any)}});
   }
   return absl::OkStatus();
@@ -61,17 +77,19 @@ absl::Status AddWidened(ValueRef filter, std::vector<Document>& conditions) {
 }  // namespace
 
 absl::StatusOr<CallerFilter> CallerFilter::Parse(const MemoryView& view, const Document& filter,
-                                                 const std::string& search) {
+                                                 const std::string& search,
+                                                 const std::optional<TimeZone>& zone) {
   CallerFilter result;
   ASSIGN_OR_RETURN(result.parsed_, view.ParseFilter(filter, search));
   result.superset_ = filter;
+  result.zone_ = zone;
   result.date_fields_ = ComparedDateFields(result.parsed_);
   std::erase_if(result.date_fields_, [&](std::string_view field) {
     return TestsStoredForm(result.parsed_.conjuncts(), field);
   });
   if (result.date_fields_.empty()) return result;
   std::vector<Document> conditions;
-  RETURN_IF_ERROR(AddWidened(filter.ref(), conditions));
+  RETURN_IF_ERROR(AddWidened(filter.ref(), zone.has_value(), conditions));
   result.superset_ = {{"$and", BuildArray(conditions)}};
   return result;
 }
@@ -81,9 +99,10 @@ bool CallerFilter::Matches(const Memory& memory) const {
   DocumentBuilder dated;
   ElementReader reader(memory.stored.document.view());
   for (Element field; reader.Next(&field);) {
-    const bool is_imported =
-        !field.value.is(Type::kDate) && std::ranges::count(date_fields_, field.name) > 0;
-    if (const auto ms = is_imported ? DateField(memory, field.name) : std::nullopt) {
+    const bool is_converted =
+        std::ranges::count(date_fields_, field.name) > 0 &&
+        (!field.value.is(Type::kDate) || (zone_ && IsLocalDate(memory, field.name)));
+    if (const auto ms = is_converted ? DateFieldIn(memory, field.name, zone_) : std::nullopt) {
       dated.Add(field.name, Value::Date(*ms));
     } else {
       dated.Add(field.name, field.value);

@@ -5,6 +5,7 @@
 
 #include "docs-memory/bson/date_text.h"
 #include "docs-memory/bson/number.h"
+#include "docs-memory/memory/calendar.h"
 
 namespace lockstep::docs::memory {
 namespace {
@@ -74,6 +75,12 @@ bool IsLocalDate(const Memory& memory, std::string_view field) {
   return DateField(memory, "localAt") == ms ||
          (*ms % kDayMs == 0 && DateField(memory, "timedAt") != ms &&
           DateField(memory, kClockAt) != ms && !NamesTimeOfDay(text));
+}
+
+std::optional<int64_t> DateFieldIn(const Memory& memory, std::string_view field,
+                                   const std::optional<TimeZone>& zone) {
+  const auto ms = DateField(memory, field);
+  return ms && zone ? Calendar{*zone}.InstantOf(*ms, IsLocalDate(memory, field)) : ms;
 }
 
 std::optional<int64_t> EventDate(const Memory& memory) {

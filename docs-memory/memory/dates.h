@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "docs-memory/memory/memory.h"
+#include "docs-memory/query/time_zone.h"
 
 namespace lockstep::docs::memory {
 
@@ -22,12 +23,20 @@ std::optional<int64_t> DateField(const Memory& memory, std::string_view field);
 // Whether it is a bare day or a time without a zone. DateField reads those as UTC, but they must
 // keep their day in every zone.
 bool IsLocalDate(const Memory& memory, std::string_view field);
+// DateField, with such a date in `zone`. The two differ by less than a day.
+std::optional<int64_t> DateFieldIn(const Memory& memory, std::string_view field,
+                                   const std::optional<TimeZone>& zone);
+// The same for Memory::at_ms.
+inline int64_t BeginIn(const Memory& memory, const std::optional<TimeZone>& zone) {
+  const auto at_ms = DateFieldIn(memory, "at", zone);
+  return at_ms ? *at_ms : memory.at_ms();
+}
 
 // When an event happened, if its writer said so. Nothing for a fact with a key.
 std::optional<int64_t> EventDate(const Memory& memory);
 
-inline bool HasEndedBy(const Memory& memory, int64_t ms) {
-  return DateField(memory, kValidUntil).value_or(INT64_MAX) <= ms;
+inline bool HasEndedBy(const Memory& memory, int64_t ms, const std::optional<TimeZone>& zone = {}) {
+  return DateFieldIn(memory, kValidUntil, zone).value_or(INT64_MAX) <= ms;
 }
 
 }  // namespace lockstep::docs::memory

@@ -31,7 +31,10 @@ constexpr size_t kFilterTriesPerCandidate = 8;
 
 AskedTime AskedTimeOf(const RecallRequest& request, std::optional<int64_t> as_of_ms,
                       int64_t clock_ms, const Calendar& calendar) {
-  if (as_of_ms) return AskedTime::At({ClampDate(*as_of_ms)}, AskedTime::Source::kAsOf);
+  if (as_of_ms) {
+    return AskedTime::At({.ms = ClampDate(*as_of_ms), .zone = calendar.LocalZone()},
+                         AskedTime::Source::kAsOf);
+  }
   // A caller may have read `now` from its clock shortly before the last write.
   return ReadAskedTime(request.query,
                        request.now_ms ? Cutoff{ClampDate(*request.now_ms), kClockErrorMsMax}
@@ -62,7 +65,8 @@ class Recaller final {
         keywords_(question_.keywords, view.word_form()) {}
 
   absl::StatusOr<Recalled> Run(Fiber& fiber) {
-    ASSIGN_OR_RETURN(filter_, CallerFilter::Parse(view_, request_.filter));
+    ASSIGN_OR_RETURN(filter_,
+                     CallerFilter::Parse(view_, request_.filter, "", calendar_.LocalZone()));
     if (request_.vector) {
       ASSIGN_OR_RETURN(near_, view_.CheckVectorOf(fiber, request_.vector_model, *request_.vector));
     }

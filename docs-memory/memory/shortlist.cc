@@ -333,7 +333,7 @@ class Shortlister final {
     const auto visit = [&](Slot slot, const Evidence& evidence) {
       const ScopeIndex::Entry& entry = index_.entry(slot);
       if (request_.asked.source != AskedTime::Source::kAsOf || entry.has_key ||
-          entry.at_ms <= request_.asked.last.ms)
+          IsDatedByAskedTime(entry))
         visit_candidate(slot, evidence);
     };
     if (request_.only) {
@@ -392,9 +392,13 @@ class Shortlister final {
     return date_terms_ > 0 && evidence.date_terms == date_terms_;
   }
 
+  bool IsDatedByAskedTime(const ScopeIndex::Entry& entry) const {
+    const Cutoff& last = request_.asked.last;
+    return request_.calendar.InstantOf(entry.at_ms, entry.has_local_date && last.zone) <= last.ms;
+  }
+
   bool MayHold(const ScopeIndex::Entry& entry) const {
-    return entry.has_key && request_.asked.is_in_question() &&
-           entry.at_ms <= request_.asked.last.ms;
+    return entry.has_key && request_.asked.is_in_question() && IsDatedByAskedTime(entry);
   }
 
   // Without its id.

@@ -40,7 +40,7 @@ absl::StatusOr<bool> HeldWhenWritten(Fiber& fiber, const MemoryView& view, const
 absl::StatusOr<std::optional<Memory>> FindNewest(Fiber& fiber, const MemoryView& view,
                                                  const Memory& of_key, Cutoff cutoff,
                                                  std::optional<ValueRef> except = {}) {
-  const int64_t at_max_ms = cutoff.ms + cutoff.slack_ms;
+  const int64_t at_max_ms = cutoff.ms + cutoff.slack_ms + (cutoff.zone ? kDayMs : 0);
   const Document dates = at_max_ms > ClampDate(at_max_ms)
                              ? Document()
                              : Document{{"at", Document{{"$lte", Value::Date(at_max_ms)}}}};
@@ -80,7 +80,7 @@ bool Replaces(const std::optional<Memory>& other, const Memory& memory) {
 absl::StatusOr<bool> HasBegun(Fiber& fiber, const MemoryView& view, const Memory& memory,
                               Cutoff cutoff) {
   if (memory.at_ms() == cutoff.next_day_ms) return false;
-  const int64_t ahead_ms = memory.at_ms() - cutoff.ms;
+  const int64_t ahead_ms = BeginIn(memory, cutoff.zone) - cutoff.ms;
   if (ahead_ms <= 0 || ahead_ms > cutoff.slack_ms) return ahead_ms <= 0;
   return HeldWhenWritten(fiber, view, memory);
 }
@@ -102,7 +102,7 @@ absl::StatusOr<Standing> Timeline::Place(Fiber& fiber, Memory& memory) {
     ASSIGN_OR_RETURN(const KeyFacts* const facts, FactsOf(fiber, memory));
     PlaceByKey(*facts, memory, has_begun, standing);
   }
-  if (HasEndedBy(memory, asked_.first.ms)) standing.phase = Phase::kEnded;
+  if (HasEndedBy(memory, asked_.first.ms, asked_.first.zone)) standing.phase = Phase::kEnded;
   if (memory.superseded_by) standing.phase = Phase::kSuperseded;
   return standing;
 }
@@ -113,7 +113,8 @@ absl::StatusOr<const Timeline::KeyFacts*> Timeline::FactsOf(Fiber& fiber, const 
   if (!is_new) return &facts;
   const auto narrow = [&](const std::optional<Memory>& newest,
                           Cutoff cutoff) -> absl::StatusOr<std::optional<Memory>> {
-    if (!newest || (newest->at_ms() <= cutoff.ms && newest->at_ms() != cutoff.next_day_ms))
+    if (!newest ||
+        (BeginIn(*newest, cutoff.zone) <= cutoff.ms && newest->at_ms() != cutoff.next_day_ms))
       return newest;
     return FindNewest(fiber, view_, memory, cutoff);
   };
@@ -169,11 +170,12 @@ void Timeline::PlaceByKey(const KeyFacts& facts, Memory& memory, bool has_begun,
   }
   if (memory.superseded_by) return;
   // Said again, this time with an end.
-  if (IsLater(facts.at_first, memory) && HasEndedBy(*facts.at_first, asked_.first.ms))
+  if (IsLater(facts.at_first, memory) &&
+      HasEndedBy(*facts.at_first, asked_.first.ms, asked_.first.zone))
     standing.phase = Phase::kEnded;
   if (Replaces(facts.newest, memory)) standing.later = facts.newest->id();
   if (has_begun ? Replaces(facts.at_last, memory)
-                : facts.at_last && !HasEndedBy(*facts.at_last, asked_.first.ms))
+                : facts.at_last && !HasEndedBy(*facts.at_last, asked_.first.ms, asked_.first.zone))
     standing.answer = facts.at_last->id();
 }
 

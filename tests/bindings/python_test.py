@@ -297,6 +297,24 @@ class Collections(StoreCase):
             self.assertEqual(memory.recall("Who called on 2 June 2024?")[0]["text"], "Bob called")
             self.assertEqual(len(memory.recall("called", as_of=datetime(2024, 6, 2))), 2)
 
+    def test_memory_filters_by_the_days_of_the_user(self):
+        zone = "America/Los_Angeles"
+        for day, name in enumerate(["Ann", "Bob", "Eve"], 10):
+            self.store.memory(time_zone=zone).remember(name + " called", at=datetime(2026, 3, day, 19),
+                                                       metadata={"at": datetime(2026, 1, 1)})
+            self.store.memory("naive").remember(name + " called", at=datetime(2026, 3, day, 2))
+            self.store.imported.insert_one({"text": name + " called", "at": f"2026-03-{day}T02:00"})
+        day = {"$and": [{"at": {"$gte": datetime(2026, 3, 11)}}, {"at": {"$not": {"$gte": datetime(2026, 3, 12)}}}]}
+        for collection in "memories", "naive", "imported":
+            memory, unzoned = self.store.memory(collection, time_zone=zone), self.store.memory(collection)
+            for found in memory.recall("called", filter=day), memory.search(filter=day), unzoned.recall(filter=day, time_zone=zone):
+                self.assertEqual([one["text"] for one in found], ["Bob called"], collection)
+            self.assertEqual(memory.tidy(filter={"at": {"$lt": datetime(2026, 3, 11)}})["examined"], 1)
+            self.assertEqual(len(unzoned.recall(as_of=datetime(2026, 3, 11, 20), time_zone=zone)), 2)
+        self.assertEqual(len(self.store.memory(time_zone=zone).search(filter={"metadata": {"at": datetime(2026, 1, 1)}})), 3)
+        # Without a named zone, imported times are UTC.
+        self.assertEqual(len(self.store.memory("imported").recall(as_of=datetime(2026, 3, 10, 20, tzinfo=ZoneInfo(zone)))), 2)
+
     def test_more_stores_are_open_than_the_descriptors_allow(self):
         limits = resource.getrlimit(resource.RLIMIT_NOFILE)
         self.addCleanup(resource.setrlimit, resource.RLIMIT_NOFILE, limits)

@@ -1,7 +1,7 @@
 """An agent's memory. docs/agent-memory.md of Lockstep explains ranking, tiers and all fields."""
 
 import os
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime, time, timedelta, timezone, tzinfo
 from typing import Any
 from zoneinfo import ZoneInfo
@@ -44,6 +44,16 @@ def _in_zone(date: object, zone: str | tzinfo | None) -> object:
     return max(date.replace(tzinfo=timezone.utc), date.replace(tzinfo=local))
 
 
+def _filter_in_zone(part: object, zone: str | tzinfo | None, is_date: bool = False) -> object:
+    """A copy of a filter in which the dates under `at` and `validUntil` are in the zone."""
+    if isinstance(part, Mapping):
+        return {name: _filter_in_zone(value, zone, is_date or name in ("at", "validUntil"))
+                if name in ("at", "validUntil") or str(name).startswith("$") else value for name, value in part.items()}
+    if isinstance(part, (list, tuple)):
+        return [_filter_in_zone(item, zone, is_date) for item in part]
+    return _in_zone(part, zone) if is_date else part
+
+
 class Memory:
     """The memories of a collection that belong to one user and agent. `options` are further fields of the command, in snake case."""
 
@@ -64,8 +74,15 @@ class Memory:
         # Options often come from a model, which must not leave the scope.
         if fixed := named.keys() & {name, *self._scope}:
             raise TypeError(f"store.memory() has set {', '.join(sorted(fixed))}; call it again for another scope")
+        zone = named.get("timeZone") or self._time_zone
         for field in named.keys() & {"at", "validUntil", "asOf", "now"}:
-            named[field] = _in_zone(named[field], self._time_zone)
+            named[field] = _in_zone(named[field], zone)
+        if zone and "filter" in named:
+            named["filter"] = _filter_in_zone(named["filter"], zone)
+        if name in ("recall", "searchMemories", "tidyMemories") and (zone_name := _zone_name(zone, named.get("now") or named.get("asOf"))):
+            named["timeZone"] = zone_name
+            if not zone:
+                named["utcDates"] = True  # the zone of `now` does not say what the stored dates mean
         at = named.get("at")
         if isinstance(at, datetime) and at.utcoffset() and at.timestamp() % 86400 == 0:
             named["timedAt"] = at  # or this midnight of UTC would count as a bare day
@@ -127,11 +144,8 @@ class Memory:
 
         Days such as "yesterday" are those of `time_zone`, here or in store.memory(), or else of `now`, `as_of` or the machine.
         """
-        if "now" in options:
-            options["now"] = _in_zone(options["now"], time_zone)
-        zone = _zone_name(time_zone or self._time_zone, options.get("now") or as_of)
         return list(self._run_embedded("recall", query=query, vector=vector, limit=limit, max_chars=max_chars, as_of=as_of,
-                                       time_zone=zone, **options)["results"])
+                                       time_zone=time_zone, **options)["results"])
 
     def search(self, /, query: str | None = None, **options: Any) -> list[Document]:
         """Text search by words alone. Without a query, the newest memories."""

@@ -288,6 +288,49 @@ TEST_F(TimelineTest, AUnixTimeIsAnInstantInAnyUnit) {
   EXPECT_EQ(FieldOf("n", "validUntil"), ToText(never));
 }
 
+TEST_F(TimelineTest, AFilterAndAsOfReadDatesWithoutAZoneInTheNamedOne) {
+  const auto date = [](const std::string& text) { return Value::Date(ParseDate(text)->ms); };
+  for (const std::string day : {"10", "11", "12"}) {
+    const std::string text = "2026-03-" + day;
+    const Value naive = date(text + "T06:30Z");
+    Import({{"_id", "a" + day}, {"text", "tea a" + day}, {"at", text}});
+    Import({{"_id", "b" + day}, {"text", "tea b" + day}, {"at", text + "T06:30"}});
+    Put("c" + day, "tea c" + day, {{"at", Day(text)}});
+    Put("d" + day, "tea d" + day, {{"at", naive}, {"localAt", naive}});
+  }
+  const auto sorted = [](std::string ids) {
+    std::ranges::sort(ids);
+    return ids;
+  };
+  for (const std::string zone : {"-08:00", "+13:00"}) {
+    const Value begin = date("2026-03-11T00:00" + zone);
+    const Document day{{"at", Document{{"$gte", begin}, {"$lt", date("2026-03-12T00:00" + zone)}}}};
+    const Document fields{{"filter", day}, {"timeZone", zone}};
+    EXPECT_EQ(sorted(Ids(fields)), sorted("a11b11c11d11")) << zone;
+    EXPECT_EQ(sorted(Ids(fields, "searchMemories")), sorted("a11b11c11d11")) << zone;
+    const Document start{{"at", begin}};
+    EXPECT_EQ(At(Do("tidyMemories", {{"filter", start}, {"timeZone", zone}}), "examined"), "2");
+    EXPECT_EQ(sorted(Ids({{"asOf", begin}, {"timeZone", zone}})), sorted("a10b10c10d10a11c11"));
+    EXPECT_EQ(Ids({{"asOf", begin}, {"filter", day}, {"timeZone", zone}, {"utcDates", true}}),
+              Ids({{"asOf", begin}, {"filter", day}, {"timeZone", "UTC"}}));
+  }
+}
+
+TEST_F(TimelineTest, AFactWithoutAZoneHoldsByTheDaysOfTheNamedOne) {
+  PutCity("o", "Ann lives in Oslo", Day("2020-01-01"));
+  PutCity("b", "Ann lives in Bern", Day("2022-03-10"));
+  PutCity("r", "Ann lives in Rome", Day("2023-01-01"));
+  Import({{"_id", "d"}, {"text", "Ann's dog"}, {"at", "2021-01-01"}, {"validUntil", "2022-03-10"}});
+  for (const std::string zone : {"-08:00", "+13:00"}) {
+    const int64_t ms = ParseDate("2022-03-10T00:00" + zone)->ms;
+    const auto as_of = [&](int64_t instant) {
+      return Ids({{"query", "Ann"}, {"asOf", Value::Date(instant)}, {"timeZone", zone}});
+    };
+    EXPECT_THAT(as_of(ms - 1), ::testing::AnyOf("od", "do")) << zone;
+    EXPECT_EQ(as_of(ms), "b") << zone;
+  }
+}
+
 TEST_F(TimelineTest, AnEventThatRecursIsNotARepeat) {
   Put("a", "Ran a race", {{"at", InDays(-30)}});
   EXPECT_EQ(At(Put("b", "Ran a race", {{"at", InDays(-20)}}), "related.0.type"), "\"similar\"");

@@ -6,6 +6,7 @@
 
 #include "absl/strings/match.h"
 #include "docs-memory/command/command_runner.h"
+#include "docs-memory/query/time_zone.h"
 #include "workloads/documents/commands/checks.h"
 #include "workloads/documents/commands/session.h"
 #include "workloads/documents/language/operator_models.h"
@@ -23,6 +24,14 @@ bool IsVisible(const Term& command, const Term& memory) {
   return memory.exists() && QueryModel().Matches(filter, memory);
 }
 
+// Midnight UTC is a bare day, which begins at midnight in the command's zone.
+Term InZone(const Term& command, const Term& at) {
+  const Term zone = command["timeZone"];
+  if (!zone.exists() || at.whole() % 86'400'000 != 0) return at;
+  const int64_t ms = TimeZone::Find(zone.text()).value_or(TimeZone()).ToUtc(at.whole());
+  return Value::Date(ms);
+}
+
 // In the order of a listing.
 Terms Eligible(const Session& session, const Term& command) {
   Terms eligible;
@@ -30,7 +39,7 @@ Terms Eligible(const Session& session, const Term& command) {
     const bool has_tags = std::ranges::all_of(command["tags"].items(),
                                               std::bind_front(Contains, memory["tags"].items()));
     if (IsVisible(command, memory) && has_tags && Contains(command["ids"].Or(id).spread(), id) &&
-        QueryModel().Matches(command["filter"], memory))
+        QueryModel().Matches(command["filter"], memory.With("at", InZone(command, memory["at"]))))
       eligible.push_back(memory);
   }
   return ModelSort(eligible, Document{{"at", -1}, {"id", 1}});
@@ -154,9 +163,9 @@ void CheckLink(Session& session) {
 void CheckSearch(Session& session) {
   Trial& trial = session.trial;
   const Term scope = trial.Draw("<scope>");
-  const Term command =
-      Merge(Merge(Document{{"searchMemories", kMemoryCollection}}, scope),
-            trial.Draw("{<selection>`, 'skip': 1``, 'query': 'Oslo'`} | {'ids': [<memory-id+>]}"));
+  const Term command = Merge(Merge(Document{{"searchMemories", kMemoryCollection}}, scope),
+                             trial.Draw("{<selection>`, 'skip': 1``, 'query': 'Oslo'``, "
+                                        "'timeZone': <zone>`} | {'ids': [<memory-id+>]}"));
   const Term reply = session.Read(command);
   CheckResults(session, command, reply);
   const auto has_word = [&](const Term& memory) {
@@ -183,7 +192,8 @@ void CheckRecall(Session& session) {
   const Term reply = session.Read(command);
   CheckResults(session, command, reply);
   for (const Term& result : reply["results"].items()) {
-    trial.Expect(Order(result["at"], command["asOf"].Or(result["at"])) <= 0 &&
+    const Term at = InZone(command, result["at"]);
+    trial.Expect(Order(at, command["asOf"].Or(at)) <= 0 &&
                      result["score"].real() + 0.001 >= command["threshold"].real() &&
                      result["tier"] == command["tiers"].Or(result["tier"]),
                  "a result breaks a condition of its recall");
@@ -219,6 +229,21 @@ void CheckInsertedMemories(Session& session) {
                                  {"filter", Term::Object({{"at", date}})}}))["results"]["0"];
   trial.Same("inserted memory", Term::Array({found["id"], found["at"], found["importance"]}),
              Term::Array({1, date, 0.75}));
+  const Term zone = trial.Draw("'+13:00' | '-08:00'");
+  const bool is_local = !at.is_number() && !at.text().ends_with("+02:00");
+  const int64_t ms =
+      date.whole() - (is_local ? int64_t{zone == "+13:00" ? 13 : -8} * 3'600'000 : 0);
+  for (const int64_t bound_ms : {ms - 1, ms}) {
+    const Value bound = Value::Date(bound_ms);
+    const Document filter{{"at", Document{{"$lte", bound}}}};
+    for (const Term& command : Terms{Document{{"searchMemories", "i"}, {"filter", filter}},
+                                     Document{{"recall", "i"}, {"filter", filter}},
+                                     Document{{"recall", "i"}, {"asOf", bound}}}) {
+      trial.Same("presence of an inserted memory by a time in the user's zone",
+                 session.Ask(command.With("timeZone", zone))["results"]["0"].exists(),
+                 bound_ms == ms);
+    }
+  }
   session.Ask(trial.Draw("{'link': 'i', 'from': '1', 'to': 2, 'type': 'repeats'}"));
   trial.Expect(
       session.Ask(Document{{"forget", "i"}, {"id", "1"}})["warning"].text().ends_with(": 2"),
