@@ -297,6 +297,15 @@ class Collections(StoreCase):
             self.assertEqual(memory.recall("Who called on 2 June 2024?")[0]["text"], "Bob called")
             self.assertEqual(len(memory.recall("called", as_of=datetime(2024, 6, 2))), 2)
 
+    def test_a_day_begins_at_midnight_east_of_utc(self):
+        memory, day = self.store.memory(time_zone="Pacific/Auckland"), datetime(2026, 3, 10)
+        memory.remember("Ann lives in Oslo", key="city", at=datetime(2021, 3, 1))
+        memory.remember("Ann lives in Bern", id="Bern", key="city", at=day)
+        memory.remember("The door code is 4711", at=datetime(2026, 3, 1), valid_until=day)
+        memory.remember("Had eggs", at=day.replace(hour=8))
+        found = [(one["id"], one["at"]) for one in memory.recall(as_of=day)]
+        self.assertEqual(found, [("Bern", datetime(2026, 3, 9, 11, tzinfo=timezone.utc))])
+
     def test_memory_filters_by_the_days_of_the_user(self):
         zone = "America/Los_Angeles"
         for day, name in enumerate(["Ann", "Bob", "Eve"], 10):

@@ -29,7 +29,7 @@ def _is_local(date: datetime) -> bool:
 
 
 def _in_zone(date: object, zone: str | tzinfo | None) -> object:
-    """A date without a zone is in the named one. Midnight is a bare day, which begins no earlier than in UTC."""
+    """A date without a zone is in the named one."""
     if not zone or not isinstance(date, datetime) or not _is_local(date):
         return date
     if date.year in (datetime.min.year, datetime.max.year):  # an offset could move it out of datetime's range
@@ -39,9 +39,7 @@ def _in_zone(date: object, zone: str | tzinfo | None) -> object:
         local = datetime.strptime(name.ljust(5, "0"), "%z").tzinfo if name[0] in "+-" else ZoneInfo(name)
     except (KeyError, ValueError):
         raise ValueError(f"Python does not know the time zone {name!r}; correct it, or install the package tzdata") from None
-    if date.time() != time():
-        return date.replace(tzinfo=local)
-    return max(date.replace(tzinfo=timezone.utc), date.replace(tzinfo=local))
+    return date.replace(tzinfo=local)
 
 
 def _filter_in_zone(part: object, zone: str | tzinfo | None, is_date: bool = False) -> object:
