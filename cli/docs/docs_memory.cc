@@ -49,7 +49,8 @@ void AddDateField(CLI::App& app, MemoryCall& call, const char* flag, const char*
                   const char* about) {
   const auto add = [&call, flag, field](const std::string& text) {
     const auto date = docs::mcp::DateArgument(flag, text, call.memory.time_zone);
-    if (date.ok()) call.fields.AddAll(docs::mcp::DateFields(field, *date, text));
+    if (date.ok())
+      call.fields.AddAll(docs::mcp::DateFields(field, *date, text, call.memory.time_zone));
     call.parsed.Update(date.status());
   };
   app.add_option_function<std::string>(flag, add, about)->type_name("DATE");

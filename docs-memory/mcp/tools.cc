@@ -215,7 +215,7 @@ absl::StatusOr<Document> Tools::FieldOf(const Element& argument) const {
   }
   if (name == "at" || name == "validUntil" || name == "asOf") {
     ASSIGN_OR_RETURN(const Value date, DateArgument(name, text, options_.time_zone));
-    return DateFields(name, date, text);
+    return DateFields(name, date, text, options_.time_zone);
   }
   if (name == "maxChars") RETURN_IF_ERROR(PositiveUpTo(argument, INT64_MAX).status());
   if (name == "limit") RETURN_IF_ERROR(PositiveUpTo(argument, kLimitMax).status());

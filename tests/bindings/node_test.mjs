@@ -28,6 +28,27 @@ storeTest("a memory takes a local model and a time zone", async (_, store) => {
   await fails("E_COMMAND", store.memory({ embedder: "missing" }).remember("vet"));
 });
 
+storeTest("with a time zone, a Date is an instant and text is a day", async (items, store) => {
+  const memory = store.memory({ timeZone: "America/New_York" });
+  for (const id of ["10", "11", "12"]) await memory.remember("dinner", { id, at: new Date(`2026-01-${id}T19:00-05:00`) });
+  assert.equal((await memory.recall("dinner yesterday", { now: new Date("2026-01-13T08:00-05:00") }))[0].id, "12");
+  assert.deepEqual((await memory.recall("dinner", { asOf: "2026-01-11" })).map(({ id }) => id), ["10"]);
+  const starts = [[undefined, "2026-03-10", "2026-03-10T00:00Z"], ["UTC", "2026-03-10", "2026-03-10T00:00Z"],
+    ["-0330", "2026-03-10", "2026-03-10T03:30Z"], ["Pacific/Auckland", "2026-03-10", "2026-03-09T11:00Z"],
+    ["America/Havana", "2024-03-10", "2024-03-10T05:00Z"], ["America/Havana", "2024-11-03", "2024-11-03T04:00Z"],
+    ["America/Santiago", "2024-04-07", "2024-04-07T04:00Z"]];
+  for (const [timeZone, day, start] of starts) {
+    const { id } = await store.memory({ timeZone }).remember("tea", { at: day, validUntil: day });
+    const { at, validUntil } = await store.collection("memories").get(id);
+    assert.deepEqual([at, validUntil], [new Date(start), new Date(start)], timeZone);
+  }
+  for (const at of ["2026-02-30", "soon"]) await fails("E_COMMAND", memory.remember("tea", { at }));
+  await items.insertOne({ text: "tea", at: "2026-01-11" });
+  const imported = store.memory({ collection: "items", timeZone: "America/New_York" });
+  const filter = { at: new Date("2026-01-11T00:00-05:00") };
+  assert.deepEqual([(await imported.search(undefined, { filter })).length, (await imported.tidy({ filter })).examined], [1, 1]);
+});
+
 storeTest("values come back", async (items) => {
   const values = [null, true, -0, 2 ** 40, NaN, "a\0ß😀", "\ufeffx", "é".repeat(5000), [[], {}], new Date(-1), new UUID(), new ObjectId(),
     new Decimal128("1.10"), new Timestamp({ t: 1, i: 2 }), JSON.parse('{"__proto__": {"a": 1}, "_bsontype": "x", "toBSON": 1}')];

@@ -14,3 +14,4 @@ people.find({ age: "old" });
 await people.updateOne({}, { age: 35 });
 // @ts-expect-error the option is maxChars
 await store.memory().recall("tea", { max_chars: 1 });
+await store.memory().remember("tea", { at: "2026-03-09", validUntil: new Date() });

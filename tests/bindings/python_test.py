@@ -277,6 +277,12 @@ class Collections(StoreCase):
             for options in {"now": later}, {"as_of": later}, {"time_zone": zone}:
                 self.assertEqual(memory.recall("Who called on 2 June 2024?", **options)[0]["text"], "Bob called", (user, options))
 
+    def test_midnight_utc_is_an_instant_in_a_named_zone(self):
+        memory = self.store.memory(time_zone="America/Chicago")
+        for day, name in enumerate(["Ann", "Bob", "Eve"], 2):
+            memory.remember(name + " called", at=datetime(2024, 6, day, tzinfo=timezone.utc))
+        self.assertEqual(memory.recall("Who called on 2 June 2024?")[0]["text"], "Bob called")
+
     def test_memory_keeps_the_days_of_naive_times_on_any_machine(self):
         for zone, hour in ("America/Chicago", 2), ("Asia/Tokyo", 22):
             memory, named = self.store.memory(user=zone), self.store.memory("named", user=zone, time_zone=zone)

@@ -3,6 +3,7 @@ import type { Document } from "bson";
 import { Collection } from "./collection";
 import { withOptions } from "./commands";
 import type { Connection } from "./connection";
+import { resolveDays } from "./days";
 import { Embedder } from "./embedder";
 import { LockstepError } from "./errors";
 import { localEmbedder } from "./local_embedder";
@@ -24,7 +25,7 @@ export interface MemoryFields extends Scope {
   trust?: number;
   /** When it happened, or when the fact begins to hold. */
   at?: Date;
-  /** Set it to `at` if that is an instant. Otherwise exactly midnight UTC is a day without a time. */
+  /** Without a `timeZone`, an `at` of exactly midnight UTC is a day without a time, unless this repeats it. */
   timedAt?: Date;
   /** When the fact stops holding. */
   validUntil?: Date;
@@ -48,6 +49,12 @@ export interface RememberOptions extends MemoryFields, WriteOptions {
   /** False skips the search for repeats and contradictions. */
   detect?: boolean;
 }
+
+/** A day such as "2026-03-10". It stands for its start in the memory's `timeZone`, or else in UTC. */
+export type Day = `${number}-${number}-${number}`;
+
+/** The options, with a day allowed in place of these dates. */
+export type WithDays<Options, Dates extends keyof Options> = Omit<Options, Dates> & { [Field in Dates]?: Date | Day };
 
 export interface Selection extends Scope {
   limit?: number;
@@ -120,22 +127,21 @@ export class Memory {
     }
   }
 
-  remember(text: string, options?: RememberOptions & { id?: string }): Promise<Remembered> {
+  remember(text: string, options?: WithDays<RememberOptions, "at" | "validUntil"> & { id?: string }): Promise<Remembered> {
     return this.runEmbedded("remember", text, { text }, options);
   }
 
   /** The memories that fit best, each with its score and the reason. */
-  async recall(query?: string, options?: RecallOptions): Promise<Recalled[]> {
-    const zoned = { timeZone: this.timeZone, ...withOptions({}, options) };
-    return (await this.runEmbedded("recall", query, { query }, zoned)).results;
+  async recall(query?: string, options?: WithDays<RecallOptions, "asOf">): Promise<Recalled[]> {
+    return (await this.runEmbedded("recall", query, { query }, this.zoned(options))).results;
   }
 
   /** Text search by words alone. Without a query, the newest memories. */
   async search(query?: string, options?: Selection & { ids?: readonly string[]; skip?: number }): Promise<StoredMemory[]> {
-    return (await this.run("searchMemories", { query }, options)).results;
+    return (await this.run("searchMemories", { query }, this.zoned(options))).results;
   }
 
-  revise(id: string, changes: RememberOptions & { text?: string; expectRev?: string }): Promise<Remembered> {
+  revise(id: string, changes: WithDays<RememberOptions, "at" | "validUntil"> & { text?: string; expectRev?: string }): Promise<Remembered> {
     return this.runEmbedded("revise", changes?.text, { id }, changes);
   }
 
@@ -159,8 +165,8 @@ export class Memory {
   }
 
   /** Links repeats and contradictions among memories that came by sync or import. */
-  tidy(options?: WriteOptions & { filter?: Document }): Promise<{ examined: number; linked: number; unlinked: number }> {
-    return this.run("tidyMemories", {}, options);
+  async tidy(options?: WriteOptions & { filter?: Document }): Promise<{ examined: number; linked: number; unlinked: number }> {
+    return this.run("tidyMemories", {}, this.zoned(options));
   }
 
   /** Embeds the memories that have no vector of the embedder's model, and resolves to their number. After an error, call it again. */
@@ -168,6 +174,10 @@ export class Memory {
     const embedder = typeof this.embedder === "string" ? await this.load(this.embedder) : this.embedder;
     if (!embedder) throw new TypeError("reembed needs store.memory({embedder})");
     return (await this.reembedding(embedder).run()).count;
+  }
+
+  private zoned(options?: Document): Document {
+    return { timeZone: this.timeZone, ...withOptions({}, options) };
   }
 
   private async load(directory: string): Promise<Embedder> {
@@ -201,6 +211,7 @@ export class Memory {
 
   // An undefined user in the scope is sent as null and refused. Leaving it out would show the memories of all users.
   private async run<R = Document>(name: string, fields: Document, options?: Document): Promise<R> {
-    return (await this.connection.run(withOptions(withOptions({ [name]: this.collection, ...this.scope }, fields), options))) as R;
+    const command = withOptions(withOptions({ [name]: this.collection, ...this.scope }, fields), options);
+    return (await this.connection.run(resolveDays(command, command.timeZone ?? this.timeZone))) as R;
   }
 }

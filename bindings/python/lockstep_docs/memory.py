@@ -82,7 +82,7 @@ class Memory:
             if not zone:
                 named["utcDates"] = True  # the zone of `now` does not say what the stored dates mean
         at = named.get("at")
-        if isinstance(at, datetime) and at.utcoffset() and at.timestamp() % 86400 == 0:
+        if isinstance(at, datetime) and at.tzinfo and (zone or at.utcoffset()) and at.timestamp() % 86400 == 0:
             named["timedAt"] = at  # or this midnight of UTC would count as a bare day
         elif isinstance(at, datetime) and _is_local(at) and at.time() != time():
             named["localAt"] = at

@@ -116,6 +116,13 @@ class Options(unittest.TestCase):
             found = [self.call("recall", query=f"Did it snow on {day} January 2024?")["results"][0]["at"] for day in (5, 6)]
         self.assertEqual(found, ["2024-01-05T20:30:00-03:30", "2024-01-06T00:00:00-03:30"])
 
+    def test_midnight_utc_is_an_instant_in_a_named_zone(self):
+        with self.serve("--time-zone", "America/St_Johns"):
+            for day in 6, 7:
+                self.call("remember", text="It snowed", at=f"2024-01-0{day}T00:00Z")
+            best = self.call("recall", query="Did it snow on 6 January 2024?")["results"][0]
+        self.assertEqual(best["at"], "2024-01-06T20:30:00-03:30")
+
     def test_periods_from_the_command_line_survive_export_and_import(self):
         def docs(*arguments):
             return subprocess.run([LOCKSTEP, "docs", *arguments], capture_output=True, text=True)

@@ -134,9 +134,10 @@ class ToolCall final {
     const Term date =
         Value::Date(ModelDate(value).whole() -
                     (absl::StrContains(value.text(), 'T') ? 0 : zone_minutes_ * 60'000));
+    const bool is_timed_midnight =
+        absl::StrContains(value.text(), 'T') && date.whole() % 86'400'000 == 0;
     return Term::Object(
-        {{name, date},
-         {"timedAt", name == "at" && value.text().ends_with("-05:00") ? date : Term()}});
+        {{name, date}, {"timedAt", name == "at" && is_timed_midnight ? date : Term()}});
   }
 
   Term ExpectedCommand(const Term& arguments) const {
