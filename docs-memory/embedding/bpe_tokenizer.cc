@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "docs-memory/bson/json.h"
+#include "docs-memory/crypto/primitives.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
@@ -67,6 +68,7 @@ absl::StatusOr<BpeTokenizer> BpeTokenizer::Parse(std::string_view json, size_t t
       !merges.is(Type::kArray) || !added.is(Type::kArray))
     return UnsupportedTokenizer();
   BpeTokenizer tokenizer;
+  tokenizer.digest_ = Sha256(file->view());
   RETURN_IF_ERROR(tokenizer.ReadVocabulary(vocabulary, tokens_max));
   RETURN_IF_ERROR(tokenizer.ReadMerges(merges));
   RETURN_IF_ERROR(tokenizer.ReadAddedTokens(added));

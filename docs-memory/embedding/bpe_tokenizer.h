@@ -23,6 +23,8 @@ class BpeTokenizer final {
   // Takes any bytes. Refuses other kinds of tokenizer, and tokens from `tokens_max` on.
   static absl::StatusOr<BpeTokenizer> Parse(std::string_view json, size_t tokens_max);
   std::vector<Token> Encode(std::string_view text) const;
+  // SHA-256 of the parsed file, which line ends and a byte order mark do not change.
+  const std::string& digest() const { return digest_; }
 
  private:
   struct Merge final {
@@ -37,6 +39,7 @@ class BpeTokenizer final {
   std::vector<Token> SplitCharacters(std::string_view text) const;
   void AppendMerged(std::vector<Token> symbols, std::vector<Token>& tokens) const;
 
+  std::string digest_;
   absl::flat_hash_map<std::string, Token> vocabulary_;
   absl::flat_hash_map<std::pair<Token, Token>, Merge> merges_;
   std::array<Token, 256> bytes_ = {};

@@ -55,8 +55,9 @@ absl::StatusOr<StaticModel> StaticModel::Parse(std::string weights, std::string_
   model.weights_ = std::move(weights);
   RETURN_IF_ERROR(model.ReadHeader());
   ASSIGN_OR_RETURN(model.tokenizer_, BpeTokenizer::Parse(tokenizer, model.rows_));
-  model.name_ = "static-" + absl::BytesToHexString(
-                                Sha256(Sha256(model.weights_) + Sha256(tokenizer)).substr(0, 6));
+  model.name_ =
+      "static-" + absl::BytesToHexString(
+                      Sha256(Sha256(model.weights_) + model.tokenizer_.digest()).substr(0, 6));
   return model;
 }
 

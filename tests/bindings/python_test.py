@@ -426,6 +426,11 @@ class Collections(StoreCase):
             best = self.store.memory(embedder=model).recall("My job?")[0]
             self.assertEqual((best["text"], best["vectorModel"]), ("I am a vet", reply["model"]))
 
+    def test_line_ends_do_not_rename_a_local_model(self):
+        unix, windows = (write_model(self.directory + name) for name in ("unix", "windows"))
+        (windows / "tokenizer.json").write_bytes(b"\xef\xbb\xbf" + (unix / "tokenizer.json").read_bytes().replace(b", ", b",\r\n"))
+        self.assertEqual(*(self.store.command({"embed": str(model)})["model"] for model in (unix, windows)))
+
     def test_a_broken_local_model_is_refused(self):
         self.fails("E_COMMAND", self.store.memory, embedder=self.directory)
         self.assertIn("is missing", str(self.fails("E_COMMAND", self.store.memory, embedder=self.directory + "-none")))

@@ -226,7 +226,11 @@ void CheckStaticModel(Trial& trial) {
                "a spoiled model is accepted");
   trial.Expect(!StaticModel::Parse(weights.substr(0, trial.Below(100)), tokenizer).ok(),
                "truncated weights are accepted");
-  trial.Expect(StaticModel::Parse(weights, tokenizer + " ").value().name() != model->name(),
+  trial.Same("name of a model with other line ends",
+             StaticModel::Parse(weights, "\xEF\xBB\xBF" + tokenizer + "\r\n").value().name(),
+             model->name());
+  const std::string other = R"({"other": 1, )" + tokenizer.substr(tokenizer.find('{') + 1);
+  trial.Expect(StaticModel::Parse(weights, other).value().name() != model->name(),
                "two models have one name");
 }
 
