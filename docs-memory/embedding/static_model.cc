@@ -32,6 +32,15 @@ float FromHalf(uint32_t half) {
   return magnitude == half ? value : -value;
 }
 
+// NaN and infinity have all bits of the exponent set.
+template <typename Bits>
+bool AreFinite(const std::string& bytes, size_t from, Bits exponent) {
+  for (size_t at = from; at < bytes.size(); at += sizeof(Bits)) {
+    if ((LoadNumber<Bits>(bytes, at) & exponent) == exponent) return false;
+  }
+  return true;
+}
+
 // Of a matrix; 0 for any other shape.
 size_t Extent(ValueRef tensor, std::string_view axis, int32_t max) {
   const ValueRef shape = FindField(tensor, "shape").value_or(ValueRef());
@@ -79,8 +88,12 @@ absl::Status StaticModel::ReadHeader() {
     dimensions_ = Extent(tensor.value, "1", kDimensionsMax);
   }
   const size_t bytes = rows_ * dimensions_ * number_bytes_;
-  return bytes > 0 && bytes == weights_.size() - matrix_at_ ? absl::OkStatus()
-                                                            : UnreadableWeights();
+  if (bytes == 0 || bytes != weights_.size() - matrix_at_) return UnreadableWeights();
+  const bool are_finite = number_bytes_ == sizeof(float)
+                              ? AreFinite<uint32_t>(weights_, matrix_at_, 0x7F80'0000)
+                              : AreFinite<uint16_t>(weights_, matrix_at_, 0x7C00);
+  return are_finite ? absl::OkStatus()
+                    : absl::InvalidArgumentError("the weights contain NaN or infinity");
 }
 
 float StaticModel::Weight(size_t index) const {

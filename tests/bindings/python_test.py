@@ -441,6 +441,13 @@ class Collections(StoreCase):
             (model / name).write_bytes((model / name).read_bytes().replace(old, new))
             self.fails("E_COMMAND", self.store.memory, embedder=model)
 
+    def test_weights_that_are_not_finite_are_refused(self):
+        for number, (dtype, last) in enumerate([("F16", b"\x00\x7e"), ("F16", b"\x00\xfc"), ("F32", b"\x80\x7f")]):
+            model = write_model(f"{self.directory}-model{number}", dtype)
+            weights = model / "weights/toy.safetensors"
+            weights.write_bytes(weights.read_bytes()[:-2] + last)
+            self.assertIn("NaN or infinity", str(self.fails("E_COMMAND", self.store.memory, embedder=model)))
+
     def test_closed_and_encrypted_stores(self):
         self.store.close()
         self.fails("E_CLOSED", self.items.get, 1)

@@ -226,6 +226,10 @@ void CheckStaticModel(Trial& trial) {
                "a spoiled model is accepted");
   trial.Expect(!StaticModel::Parse(weights.substr(0, trial.Below(100)), tokenizer).ok(),
                "truncated weights are accepted");
+  // The last two bytes hold the exponent of F16 and F32 alike.
+  trial.Expect(
+      !StaticModel::Parse(weights.substr(0, weights.size() - 2) + "\xFF\x7F", tokenizer).ok(),
+      "a weight that is NaN is accepted");
   trial.Same("name of a model with other line ends",
              StaticModel::Parse(weights, "\xEF\xBB\xBF" + tokenizer + "\r\n").value().name(),
              model->name());
