@@ -28,6 +28,13 @@ storeTest("a memory takes a local model and a time zone", async (_, store) => {
   await fails("E_COMMAND", store.memory({ embedder: "missing" }).remember("vet"));
 });
 
+storeTest("a local model may be in the home directory", async (_, store) => {
+  const home = process.env.HOME;
+  process.env.HOME = process.cwd();
+  const { warning } = await store.memory({ embedder: "~/model" }).remember("vet").finally(() => (process.env.HOME = home));
+  assert.equal(warning, undefined);
+});
+
 storeTest("with a time zone, a Date is an instant and text is a day", async (items, store) => {
   const memory = store.memory({ timeZone: "America/New_York" });
   for (const id of ["10", "11", "12"]) await memory.remember("dinner", { id, at: new Date(`2026-01-${id}T19:00-05:00`) });

@@ -426,6 +426,11 @@ class Collections(StoreCase):
             best = self.store.memory(embedder=model).recall("My job?")[0]
             self.assertEqual((best["text"], best["vectorModel"]), ("I am a vet", reply["model"]))
 
+    def test_a_local_model_may_be_in_the_home_directory(self):
+        write_model(self.directory + "-home/model")
+        with mock.patch.dict("os.environ", HOME=self.directory + "-home"):
+            self.assertNotIn("warning", self.store.memory(embedder="~/model").remember("vet"))
+
     def test_line_ends_do_not_rename_a_local_model(self):
         unix, windows = (write_model(self.directory + name) for name in ("unix", "windows"))
         (windows / "tokenizer.json").write_bytes(b"\xef\xbb\xbf" + (unix / "tokenizer.json").read_bytes().replace(b", ", b",\r\n"))

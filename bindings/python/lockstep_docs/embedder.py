@@ -109,5 +109,5 @@ EmbedderOrPath = Embedder | str | os.PathLike[str]
 
 def local_embedder(connection: Connection, directory: str | os.PathLike[str]) -> Embedder:
     """The static model in that directory, which the library runs."""
-    command = {"embed": os.path.abspath(directory)}
+    command = {"embed": os.path.abspath(os.path.expanduser(directory))}
     return Embedder(lambda texts: connection.run({**command, "texts": texts})["vectors"], connection.run(command)["model"])
