@@ -2,6 +2,7 @@
 
 import array
 import asyncio
+import contextlib
 import enum
 import pickle
 import re
@@ -276,6 +277,12 @@ class Collections(StoreCase):
             for options in {"now": later}, {"as_of": later}, {"time_zone": zone}:
                 self.assertEqual(memory.recall("Who called on 2 June 2024?", **options)[0]["text"], "Bob called", (user, options))
 
+    def test_midnight_utc_is_an_instant_in_a_named_zone(self):
+        memory = self.store.memory(time_zone="America/Chicago")
+        for day, name in enumerate(["Ann", "Bob", "Eve"], 2):
+            memory.remember(name + " called", at=datetime(2024, 6, day, tzinfo=timezone.utc))
+        self.assertEqual(memory.recall("Who called on 2 June 2024?")[0]["text"], "Bob called")
+
     def test_memory_keeps_the_days_of_naive_times_on_any_machine(self):
         for zone, hour in ("America/Chicago", 2), ("Asia/Tokyo", 22):
             memory, named = self.store.memory(user=zone), self.store.memory("named", user=zone, time_zone=zone)
@@ -296,6 +303,33 @@ class Collections(StoreCase):
             self.assertEqual(memory.recall("Who called on 2 June 2024?")[0]["text"], "Bob called")
             self.assertEqual(len(memory.recall("called", as_of=datetime(2024, 6, 2))), 2)
 
+    def test_a_day_begins_at_midnight_east_of_utc(self):
+        memory, day = self.store.memory(time_zone="Pacific/Auckland"), datetime(2026, 3, 10)
+        memory.remember("Ann lives in Oslo", key="city", at=datetime(2021, 3, 1))
+        memory.remember("Ann lives in Bern", id="Bern", key="city", at=day)
+        memory.remember("The door code is 4711", at=datetime(2026, 3, 1), valid_until=day)
+        memory.remember("Had eggs", at=day.replace(hour=8))
+        found = [(one["id"], one["at"]) for one in memory.recall(as_of=day)]
+        self.assertEqual(found, [("Bern", datetime(2026, 3, 9, 11, tzinfo=timezone.utc))])
+
+    def test_memory_filters_by_the_days_of_the_user(self):
+        zone = "America/Los_Angeles"
+        for day, name in enumerate(["Ann", "Bob", "Eve"], 10):
+            self.store.memory(time_zone=zone).remember(name + " called", at=datetime(2026, 3, day, 19),
+                                                       metadata={"at": datetime(2026, 1, 1)})
+            self.store.memory("naive").remember(name + " called", at=datetime(2026, 3, day, 2))
+            self.store.imported.insert_one({"text": name + " called", "at": f"2026-03-{day}T02:00"})
+        day = {"$and": [{"at": {"$gte": datetime(2026, 3, 11)}}, {"at": {"$not": {"$gte": datetime(2026, 3, 12)}}}]}
+        for collection in "memories", "naive", "imported":
+            memory, unzoned = self.store.memory(collection, time_zone=zone), self.store.memory(collection)
+            for found in memory.recall("called", filter=day), memory.search(filter=day), unzoned.recall(filter=day, time_zone=zone):
+                self.assertEqual([one["text"] for one in found], ["Bob called"], collection)
+            self.assertEqual(memory.tidy(filter={"at": {"$lt": datetime(2026, 3, 11)}})["examined"], 1)
+            self.assertEqual(len(unzoned.recall(as_of=datetime(2026, 3, 11, 20), time_zone=zone)), 2)
+        self.assertEqual(len(self.store.memory(time_zone=zone).search(filter={"metadata": {"at": datetime(2026, 1, 1)}})), 3)
+        # Without a named zone, imported times are UTC.
+        self.assertEqual(len(self.store.memory("imported").recall(as_of=datetime(2026, 3, 10, 20, tzinfo=ZoneInfo(zone)))), 2)
+
     def test_more_stores_are_open_than_the_descriptors_allow(self):
         limits = resource.getrlimit(resource.RLIMIT_NOFILE)
         self.addCleanup(resource.setrlimit, resource.RLIMIT_NOFILE, limits)
@@ -313,6 +347,44 @@ class Collections(StoreCase):
         with ThreadPoolExecutor(3) as pool:
             self.assertEqual(list(pool.map(lambda n: stores[n // 2].c.find_one()["n"], range(2, 48))), [n // 2 for n in range(2, 48)])
         self.assertEqual(len(list(cursor)), 4)
+
+    def test_more_stores_are_in_use_at_once_than_the_descriptors_allow(self):
+        limits = resource.getrlimit(resource.RLIMIT_NOFILE)
+        self.addCleanup(resource.setrlimit, resource.RLIMIT_NOFILE, limits)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (400, limits[1]))
+
+        def filled(n):
+            store = docs.Store(f"{self.directory}{n}", durability="async")
+            self.addCleanup(store.close)
+            store.c.insert_one({"n": n})
+            return store
+
+        with ThreadPoolExecutor(40) as pool:
+            stores = list(pool.map(filled, range(40)))
+            self.assertEqual(list(pool.map(lambda store: store.c.find_one()["n"], stores * 2)), [*range(40)] * 2)
+
+    def test_a_call_does_not_wait_forever_for_stores_that_are_watched(self):
+        limits = resource.getrlimit(resource.RLIMIT_NOFILE)
+        self.addCleanup(resource.setrlimit, resource.RLIMIT_NOFILE, limits)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (250, limits[1]))
+        with ThreadPoolExecutor(20) as pool, contextlib.ExitStack() as stores:
+            with self.assertRaisesRegex(docs.LockstepError, "E_OVERLOADED.*ulimit"):
+                for n in range(20):
+                    store = stores.enter_context(docs.Store(f"{self.directory}{n}", durability="async"))
+                    pool.submit(store.command, {"getMore": store.command({"watch": "c"})["cursor"]["id"], "maxTimeMS": 60_000})
+
+    def test_opening_a_store_without_descriptors_is_an_error(self):
+        limits = resource.getrlimit(resource.RLIMIT_NOFILE)
+        self.addCleanup(resource.setrlimit, resource.RLIMIT_NOFILE, limits)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (200, limits[1]))
+        with contextlib.ExitStack() as files:
+            with self.assertRaises(OSError):
+                while True:
+                    last = files.enter_context(open("/dev/null", "rb"))
+            self.assertRaisesRegex(docs.LockstepError, "epoll_create1.*ulimit", docs.Store, self.directory + "2")
+            last.close()
+            self.assertRaisesRegex(docs.LockstepError, "eventfd.*ulimit", docs.Store, self.directory + "2")
+        docs.Store(self.directory + "2").close()
 
     def test_stores_with_guests_or_a_failed_sync_are_the_last_to_give_up_their_descriptors(self):
         limits = resource.getrlimit(resource.RLIMIT_NOFILE)
@@ -354,6 +426,16 @@ class Collections(StoreCase):
             best = self.store.memory(embedder=model).recall("My job?")[0]
             self.assertEqual((best["text"], best["vectorModel"]), ("I am a vet", reply["model"]))
 
+    def test_a_local_model_may_be_in_the_home_directory(self):
+        write_model(self.directory + "-home/model")
+        with mock.patch.dict("os.environ", HOME=self.directory + "-home"):
+            self.assertNotIn("warning", self.store.memory(embedder="~/model").remember("vet"))
+
+    def test_line_ends_do_not_rename_a_local_model(self):
+        unix, windows = (write_model(self.directory + name) for name in ("unix", "windows"))
+        (windows / "tokenizer.json").write_bytes(b"\xef\xbb\xbf" + (unix / "tokenizer.json").read_bytes().replace(b", ", b",\r\n"))
+        self.assertEqual(*(self.store.command({"embed": str(model)})["model"] for model in (unix, windows)))
+
     def test_a_broken_local_model_is_refused(self):
         self.fails("E_COMMAND", self.store.memory, embedder=self.directory)
         self.assertIn("is missing", str(self.fails("E_COMMAND", self.store.memory, embedder=self.directory + "-none")))
@@ -363,6 +445,13 @@ class Collections(StoreCase):
             model = write_model(f"{self.directory}-model{number}")
             (model / name).write_bytes((model / name).read_bytes().replace(old, new))
             self.fails("E_COMMAND", self.store.memory, embedder=model)
+
+    def test_weights_that_are_not_finite_are_refused(self):
+        for number, (dtype, last) in enumerate([("F16", b"\x00\x7e"), ("F16", b"\x00\xfc"), ("F32", b"\x80\x7f")]):
+            model = write_model(f"{self.directory}-model{number}", dtype)
+            weights = model / "weights/toy.safetensors"
+            weights.write_bytes(weights.read_bytes()[:-2] + last)
+            self.assertIn("NaN or infinity", str(self.fails("E_COMMAND", self.store.memory, embedder=model)))
 
     def test_closed_and_encrypted_stores(self):
         self.store.close()
