@@ -198,6 +198,31 @@ class Saver(StoreCase):
             saver = LockstepSaver(self.store, f"layout{layout}", layout=layout)
             self.assertEqual([story(saver, -1), saver.forks(thread("t"))], [story(InMemorySaver(), 1), []])
 
+    def test_a_replay_remembers_what_a_fast_clock_wrote_in_a_subgraph(self):
+        def story(saver, hours):
+            inner = StateGraph(State).add_sequence([(name, lambda _: {"log": [interrupt("?")]}) for name in "ab"]).add_edge(START, "a")
+            remembering = inner.compile(checkpointer=True)
+            outer = StateGraph(State).add_node("sub", lambda _: {"note": "".join(remembering.invoke({"note": ""})["log"])})
+            outer.add_edge(START, "sub")
+            for input, ahead in ({"note": ""}, 0), (Command(resume="1"), hours), (Command(resume="2"), 0), ({"note": ""}, 0):
+                with clock(ahead):
+                    graph = outer.compile(saver())
+                    graph.invoke(input, thread("t"))
+            graph.invoke(None, graph.get_state(thread("t")).config)
+            return finish(graph, thread("t"))["note"]
+
+        for layout in 2, 3:
+            self.assertEqual(story(lambda: LockstepSaver(self.store, f"layout{layout}", layout=layout), 1), "12ab")
+
+    def test_a_subgraph_whose_put_overtakes_its_parent_stays_after_it(self):
+        saver = LockstepSaver(self.store)
+        first, second, nested = ({**empty_checkpoint(), "id": id} for id in "123")
+        inner = {"configurable": {"thread_id": "t", "checkpoint_ns": "sub"}}
+        config = saver.put(thread("t"), first, {}, {})
+        saver.put(inner, nested, {"parents": {"": "2"}}, {})
+        saver.get_tuple(thread("t"))
+        self.assertEqual(list(saver.list(inner, before=saver.put(config, second, {}, {}))), [])
+
     def test_simultaneous_turns_are_a_fork(self):
         for is_staggered in False, True:
             saver, both = LockstepSaver(self.store, f"staggered{is_staggered}"), threading.Barrier(2)

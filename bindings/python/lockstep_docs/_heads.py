@@ -1,5 +1,6 @@
 """Finds the latest checkpoint of a thread, places new ones after it, and reports forks. node/src/langgraph/heads.ts does the same."""
 
+import threading
 from typing import NamedTuple
 
 from ._connection import Document
@@ -9,29 +10,46 @@ from ._records import Records, digest
 from ._reembedding import warn
 
 _REMEMBERED_MAX = 100_000
+_STALE = -1 << 53  # a count that later puts cannot raise to a true one
 _ORDER_FIELDS = ["thread", "ns", "id", "position", "order", "parent"]
 
 
 class _Head(NamedTuple):
+    """The head of the outermost graph also covers the subgraphs, in all but `id` and `top`."""
+
     id: str
     order: str
     # While these two hold, no checkpoint has come or gone.
     checkpoints: int
     top: str  # the highest position
     forks: list[str]  # not yet reported
+    nested: tuple[str, str] = "", ""  # order and id of the newest checkpoint that was put into a subgraph since `order` was read
+
+
+def _scope(thread: str, ns: str) -> Document:
+    return {"thread": thread, "kind": "checkpoint", **({"ns": ns} if ns else {})}
+
+
+def _by_namespace(outline: list[Document]) -> dict[str, list[Document]]:
+    groups: dict[str, list[Document]] = {}
+    for one in outline:
+        groups.setdefault(one["ns"], []).append(one)
+    return groups
 
 
 class Heads:
     def __init__(self, records: Records) -> None:
         self._records = records
         self._collection = records.collection
+        self._lock = threading.Lock()  # parallel tasks update one head
         self._heads: dict[tuple[str, str], _Head] = {}  # by thread and namespace
         # Thread and id of the checkpoints that a run may take for the latest. To continue another one is time travel.
         self._taken: dict[tuple[str, str | None], None] = {}
 
     def outline(self, thread: str, ns: str) -> list[Document]:
+        """The checkpoints of a subgraph, or for "" those of the whole thread. The newest comes first."""
         fields = [*_ORDER_FIELDS, "key", "writer", "afterLatest", "dismissed"]
-        return newest_first(self._collection.find({"thread": thread, "kind": "checkpoint", "ns": ns}, fields, with_meta=True).to_list())
+        return newest_first(self._collection.find(_scope(thread, ns), fields, with_meta=True).to_list())
 
     def history(self, scope: Document, id: str | None, before: str | None, limit: int) -> list[Document]:
         """Outlines of the checkpoints in `scope`, the newest first. More than `limit` may come back, and 0 means all."""
@@ -48,25 +66,35 @@ class Heads:
             {name: value for name, value in scope.items() if name != "ns"}, before, None, 0)
         return [one for one in found if (one["order"] < bounds[0]["order"] if bounds else one["id"] < before)]
 
+    def by_namespace(self, thread: str) -> dict[str, list[Document]]:
+        return _by_namespace(self.outline(thread, ""))
+
     def _top(self, thread: str, ns: str) -> str:
         top = self._collection.find_one({"thread": thread, "kind": "checkpoint", "ns": ns}, ["position"], sort={"position": -1})
         return str(top["position"]) if top else ""
 
-    def _head(self, thread: str, ns: str, counts: bool) -> _Head | None:
-        """Only counting shows that a checkpoint with a lower position has arrived, but it takes longer in a long thread."""
+    def _head(self, thread: str, ns: str) -> _Head | None:
+        """Only counting shows that a checkpoint has arrived in a subgraph, or with a lower position."""
         head, top = self._heads.get((thread, ns)), self._top(thread, ns)
-        query = {"thread": thread, "kind": "checkpoint", "ns": ns}
-        if head and head.top == top and (not counts or head.checkpoints == self._collection.count_documents(query)):
+        if head and head.top == top and head.checkpoints == self._collection.count_documents(_scope(thread, ns)):
             if self._records.has(thread, digest("checkpoint", ns, head.id)):
                 return head
         self._heads.pop((thread, ns), None)
-        if not top or not (outline := self.outline(thread, ns)):
+        outline = self.outline(thread, ns) if top else []
+        if not (own := _by_namespace(outline).get(ns)):
             return None
+        forks = [] if ns else [fork["id"] for fork in forks_among(own)]
+        return self._remember(thread, ns, _Head(own[0]["id"], outline[0]["order"], len(outline), top, forks))
+
+    def _remember(self, thread: str, ns: str, head: _Head) -> _Head:
         if len(self._heads) >= _REMEMBERED_MAX:
             self._heads.clear()
-        forks = [] if ns else [fork["id"] for fork in forks_among(outline)]
-        head = self._heads[thread, ns] = _Head(outline[0]["id"], outline[0]["order"], len(outline), top, forks)
+        self._heads[thread, ns] = head
         return head
+
+    def refresh(self, thread: str) -> None:
+        """For a write to a subgraph that no read of the outermost graph precedes."""
+        self._head(thread, "")
 
     def _take(self, thread: str, id: str | None) -> None:
         if len(self._taken) >= _REMEMBERED_MAX:
@@ -75,7 +103,7 @@ class Heads:
 
     def read(self, thread: str, ns: str, id: str | None) -> Document | None:
         """The checkpoint with this id, or else the latest."""
-        head = None if id and ns else self._head(thread, ns, counts=not id)
+        head = None if id and ns else self._head(thread, ns)
         latest = head.id if head else None
         if not ns:
             if id and id != latest:
@@ -98,6 +126,9 @@ class Heads:
         for space in {ns, ""} if continues else ():
             head = self._heads.get((thread, space))
             orders += [self._top(thread, space), head.order if head else ""]
+            # Puts run in the background, so a subgraph's can overtake that of the checkpoint that started it. The ids tell.
+            if head and head.nested[1] < id:
+                orders.append(head.nested[0])
         if id > max(orders) and continues:
             return id
         stored = self._records.get(thread, digest("checkpoint", ns, id))
@@ -107,6 +138,12 @@ class Heads:
         thread, ns = record["thread"], record["ns"]
         if not ns:
             self._take(thread, id)
-        if head := self._heads.get((thread, ns)):
-            count = head.checkpoints + 1 if head.id == record["parent"] else -1
-            self._heads[thread, ns] = _Head(id, max(head.order, order_of(record)), count, max(head.top, record["position"]), head.forks)
+        with self._lock:
+            head = self._heads.get((thread, ns)) or _Head("", "", 0, "", [])
+            is_in_line = head.id == (record["parent"] or "")
+            if head.id or is_in_line:
+                count, top = head.checkpoints + 1 if is_in_line else _STALE, max(head.top, record["position"])
+                self._remember(thread, ns, head._replace(id=id, order=max(head.order, order_of(record)), checkpoints=count, top=top))
+            if ns and (root := self._heads.get((thread, ""))):
+                self._heads[thread, ""] = root._replace(checkpoints=root.checkpoints + 1 if is_in_line else _STALE,
+                                                        nested=max(root.nested, (order_of(record), id)))

@@ -208,6 +208,23 @@ test("a checkpoint from a slow clock is the latest", async (t) => {
   }
 });
 
+test("a checkpoint comes after those of subgraphs, except the ones that it started", async (t) => {
+  for (const layout of [2, 3]) {
+    const store = await fresh(t);
+    const at = (checkpoint_ns, checkpoint_id) => ({ configurable: { thread_id: "t", checkpoint_ns, checkpoint_id } });
+    const put = (saver, config, id, parents) => saver.put(config, { ...lg.emptyCheckpoint(), id }, { parents }, {});
+    const [fast, slow] = [new LockstepSaver(store, { layout }), new LockstepSaver(store, { layout })];
+    await put(fast, at(""), "1");
+    await put(fast, at("sub"), "8", { "": "1" });
+    await slow.getTuple(chat);
+    await put(slow, at("sub", "8"), "3", { "": "2" });
+    const before = await put(slow, at("", "1"), "2");
+    const ids = [];
+    for await (const { checkpoint } of slow.list(at("sub"), { before })) ids.push(checkpoint.id);
+    assert.deepEqual(ids, ["8"]);
+  }
+});
+
 test("simultaneous turns on one checkpointer are a reported fork", async (t) => {
   const saver = new LockstepSaver(await fresh(t));
   await say(saver, "first");

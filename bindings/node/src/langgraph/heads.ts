@@ -5,8 +5,10 @@ import { forksAmong } from "./forks.js";
 import { newestFirst, orderAfter, orderOf } from "./order.js";
 
 const REMEMBERED_MAX = 100_000;
+const STALE = -Infinity; // a count that later puts cannot raise to a true one
 const ORDER_FIELDS = { thread: 1, ns: 1, key: 1, id: 1, position: 1, order: 1, parent: 1 };
 
+/** The head of the outermost graph also covers the subgraphs, in all but `id` and `top`. */
 interface Head {
   id: string;
   order: string;
@@ -15,9 +17,12 @@ interface Head {
   top: string;
   /** Not yet reported. */
   forks: string[];
+  /** The newest checkpoint that was put into a subgraph since `order` was read. */
+  nested?: { order: string; id: string };
 }
 
 const highest = (...orders: string[]) => orders.reduce((a, b) => (a > b ? a : b));
+const scopeOf = (thread: string, ns: string): Document => ({ thread, kind: "checkpoint", ...(ns && { ns }) });
 
 export class Heads {
   /** By thread and namespace. */
@@ -27,9 +32,10 @@ export class Heads {
 
   constructor(private readonly records: Records) {}
 
+  /** The checkpoints of a subgraph, or for "" those of the whole thread. The newest comes first. */
   async outline(thread: string, ns: string): Promise<Document[]> {
     const [collection, projection] = [await this.records.collection(), { ...ORDER_FIELDS, writer: 1, afterLatest: 1, dismissed: 1 }];
-    return newestFirst(await collection.find({ thread, kind: "checkpoint", ns }, { projection, withMeta: true }).toArray());
+    return newestFirst(await collection.find(scopeOf(thread, ns), { projection, withMeta: true }).toArray());
   }
 
   /** Outlines of the checkpoints in `scope`, the newest first. More than `limit` may come back, and 0 means all. */
@@ -46,20 +52,30 @@ export class Heads {
     return (await this.records.newest({ thread, kind: "checkpoint", ns }, 1, { position: 1 }))[0]?.position ?? "";
   }
 
-  /** Only counting shows that a checkpoint with a lower position has arrived, but it takes longer in a long thread. */
-  private async head(thread: string, ns: string, counts: boolean): Promise<Head | undefined> {
+  /** Only counting shows that a checkpoint has arrived in a subgraph, or with a lower position. */
+  private async head(thread: string, ns: string): Promise<Head | undefined> {
     const [collection, place, top] = [await this.records.collection(), digest(thread, ns), await this.top(thread, ns)];
     const known = this.heads.get(place);
-    if (known?.top === top && (!counts || known.checkpoints === (await collection.countDocuments({ thread, kind: "checkpoint", ns })))) {
+    if (known?.top === top && known.checkpoints === (await collection.countDocuments(scopeOf(thread, ns)))) {
       if (await this.records.hasAll([digest(thread, digest("checkpoint", ns, known.id))])) return known;
     }
     this.heads.delete(place);
     const outline = top ? await this.outline(thread, ns) : [];
-    if (!outline.length) return undefined;
+    const own = outline.filter((one) => one.ns === ns);
+    if (!own.length) return undefined;
+    const forks = ns ? [] : forksAmong(own).map(({ id }) => id);
+    return this.remember(place, { id: own[0].id, order: outline[0].order, checkpoints: outline.length, top, forks });
+  }
+
+  private remember(place: string, head: Head): Head {
     if (this.heads.size >= REMEMBERED_MAX) this.heads.clear();
-    const head = { id: outline[0].id, order: outline[0].order, checkpoints: outline.length, top, forks: ns ? [] : forksAmong(outline).map(({ id }) => id) };
     this.heads.set(place, head);
     return head;
+  }
+
+  /** For a write to a subgraph that no read of the outermost graph precedes. */
+  async refresh(thread: string): Promise<void> {
+    await this.head(thread, "");
   }
 
   private take(thread: string, id: string | null): void {
@@ -69,7 +85,7 @@ export class Heads {
 
   /** The checkpoint with this id, or else the latest. */
   async read(thread: string, ns: string, id: string | null): Promise<Document | null> {
-    const head = id && ns ? undefined : await this.head(thread, ns, !id);
+    const head = id && ns ? undefined : await this.head(thread, ns);
     const latest = head?.id ?? null;
     if (!ns && id && id !== latest) this.taken.delete(digest(thread, id));
     else if (!ns) this.take(thread, latest);
@@ -90,7 +106,9 @@ export class Heads {
   async nextOrder(thread: string, ns: string, id: string, continues: boolean): Promise<string> {
     let earlier = "";
     for (const space of continues ? new Set([ns, ""]) : []) {
-      earlier = highest(earlier, await this.top(thread, space), this.heads.get(digest(thread, space))?.order ?? "");
+      const [top, head] = [await this.top(thread, space), this.heads.get(digest(thread, space))];
+      // Puts run in the background, so a subgraph's can overtake that of the checkpoint that started it. The ids tell.
+      earlier = highest(earlier, top, head?.order ?? "", head?.nested && head.nested.id < id ? head.nested.order : "");
     }
     if (id > earlier && continues) return id;
     const stored = await this.records.get(thread, digest("checkpoint", ns, id));
@@ -100,9 +118,14 @@ export class Heads {
   wrote(record: Document, id: string): void {
     const { thread, ns, parent, position } = record;
     if (!ns) this.take(thread, id);
-    const head = this.heads.get(digest(thread, ns));
-    if (!head) return;
-    const checkpoints = head.id === parent ? head.checkpoints + 1 : -1;
-    this.heads.set(digest(thread, ns), { ...head, id, order: highest(head.order, orderOf(record)), checkpoints, top: highest(head.top, position) });
+    const [place, order] = [digest(thread, ns), orderOf(record)];
+    const head = this.heads.get(place) ?? { id: "", order: "", checkpoints: 0, top: "", forks: [] };
+    const isInLine = head.id === (parent ?? "");
+    const counted = ({ checkpoints }: Head) => (isInLine ? checkpoints + 1 : STALE);
+    if (head.id || isInLine) this.remember(place, { ...head, id, order: highest(head.order, order), checkpoints: counted(head), top: highest(head.top, position) });
+    const root = ns && this.heads.get(digest(thread, ""));
+    if (!root) return;
+    root.checkpoints = counted(root);
+    if (order > (root.nested?.order ?? "")) root.nested = { order, id };
   }
 }

@@ -120,6 +120,7 @@ export class LockstepSaver extends BaseCheckpointSaver {
       { payload: refusal(3), state: null, metadata: refusal(3), channels: ANCHOR_CHANNELS, body: state, about, entries: values },
     ][layout - 1];
     const record: Document = { thread, kind: "checkpoint", ns, position, key, parent, values: [], metadata: about, reads: 3, ...content };
+    if (ns && metadata?.source === "update") await this.heads.refresh(thread);
     const continues = parent ? isAfterLatest || (await this.records.get(thread, digest("checkpoint", ns, parent))) : metadata?.parents?.[""];
     const order = await this.heads.nextOrder(thread, ns, position, Boolean(continues));
     // Older packages take the position for the id.
@@ -270,13 +271,13 @@ export class LockstepSaver extends BaseCheckpointSaver {
   /** The branches that lost because two runs continued the thread at once, the newest first. Pass one to graph.getState. */
   async forks(config: Config): Promise<Config[]> {
     const { thread, ns } = placeOf(config);
-    return forksAmong(await this.heads.outline(thread, ns)).map(({ id }) => configOf(thread, ns, id));
+    return forksAmong((await this.heads.outline(thread, ns)).filter((one) => one.ns === ns)).map(({ id }) => configOf(thread, ns, id));
   }
 
   /** Takes a result of `forks`. The branch is no longer reported. */
   async dismissFork(config: Config): Promise<void> {
     const { thread, ns, id } = placeOf(config);
-    const fork = (await this.heads.outline(thread, ns)).find((one) => one.id === id);
+    const fork = (await this.heads.outline(thread, ns)).find((one) => one.ns === ns && one.id === id);
     if (!fork) throw new TypeError(`the thread "${thread}" has no checkpoint "${id}"; pass a config that forks returned`);
     const collection = await this.records.collection();
     await collection.updateOne({ _id: fork._id }, { $set: { dismissed: true, writer: writerOf(fork) } }, { bookkeeping: true });

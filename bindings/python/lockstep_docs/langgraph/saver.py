@@ -168,6 +168,8 @@ class LockstepSaver(BaseCheckpointSaver[str]):
             self._releases.collect()
         records: List[Document] = []
         id, earlier = checkpoint["id"], self._records.get(thread, digest("checkpoint", ns, parent)) or {}
+        if ns and metadata.get("source") == "update":
+            self._heads.refresh(thread)
         is_after_latest = not ns and self._heads.is_after_latest(thread, parent)
         order = self._heads.next_order(thread, ns, id, bool(earlier or (is_after_latest if parent else metadata.get("parents"))))
         state, about = self._dump(thread, key, {**checkpoint, "channel_values": {}}), self._dump(thread, key, metadata)
@@ -255,12 +257,12 @@ class LockstepSaver(BaseCheckpointSaver[str]):
     def forks(self, config: RunnableConfig) -> List[RunnableConfig]:
         """The branches that lost because two runs continued the thread at once, the newest first. Pass one to graph.get_state."""
         thread, ns, _ = _place(config)
-        return [_config(thread, ns, fork["id"]) for fork in forks_among(self._heads.outline(thread, ns))]
+        return [_config(thread, ns, fork["id"]) for fork in forks_among(self._heads.by_namespace(thread).get(ns, []))]
 
     def dismiss_fork(self, config: RunnableConfig) -> None:
         """Takes a result of `forks`. The branch is no longer reported, and `prune` deletes it."""
         thread, ns, id = _place(config)
-        fork = next((one for one in self._heads.outline(thread, ns) if one["id"] == id), None)
+        fork = next((one for one in self._heads.outline(thread, ns) if (one["ns"], one["id"]) == (ns, id)), None)
         if not fork:
             raise ValueError(f"the thread {thread!r} has no checkpoint {id!r}; pass a config that forks returned")
         self._collection.update_one({"_id": fork["_id"]}, {"$set": {"dismissed": True, "writer": writer_of(fork)}}, bookkeeping=True)
@@ -348,9 +350,9 @@ class LockstepSaver(BaseCheckpointSaver[str]):
                 (self._delete_thread if strategy == "delete" else self._keep_latest)(thread)
 
     def _keep_latest(self, thread: str) -> None:
-        outlines = [self._heads.outline(thread, ns) for ns in self._collection.distinct("ns", {"thread": thread, "kind": "checkpoint"})]
+        outlines = self._heads.by_namespace(thread).values()
         forks = [fork for outline in outlines for fork in forks_among(outline)]
-        kept = {record["key"] for record in forks + [outline[0] for outline in outlines if outline]}
+        kept = {record["key"] for record in forks + [outline[0] for outline in outlines]}
         if any(self._metadata(self._records.require(thread, key)).get("counters_since_delta_snapshot") for key in kept):
             raise ValueError(f"cannot prune the thread {thread!r}: its DeltaChannel is rebuilt from older checkpoints")
         for record in (one for outline in outlines for one in outline if one["key"] in kept and one["order"] != one["position"]):
