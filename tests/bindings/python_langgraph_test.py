@@ -249,9 +249,32 @@ class Saver(StoreCase):
         saver.put(running, empty_checkpoint(), {"step": 2}, {})
         self.assertEqual([said(saver, fork) for fork in saver.forks(thread("t"))], [["b"]])
 
+    def test_simultaneous_turns_that_pass_the_latest_id_are_a_fork(self):
+        saver = LockstepSaver(self.store)
+        say(saver, "first")
+        latest = saver.get_tuple(thread("t")).config
+
+        def other_turn(_):
+            with ThreadPoolExecutor() as pool:
+                pool.submit(chat_on(saver).invoke, {"messages": ["b"]}, latest).result()
+        single(other_turn).compile(saver).invoke({"messages": ["a"]}, latest, durability="sync")
+        self.assertEqual([said(saver, fork) for fork in saver.forks(thread("t"))], [["first", "b"]])
+
+    def test_a_deleted_run_and_time_travel_in_release_0_5_leave_no_fork(self):
+        saver = LockstepSaver(self.store)
+        for text in "abc":
+            chat_on(saver).invoke({"messages": [text]}, {**thread("t"), "metadata": {"run_id": text}})
+        saver.delete_for_runs(["b"])
+        self.assertEqual(saver.forks(thread("t")), [])
+        earlier = saver.get_tuple(thread("t")).config
+        say(saver, "undone")
+        chat_on(saver_of_0_5(self, self.store)).invoke({"messages": ["d"]}, earlier)
+        self.assertEqual(saver.forks(thread("t")), [])
+
     def test_a_copied_checkpoint_is_not_a_fork(self):
         saver = LockstepSaver(self.store)
         say(saver, "a")
+        chat_on(saver).invoke(None, saver.get_tuple(thread("t")).parent_config)
         chat_on(saver).update_state(saver.get_tuple(thread("t")).config, None, "__copy__")
         self.assertEqual([said(saver), saver.forks(thread("t"))], [["a"], []])
 
@@ -547,6 +570,20 @@ class Devices(StoreCase):
         say(there, "c")
         self.sync(self.phone, self.laptop)
         self.assertEqual([said(here), here.forks(thread("t"))], [["a", "b", "c"], []])
+
+    def test_an_edit_beside_an_offline_turn_is_a_fork(self):
+        for order in 1, -1:
+            here, there = (LockstepSaver(store, f"order{order + 1}") for store in (self.laptop, self.phone))
+            say(here, "a")
+            earlier = here.get_tuple(thread("t")).config
+            say(here, "b")
+            self.sync(self.laptop, self.phone)
+            for saver, text, config in [(there, "phone", thread("t")), (here, "edited", earlier)][::order]:
+                chat_on(saver).invoke({"messages": [text]}, config)
+            self.sync(self.laptop, self.phone, self.laptop)
+            here.prune(["t"])
+            self.assertCountEqual([said(here, config) for config in (thread("t"), *here.forks(thread("t")))],
+                                  [["a", "edited"], ["a", "b", "phone"]])
 
     def test_a_turn_in_a_restored_backup_is_a_fork(self):
         say(LockstepSaver(self.laptop), "first")

@@ -11,11 +11,15 @@ def writer_of(checkpoint: Document) -> str:
 def forks_among(checkpoints: list[Document]) -> list[Document]:
     """The last checkpoints of the forks, the newest first. `checkpoints` are all of one namespace, the newest first.
 
-    A branch is a fork if it and the current branch were begun by different stores. Time travel within one store is not a fork.
-    It is also a fork if both branches took their parent for the latest checkpoint, as simultaneous turns do.
+    A branch is a fork unless a time travel names its last checkpoint in "left". Even then it is one if another store began it,
+    because the caller may have passed an id that it took for the latest.
     """
     by_id = {one["id"]: one for one in checkpoints}
     parents = {one["parent"] for one in checkpoints}
+    left = {one.get("left") for one in checkpoints}
+    # Up to here "left" may be missing: an older package does not write it, and a deleted checkpoint may have had it.
+    unknown_until = next((one["order"] for one in checkpoints
+                          if not (one.get("afterLatest") or one.get("left")) or (one["parent"] and one["parent"] not in by_id)), "")
 
     def ancestry(last: Document, until: set[str]) -> list[Document]:
         line = {last["id"]: last}
@@ -33,6 +37,7 @@ def forks_among(checkpoints: list[Document]) -> list[Document]:
             # Where the common checkpoint was deleted, the oldest ones that are left stand in.
             rival = successors.get(first["parent"]) or current[-1]
             raced = first["parent"] == rival["parent"] and first.get("afterLatest") and rival.get("afterLatest")
-            if raced or writer_of(first) != writer_of(rival):
+            is_missed = last["id"] not in left and (raced or last["order"] > unknown_until)
+            if is_missed or writer_of(first) != writer_of(rival):
                 forks.append(last)
     return forks

@@ -43,12 +43,12 @@ class Heads:
         self._collection = records.collection
         self._lock = threading.Lock()  # parallel tasks update one head
         self._heads: dict[tuple[str, str], _Head] = {}  # by thread and namespace
-        # Thread and id of the checkpoints that a run may take for the latest. To continue another one is time travel.
-        self._taken: dict[tuple[str, str | None], None] = {}
+        # By thread, namespace and id: the latest checkpoint when this one was read or put. To continue another one is time travel.
+        self._latest_then: dict[tuple[str, str, str | None], str | None] = {}
 
     def outline(self, thread: str, ns: str) -> list[Document]:
         """The checkpoints of a subgraph, or for "" those of the whole thread. The newest comes first."""
-        fields = [*_ORDER_FIELDS, "key", "writer", "afterLatest", "dismissed"]
+        fields = [*_ORDER_FIELDS, "key", "writer", "afterLatest", "left", "dismissed"]
         return newest_first(self._collection.find(_scope(thread, ns), fields, with_meta=True).to_list())
 
     def history(self, scope: Document, id: str | None, before: str | None, limit: int) -> list[Document]:
@@ -96,20 +96,18 @@ class Heads:
         """For a write to a subgraph that no read of the outermost graph precedes."""
         self._head(thread, "")
 
-    def _take(self, thread: str, id: str | None) -> None:
-        if len(self._taken) >= _REMEMBERED_MAX:
-            self._taken = dict.fromkeys(list(self._taken)[_REMEMBERED_MAX // 2:])
-        self._taken[thread, id] = None
+    def _take(self, thread: str, ns: str, id: str | None, latest: str | None) -> None:
+        with self._lock:
+            if len(self._latest_then) >= _REMEMBERED_MAX:
+                self._latest_then = dict(list(self._latest_then.items())[_REMEMBERED_MAX // 2:])
+            self._latest_then[thread, ns, id] = latest
 
     def read(self, thread: str, ns: str, id: str | None) -> Document | None:
         """The checkpoint with this id, or else the latest."""
         head = None if id and ns else self._head(thread, ns)
         latest = head.id if head else None
         if not ns:
-            if id and id != latest:
-                self._taken.pop((thread, id), None)
-            else:
-                self._take(thread, latest)
+            self._take(thread, ns, id or latest, latest)
         if not id and head and head.forks:
             self._heads[thread, ns] = head._replace(forks=[])
             warn(f"the thread {thread!r} has forked: its current state lacks the turns up to the checkpoint {', '.join(head.forks)}; "
@@ -117,8 +115,19 @@ class Heads:
         record = self._records.get(thread, digest("checkpoint", ns, id or latest))
         return record if record or id or not head else self.read(thread, ns, None)  # it was pruned just now
 
-    def is_after_latest(self, thread: str, parent: str | None) -> bool:
-        return (thread, parent) in self._taken
+    def is_after_latest(self, thread: str, ns: str, parent: str | None) -> bool:
+        return self._latest_then.get((thread, ns, parent), "") == parent
+
+    def left_by(self, thread: str, ns: str, parent: str | None, is_copy: bool) -> str | None:
+        """The latest checkpoint when a time travel to `parent` began. The run knows of no later one.
+
+        A copy gets the parent of the checkpoint that was read, so what is remembered for that parent is from an earlier run.
+        """
+        latest = self._latest_then.get((thread, ns, parent), parent)
+        if latest != parent and not is_copy:
+            return latest
+        head = self._heads.get((thread, ns)) or self._head(thread, ns)
+        return head.id if head else None
 
     def next_order(self, thread: str, ns: str, id: str, continues: bool) -> str:
         """Checkpoints that continue nothing here, as in an import, keep the order of their ids."""
@@ -137,7 +146,7 @@ class Heads:
     def wrote(self, record: Document, id: str) -> None:
         thread, ns = record["thread"], record["ns"]
         if not ns:
-            self._take(thread, id)
+            self._take(thread, ns, id, id)
         with self._lock:
             head = self._heads.get((thread, ns)) or _Head("", "", 0, "", [])
             is_in_line = head.id == (record["parent"] or "")

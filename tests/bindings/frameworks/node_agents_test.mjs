@@ -312,6 +312,22 @@ test("a fork is reported, and both turns stay reachable", async (t) => {
   assert.deepEqual(await there.forks(chat), []);
 });
 
+test("an edit beside an offline turn is a fork", async (t) => {
+  for (const isEditLast of [false, true]) {
+    const stores = [await fresh(t), await fresh(t)];
+    const [here, there] = stores.map((store) => new LockstepSaver(store));
+    await say(here, "a");
+    const { config } = await here.getTuple(chat);
+    await say(here, "b");
+    for (const store of stores) await sync(store, `edit-${isEditLast}`);
+    const turns = [() => chatOn(here).invoke({ messages: ["edited"] }, config), () => say(there, "phone")];
+    for (const turn of isEditLast ? turns.reverse() : turns) await turn();
+    for (const store of [...stores, stores[0]]) await sync(store, `edit-${isEditLast}`);
+    const branches = await Promise.all([chat, ...(await here.forks(chat))].map((one) => heard(here, one)));
+    assert.deepEqual(branches.sort(), [["a", "b", "phone"], ["a", "edited"]]);
+  }
+});
+
 test("two runs that race in one store are a fork, and time travel is not", async (t) => {
   const store = await fresh(t);
   const [one, other] = [new LockstepSaver(store), new LockstepSaver(store)];

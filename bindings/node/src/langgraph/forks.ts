@@ -6,13 +6,16 @@ export const writerOf = (checkpoint: Document): string => String(checkpoint.writ
 
 /**
  * The last checkpoints of the forks, the newest first. `checkpoints` are all of one namespace, the newest first.
- * A branch is a fork if it and the current branch were begun by different stores. Time travel within one store is not a fork.
- * It is also a fork if both branches took their parent for the latest checkpoint, as simultaneous turns do.
+ * A branch is a fork unless a time travel names its last checkpoint in "left". Even then it is one if another store began it,
+ * because the caller may have passed an id that it took for the latest.
  */
 export function forksAmong(checkpoints: Document[]): Document[] {
   if (!checkpoints.length) return [];
   const byId = new Map(checkpoints.map((one) => [one.id, one]));
   const parents = new Set(checkpoints.map(({ parent }) => parent));
+  const left = new Set(checkpoints.map((one) => one.left));
+  // Up to here "left" may be missing: an older package does not write it, and a deleted checkpoint may have had it.
+  const unknownUntil = checkpoints.find((one) => !(one.afterLatest || one.left) || (one.parent && !byId.has(one.parent)))?.order ?? "";
   function ancestry(last: Document, until: Set<Document>): Set<Document> {
     const line = new Set<Document>();
     for (let one: Document | undefined = last; one && !until.has(one) && !line.has(one); one = byId.get(one.parent)) line.add(one);
@@ -26,6 +29,7 @@ export function forksAmong(checkpoints: Document[]): Document[] {
     // Where the common checkpoint was deleted, the oldest ones that are left stand in.
     const rival = successors.get(first.parent) ?? [...current][current.size - 1];
     const raced = first.parent === rival.parent && first.afterLatest && rival.afterLatest;
-    return raced || writerOf(first) !== writerOf(rival);
+    const isMissed = !left.has(last.id) && (raced || last.order > unknownUntil);
+    return isMissed || writerOf(first) !== writerOf(rival);
   });
 }

@@ -27,14 +27,14 @@ const scopeOf = (thread: string, ns: string): Document => ({ thread, kind: "chec
 export class Heads {
   /** By thread and namespace. */
   private readonly heads = new Map<string, Head>();
-  /** Thread and id of the checkpoints that a run may take for the latest. To continue another one is time travel. */
-  private taken = new Set<string>();
+  /** By thread, namespace and id: the latest checkpoint when this one was read or put. To continue another one is time travel. */
+  private latestThen = new Map<string, string | null>();
 
   constructor(private readonly records: Records) {}
 
   /** The checkpoints of a subgraph, or for "" those of the whole thread. The newest comes first. */
   async outline(thread: string, ns: string): Promise<Document[]> {
-    const [collection, projection] = [await this.records.collection(), { ...ORDER_FIELDS, writer: 1, afterLatest: 1, dismissed: 1 }];
+    const [collection, projection] = [await this.records.collection(), { ...ORDER_FIELDS, writer: 1, afterLatest: 1, left: 1, dismissed: 1 }];
     return newestFirst(await collection.find(scopeOf(thread, ns), { projection, withMeta: true }).toArray());
   }
 
@@ -78,17 +78,16 @@ export class Heads {
     await this.head(thread, "");
   }
 
-  private take(thread: string, id: string | null): void {
-    if (this.taken.size >= REMEMBERED_MAX) this.taken = new Set([...this.taken].slice(REMEMBERED_MAX / 2));
-    this.taken.add(digest(thread, id));
+  private take(thread: string, ns: string, id: string | null, latest: string | null): void {
+    if (this.latestThen.size >= REMEMBERED_MAX) this.latestThen = new Map([...this.latestThen].slice(REMEMBERED_MAX / 2));
+    this.latestThen.set(digest(thread, ns, id), latest);
   }
 
   /** The checkpoint with this id, or else the latest. */
   async read(thread: string, ns: string, id: string | null): Promise<Document | null> {
     const head = id && ns ? undefined : await this.head(thread, ns);
     const latest = head?.id ?? null;
-    if (!ns && id && id !== latest) this.taken.delete(digest(thread, id));
-    else if (!ns) this.take(thread, latest);
+    if (!ns) this.take(thread, ns, id ?? latest, latest);
     if (!id && head?.forks.length) {
       const ids = head.forks.splice(0).join(", ");
       const message = `the thread "${thread}" has forked: its current state lacks the turns up to the checkpoint ${ids}; see LockstepSaver.forks`;
@@ -98,8 +97,18 @@ export class Heads {
     return record || id || !head ? record : this.read(thread, ns, null); // it was pruned just now
   }
 
-  isAfterLatest(thread: string, parent: string | null): boolean {
-    return this.taken.has(digest(thread, parent));
+  isAfterLatest(thread: string, ns: string, parent: string | null): boolean {
+    return this.latestThen.get(digest(thread, ns, parent)) === parent;
+  }
+
+  /**
+   * The latest checkpoint when a time travel to `parent` began. The run knows of no later one.
+   * A copy gets the parent of the checkpoint that was read, so what is remembered for that parent is from an earlier run.
+   */
+  async leftBy(thread: string, ns: string, parent: string | null, isCopy: boolean): Promise<string | null> {
+    const latest = this.latestThen.get(digest(thread, ns, parent));
+    if (latest !== undefined && latest !== parent && !isCopy) return latest;
+    return (this.heads.get(digest(thread, ns)) ?? (await this.head(thread, ns)))?.id ?? null;
   }
 
   /** Checkpoints that continue nothing here, as in an import, keep the order of their ids. */
@@ -117,7 +126,7 @@ export class Heads {
 
   wrote(record: Document, id: string): void {
     const { thread, ns, parent, position } = record;
-    if (!ns) this.take(thread, id);
+    if (!ns) this.take(thread, ns, id, id);
     const [place, order] = [digest(thread, ns), orderOf(record)];
     const head = this.heads.get(place) ?? { id: "", order: "", checkpoints: 0, top: "", forks: [] };
     const isInLine = head.id === (parent ?? "");

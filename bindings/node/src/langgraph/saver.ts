@@ -100,7 +100,7 @@ export class LockstepSaver extends BaseCheckpointSaver {
     const position = checkpoint.id;
     const key = digest("checkpoint", ns, position);
     const put: Put = { thread, ns, parent, checkpoint, newVersions, records: [], large: [], layout: this.layout ?? this.layoutAfter(thread, ns, parent) };
-    const isAfterLatest = !ns && this.heads.isAfterLatest(thread, parent);
+    const isAfterLatest = !ns && this.heads.isAfterLatest(thread, ns, parent);
     // Serializing starts before the first await, because the next step may already be running.
     const [state, about, values, layout] = await Promise.all([
       this.dump(thread, key, { ...checkpoint, channel_values: {} }),
@@ -125,7 +125,9 @@ export class LockstepSaver extends BaseCheckpointSaver {
     const order = await this.heads.nextOrder(thread, ns, position, Boolean(continues));
     // Older packages take the position for the id.
     if (order !== position) Object.assign(record, layout === 3 ? { position: order, id: position } : { order });
-    if (isAfterLatest && metadata?.source !== "fork") record.afterLatest = true; // LangGraph's name for a deliberate branch
+    const isCopy = metadata?.source === "fork"; // LangGraph's name for a deliberate branch
+    if (isAfterLatest && !isCopy) record.afterLatest = true;
+    else if (continues && !ns) record.left = await this.heads.leftBy(thread, ns, parent, isCopy);
     await this.blocks.write(thread, put.large, [...put.records, record], [], !this.hasExpiry);
     this.heads.wrote(record, position);
     return configOf(thread, ns, position);

@@ -170,8 +170,9 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         id, earlier = checkpoint["id"], self._records.get(thread, digest("checkpoint", ns, parent)) or {}
         if ns and metadata.get("source") == "update":
             self._heads.refresh(thread)
-        is_after_latest = not ns and self._heads.is_after_latest(thread, parent)
-        order = self._heads.next_order(thread, ns, id, bool(earlier or (is_after_latest if parent else metadata.get("parents"))))
+        is_after_latest = not ns and self._heads.is_after_latest(thread, ns, parent)
+        continues = bool(earlier or (is_after_latest if parent else metadata.get("parents")))
+        order = self._heads.next_order(thread, ns, id, continues)
         state, about = self._dump(thread, key, {**checkpoint, "channel_values": {}}), self._dump(thread, key, metadata)
         record: Document = {"thread": thread, "kind": "checkpoint", "ns": ns, "position": id, "key": key, "parent": parent, "values": [],
                             "run": str(metadata["run_id"]) if metadata.get("run_id") else None, "metadata": about, "reads": 3}
@@ -188,8 +189,11 @@ class LockstepSaver(BaseCheckpointSaver[str]):
                 record.update(payload=_refusal(3), metadata=_refusal(3), channels=ANCHOR_CHANNELS, body=state, about=about, entries=entries)
         if order != id:  # older packages take the position for the id
             record.update({"position": order, "id": id} if layout == 3 else {"order": order})
-        if is_after_latest and metadata.get("source") != "fork":  # LangGraph's name for a deliberate branch
+        is_copy = metadata.get("source") == "fork"  # LangGraph's name for a deliberate branch
+        if is_after_latest and not is_copy:
             record["afterLatest"] = True
+        elif continues and not ns:
+            record["left"] = self._heads.left_by(thread, ns, parent, is_copy)
         large = [entry for entry in record.get("entries", ()) if len(entry.get("data", b"")) > _inline_bytes(checkpoint)]
         self._blocks.write(thread, large, [*records, record], [], not self._has_expiry)
         self._heads.wrote(record, id)
