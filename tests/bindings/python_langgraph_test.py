@@ -28,7 +28,7 @@ from urllib.parse import urlsplit
 from langchain_core.messages import RemoveMessage
 from langgraph.checkpoint.base import empty_checkpoint
 from langgraph.checkpoint.memory import InMemorySaver
-from langgraph.graph import START, MessagesState, StateGraph
+from langgraph.graph import END, START, MessagesState, StateGraph
 from langgraph.store.memory import InMemoryStore
 from langgraph.types import Command, Send, interrupt
 
@@ -72,6 +72,18 @@ def say(saver, *texts):
 
 def said(saver, config=thread("t")):
     return [message.content for message in chat_on(saver).get_state(config).values.get("messages", []) if message.type == "human"]
+
+
+def form_on(saver, on_answer=lambda: None, remembers=None):
+    """Its subgraph asks until the answer is "bye"."""
+    inner = StateGraph(State).add_node("ask", lambda _: {"log": [(interrupt("next?"), on_answer())[0]]}).add_edge(START, "ask")
+    inner.add_conditional_edges("ask", lambda state: END if state["log"][-1] == "bye" else "ask")
+    return StateGraph(State).add_node("form", inner.compile(checkpointer=remembers)).add_edge(START, "form").compile(saver)
+
+
+def answers(saver):
+    """Of the current state, and then of each fork."""
+    return [form_on(saver).get_state(config).values["log"] for config in (thread("t"), *saver.forks(thread("t")))]
 
 
 def released(test, name, commit="2e5853f0", helpers=("_records",)):
@@ -248,6 +260,38 @@ class Saver(StoreCase):
         say(LockstepSaver(self.store), "b")
         saver.put(running, empty_checkpoint(), {"step": 2}, {})
         self.assertEqual([said(saver, fork) for fork in saver.forks(thread("t"))], [["b"]])
+
+    def test_simultaneous_answers_in_a_subgraph_are_a_fork(self):
+        for remembers in None, True:
+            saver = LockstepSaver(self.store, f"remembers{remembers}")
+            graph = form_on(saver, threading.Barrier(2).wait, remembers)
+            graph.invoke({"log": []}, thread("t"))
+            with ThreadPoolExecutor(2) as pool:
+                list(pool.map(lambda text: graph.invoke(Command(resume=text), thread("t")), "ab"))
+            with self.assertWarnsRegex(LockstepWarning, "has forked"):
+                form_on(saver, remembers=remembers).invoke(Command(resume="bye"), thread("t"))
+            saver.prune(["t"])
+            with self.assertWarnsRegex(LockstepWarning, "has forked"):
+                self.assertIn(answers(saver), ([["a", "bye"], ["b"]], [["b", "bye"], ["a"]]))
+            saver.dismiss_fork(*saver.forks(thread("t")))
+            saver.prune(["t"])
+            self.assertEqual([saver.forks(thread("t")), len(list(saver.list(thread("t"))))], [[], 2])
+
+    def test_parallel_and_replayed_subgraphs_are_not_forks(self):
+        for remembers in None, True:
+            saver, both = LockstepSaver(self.store, f"remembers{remembers}"), threading.Barrier(2)
+            inner = StateGraph(State).add_node("meet", lambda _: {"log": [both.wait()]}).add_edge(START, "meet")
+            outer = StateGraph(State).add_node("inner", inner.compile(checkpointer=remembers))
+            graph = outer.add_conditional_edges(START, lambda _: [Send("inner", {"log": []})] * 2).compile(saver)
+            for durability in "sync", "async", "exit":
+                graph.invoke({"log": []}, thread("t"), durability=durability)
+            self.assertEqual(saver.forks(thread("t")), [])
+            graph = form_on(saver, remembers=remembers)
+            for input in {"log": []}, Command(resume="a"), Command(resume="bye"), {"log": []}, Command(resume="bye"):
+                graph.invoke(input, thread("replayed"))
+            for state in list(graph.get_state_history(thread("replayed"))):
+                graph.invoke(None, state.config)
+                self.assertEqual(saver.forks(thread("replayed")), [])
 
     def test_simultaneous_turns_that_pass_the_latest_id_are_a_fork(self):
         saver = LockstepSaver(self.store)
@@ -570,6 +614,22 @@ class Devices(StoreCase):
         say(there, "c")
         self.sync(self.phone, self.laptop)
         self.assertEqual([said(here), here.forks(thread("t"))], [["a", "b", "c"], []])
+
+    def test_the_answer_that_a_subgraph_did_not_end_with_is_a_fork(self):
+        for first, expected in ("a", [["b", "bye"], ["a"]]), ("bye", [["bye"], ["b"]]):
+            here, there = LockstepSaver(self.laptop, first), LockstepSaver(self.phone, first)
+            form_on(here).invoke({"log": []}, thread("t"))
+            self.sync(self.laptop, self.phone)
+            for saver, text in (here, first), (there, "b"):
+                form_on(saver).invoke(Command(resume=text), thread("t"))
+            self.sync(self.laptop, self.phone, self.laptop)
+            with self.assertWarnsRegex(LockstepWarning, "has forked"):
+                if form_on(here).get_state(thread("t")).next:
+                    form_on(here).invoke(Command(resume="bye"), thread("t"))
+            self.assertEqual(answers(here), expected)
+            here.prune(["t"])
+            self.sync(self.laptop, self.phone)
+            self.assertEqual(answers(there), expected)
 
     def test_an_edit_beside_an_offline_turn_is_a_fork(self):
         for order in 1, -1:

@@ -4,7 +4,7 @@ import threading
 from typing import NamedTuple
 
 from ._connection import Document
-from ._forks import forks_among
+from ._forks import forks_among, is_shared
 from ._order import newest_first, order_after, order_of
 from ._records import Records, digest
 from ._reembedding import warn
@@ -48,7 +48,7 @@ class Heads:
 
     def outline(self, thread: str, ns: str) -> list[Document]:
         """The checkpoints of a subgraph, or for "" those of the whole thread. The newest comes first."""
-        fields = [*_ORDER_FIELDS, "key", "writer", "afterLatest", "left", "dismissed"]
+        fields = [*_ORDER_FIELDS, "key", "writer", "afterLatest", "left", "caller", "dismissed"]
         return newest_first(self._collection.find(_scope(thread, ns), fields, with_meta=True).to_list())
 
     def history(self, scope: Document, id: str | None, before: str | None, limit: int) -> list[Document]:
@@ -69,6 +69,23 @@ class Heads:
     def by_namespace(self, thread: str) -> dict[str, list[Document]]:
         return _by_namespace(self.outline(thread, ""))
 
+    def _has_writes(self, checkpoint: Document) -> bool:
+        query = {"thread": checkpoint["thread"], "kind": "write", "ns": checkpoint["ns"], "position": checkpoint["id"]}
+        return self._collection.find_one(query, ["_id"]) is not None
+
+    def forks(self, outlines: dict[str, list[Document]]) -> list[Document]:
+        """The forks of all namespaces of a thread, the newest first."""
+        found = []
+        for ns, outline in outlines.items():
+            forks = forks_among(outline) if len(outline) > 1 else []
+            if forks and ns and not is_shared(ns) and self._has_writes(outline[0]):
+                # The newest branch waits for an answer or has failed. If another one ended, the calling graph went on with that.
+                outer = max((other[0]["order"] for name, other in outlines.items() if not name or ns.startswith(name + "|")), default="")
+                if ended := next((fork for fork in forks if fork["order"] < outer and not self._has_writes(fork)), None):
+                    forks = [one for one in (outline[0], *forks) if one is not ended and not one.get("dismissed")]
+            found += forks
+        return sorted(found, key=order_of, reverse=True)
+
     def _top(self, thread: str, ns: str) -> str:
         top = self._collection.find_one({"thread": thread, "kind": "checkpoint", "ns": ns}, ["position"], sort={"position": -1})
         return str(top["position"]) if top else ""
@@ -81,10 +98,10 @@ class Heads:
                 return head
         self._heads.pop((thread, ns), None)
         outline = self.outline(thread, ns) if top else []
-        if not (own := _by_namespace(outline).get(ns)):
+        if ns not in (outlines := _by_namespace(outline)):
             return None
-        forks = [] if ns else [fork["id"] for fork in forks_among(own)]
-        return self._remember(thread, ns, _Head(own[0]["id"], outline[0]["order"], len(outline), top, forks))
+        forks = [] if ns else [fork["id"] for fork in self.forks(outlines)]
+        return self._remember(thread, ns, _Head(outlines[ns][0]["id"], outline[0]["order"], len(outline), top, forks))
 
     def _remember(self, thread: str, ns: str, head: _Head) -> _Head:
         if len(self._heads) >= _REMEMBERED_MAX:
@@ -104,16 +121,20 @@ class Heads:
 
     def read(self, thread: str, ns: str, id: str | None) -> Document | None:
         """The checkpoint with this id, or else the latest."""
-        head = None if id and ns else self._head(thread, ns)
+        head = self._head(thread, ns)
         latest = head.id if head else None
-        if not ns:
-            self._take(thread, ns, id or latest, latest)
+        self._take(thread, ns, id or latest, latest)
         if not id and head and head.forks:
             self._heads[thread, ns] = head._replace(forks=[])
             warn(f"the thread {thread!r} has forked: its current state lacks the turns up to the checkpoint {', '.join(head.forks)}; "
                  "see LockstepSaver.forks")
         record = self._records.get(thread, digest("checkpoint", ns, id or latest))
         return record if record or id or not head else self.read(thread, ns, None)  # it was pruned just now
+
+    def replays(self, thread: str, ns: str, id: str | None) -> None:
+        """A subgraph that is replayed finds its checkpoint by listing, and starts anew if there is none."""
+        head = self._head(thread, ns)
+        self._take(thread, ns, id, head.id if head else None)
 
     def is_after_latest(self, thread: str, ns: str, parent: str | None) -> bool:
         return self._latest_then.get((thread, ns, parent), "") == parent
@@ -145,8 +166,7 @@ class Heads:
 
     def wrote(self, record: Document, id: str) -> None:
         thread, ns = record["thread"], record["ns"]
-        if not ns:
-            self._take(thread, ns, id, id)
+        self._take(thread, ns, id, id)
         with self._lock:
             head = self._heads.get((thread, ns)) or _Head("", "", 0, "", [])
             is_in_line = head.id == (record["parent"] or "")

@@ -312,6 +312,74 @@ test("a fork is reported, and both turns stay reachable", async (t) => {
   assert.deepEqual(await there.forks(chat), []);
 });
 
+const Log = lg.Annotation.Root({ log: lg.Annotation({ reducer: (a, b) => a.concat(b), default: () => [] }) });
+
+/** Its subgraph asks until the answer is "bye". */
+function formOn(checkpointer, onAnswer = () => {}, remembers = undefined) {
+  const ask = async () => ({ log: [(await Promise.all([lg.interrupt("next?"), onAnswer()]))[0]] });
+  const inner = new lg.StateGraph(Log).addNode("ask", ask).addEdge(lg.START, "ask")
+    .addConditionalEdges("ask", ({ log }) => (log.at(-1) === "bye" ? lg.END : "ask")).compile({ checkpointer: remembers });
+  return new lg.StateGraph(Log).addNode("form", inner).addEdge(lg.START, "form").compile({ checkpointer });
+}
+const answer = (graph, resume) => graph.invoke(new lg.Command({ resume }), chat);
+const answers = async (saver) => Promise.all([chat, ...(await saver.forks(chat))].map(async (one) => (await formOn(saver).getState(one)).values.log));
+
+/** Returns a function that resolves when it has been called twice. */
+function meeting() {
+  const waiting = [];
+  return () => new Promise((resolve) => waiting.push(resolve) === 2 && waiting.splice(0).forEach((resume) => resume()));
+}
+
+test("simultaneous answers in a subgraph are a fork", async (t) => {
+  for (const remembers of [undefined, true]) {
+    const saver = new LockstepSaver(await fresh(t));
+    const graph = formOn(saver, meeting(), remembers);
+    await graph.invoke({ log: [] }, chat);
+    await Promise.all(["a", "b"].map((text) => answer(graph, text)));
+    const warned = once(process, "warning");
+    await answer(formOn(saver, undefined, remembers), "bye");
+    assert.match(JSON.stringify(await answers(saver)), /^\[\["(a","bye"\],\["b|b","bye"\],\["a)"\]\]$/);
+    assert.match((await warned)[0].message, /"t" has forked/);
+    await saver.dismissFork((await saver.forks(chat))[0]);
+    assert.deepEqual(await saver.forks(chat), []);
+  }
+});
+
+test("the answer that a subgraph did not end with is a fork", async (t) => {
+  for (const [first, expected] of [["a", [["b", "bye"], ["a"]]], ["bye", [["bye"], ["b"]]]]) {
+    const stores = [await fresh(t), await fresh(t)];
+    const [here, there] = stores.map((store) => new LockstepSaver(store));
+    await formOn(here).invoke({ log: [] }, chat);
+    for (const store of stores) await sync(store, `answer-${first}`);
+    await answer(formOn(here), first);
+    await answer(formOn(there), "b");
+    for (const store of [...stores, stores[0]]) await sync(store, `answer-${first}`);
+    if (first !== "bye") await answer(formOn(here), "bye");
+    assert.deepEqual(await answers(here), expected);
+  }
+});
+
+test("parallel and replayed subgraphs are not forks", async (t) => {
+  for (const remembers of [undefined, true]) {
+    const [saver, meet] = [new LockstepSaver(await fresh(t)), meeting()];
+    const inner = new lg.StateGraph(Log).addNode("meet", () => meet().then(() => ({}))).addEdge(lg.START, "meet").compile({ checkpointer: remembers });
+    const fan = new lg.StateGraph(Log).addNode("inner", inner).addConditionalEdges(lg.START, () => [1, 2].map(() => new lg.Send("inner", { log: [] })));
+    const sent = { configurable: { thread_id: "sent" } };
+    for (const durability of ["sync", "async", "exit"]) await fan.compile({ checkpointer: saver }).invoke({ log: [] }, { ...sent, durability });
+    assert.deepEqual(await saver.forks(sent), []);
+    const [graph, configs] = [formOn(saver, undefined, remembers), []];
+    for (const texts of [["a", "bye"], ["bye"]]) {
+      await graph.invoke({ log: [] }, chat);
+      for (const text of texts) await answer(graph, text);
+    }
+    for await (const { config } of graph.getStateHistory(chat)) configs.push(config);
+    for (const config of configs) {
+      await graph.invoke(null, config);
+      assert.deepEqual(await saver.forks(chat), []);
+    }
+  }
+});
+
 test("an edit beside an offline turn is a fork", async (t) => {
   for (const isEditLast of [false, true]) {
     const stores = [await fresh(t), await fresh(t)];

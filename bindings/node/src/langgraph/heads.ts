@@ -1,7 +1,7 @@
 // Finds the latest checkpoint of a thread, places new ones after it, and reports forks. python/lockstep_docs/_heads.py does the same.
 import type { Document } from "bson";
 import { digest, type Records } from "../records.js";
-import { forksAmong } from "./forks.js";
+import { forksAmong, groupedBy, isShared } from "./forks.js";
 import { newestFirst, orderAfter, orderOf } from "./order.js";
 
 const REMEMBERED_MAX = 100_000;
@@ -34,7 +34,7 @@ export class Heads {
 
   /** The checkpoints of a subgraph, or for "" those of the whole thread. The newest comes first. */
   async outline(thread: string, ns: string): Promise<Document[]> {
-    const [collection, projection] = [await this.records.collection(), { ...ORDER_FIELDS, writer: 1, afterLatest: 1, left: 1, dismissed: 1 }];
+    const [collection, projection] = [await this.records.collection(), { ...ORDER_FIELDS, writer: 1, afterLatest: 1, left: 1, caller: 1, dismissed: 1 }];
     return newestFirst(await collection.find(scopeOf(thread, ns), { projection, withMeta: true }).toArray());
   }
 
@@ -46,6 +46,29 @@ export class Heads {
     // A subgraph that is replayed asks for what came before a checkpoint of its parent graph.
     const bound = found.find((one) => one.id === before) ?? (await this.history("thread" in scope ? { thread: scope.thread } : {}, before))[0];
     return found.filter((one) => (bound ? one.order < bound.order : one.id < before));
+  }
+
+  private async hasWrites({ thread, ns, id }: Document): Promise<boolean> {
+    return (await this.records.newest({ thread, kind: "write", ns, position: id }, 1, { _id: 1 })).length > 0;
+  }
+
+  /** The forks of all namespaces in the outline of a thread, the newest first. */
+  async forks(outline: Document[]): Promise<Document[]> {
+    const found = new Set<Document>();
+    for (const [ns, own] of groupedBy(outline, "ns")) {
+      const forks = forksAmong(own);
+      for (const fork of forks) found.add(fork);
+      if (!forks.length || !ns || isShared(ns) || !(await this.hasWrites(own[0]))) continue;
+      // The newest branch waits for an answer or has failed. If another one ended, the calling graph went on with that.
+      const outer = outline.find((one) => !one.ns || ns.startsWith(`${one.ns}|`))?.order ?? "";
+      for (const fork of forks) {
+        if (fork.order >= outer || (await this.hasWrites(fork))) continue;
+        found.delete(fork);
+        found.add(own[0]);
+        break;
+      }
+    }
+    return outline.filter((one) => found.has(one) && !one.dismissed);
   }
 
   private async top(thread: string, ns: string): Promise<string> {
@@ -61,10 +84,10 @@ export class Heads {
     }
     this.heads.delete(place);
     const outline = top ? await this.outline(thread, ns) : [];
-    const own = outline.filter((one) => one.ns === ns);
-    if (!own.length) return undefined;
-    const forks = ns ? [] : forksAmong(own).map(({ id }) => id);
-    return this.remember(place, { id: own[0].id, order: outline[0].order, checkpoints: outline.length, top, forks });
+    const latest = outline.find((one) => one.ns === ns);
+    if (!latest) return undefined;
+    const forks = ns ? [] : (await this.forks(outline)).map(({ id }) => id);
+    return this.remember(place, { id: latest.id, order: outline[0].order, checkpoints: outline.length, top, forks });
   }
 
   private remember(place: string, head: Head): Head {
@@ -85,9 +108,9 @@ export class Heads {
 
   /** The checkpoint with this id, or else the latest. */
   async read(thread: string, ns: string, id: string | null): Promise<Document | null> {
-    const head = id && ns ? undefined : await this.head(thread, ns);
+    const head = await this.head(thread, ns);
     const latest = head?.id ?? null;
-    if (!ns) this.take(thread, ns, id ?? latest, latest);
+    this.take(thread, ns, id ?? latest, latest);
     if (!id && head?.forks.length) {
       const ids = head.forks.splice(0).join(", ");
       const message = `the thread "${thread}" has forked: its current state lacks the turns up to the checkpoint ${ids}; see LockstepSaver.forks`;
@@ -95,6 +118,11 @@ export class Heads {
     }
     const record = await this.records.get(thread, digest("checkpoint", ns, id ?? latest));
     return record || id || !head ? record : this.read(thread, ns, null); // it was pruned just now
+  }
+
+  /** A subgraph that is replayed finds its checkpoint by listing, and starts anew if there is none. */
+  async replays(thread: string, ns: string, id: string | null): Promise<void> {
+    this.take(thread, ns, id, (await this.head(thread, ns))?.id ?? null);
   }
 
   isAfterLatest(thread: string, ns: string, parent: string | null): boolean {
@@ -126,7 +154,7 @@ export class Heads {
 
   wrote(record: Document, id: string): void {
     const { thread, ns, parent, position } = record;
-    if (!ns) this.take(thread, ns, id, id);
+    this.take(thread, ns, id, id);
     const [place, order] = [digest(thread, ns), orderOf(record)];
     const head = this.heads.get(place) ?? { id: "", order: "", checkpoints: 0, top: "", forks: [] };
     const isInLine = head.id === (parent ?? "");

@@ -11,7 +11,7 @@ import { Pieces } from "../pieces.js";
 import { digest, ignorePruned, ignoreUnreadable, incomplete, Records } from "../records.js";
 import { BLOCKS, PIECES, Releases } from "../releases.js";
 import type { Store } from "../store.js";
-import { forksAmong, writerOf } from "./forks.js";
+import { callerOf, isShared, writerOf } from "./forks.js";
 import { Heads } from "./heads.js";
 import { layoutOf, repeatsBase } from "./layouts.js";
 
@@ -100,7 +100,7 @@ export class LockstepSaver extends BaseCheckpointSaver {
     const position = checkpoint.id;
     const key = digest("checkpoint", ns, position);
     const put: Put = { thread, ns, parent, checkpoint, newVersions, records: [], large: [], layout: this.layout ?? this.layoutAfter(thread, ns, parent) };
-    const isAfterLatest = !ns && this.heads.isAfterLatest(thread, ns, parent);
+    const isAfterLatest = this.heads.isAfterLatest(thread, ns, parent);
     // Serializing starts before the first await, because the next step may already be running.
     const [state, about, values, layout] = await Promise.all([
       this.dump(thread, key, { ...checkpoint, channel_values: {} }),
@@ -127,7 +127,8 @@ export class LockstepSaver extends BaseCheckpointSaver {
     if (order !== position) Object.assign(record, layout === 3 ? { position: order, id: position } : { order });
     const isCopy = metadata?.source === "fork"; // LangGraph's name for a deliberate branch
     if (isAfterLatest && !isCopy) record.afterLatest = true;
-    else if (continues && !ns) record.left = await this.heads.leftBy(thread, ns, parent, isCopy);
+    else if (continues) record.left = await this.heads.leftBy(thread, ns, parent, isCopy);
+    if (isShared(ns)) record.caller = callerOf(metadata?.parents?.[""], config.configurable?.__pregel_task_id);
     await this.blocks.write(thread, put.large, [...put.records, record], [], !this.hasExpiry);
     this.heads.wrote(record, position);
     return configOf(thread, ns, position);
@@ -240,7 +241,9 @@ export class LockstepSaver extends BaseCheckpointSaver {
     if (limit <= 0) return;
     const count = wanted.length || limit === Infinity ? 0 : limit;
     // The keys are read at once, because the caller may take longer than a cursor lives.
-    for (const { thread, key } of await this.heads.history(query, given.checkpoint_id, before?.configurable?.checkpoint_id, count)) {
+    const found = await this.heads.history(query, given.checkpoint_id, before?.configurable?.checkpoint_id, count);
+    if (before && limit === 1 && query.ns && "thread" in query) await this.heads.replays(query.thread, query.ns, found[0]?.id ?? null);
+    for (const { thread, key } of found) {
       const record = await this.records.get(thread, key);
       if (!record) continue;
       const metadata = wanted.length ? await this.load<Document>(record, record.entries ? "about" : "metadata") : {};
@@ -270,10 +273,14 @@ export class LockstepSaver extends BaseCheckpointSaver {
     await this.releases.release(PIECES, thread, [...(await this.pieces.bases(thread)).keys()]);
   }
 
-  /** The branches that lost because two runs continued the thread at once, the newest first. Pass one to graph.getState. */
+  /**
+   * The branches that lost because two runs continued the thread at once, the newest first. Pass one to graph.getState.
+   * They include those of subgraphs, whose configs have a checkpoint_ns.
+   */
   async forks(config: Config): Promise<Config[]> {
     const { thread, ns } = placeOf(config);
-    return forksAmong((await this.heads.outline(thread, ns)).filter((one) => one.ns === ns)).map(({ id }) => configOf(thread, ns, id));
+    const forks = await this.heads.forks(await this.heads.outline(thread, ""));
+    return forks.filter((fork) => !ns || `${fork.ns}|`.startsWith(`${ns}|`)).map((fork) => configOf(thread, fork.ns, fork.id));
   }
 
   /** Takes a result of `forks`. The branch is no longer reported. */

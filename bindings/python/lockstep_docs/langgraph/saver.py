@@ -19,7 +19,7 @@ from langgraph.checkpoint.serde.base import SerializerProtocol
 
 from .._blocks import ANCHOR_CHANNELS, Blocks
 from .._connection import Document
-from .._forks import forks_among, writer_of
+from .._forks import caller_of, forks_among, is_shared, writer_of
 from .._heads import Heads
 from .._layouts import layout_of, repeats_base
 from .._order import id_of
@@ -170,7 +170,7 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         id, earlier = checkpoint["id"], self._records.get(thread, digest("checkpoint", ns, parent)) or {}
         if ns and metadata.get("source") == "update":
             self._heads.refresh(thread)
-        is_after_latest = not ns and self._heads.is_after_latest(thread, ns, parent)
+        is_after_latest = self._heads.is_after_latest(thread, ns, parent)
         continues = bool(earlier or (is_after_latest if parent else metadata.get("parents")))
         order = self._heads.next_order(thread, ns, id, continues)
         state, about = self._dump(thread, key, {**checkpoint, "channel_values": {}}), self._dump(thread, key, metadata)
@@ -192,8 +192,10 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         is_copy = metadata.get("source") == "fork"  # LangGraph's name for a deliberate branch
         if is_after_latest and not is_copy:
             record["afterLatest"] = True
-        elif continues and not ns:
+        elif continues:
             record["left"] = self._heads.left_by(thread, ns, parent, is_copy)
+        if is_shared(ns):
+            record["caller"] = caller_of((metadata.get("parents") or {}).get(""), config["configurable"].get("__pregel_task_id"))
         large = [entry for entry in record.get("entries", ()) if len(entry.get("data", b"")) > _inline_bytes(checkpoint)]
         self._blocks.write(thread, large, [*records, record], [], not self._has_expiry)
         self._heads.wrote(record, id)
@@ -259,9 +261,13 @@ class LockstepSaver(BaseCheckpointSaver[str]):
             return None if id else next(self.list(_config(thread, ns, "")), None)
 
     def forks(self, config: RunnableConfig) -> List[RunnableConfig]:
-        """The branches that lost because two runs continued the thread at once, the newest first. Pass one to graph.get_state."""
+        """The branches that lost because two runs continued the thread at once, the newest first. Pass one to graph.get_state.
+
+        They include those of subgraphs, whose configs have a checkpoint_ns.
+        """
         thread, ns, _ = _place(config)
-        return [_config(thread, ns, fork["id"]) for fork in forks_among(self._heads.by_namespace(thread).get(ns, []))]
+        return [_config(thread, fork["ns"], fork["id"]) for fork in self._heads.forks(self._heads.by_namespace(thread))
+                if not ns or (fork["ns"] + "|").startswith(ns + "|")]
 
     def dismiss_fork(self, config: RunnableConfig) -> None:
         """Takes a result of `forks`. The branch is no longer reported, and `prune` deletes it."""
@@ -279,6 +285,8 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         bound = ((before or {}).get("configurable") or {}).get("checkpoint_id")
         # The ids are read at once, because the caller may take longer than a cursor lives.
         found = self._heads.history(query, given.get("checkpoint_id"), bound, 0 if filter else max(0, limit or 0))
+        if bound and limit == 1 and given.get("checkpoint_ns") and "thread" in query:
+            self._heads.replays(str(given["thread_id"]), str(given["checkpoint_ns"]), found[0]["id"] if found else None)
         left = len(found) if limit is None else limit
         for one in found:
             if left <= 0:
