@@ -2,7 +2,7 @@
 import { randomUUID } from "node:crypto";
 import type { AgentInputItem, Session, SessionHistoryRewriteArgs } from "@openai/agents-core";
 import type { Document } from "bson";
-import { Records } from "./records";
+import { digest, Records } from "./records";
 import type { Store } from "./store";
 
 // Images and files in a tool's output may be bytes, which JSON lacks.
@@ -20,6 +20,20 @@ function parse(json: Uint8Array): AgentInputItem {
 }
 
 const padded = (number: number) => String(number).padStart(10, "0");
+
+/** "!" sorts before a UUID. So this is before every turn, and what another store appends meanwhile follows a summary. */
+const START = `${padded(0)} !`;
+
+/** For each item, the record that already has it, if any. The records keep their order. */
+function matches(items: Buffer[], history: [Document, Buffer][]): (Document | undefined)[] {
+  const [found, texts] = [[] as (Document | undefined)[], history.map(([, json]) => json.toString())];
+  for (const item of [...items].reverse()) {
+    const at = texts.lastIndexOf(item.toString());
+    found.push(history[at]?.[0]);
+    if (at >= 0) texts.length = at;
+  }
+  return found.reverse();
+}
 
 /** The history of one conversation. Calls on one object take effect in their order. The caller closes the store. */
 export class LockstepSession implements Session {
@@ -70,10 +84,18 @@ export class LockstepSession implements Session {
     return this.inOrder(() => this.records.deleteThread(this.thread, "item"));
   }
 
-  /** One atomic write, so that a crash cannot leave the session empty. */
+  /**
+   * One atomic write, so that a crash cannot leave the session empty.
+   * Items that stay keep their records, so that a compaction in another store does not duplicate them.
+   */
   async replaceHistoryWithCompaction(items: AgentInputItem[]): Promise<void> {
     const serialized = items.map(serialize);
-    await this.inOrder(async () => this.replace(await this.records.newest(this.filter), await this.nextRecords(serialized)));
+    await this.inOrder(async () => {
+      const old = (await this.records.newest(this.filter)).reverse();
+      const history = await Promise.all(old.map(async (record): Promise<[Document, Buffer]> => [record, await this.jsonOf(record)]));
+      // If a new item has no place between those that stay, all are written again.
+      if (!(await this.compact(old, serialized, matches(serialized, history)))) await this.compact(old, serialized, []);
+    });
   }
 
   applyHistoryMutations({ mutations }: SessionHistoryRewriteArgs): Promise<void> {
@@ -85,7 +107,8 @@ export class LockstepSession implements Session {
           const item = await this.itemOf(record);
           if (item.type === "function_call" && item.callId === callId) calls.unshift(record);
         }
-        if (calls.length) await this.replace(calls, [await this.recordOf(calls[0].position, serialize(replacement))]);
+        // With the same key, two stores that replace the call change one document.
+        if (calls.length) await this.replace(calls, [await this.recordOf(calls[0].position, serialize(replacement), calls[0].key)]);
       }
     });
   }
@@ -100,17 +123,39 @@ export class LockstepSession implements Session {
     return { thread: this.thread, kind: "chunk", owner: record.key };
   }
 
+  private async compact(old: Document[], items: Buffer[], kept: (Document | undefined)[]): Promise<boolean> {
+    const [call, stays] = [randomUUID(), new Set(kept)];
+    const removed = old.filter((record) => !stays.has(record));
+    // The first new item is the summary. Stores that summarize the same items write one document, and sync keeps one version.
+    const summary = removed.length ? items.findIndex((_, at) => !kept[at]) : -1;
+    const key = digest("summary", removed.map((record) => record.key));
+    let previous = START;
+    const positions = items.map((_, at) => {
+      const record = kept[at];
+      if (record) return (previous = record.position);
+      return at === summary ? `${previous} !${key}` : `${previous} ${call} ${padded(at)}`;
+    });
+    if (positions.some((position, at) => at > 0 && position <= positions[at - 1])) return false;
+    const added = items.flatMap((json, at) => (kept[at] ? [] : [this.recordOf(positions[at], json, at === summary ? key : undefined)]));
+    await this.replace(removed, await Promise.all(added));
+    return true;
+  }
+
   private replace(old: Document[], records: Document[]): Promise<void> {
-    const chunks = old.filter((record) => record.payload.chunks).map((record) => this.chunksOf(record));
-    return this.records.write(records, [], [...old.map(({ _id }) => ({ _id })), ...chunks]);
+    const [keys, used] = [new Set(records.map(({ key }) => key)), records.flatMap(({ payload }) => payload.chunks ?? [])];
+    const chunks = old.filter((record) => record.payload.chunks).map((record) => ({ ...this.chunksOf(record), key: { $nin: used } }));
+    return this.records.write(records, [], [...old.filter(({ key }) => !keys.has(key)).map(({ _id }) => ({ _id })), ...chunks]);
+  }
+
+  private async jsonOf(record: Document): Promise<Buffer> {
+    return Buffer.from((await this.records.unpack(this.thread, record.payload))[1]);
   }
 
   private async itemOf(record: Document): Promise<AgentInputItem> {
-    return parse((await this.records.unpack(this.thread, record.payload))[1]);
+    return parse(await this.jsonOf(record));
   }
 
-  private async recordOf(position: string, json: Buffer): Promise<Document> {
-    const key = randomUUID();
+  private async recordOf(position: string, json: Buffer, key: string = randomUUID()): Promise<Document> {
     return { ...this.filter, position, key, payload: await this.records.pack(this.thread, key, ["json", json]) };
   }
 

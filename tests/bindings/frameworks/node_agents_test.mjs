@@ -532,3 +532,40 @@ test("a session behaves as MemorySession does", async (t) => {
   await session().clearSession();
   assert.deepEqual([await session().popItem(), await store.collection("agent_sessions").countDocuments()], [undefined, 1]);
 });
+
+test("concurrent compactions and replacements duplicate nothing in a session", async (t) => {
+  const stores = [await fresh(t), await fresh(t)];
+  const exchange = async () => {
+    for (const store of [...stores, stores[0]]) await sync(store, "sessions");
+  };
+  const compact = (...texts) => (session) => session.replaceHistoryWithCompaction(texts.map(said));
+  const call = (name) => ({ type: "function_call", callId: "1", name, arguments: name.repeat(300_000) });
+  const replace = (session) => session.applyHistoryMutations({ mutations: [{ type: "replace_function_call", callId: "1", replacement: call("g") }] });
+  const cases = [
+    [compact("A", "2"), compact("B", "2"), /^[AB]2$/],
+    [compact("2", "A", "x"), compact("2", "B", "y"), /^2[AB](xy|yx)$/],
+    [compact("A", "2"), compact("B", "1", "2"), /^(AB|BA)2$/],
+    [replace, replace, /^1g2$/],
+    ...Array(8).fill([compact("A"), (session) => session.addItems([said("3")]), /^A3$/]),
+  ];
+  for (const [at, [first, second, expected]] of cases.entries()) {
+    const sessions = stores.map((store) => new LockstepSession(store, { sessionId: `${at}` }));
+    await sessions[0].addItems([said("1"), first === replace ? call("f") : said("-"), said("2")]);
+    await exchange();
+    await Promise.all([first(sessions[0]), second(sessions[1])]);
+    await exchange();
+    for (const session of sessions) assert.match((await session.getItems()).map((item) => item.content ?? item.name).join(""), expected);
+  }
+});
+
+test("any compaction of a session reads back", async (t) => {
+  const session = new LockstepSession(await fresh(t));
+  let [items, seed] = [[], 1];
+  const draw = (count) => (seed = (seed * 48_271) % 2_147_483_647) % count;
+  for (let step = 0; step < 100; step++) {
+    items = [null, ...items].flatMap((item) => [...(item && draw(3) ? [item] : []), ...(draw(3) ? [] : [said(`${draw(9)}`)])]);
+    await session.replaceHistoryWithCompaction(items);
+    await session.addItems([said("last")]);
+    assert.deepEqual(await session.getItems(), (items = [...items, said("last")]));
+  }
+});
