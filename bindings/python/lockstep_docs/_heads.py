@@ -90,11 +90,15 @@ class Heads:
         top = self._collection.find_one({"thread": thread, "kind": "checkpoint", "ns": ns}, ["position"], sort={"position": -1})
         return str(top["position"]) if top else ""
 
-    def _head(self, thread: str, ns: str) -> _Head | None:
-        """Only counting shows that a checkpoint has arrived in a subgraph, or with a lower position."""
+    def _head(self, thread: str, ns: str, by_id: bool = False) -> _Head | None:
+        """Only counting shows that a checkpoint has arrived in a subgraph, or with a lower position.
+
+        It takes longer in a long thread, so a read by id counts only during a step, when subgraphs may have gone on.
+        """
         head, top = self._heads.get((thread, ns)), self._top(thread, ns)
-        if head and head.top == top and head.checkpoints == self._collection.count_documents(_scope(thread, ns)):
-            if self._records.has(thread, digest("checkpoint", ns, head.id)):
+        if head and head.top == top and self._records.has(thread, digest("checkpoint", ns, head.id)):
+            counts = not by_id or self._has_writes({"thread": thread, "ns": ns, "id": head.id})
+            if not counts or head.checkpoints == self._collection.count_documents(_scope(thread, ns)):
                 return head
         self._heads.pop((thread, ns), None)
         outline = self.outline(thread, ns) if top else []
@@ -121,7 +125,7 @@ class Heads:
 
     def read(self, thread: str, ns: str, id: str | None) -> Document | None:
         """The checkpoint with this id, or else the latest."""
-        head = self._head(thread, ns)
+        head = self._head(thread, ns, by_id=bool(id))
         latest = head.id if head else None
         self._take(thread, ns, id or latest, latest)
         if not id and head and head.forks:

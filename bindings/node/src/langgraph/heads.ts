@@ -75,12 +75,16 @@ export class Heads {
     return (await this.records.newest({ thread, kind: "checkpoint", ns }, 1, { position: 1 }))[0]?.position ?? "";
   }
 
-  /** Only counting shows that a checkpoint has arrived in a subgraph, or with a lower position. */
-  private async head(thread: string, ns: string): Promise<Head | undefined> {
+  /**
+   * Only counting shows that a checkpoint has arrived in a subgraph, or with a lower position.
+   * It takes longer in a long thread, so a read by id counts only during a step, when subgraphs may have gone on.
+   */
+  private async head(thread: string, ns: string, byId = false): Promise<Head | undefined> {
     const [collection, place, top] = [await this.records.collection(), digest(thread, ns), await this.top(thread, ns)];
     const known = this.heads.get(place);
-    if (known?.top === top && known.checkpoints === (await collection.countDocuments(scopeOf(thread, ns)))) {
-      if (await this.records.hasAll([digest(thread, digest("checkpoint", ns, known.id))])) return known;
+    if (known?.top === top && (await this.records.hasAll([digest(thread, digest("checkpoint", ns, known.id))]))) {
+      const counts = !byId || (await this.hasWrites({ thread, ns, id: known.id }));
+      if (!counts || known.checkpoints === (await collection.countDocuments(scopeOf(thread, ns)))) return known;
     }
     this.heads.delete(place);
     const outline = top ? await this.outline(thread, ns) : [];
@@ -108,7 +112,7 @@ export class Heads {
 
   /** The checkpoint with this id, or else the latest. */
   async read(thread: string, ns: string, id: string | null): Promise<Document | null> {
-    const head = await this.head(thread, ns);
+    const head = await this.head(thread, ns, Boolean(id));
     const latest = head?.id ?? null;
     this.take(thread, ns, id ?? latest, latest);
     if (!id && head?.forks.length) {
