@@ -28,7 +28,7 @@ from urllib.parse import urlsplit
 from langchain_core.messages import RemoveMessage
 from langgraph.checkpoint.base import empty_checkpoint
 from langgraph.checkpoint.memory import InMemorySaver
-from langgraph.graph import START, MessagesState, StateGraph
+from langgraph.graph import END, START, MessagesState, StateGraph
 from langgraph.store.memory import InMemoryStore
 from langgraph.types import Command, Send, interrupt
 
@@ -72,6 +72,18 @@ def say(saver, *texts):
 
 def said(saver, config=thread("t")):
     return [message.content for message in chat_on(saver).get_state(config).values.get("messages", []) if message.type == "human"]
+
+
+def form_on(saver, on_answer=lambda: None, remembers=None):
+    """Its subgraph asks until the answer is "bye"."""
+    inner = StateGraph(State).add_node("ask", lambda _: {"log": [(interrupt("next?"), on_answer())[0]]}).add_edge(START, "ask")
+    inner.add_conditional_edges("ask", lambda state: END if state["log"][-1] == "bye" else "ask")
+    return StateGraph(State).add_node("form", inner.compile(checkpointer=remembers)).add_edge(START, "form").compile(saver)
+
+
+def answers(saver):
+    """Of the current state, and then of each fork."""
+    return [form_on(saver).get_state(config).values["log"] for config in (thread("t"), *saver.forks(thread("t")))]
 
 
 def released(test, name, commit="2e5853f0", helpers=("_records",)):
@@ -198,6 +210,31 @@ class Saver(StoreCase):
             saver = LockstepSaver(self.store, f"layout{layout}", layout=layout)
             self.assertEqual([story(saver, -1), saver.forks(thread("t"))], [story(InMemorySaver(), 1), []])
 
+    def test_a_replay_remembers_what_a_fast_clock_wrote_in_a_subgraph(self):
+        def story(saver, hours):
+            inner = StateGraph(State).add_sequence([(name, lambda _: {"log": [interrupt("?")]}) for name in "ab"]).add_edge(START, "a")
+            remembering = inner.compile(checkpointer=True)
+            outer = StateGraph(State).add_node("sub", lambda _: {"note": "".join(remembering.invoke({"note": ""})["log"])})
+            outer.add_edge(START, "sub")
+            for input, ahead in ({"note": ""}, 0), (Command(resume="1"), hours), (Command(resume="2"), 0), ({"note": ""}, 0):
+                with clock(ahead):
+                    graph = outer.compile(saver())
+                    graph.invoke(input, thread("t"))
+            graph.invoke(None, graph.get_state(thread("t")).config)
+            return finish(graph, thread("t"))["note"]
+
+        for layout in 2, 3:
+            self.assertEqual(story(lambda: LockstepSaver(self.store, f"layout{layout}", layout=layout), 1), "12ab")
+
+    def test_a_subgraph_whose_put_overtakes_its_parent_stays_after_it(self):
+        saver = LockstepSaver(self.store)
+        first, second, nested = ({**empty_checkpoint(), "id": id} for id in "123")
+        inner = {"configurable": {"thread_id": "t", "checkpoint_ns": "sub"}}
+        config = saver.put(thread("t"), first, {}, {})
+        saver.put(inner, nested, {"parents": {"": "2"}}, {})
+        saver.get_tuple(thread("t"))
+        self.assertEqual(list(saver.list(inner, before=saver.put(config, second, {}, {}))), [])
+
     def test_simultaneous_turns_are_a_fork(self):
         for is_staggered in False, True:
             saver, both = LockstepSaver(self.store, f"staggered{is_staggered}"), threading.Barrier(2)
@@ -224,9 +261,64 @@ class Saver(StoreCase):
         saver.put(running, empty_checkpoint(), {"step": 2}, {})
         self.assertEqual([said(saver, fork) for fork in saver.forks(thread("t"))], [["b"]])
 
+    def test_simultaneous_answers_in_a_subgraph_are_a_fork(self):
+        for remembers in None, True:
+            saver = LockstepSaver(self.store, f"remembers{remembers}")
+            graph = form_on(saver, threading.Barrier(2).wait, remembers)
+            graph.invoke({"log": []}, thread("t"))
+            with ThreadPoolExecutor(2) as pool:
+                list(pool.map(lambda text: graph.invoke(Command(resume=text), thread("t")), "ab"))
+            with self.assertWarnsRegex(LockstepWarning, "has forked"):
+                form_on(saver, remembers=remembers).invoke(Command(resume="bye"), thread("t"))
+            saver.prune(["t"])
+            with self.assertWarnsRegex(LockstepWarning, "has forked"):
+                self.assertIn(answers(saver), ([["a", "bye"], ["b"]], [["b", "bye"], ["a"]]))
+            saver.dismiss_fork(*saver.forks(thread("t")))
+            saver.prune(["t"])
+            self.assertEqual([saver.forks(thread("t")), len(list(saver.list(thread("t"))))], [[], 2])
+
+    def test_parallel_and_replayed_subgraphs_are_not_forks(self):
+        for remembers in None, True:
+            saver, both = LockstepSaver(self.store, f"remembers{remembers}"), threading.Barrier(2)
+            inner = StateGraph(State).add_node("meet", lambda _: {"log": [both.wait()]}).add_edge(START, "meet")
+            outer = StateGraph(State).add_node("inner", inner.compile(checkpointer=remembers))
+            graph = outer.add_conditional_edges(START, lambda _: [Send("inner", {"log": []})] * 2).compile(saver)
+            for durability in "sync", "async", "exit":
+                graph.invoke({"log": []}, thread("t"), durability=durability)
+            self.assertEqual(saver.forks(thread("t")), [])
+            graph = form_on(saver, remembers=remembers)
+            for input in {"log": []}, Command(resume="a"), Command(resume="bye"), {"log": []}, Command(resume="bye"):
+                graph.invoke(input, thread("replayed"))
+            for state in list(graph.get_state_history(thread("replayed"))):
+                graph.invoke(None, state.config)
+                self.assertEqual(saver.forks(thread("replayed")), [])
+
+    def test_simultaneous_turns_that_pass_the_latest_id_are_a_fork(self):
+        saver = LockstepSaver(self.store)
+        say(saver, "first")
+        latest = saver.get_tuple(thread("t")).config
+
+        def other_turn(_):
+            with ThreadPoolExecutor() as pool:
+                pool.submit(chat_on(saver).invoke, {"messages": ["b"]}, latest).result()
+        single(other_turn).compile(saver).invoke({"messages": ["a"]}, latest, durability="sync")
+        self.assertEqual([said(saver, fork) for fork in saver.forks(thread("t"))], [["first", "b"]])
+
+    def test_a_deleted_run_and_time_travel_in_release_0_5_leave_no_fork(self):
+        saver = LockstepSaver(self.store)
+        for text in "abc":
+            chat_on(saver).invoke({"messages": [text]}, {**thread("t"), "metadata": {"run_id": text}})
+        saver.delete_for_runs(["b"])
+        self.assertEqual(saver.forks(thread("t")), [])
+        earlier = saver.get_tuple(thread("t")).config
+        say(saver, "undone")
+        chat_on(saver_of_0_5(self, self.store)).invoke({"messages": ["d"]}, earlier)
+        self.assertEqual(saver.forks(thread("t")), [])
+
     def test_a_copied_checkpoint_is_not_a_fork(self):
         saver = LockstepSaver(self.store)
         say(saver, "a")
+        chat_on(saver).invoke(None, saver.get_tuple(thread("t")).parent_config)
         chat_on(saver).update_state(saver.get_tuple(thread("t")).config, None, "__copy__")
         self.assertEqual([said(saver), saver.forks(thread("t"))], [["a"], []])
 
@@ -522,6 +614,36 @@ class Devices(StoreCase):
         say(there, "c")
         self.sync(self.phone, self.laptop)
         self.assertEqual([said(here), here.forks(thread("t"))], [["a", "b", "c"], []])
+
+    def test_the_answer_that_a_subgraph_did_not_end_with_is_a_fork(self):
+        for first, expected in ("a", [["b", "bye"], ["a"]]), ("bye", [["bye"], ["b"]]):
+            here, there = LockstepSaver(self.laptop, first), LockstepSaver(self.phone, first)
+            form_on(here).invoke({"log": []}, thread("t"))
+            self.sync(self.laptop, self.phone)
+            for saver, text in (here, first), (there, "b"):
+                form_on(saver).invoke(Command(resume=text), thread("t"))
+            self.sync(self.laptop, self.phone, self.laptop)
+            with self.assertWarnsRegex(LockstepWarning, "has forked"):
+                if form_on(here).get_state(thread("t")).next:
+                    form_on(here).invoke(Command(resume="bye"), thread("t"))
+            self.assertEqual(answers(here), expected)
+            here.prune(["t"])
+            self.sync(self.laptop, self.phone)
+            self.assertEqual(answers(there), expected)
+
+    def test_an_edit_beside_an_offline_turn_is_a_fork(self):
+        for order in 1, -1:
+            here, there = (LockstepSaver(store, f"order{order + 1}") for store in (self.laptop, self.phone))
+            say(here, "a")
+            earlier = here.get_tuple(thread("t")).config
+            say(here, "b")
+            self.sync(self.laptop, self.phone)
+            for saver, text, config in [(there, "phone", thread("t")), (here, "edited", earlier)][::order]:
+                chat_on(saver).invoke({"messages": [text]}, config)
+            self.sync(self.laptop, self.phone, self.laptop)
+            here.prune(["t"])
+            self.assertCountEqual([said(here, config) for config in (thread("t"), *here.forks(thread("t")))],
+                                  [["a", "edited"], ["a", "b", "phone"]])
 
     def test_a_turn_in_a_restored_backup_is_a_fork(self):
         say(LockstepSaver(self.laptop), "first")

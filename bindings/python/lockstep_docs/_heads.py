@@ -1,37 +1,55 @@
 """Finds the latest checkpoint of a thread, places new ones after it, and reports forks. node/src/langgraph/heads.ts does the same."""
 
+import threading
 from typing import NamedTuple
 
 from ._connection import Document
-from ._forks import forks_among
+from ._forks import forks_among, is_shared
 from ._order import newest_first, order_after, order_of
 from ._records import Records, digest
 from ._reembedding import warn
 
 _REMEMBERED_MAX = 100_000
+_STALE = -1 << 53  # a count that later puts cannot raise to a true one
 _ORDER_FIELDS = ["thread", "ns", "id", "position", "order", "parent"]
 
 
 class _Head(NamedTuple):
+    """The head of the outermost graph also covers the subgraphs, in all but `id` and `top`."""
+
     id: str
     order: str
     # While these two hold, no checkpoint has come or gone.
     checkpoints: int
     top: str  # the highest position
     forks: list[str]  # not yet reported
+    nested: tuple[str, str] = "", ""  # order and id of the newest checkpoint that was put into a subgraph since `order` was read
+
+
+def _scope(thread: str, ns: str) -> Document:
+    return {"thread": thread, "kind": "checkpoint", **({"ns": ns} if ns else {})}
+
+
+def _by_namespace(outline: list[Document]) -> dict[str, list[Document]]:
+    groups: dict[str, list[Document]] = {}
+    for one in outline:
+        groups.setdefault(one["ns"], []).append(one)
+    return groups
 
 
 class Heads:
     def __init__(self, records: Records) -> None:
         self._records = records
         self._collection = records.collection
+        self._lock = threading.Lock()  # parallel tasks update one head
         self._heads: dict[tuple[str, str], _Head] = {}  # by thread and namespace
-        # Thread and id of the checkpoints that a run may take for the latest. To continue another one is time travel.
-        self._taken: dict[tuple[str, str | None], None] = {}
+        # By thread, namespace and id: the latest checkpoint when this one was read or put. To continue another one is time travel.
+        self._latest_then: dict[tuple[str, str, str | None], str | None] = {}
 
     def outline(self, thread: str, ns: str) -> list[Document]:
-        fields = [*_ORDER_FIELDS, "key", "writer", "afterLatest", "dismissed"]
-        return newest_first(self._collection.find({"thread": thread, "kind": "checkpoint", "ns": ns}, fields, with_meta=True).to_list())
+        """The checkpoints of a subgraph, or for "" those of the whole thread. The newest comes first."""
+        fields = [*_ORDER_FIELDS, "key", "writer", "afterLatest", "left", "caller", "dismissed"]
+        return newest_first(self._collection.find(_scope(thread, ns), fields, with_meta=True).to_list())
 
     def history(self, scope: Document, id: str | None, before: str | None, limit: int) -> list[Document]:
         """Outlines of the checkpoints in `scope`, the newest first. More than `limit` may come back, and 0 means all."""
@@ -48,40 +66,68 @@ class Heads:
             {name: value for name, value in scope.items() if name != "ns"}, before, None, 0)
         return [one for one in found if (one["order"] < bounds[0]["order"] if bounds else one["id"] < before)]
 
+    def by_namespace(self, thread: str) -> dict[str, list[Document]]:
+        return _by_namespace(self.outline(thread, ""))
+
+    def _has_writes(self, checkpoint: Document) -> bool:
+        query = {"thread": checkpoint["thread"], "kind": "write", "ns": checkpoint["ns"], "position": checkpoint["id"]}
+        return self._collection.find_one(query, ["_id"]) is not None
+
+    def forks(self, outlines: dict[str, list[Document]]) -> list[Document]:
+        """The forks of all namespaces of a thread, the newest first."""
+        found = []
+        for ns, outline in outlines.items():
+            forks = forks_among(outline) if len(outline) > 1 else []
+            if forks and ns and not is_shared(ns) and self._has_writes(outline[0]):
+                # The newest branch waits for an answer or has failed. If another one ended, the calling graph went on with that.
+                outer = max((other[0]["order"] for name, other in outlines.items() if not name or ns.startswith(name + "|")), default="")
+                if ended := next((fork for fork in forks if fork["order"] < outer and not self._has_writes(fork)), None):
+                    forks = [one for one in (outline[0], *forks) if one is not ended and not one.get("dismissed")]
+            found += forks
+        return sorted(found, key=order_of, reverse=True)
+
     def _top(self, thread: str, ns: str) -> str:
         top = self._collection.find_one({"thread": thread, "kind": "checkpoint", "ns": ns}, ["position"], sort={"position": -1})
         return str(top["position"]) if top else ""
 
-    def _head(self, thread: str, ns: str, counts: bool) -> _Head | None:
-        """Only counting shows that a checkpoint with a lower position has arrived, but it takes longer in a long thread."""
+    def _head(self, thread: str, ns: str, by_id: bool = False) -> _Head | None:
+        """Only counting shows that a checkpoint has arrived in a subgraph, or with a lower position.
+
+        It takes longer in a long thread, so a read by id counts only during a step, when subgraphs may have gone on.
+        """
         head, top = self._heads.get((thread, ns)), self._top(thread, ns)
-        query = {"thread": thread, "kind": "checkpoint", "ns": ns}
-        if head and head.top == top and (not counts or head.checkpoints == self._collection.count_documents(query)):
-            if self._records.has(thread, digest("checkpoint", ns, head.id)):
+        if head and head.top == top and self._records.has(thread, digest("checkpoint", ns, head.id)):
+            counts = not by_id or self._has_writes({"thread": thread, "ns": ns, "id": head.id})
+            if not counts or head.checkpoints == self._collection.count_documents(_scope(thread, ns)):
                 return head
         self._heads.pop((thread, ns), None)
-        if not top or not (outline := self.outline(thread, ns)):
+        outline = self.outline(thread, ns) if top else []
+        if ns not in (outlines := _by_namespace(outline)):
             return None
+        forks = [] if ns else [fork["id"] for fork in self.forks(outlines)]
+        return self._remember(thread, ns, _Head(outlines[ns][0]["id"], outline[0]["order"], len(outline), top, forks))
+
+    def _remember(self, thread: str, ns: str, head: _Head) -> _Head:
         if len(self._heads) >= _REMEMBERED_MAX:
             self._heads.clear()
-        forks = [] if ns else [fork["id"] for fork in forks_among(outline)]
-        head = self._heads[thread, ns] = _Head(outline[0]["id"], outline[0]["order"], len(outline), top, forks)
+        self._heads[thread, ns] = head
         return head
 
-    def _take(self, thread: str, id: str | None) -> None:
-        if len(self._taken) >= _REMEMBERED_MAX:
-            self._taken = dict.fromkeys(list(self._taken)[_REMEMBERED_MAX // 2:])
-        self._taken[thread, id] = None
+    def refresh(self, thread: str) -> None:
+        """For a write to a subgraph that no read of the outermost graph precedes."""
+        self._head(thread, "")
+
+    def _take(self, thread: str, ns: str, id: str | None, latest: str | None) -> None:
+        with self._lock:
+            if len(self._latest_then) >= _REMEMBERED_MAX:
+                self._latest_then = dict(list(self._latest_then.items())[_REMEMBERED_MAX // 2:])
+            self._latest_then[thread, ns, id] = latest
 
     def read(self, thread: str, ns: str, id: str | None) -> Document | None:
         """The checkpoint with this id, or else the latest."""
-        head = None if id and ns else self._head(thread, ns, counts=not id)
+        head = self._head(thread, ns, by_id=bool(id))
         latest = head.id if head else None
-        if not ns:
-            if id and id != latest:
-                self._taken.pop((thread, id), None)
-            else:
-                self._take(thread, latest)
+        self._take(thread, ns, id or latest, latest)
         if not id and head and head.forks:
             self._heads[thread, ns] = head._replace(forks=[])
             warn(f"the thread {thread!r} has forked: its current state lacks the turns up to the checkpoint {', '.join(head.forks)}; "
@@ -89,8 +135,24 @@ class Heads:
         record = self._records.get(thread, digest("checkpoint", ns, id or latest))
         return record if record or id or not head else self.read(thread, ns, None)  # it was pruned just now
 
-    def is_after_latest(self, thread: str, parent: str | None) -> bool:
-        return (thread, parent) in self._taken
+    def replays(self, thread: str, ns: str, id: str | None) -> None:
+        """A subgraph that is replayed finds its checkpoint by listing, and starts anew if there is none."""
+        head = self._head(thread, ns)
+        self._take(thread, ns, id, head.id if head else None)
+
+    def is_after_latest(self, thread: str, ns: str, parent: str | None) -> bool:
+        return self._latest_then.get((thread, ns, parent), "") == parent
+
+    def left_by(self, thread: str, ns: str, parent: str | None, is_copy: bool) -> str | None:
+        """The latest checkpoint when a time travel to `parent` began. The run knows of no later one.
+
+        A copy gets the parent of the checkpoint that was read, so what is remembered for that parent is from an earlier run.
+        """
+        latest = self._latest_then.get((thread, ns, parent), parent)
+        if latest != parent and not is_copy:
+            return latest
+        head = self._heads.get((thread, ns)) or self._head(thread, ns)
+        return head.id if head else None
 
     def next_order(self, thread: str, ns: str, id: str, continues: bool) -> str:
         """Checkpoints that continue nothing here, as in an import, keep the order of their ids."""
@@ -98,6 +160,9 @@ class Heads:
         for space in {ns, ""} if continues else ():
             head = self._heads.get((thread, space))
             orders += [self._top(thread, space), head.order if head else ""]
+            # Puts run in the background, so a subgraph's can overtake that of the checkpoint that started it. The ids tell.
+            if head and head.nested[1] < id:
+                orders.append(head.nested[0])
         if id > max(orders) and continues:
             return id
         stored = self._records.get(thread, digest("checkpoint", ns, id))
@@ -105,8 +170,13 @@ class Heads:
 
     def wrote(self, record: Document, id: str) -> None:
         thread, ns = record["thread"], record["ns"]
-        if not ns:
-            self._take(thread, id)
-        if head := self._heads.get((thread, ns)):
-            count = head.checkpoints + 1 if head.id == record["parent"] else -1
-            self._heads[thread, ns] = _Head(id, max(head.order, order_of(record)), count, max(head.top, record["position"]), head.forks)
+        self._take(thread, ns, id, id)
+        with self._lock:
+            head = self._heads.get((thread, ns)) or _Head("", "", 0, "", [])
+            is_in_line = head.id == (record["parent"] or "")
+            if head.id or is_in_line:
+                count, top = head.checkpoints + 1 if is_in_line else _STALE, max(head.top, record["position"])
+                self._remember(thread, ns, head._replace(id=id, order=max(head.order, order_of(record)), checkpoints=count, top=top))
+            if ns and (root := self._heads.get((thread, ""))):
+                self._heads[thread, ""] = root._replace(checkpoints=root.checkpoints + 1 if is_in_line else _STALE,
+                                                        nested=max(root.nested, (order_of(record), id)))

@@ -208,6 +208,23 @@ test("a checkpoint from a slow clock is the latest", async (t) => {
   }
 });
 
+test("a checkpoint comes after those of subgraphs, except the ones that it started", async (t) => {
+  for (const layout of [2, 3]) {
+    const store = await fresh(t);
+    const at = (checkpoint_ns, checkpoint_id) => ({ configurable: { thread_id: "t", checkpoint_ns, checkpoint_id } });
+    const put = (saver, config, id, parents) => saver.put(config, { ...lg.emptyCheckpoint(), id }, { parents }, {});
+    const [fast, slow] = [new LockstepSaver(store, { layout }), new LockstepSaver(store, { layout })];
+    await put(fast, at(""), "1");
+    await put(fast, at("sub"), "8", { "": "1" });
+    await slow.getTuple(chat);
+    await put(slow, at("sub", "8"), "3", { "": "2" });
+    const before = await put(slow, at("", "1"), "2");
+    const ids = [];
+    for await (const { checkpoint } of slow.list(at("sub"), { before })) ids.push(checkpoint.id);
+    assert.deepEqual(ids, ["8"]);
+  }
+});
+
 test("simultaneous turns on one checkpointer are a reported fork", async (t) => {
   const saver = new LockstepSaver(await fresh(t));
   await say(saver, "first");
@@ -293,6 +310,90 @@ test("a fork is reported, and both turns stay reachable", async (t) => {
   assert.deepEqual(await heard(there, fork), ["first", "laptop"]);
   await there.dismissFork(fork);
   assert.deepEqual(await there.forks(chat), []);
+});
+
+const Log = lg.Annotation.Root({ log: lg.Annotation({ reducer: (a, b) => a.concat(b), default: () => [] }) });
+
+/** Its subgraph asks until the answer is "bye". */
+function formOn(checkpointer, onAnswer = () => {}, remembers = undefined) {
+  const ask = async () => ({ log: [(await Promise.all([lg.interrupt("next?"), onAnswer()]))[0]] });
+  const inner = new lg.StateGraph(Log).addNode("ask", ask).addEdge(lg.START, "ask")
+    .addConditionalEdges("ask", ({ log }) => (log.at(-1) === "bye" ? lg.END : "ask")).compile({ checkpointer: remembers });
+  return new lg.StateGraph(Log).addNode("form", inner).addEdge(lg.START, "form").compile({ checkpointer });
+}
+const answer = (graph, resume) => graph.invoke(new lg.Command({ resume }), chat);
+const answers = async (saver) => Promise.all([chat, ...(await saver.forks(chat))].map(async (one) => (await formOn(saver).getState(one)).values.log));
+
+/** Returns a function that resolves when it has been called twice. */
+function meeting() {
+  const waiting = [];
+  return () => new Promise((resolve) => waiting.push(resolve) === 2 && waiting.splice(0).forEach((resume) => resume()));
+}
+
+test("simultaneous answers in a subgraph are a fork", async (t) => {
+  for (const remembers of [undefined, true]) {
+    const saver = new LockstepSaver(await fresh(t));
+    const graph = formOn(saver, meeting(), remembers);
+    await graph.invoke({ log: [] }, chat);
+    await Promise.all(["a", "b"].map((text) => answer(graph, text)));
+    const warned = once(process, "warning");
+    await answer(formOn(saver, undefined, remembers), "bye");
+    assert.match(JSON.stringify(await answers(saver)), /^\[\["(a","bye"\],\["b|b","bye"\],\["a)"\]\]$/);
+    assert.match((await warned)[0].message, /"t" has forked/);
+    await saver.dismissFork((await saver.forks(chat))[0]);
+    assert.deepEqual(await saver.forks(chat), []);
+  }
+});
+
+test("the answer that a subgraph did not end with is a fork", async (t) => {
+  for (const [first, expected] of [["a", [["b", "bye"], ["a"]]], ["bye", [["bye"], ["b"]]]]) {
+    const stores = [await fresh(t), await fresh(t)];
+    const [here, there] = stores.map((store) => new LockstepSaver(store));
+    await formOn(here).invoke({ log: [] }, chat);
+    for (const store of stores) await sync(store, `answer-${first}`);
+    await answer(formOn(here), first);
+    await answer(formOn(there), "b");
+    for (const store of [...stores, stores[0]]) await sync(store, `answer-${first}`);
+    if (first !== "bye") await answer(formOn(here), "bye");
+    assert.deepEqual(await answers(here), expected);
+  }
+});
+
+test("parallel and replayed subgraphs are not forks", async (t) => {
+  for (const remembers of [undefined, true]) {
+    const [saver, meet] = [new LockstepSaver(await fresh(t)), meeting()];
+    const inner = new lg.StateGraph(Log).addNode("meet", () => meet().then(() => ({}))).addEdge(lg.START, "meet").compile({ checkpointer: remembers });
+    const fan = new lg.StateGraph(Log).addNode("inner", inner).addConditionalEdges(lg.START, () => [1, 2].map(() => new lg.Send("inner", { log: [] })));
+    const sent = { configurable: { thread_id: "sent" } };
+    for (const durability of ["sync", "async", "exit"]) await fan.compile({ checkpointer: saver }).invoke({ log: [] }, { ...sent, durability });
+    assert.deepEqual(await saver.forks(sent), []);
+    const [graph, configs] = [formOn(saver, undefined, remembers), []];
+    for (const texts of [["a", "bye"], ["bye"]]) {
+      await graph.invoke({ log: [] }, chat);
+      for (const text of texts) await answer(graph, text);
+    }
+    for await (const { config } of graph.getStateHistory(chat)) configs.push(config);
+    for (const config of configs) {
+      await graph.invoke(null, config);
+      assert.deepEqual(await saver.forks(chat), []);
+    }
+  }
+});
+
+test("an edit beside an offline turn is a fork", async (t) => {
+  for (const isEditLast of [false, true]) {
+    const stores = [await fresh(t), await fresh(t)];
+    const [here, there] = stores.map((store) => new LockstepSaver(store));
+    await say(here, "a");
+    const { config } = await here.getTuple(chat);
+    await say(here, "b");
+    for (const store of stores) await sync(store, `edit-${isEditLast}`);
+    const turns = [() => chatOn(here).invoke({ messages: ["edited"] }, config), () => say(there, "phone")];
+    for (const turn of isEditLast ? turns.reverse() : turns) await turn();
+    for (const store of [...stores, stores[0]]) await sync(store, `edit-${isEditLast}`);
+    const branches = await Promise.all([chat, ...(await here.forks(chat))].map((one) => heard(here, one)));
+    assert.deepEqual(branches.sort(), [["a", "b", "phone"], ["a", "edited"]]);
+  }
 });
 
 test("two runs that race in one store are a fork, and time travel is not", async (t) => {
@@ -430,4 +531,41 @@ test("a session behaves as MemorySession does", async (t) => {
   await new LockstepSession(store).addItems([said("another")]);
   await session().clearSession();
   assert.deepEqual([await session().popItem(), await store.collection("agent_sessions").countDocuments()], [undefined, 1]);
+});
+
+test("concurrent compactions and replacements duplicate nothing in a session", async (t) => {
+  const stores = [await fresh(t), await fresh(t)];
+  const exchange = async () => {
+    for (const store of [...stores, stores[0]]) await sync(store, "sessions");
+  };
+  const compact = (...texts) => (session) => session.replaceHistoryWithCompaction(texts.map(said));
+  const call = (name) => ({ type: "function_call", callId: "1", name, arguments: name.repeat(300_000) });
+  const replace = (session) => session.applyHistoryMutations({ mutations: [{ type: "replace_function_call", callId: "1", replacement: call("g") }] });
+  const cases = [
+    [compact("A", "2"), compact("B", "2"), /^[AB]2$/],
+    [compact("2", "A", "x"), compact("2", "B", "y"), /^2[AB](xy|yx)$/],
+    [compact("A", "2"), compact("B", "1", "2"), /^(AB|BA)2$/],
+    [replace, replace, /^1g2$/],
+    ...Array(8).fill([compact("A"), (session) => session.addItems([said("3")]), /^A3$/]),
+  ];
+  for (const [at, [first, second, expected]] of cases.entries()) {
+    const sessions = stores.map((store) => new LockstepSession(store, { sessionId: `${at}` }));
+    await sessions[0].addItems([said("1"), first === replace ? call("f") : said("-"), said("2")]);
+    await exchange();
+    await Promise.all([first(sessions[0]), second(sessions[1])]);
+    await exchange();
+    for (const session of sessions) assert.match((await session.getItems()).map((item) => item.content ?? item.name).join(""), expected);
+  }
+});
+
+test("any compaction of a session reads back", async (t) => {
+  const session = new LockstepSession(await fresh(t));
+  let [items, seed] = [[], 1];
+  const draw = (count) => (seed = (seed * 48_271) % 2_147_483_647) % count;
+  for (let step = 0; step < 100; step++) {
+    items = [null, ...items].flatMap((item) => [...(item && draw(3) ? [item] : []), ...(draw(3) ? [] : [said(`${draw(9)}`)])]);
+    await session.replaceHistoryWithCompaction(items);
+    await session.addItems([said("last")]);
+    assert.deepEqual(await session.getItems(), (items = [...items, said("last")]));
+  }
 });

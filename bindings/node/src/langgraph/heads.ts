@@ -1,12 +1,14 @@
 // Finds the latest checkpoint of a thread, places new ones after it, and reports forks. python/lockstep_docs/_heads.py does the same.
 import type { Document } from "bson";
 import { digest, type Records } from "../records.js";
-import { forksAmong } from "./forks.js";
+import { forksAmong, groupedBy, isShared } from "./forks.js";
 import { newestFirst, orderAfter, orderOf } from "./order.js";
 
 const REMEMBERED_MAX = 100_000;
+const STALE = -Infinity; // a count that later puts cannot raise to a true one
 const ORDER_FIELDS = { thread: 1, ns: 1, key: 1, id: 1, position: 1, order: 1, parent: 1 };
 
+/** The head of the outermost graph also covers the subgraphs, in all but `id` and `top`. */
 interface Head {
   id: string;
   order: string;
@@ -15,21 +17,25 @@ interface Head {
   top: string;
   /** Not yet reported. */
   forks: string[];
+  /** The newest checkpoint that was put into a subgraph since `order` was read. */
+  nested?: { order: string; id: string };
 }
 
 const highest = (...orders: string[]) => orders.reduce((a, b) => (a > b ? a : b));
+const scopeOf = (thread: string, ns: string): Document => ({ thread, kind: "checkpoint", ...(ns && { ns }) });
 
 export class Heads {
   /** By thread and namespace. */
   private readonly heads = new Map<string, Head>();
-  /** Thread and id of the checkpoints that a run may take for the latest. To continue another one is time travel. */
-  private taken = new Set<string>();
+  /** By thread, namespace and id: the latest checkpoint when this one was read or put. To continue another one is time travel. */
+  private latestThen = new Map<string, string | null>();
 
   constructor(private readonly records: Records) {}
 
+  /** The checkpoints of a subgraph, or for "" those of the whole thread. The newest comes first. */
   async outline(thread: string, ns: string): Promise<Document[]> {
-    const [collection, projection] = [await this.records.collection(), { ...ORDER_FIELDS, writer: 1, afterLatest: 1, dismissed: 1 }];
-    return newestFirst(await collection.find({ thread, kind: "checkpoint", ns }, { projection, withMeta: true }).toArray());
+    const [collection, projection] = [await this.records.collection(), { ...ORDER_FIELDS, writer: 1, afterLatest: 1, left: 1, caller: 1, dismissed: 1 }];
+    return newestFirst(await collection.find(scopeOf(thread, ns), { projection, withMeta: true }).toArray());
   }
 
   /** Outlines of the checkpoints in `scope`, the newest first. More than `limit` may come back, and 0 means all. */
@@ -42,37 +48,73 @@ export class Heads {
     return found.filter((one) => (bound ? one.order < bound.order : one.id < before));
   }
 
+  private async hasWrites({ thread, ns, id }: Document): Promise<boolean> {
+    return (await this.records.newest({ thread, kind: "write", ns, position: id }, 1, { _id: 1 })).length > 0;
+  }
+
+  /** The forks of all namespaces in the outline of a thread, the newest first. */
+  async forks(outline: Document[]): Promise<Document[]> {
+    const found = new Set<Document>();
+    for (const [ns, own] of groupedBy(outline, "ns")) {
+      const forks = forksAmong(own);
+      for (const fork of forks) found.add(fork);
+      if (!forks.length || !ns || isShared(ns) || !(await this.hasWrites(own[0]))) continue;
+      // The newest branch waits for an answer or has failed. If another one ended, the calling graph went on with that.
+      const outer = outline.find((one) => !one.ns || ns.startsWith(`${one.ns}|`))?.order ?? "";
+      for (const fork of forks) {
+        if (fork.order >= outer || (await this.hasWrites(fork))) continue;
+        found.delete(fork);
+        found.add(own[0]);
+        break;
+      }
+    }
+    return outline.filter((one) => found.has(one) && !one.dismissed);
+  }
+
   private async top(thread: string, ns: string): Promise<string> {
     return (await this.records.newest({ thread, kind: "checkpoint", ns }, 1, { position: 1 }))[0]?.position ?? "";
   }
 
-  /** Only counting shows that a checkpoint with a lower position has arrived, but it takes longer in a long thread. */
-  private async head(thread: string, ns: string, counts: boolean): Promise<Head | undefined> {
+  /**
+   * Only counting shows that a checkpoint has arrived in a subgraph, or with a lower position.
+   * It takes longer in a long thread, so a read by id counts only during a step, when subgraphs may have gone on.
+   */
+  private async head(thread: string, ns: string, byId = false): Promise<Head | undefined> {
     const [collection, place, top] = [await this.records.collection(), digest(thread, ns), await this.top(thread, ns)];
     const known = this.heads.get(place);
-    if (known?.top === top && (!counts || known.checkpoints === (await collection.countDocuments({ thread, kind: "checkpoint", ns })))) {
-      if (await this.records.hasAll([digest(thread, digest("checkpoint", ns, known.id))])) return known;
+    if (known?.top === top && (await this.records.hasAll([digest(thread, digest("checkpoint", ns, known.id))]))) {
+      const counts = !byId || (await this.hasWrites({ thread, ns, id: known.id }));
+      if (!counts || known.checkpoints === (await collection.countDocuments(scopeOf(thread, ns)))) return known;
     }
     this.heads.delete(place);
     const outline = top ? await this.outline(thread, ns) : [];
-    if (!outline.length) return undefined;
+    const latest = outline.find((one) => one.ns === ns);
+    if (!latest) return undefined;
+    const forks = ns ? [] : (await this.forks(outline)).map(({ id }) => id);
+    return this.remember(place, { id: latest.id, order: outline[0].order, checkpoints: outline.length, top, forks });
+  }
+
+  private remember(place: string, head: Head): Head {
     if (this.heads.size >= REMEMBERED_MAX) this.heads.clear();
-    const head = { id: outline[0].id, order: outline[0].order, checkpoints: outline.length, top, forks: ns ? [] : forksAmong(outline).map(({ id }) => id) };
     this.heads.set(place, head);
     return head;
   }
 
-  private take(thread: string, id: string | null): void {
-    if (this.taken.size >= REMEMBERED_MAX) this.taken = new Set([...this.taken].slice(REMEMBERED_MAX / 2));
-    this.taken.add(digest(thread, id));
+  /** For a write to a subgraph that no read of the outermost graph precedes. */
+  async refresh(thread: string): Promise<void> {
+    await this.head(thread, "");
+  }
+
+  private take(thread: string, ns: string, id: string | null, latest: string | null): void {
+    if (this.latestThen.size >= REMEMBERED_MAX) this.latestThen = new Map([...this.latestThen].slice(REMEMBERED_MAX / 2));
+    this.latestThen.set(digest(thread, ns, id), latest);
   }
 
   /** The checkpoint with this id, or else the latest. */
   async read(thread: string, ns: string, id: string | null): Promise<Document | null> {
-    const head = id && ns ? undefined : await this.head(thread, ns, !id);
+    const head = await this.head(thread, ns, Boolean(id));
     const latest = head?.id ?? null;
-    if (!ns && id && id !== latest) this.taken.delete(digest(thread, id));
-    else if (!ns) this.take(thread, latest);
+    this.take(thread, ns, id ?? latest, latest);
     if (!id && head?.forks.length) {
       const ids = head.forks.splice(0).join(", ");
       const message = `the thread "${thread}" has forked: its current state lacks the turns up to the checkpoint ${ids}; see LockstepSaver.forks`;
@@ -82,15 +124,32 @@ export class Heads {
     return record || id || !head ? record : this.read(thread, ns, null); // it was pruned just now
   }
 
-  isAfterLatest(thread: string, parent: string | null): boolean {
-    return this.taken.has(digest(thread, parent));
+  /** A subgraph that is replayed finds its checkpoint by listing, and starts anew if there is none. */
+  async replays(thread: string, ns: string, id: string | null): Promise<void> {
+    this.take(thread, ns, id, (await this.head(thread, ns))?.id ?? null);
+  }
+
+  isAfterLatest(thread: string, ns: string, parent: string | null): boolean {
+    return this.latestThen.get(digest(thread, ns, parent)) === parent;
+  }
+
+  /**
+   * The latest checkpoint when a time travel to `parent` began. The run knows of no later one.
+   * A copy gets the parent of the checkpoint that was read, so what is remembered for that parent is from an earlier run.
+   */
+  async leftBy(thread: string, ns: string, parent: string | null, isCopy: boolean): Promise<string | null> {
+    const latest = this.latestThen.get(digest(thread, ns, parent));
+    if (latest !== undefined && latest !== parent && !isCopy) return latest;
+    return (this.heads.get(digest(thread, ns)) ?? (await this.head(thread, ns)))?.id ?? null;
   }
 
   /** Checkpoints that continue nothing here, as in an import, keep the order of their ids. */
   async nextOrder(thread: string, ns: string, id: string, continues: boolean): Promise<string> {
     let earlier = "";
     for (const space of continues ? new Set([ns, ""]) : []) {
-      earlier = highest(earlier, await this.top(thread, space), this.heads.get(digest(thread, space))?.order ?? "");
+      const [top, head] = [await this.top(thread, space), this.heads.get(digest(thread, space))];
+      // Puts run in the background, so a subgraph's can overtake that of the checkpoint that started it. The ids tell.
+      earlier = highest(earlier, top, head?.order ?? "", head?.nested && head.nested.id < id ? head.nested.order : "");
     }
     if (id > earlier && continues) return id;
     const stored = await this.records.get(thread, digest("checkpoint", ns, id));
@@ -99,10 +158,15 @@ export class Heads {
 
   wrote(record: Document, id: string): void {
     const { thread, ns, parent, position } = record;
-    if (!ns) this.take(thread, id);
-    const head = this.heads.get(digest(thread, ns));
-    if (!head) return;
-    const checkpoints = head.id === parent ? head.checkpoints + 1 : -1;
-    this.heads.set(digest(thread, ns), { ...head, id, order: highest(head.order, orderOf(record)), checkpoints, top: highest(head.top, position) });
+    this.take(thread, ns, id, id);
+    const [place, order] = [digest(thread, ns), orderOf(record)];
+    const head = this.heads.get(place) ?? { id: "", order: "", checkpoints: 0, top: "", forks: [] };
+    const isInLine = head.id === (parent ?? "");
+    const counted = ({ checkpoints }: Head) => (isInLine ? checkpoints + 1 : STALE);
+    if (head.id || isInLine) this.remember(place, { ...head, id, order: highest(head.order, order), checkpoints: counted(head), top: highest(head.top, position) });
+    const root = ns && this.heads.get(digest(thread, ""));
+    if (!root) return;
+    root.checkpoints = counted(root);
+    if (order > (root.nested?.order ?? "")) root.nested = { order, id };
   }
 }

@@ -19,7 +19,7 @@ from langgraph.checkpoint.serde.base import SerializerProtocol
 
 from .._blocks import ANCHOR_CHANNELS, Blocks
 from .._connection import Document
-from .._forks import forks_among, writer_of
+from .._forks import caller_of, forks_among, is_shared, writer_of
 from .._heads import Heads
 from .._layouts import layout_of, repeats_base
 from .._order import id_of
@@ -168,8 +168,11 @@ class LockstepSaver(BaseCheckpointSaver[str]):
             self._releases.collect()
         records: List[Document] = []
         id, earlier = checkpoint["id"], self._records.get(thread, digest("checkpoint", ns, parent)) or {}
-        is_after_latest = not ns and self._heads.is_after_latest(thread, parent)
-        order = self._heads.next_order(thread, ns, id, bool(earlier or (is_after_latest if parent else metadata.get("parents"))))
+        if ns and metadata.get("source") == "update":
+            self._heads.refresh(thread)
+        is_after_latest = self._heads.is_after_latest(thread, ns, parent)
+        continues = bool(earlier or (is_after_latest if parent else metadata.get("parents")))
+        order = self._heads.next_order(thread, ns, id, continues)
         state, about = self._dump(thread, key, {**checkpoint, "channel_values": {}}), self._dump(thread, key, metadata)
         record: Document = {"thread": thread, "kind": "checkpoint", "ns": ns, "position": id, "key": key, "parent": parent, "values": [],
                             "run": str(metadata["run_id"]) if metadata.get("run_id") else None, "metadata": about, "reads": 3}
@@ -186,8 +189,13 @@ class LockstepSaver(BaseCheckpointSaver[str]):
                 record.update(payload=_refusal(3), metadata=_refusal(3), channels=ANCHOR_CHANNELS, body=state, about=about, entries=entries)
         if order != id:  # older packages take the position for the id
             record.update({"position": order, "id": id} if layout == 3 else {"order": order})
-        if is_after_latest and metadata.get("source") != "fork":  # LangGraph's name for a deliberate branch
+        is_copy = metadata.get("source") == "fork"  # LangGraph's name for a deliberate branch
+        if is_after_latest and not is_copy:
             record["afterLatest"] = True
+        elif continues:
+            record["left"] = self._heads.left_by(thread, ns, parent, is_copy)
+        if is_shared(ns):
+            record["caller"] = caller_of((metadata.get("parents") or {}).get(""), config["configurable"].get("__pregel_task_id"))
         large = [entry for entry in record.get("entries", ()) if len(entry.get("data", b"")) > _inline_bytes(checkpoint)]
         self._blocks.write(thread, large, [*records, record], [], not self._has_expiry)
         self._heads.wrote(record, id)
@@ -253,14 +261,18 @@ class LockstepSaver(BaseCheckpointSaver[str]):
             return None if id else next(self.list(_config(thread, ns, "")), None)
 
     def forks(self, config: RunnableConfig) -> List[RunnableConfig]:
-        """The branches that lost because two runs continued the thread at once, the newest first. Pass one to graph.get_state."""
+        """The branches that lost because two runs continued the thread at once, the newest first. Pass one to graph.get_state.
+
+        They include those of subgraphs, whose configs have a checkpoint_ns.
+        """
         thread, ns, _ = _place(config)
-        return [_config(thread, ns, fork["id"]) for fork in forks_among(self._heads.outline(thread, ns))]
+        return [_config(thread, fork["ns"], fork["id"]) for fork in self._heads.forks(self._heads.by_namespace(thread))
+                if not ns or (fork["ns"] + "|").startswith(ns + "|")]
 
     def dismiss_fork(self, config: RunnableConfig) -> None:
         """Takes a result of `forks`. The branch is no longer reported, and `prune` deletes it."""
         thread, ns, id = _place(config)
-        fork = next((one for one in self._heads.outline(thread, ns) if one["id"] == id), None)
+        fork = next((one for one in self._heads.outline(thread, ns) if (one["ns"], one["id"]) == (ns, id)), None)
         if not fork:
             raise ValueError(f"the thread {thread!r} has no checkpoint {id!r}; pass a config that forks returned")
         self._collection.update_one({"_id": fork["_id"]}, {"$set": {"dismissed": True, "writer": writer_of(fork)}}, bookkeeping=True)
@@ -273,6 +285,8 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         bound = ((before or {}).get("configurable") or {}).get("checkpoint_id")
         # The ids are read at once, because the caller may take longer than a cursor lives.
         found = self._heads.history(query, given.get("checkpoint_id"), bound, 0 if filter else max(0, limit or 0))
+        if bound and limit == 1 and given.get("checkpoint_ns") and "thread" in query:
+            self._heads.replays(str(given["thread_id"]), str(given["checkpoint_ns"]), found[0]["id"] if found else None)
         left = len(found) if limit is None else limit
         for one in found:
             if left <= 0:
@@ -348,9 +362,9 @@ class LockstepSaver(BaseCheckpointSaver[str]):
                 (self._delete_thread if strategy == "delete" else self._keep_latest)(thread)
 
     def _keep_latest(self, thread: str) -> None:
-        outlines = [self._heads.outline(thread, ns) for ns in self._collection.distinct("ns", {"thread": thread, "kind": "checkpoint"})]
+        outlines = self._heads.by_namespace(thread).values()
         forks = [fork for outline in outlines for fork in forks_among(outline)]
-        kept = {record["key"] for record in forks + [outline[0] for outline in outlines if outline]}
+        kept = {record["key"] for record in forks + [outline[0] for outline in outlines]}
         if any(self._metadata(self._records.require(thread, key)).get("counters_since_delta_snapshot") for key in kept):
             raise ValueError(f"cannot prune the thread {thread!r}: its DeltaChannel is rebuilt from older checkpoints")
         for record in (one for outline in outlines for one in outline if one["key"] in kept and one["order"] != one["position"]):
