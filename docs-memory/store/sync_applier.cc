@@ -192,15 +192,18 @@ absl::Status DropBodiesOfDeadLetters(Fiber& fiber, const machine::StoreView& vie
 }
 
 // It keeps its number and revision, which the hub may know.
-void EraseQueued(uint64_t number, Mutation& queued, Change& change) {
+void EraseQueued(uint64_t number, Mutation& queued, Change& change, std::string note = "") {
   if (queued.op == MutationOp::kPut) {
     queued.op = MutationOp::kDelete;
     queued.expires_ms = 0;
     queued.document.clear();
   }
   // Without the merge request: a short text can be guessed from its hash.
-  PutQueued(number, queued, change);
+  PutQueued(number, queued, change, std::move(note));
 }
+
+// Stands in for the merge request of an edit that another's erasure has turned into a deletion.
+std::string ErasedEditNote() { return Document{{"was_edit", true}}.bytes(); }
 
 // Whether the pulled heads bring an erasure for which the hub will reject the document's queued
 // changes. A store that cannot push never hears that verdict, and would keep showing the text.
@@ -471,7 +474,10 @@ absl::Status Applier::Rebase(Fiber& fiber, const machine::StoreView& view,
         if (!mutant::Enabled(mutant::kM255MendedClockRepeats))
           change.sync->seen = std::max(change.sync->seen, mutation->rev);
       } else {
-        if (is_queue_erased) EraseQueued(number, *mutation, change);
+        if (is_queue_erased && iterator->value() != ErasedEditNote()) {
+          const bool is_edit = mutation->op == MutationOp::kPut;
+          EraseQueued(number, *mutation, change, is_edit ? ErasedEditNote() : "");
+        }
         Edit edit = EditOf(*std::move(mutation));
         if (FollowBookkeeping(heads, edit)) heads.Apply(edit);
         ++left;
@@ -551,7 +557,12 @@ absl::Status Applier::PrepareReject(Fiber& fiber, const machine::StoreView& view
   const std::string id = KeyOf(queued->id);
   ASSIGN_OR_RETURN(const auto erased,
                    view.Get(fiber, Column::kHistory, ErasedKey(queued->collection, id)));
-  if (erased && rejected.why.code == "E_DELETED") DropBody(rejected);
+  ASSIGN_OR_RETURN(
+      const auto note,
+      view.Get(fiber, Column::kHistory, QueuedOfKey(queued->collection, id, rejected.why.number)));
+  const bool was_edit = note == ErasedEditNote();
+  if (was_edit) rejected.mutation.op = MutationOp::kPut;
+  if (was_edit || (erased && rejected.why.code == "E_DELETED")) DropBody(rejected);
   change.sync = state_.sync;
   change.writes.push_back(
       {Column::kHistory, RejectedKey(++change.sync->rejected), EncodeRejected(rejected)});
