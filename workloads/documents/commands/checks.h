@@ -38,6 +38,9 @@ void CheckRecall(Session& session);
 void CheckSummary(Session& session);
 void CheckInsertedMemories(Session& session);
 
+// fact_checks.cc
+void CheckTimes(Session& session);
+
 // tool_checks.cc, protocol_checks.cc and embedder_checks.cc, for MCP
 void CheckTool(Session& session);
 void CheckGraphImport(Session& session);

@@ -64,7 +64,8 @@ constexpr CommandCheck kMemoryChecks[] = {{"remember remember revise", CheckReme
                                           {"import", CheckGraphImport, 1},
                                           {"messages", CheckMessages, 5},
                                           {"embedder", CheckEmbedder, 2},
-                                          {"insert", CheckInsertedMemories, 1}};
+                                          {"insert", CheckInsertedMemories, 1},
+                                          {"times", CheckTimes, 2}};
 
 using Turns = std::vector<std::pair<std::string, void (*)(Session&)>>;
 
@@ -127,7 +128,7 @@ class CommandUniverse final {
  public:
   explicit CommandUniverse(sim::Stage& stage) : stage_(stage) {
     std::set<std::string> names;
-    // Besides the commands, the tables name the checks of MCP and of vectors.
+    // Besides the commands, the tables name the checks of MCP, of vectors and of times.
     const Turns kinds[] = {WeightedTurns(kDocumentChecks, names),
                            WeightedTurns(kMemoryChecks, names)};
     for (const CommandRule& rule : AllCommands())

@@ -127,7 +127,7 @@ void CheckForget(Session& session) {
   const bool exists = IsVisible(command, session.contents.memories[id]);
   const bool has_repeats =
       Contains(Column(Lookup(session, id)["links"].items(), "type"), "repeats");
-  const Term reply = session.Ask(command);
+  const Term reply = command["purge"].is_true() ? session.Ask(command) : session.Write(command);
   // A purge also counts a memory that only the history has.
   if (exists || !command["purge"].is_true())
     trial.Same("number forgotten", reply["n"], exists ? 1 : 0);
@@ -149,7 +149,7 @@ void CheckLink(Session& session) {
                            memories[command["to"].text()].exists() &&
                            command["from"] != command["to"];
   for (const bool removes : {false, trial.OneIn(2)}) {
-    trial.Same("success of a link", session.Ask(command.With("remove", removes)).exists(),
+    trial.Same("success of a link", session.Write(command.With("remove", removes)).exists(),
                is_possible);
     if (!is_possible) return;
     const auto is_it = [&](const Term& link) {
@@ -261,7 +261,7 @@ void CheckSummary(Session& session) {
   const Term command = session.Command(kMemoryCollection, trial.Draw("<scope>"));
   const Terms all = Eligible(session, command);
   if (session.name == "tidyMemories") {
-    trial.Same("number examined", session.Ask(command)["examined"], std::ssize(all));
+    trial.Same("number examined", session.Write(command)["examined"], std::ssize(all));
     return;
   }
   const Term summary = session.Read(command);

@@ -125,4 +125,13 @@ Term Session::Read(const Term& command) {
   return attempts.back();
 }
 
+Term Session::Write(const Term& command) {
+  for (size_t good = trial.Below(8);; good += 1 + trial.Below(2 + good)) {
+    core.FailRead(static_cast<int>(good));
+    Term reply = Ask(command);
+    if (!core.StopFailing() || reply != Term::Refusal("UNAVAILABLE")) return reply;
+    marks::Reach({"command.read_failed"});
+  }
+}
+
 }  // namespace lockstep::docs::queries

@@ -28,6 +28,8 @@ struct Session final {
   Term Drain(const Term& command);
   // Drain, after attempts in which a read fails. These must fail or give the same answer.
   Term Read(const Term& command);
+  // Ask, after attempts in which a read fails. The answer shows if one of those took effect.
+  Term Write(const Term& command);
 
   // {NAME: target, fields...}
   Term Command(const Term& target, const Term& fields = {}) const;
