@@ -152,6 +152,12 @@ absl::StatusOr<Committer::Target> Committer::Prepare(Fiber& fiber, const CommitE
   for (const Revision& rev : commit_.options.resolves) {
     if (rev != edit.base && heads.Find(rev) != nullptr) edit.resolves.push_back(rev);
   }
+  // The versions that a merge has left are one document, so a deletion takes them all.
+  for (const Head& head : heads.all) {
+    if (!wanted.document && !target.stored.stamps.empty() && StoreOf(head.rev.node) == 0 &&
+        head.rev != edit.base && std::ranges::count(edit.resolves, head.rev) == 0)
+      edit.resolves.push_back(head.rev);
+  }
   edit.head.time_ms = context_.now_ms;
   edit.head.deleted = !wanted.document;
   if (wanted.document) {

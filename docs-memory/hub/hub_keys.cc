@@ -205,10 +205,12 @@ std::string EncodeHubDocument(const HubDocument& document) {
   PutCounted(document.id.ref().bytes, row);
   EncodeHeads(document.heads, row);
   row += BigEndian32(static_cast<uint32_t>(document.versions));
-  const bool has_forgotten = !document.forgotten.none() || !document.stamps.empty();
+  const bool has_stamps = !document.stamps.empty() || !document.overtaken_purge.none();
+  const bool has_forgotten = !document.forgotten.none() || has_stamps;
   if (!document.grave.none() || has_forgotten) document.grave.AppendTo(row);
   if (has_forgotten) document.forgotten.AppendTo(row);
-  if (!document.stamps.empty()) PutCounted(document.stamps, row);
+  if (has_stamps) PutCounted(document.stamps, row);
+  if (!document.overtaken_purge.none()) document.overtaken_purge.AppendTo(row);
   return row;
 }
 
@@ -231,6 +233,7 @@ absl::StatusOr<HubDocument> DecodeHubDocument(std::string_view row) {
     if (more.ok() && !more.at_end()) *rev = more.Rev();
   }
   if (!more.at_end()) document.stamps = more.Counted();
+  if (more.ok() && !more.at_end()) document.overtaken_purge = more.Rev();
   if (!more.ok() || !more.at_end()) return Damaged("document");
   return document;
 }

@@ -404,15 +404,29 @@ absl::StatusOr<HubReply> ReadDevice(Fiber& fiber, const HubCall& call, const Cla
   return row ? HubReply() : Refuse(404, "E_NOT_FOUND", "there is no such store");
 }
 
+// Short-lived readers of a shared namespace must not use up the quota of its writers' devices.
+constexpr limits::Tunable<size_t> kDevicesBesideReadersMax{"hub.devices_beside_readers", 1000, 2,
+                                                           4};
+
 // An erasure must reach a store that may only pull, also after its token is revoked. The row has no
 // time, so retention does not wait for that store.
 absl::Status NoteReader(Fiber& fiber, const Claims& claims, const PushRequest& report,
                         machine::StoreTransaction& store) {
   if (CheckScope(claims, kMayPull, report.tenant, report.space, report.node))
     return absl::OkStatus();
-  const std::string key = NodeKey(ScopeOf(report.tenant, report.space), report.node);
+  const std::string scope = ScopeOf(report.tenant, report.space);
+  const std::string key = NodeKey(scope, report.node);
   ASSIGN_OR_RETURN(const auto row, store.Get(fiber, Column::kPrimary, key));
-  if (!row) store.Put(Column::kPrimary, key, EncodeHubNode({}));
+  if (row) return absl::OkStatus();
+  const std::string prefix = NodePrefix(scope);
+  const auto device = store.NewIterator(Column::kPrimary);
+  size_t devices = 0;
+  for (device->Seek(fiber, prefix); device->Valid() && device->key().starts_with(prefix);
+       device->Next(fiber)) {
+    if (++devices == kDevicesBesideReadersMax()) return absl::OkStatus();
+  }
+  RETURN_IF_ERROR(device->status());
+  store.Put(Column::kPrimary, key, EncodeHubNode({}));
   return absl::OkStatus();
 }
 

@@ -276,6 +276,8 @@ absl::Status HubPush::Purge(Fiber& fiber, const PushChange& change, const std::s
   verdict.detail = kPurgedDetail;
   verdict.sequence = ++counts_.last;
   needs_file_purge_ = true;
+  if (document.heads.erased > rev)
+    document.overtaken_purge = std::max(document.overtaken_purge, document.heads.erased);
   RETURN_IF_ERROR(NoteOvertakenPurges(fiber, store_, key, rev, document));
   return changes_.Erase(fiber, scope_, key, change.edit, counts_.last, document);
 }
@@ -379,7 +381,8 @@ absl::StatusOr<std::string> HubPush::LatenessOf(Fiber& fiber, const PushChange& 
                      MayHaveDroppedTombstone(fiber, store_, KeyOfDocument(change), rev));
   }
   // The erasure would have taken an insertion that had arrived before it.
-  if (may_be_deleted && (!is_first || (merges_ && rev < erased))) return std::string(kDeleted);
+  const bool precedes_erasure = merges_ && rev < std::max(erased, document.overtaken_purge);
+  if (may_be_deleted && (!is_first || precedes_erasure)) return std::string(kDeleted);
   // (Of what is not there, nothing but a purge has taken versions away.)
   const bool may_be_forgotten = !is_new && rev <= std::max(document.forgotten, counts_.forgotten);
   if (!may_be_deleted && !may_be_forgotten) return std::string();

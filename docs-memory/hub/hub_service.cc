@@ -254,9 +254,9 @@ HubReply HubService::ProposeWrite(Fiber& fiber, const HubCall& call, const Claim
     return effect;
   };
   const std::string space = Fields(call.body.view()).StringOr("ns", "");
-  // Apply refuses it and at most notes the device. A made-up name must not get an account.
+  // Apply refuses it, and a made-up name must not get an account.
   if (space_quota_.is_on() && CheckScope(claims, kMayPush, claims.tenant, space, 0))
-    return ProposeWithMetadata(fiber, call, claims);
+    return Propose(fiber, call);
   struct Limit final {
     access::Quota& quota;
     std::string owner;
@@ -278,6 +278,7 @@ HubReply HubService::ProposeWrite(Fiber& fiber, const HubCall& call, const Claim
         507, "E_QUOTA",
         absl::StrCat(limit.name, " has reached its quota of ", limit.quota.bytes_max(),
                      " bytes, or would with this write: ", limit.remedy,
+                     ". Conflicts count too, also those of deleted documents (GET /v1/conflicts)",
                      call.what == "push" ? ". The changes stay queued in the store, and its later "
                                            "deletions wait behind them until they free as much"
                                          : ""));

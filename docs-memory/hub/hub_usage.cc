@@ -21,6 +21,9 @@ namespace {
 constexpr limits::Tunable<size_t> kUsagePageBytes{"hub.usage_page_bytes", size_t{128} * 1024, 1,
                                                   2048};
 
+// About what the row of a new document takes besides its key and its content.
+constexpr int64_t kRowBytes = 100;
+
 // With `has_history`, the version of a free tombstone was counted already and is taken off again.
 // `erased`: the bytes of such tombstones so far, by scope.
 absl::StatusOr<int64_t> ChargeOfDocument(Fiber& fiber, const machine::StoreView& view,
@@ -87,7 +90,8 @@ absl::StatusOr<access::WriteEffect> EffectOfPush(Fiber& fiber, const machine::St
   size_t added = 0;
   size_t freed = 0;
   int64_t net = 0;
-  std::map<std::string, size_t> sizes;  // of the documents, after the changes so far
+  std::map<std::string, size_t> sizes;    // of the documents, after the changes so far
+  std::map<std::string, int64_t> copies;  // a merge gives an edit to every live version
   for (const PushChange& change : push->changes) {
     if (change.is_skipped || change.number <= node.last) continue;
     const Head& head = change.edit.head;
@@ -97,6 +101,9 @@ absl::StatusOr<access::WriteEffect> EffectOfPush(Fiber& fiber, const machine::St
       ASSIGN_OR_RETURN(const Heads heads,
                        ReadHubHeads(fiber, view, scope, change.collection, change.id));
       if (!heads.all.empty()) size->second = heads.winner()->document.size();
+      copies[size->first] =
+          std::max<int64_t>(std::ranges::count(heads.all, false, &Head::deleted), 1);
+      if (heads.all.empty()) net += std::ssize(size->first) + kRowBytes;
       // Such a deletion adds only a tombstone, and follows an insert that the store has withdrawn.
       if (heads.all.empty() && head.deleted) {
         added += size->first.size();
@@ -104,10 +111,11 @@ absl::StatusOr<access::WriteEffect> EffectOfPush(Fiber& fiber, const machine::St
       }
     }
     if (head.deleted) freed += size->second;
-    net -= static_cast<int64_t>(size->second);
+    const int64_t growth =
+        (head.deleted ? 0 : std::ssize(head.document)) - static_cast<int64_t>(size->second);
+    net += growth > 0 ? growth * copies[size->first] : growth;
     size->second = head.deleted ? 0 : head.document.size();
     added += size->second;
-    net += static_cast<int64_t>(size->second);
   }
   if (added == 0) return access::Growth::kNone;
   // A store pushes in order, so its deletions queue behind the change that was refused.
@@ -130,7 +138,8 @@ absl::StatusOr<access::WriteEffect> EffectOfCommit(Fiber& fiber, const machine::
   for (const CommitEdit& edit : commit->edits) {
     ASSIGN_OR_RETURN(const Heads heads,
                      ReadHubHeads(fiber, view, scope, commit->collection, edit.id));
-    if (!heads.all.empty()) net -= std::ssize(heads.winner()->document);
+    net += heads.all.empty() ? std::ssize(scope) + std::ssize(edit.id.ref().bytes) + kRowBytes
+                             : -std::ssize(heads.winner()->document);
     if (edit.document) net += std::ssize(edit.document->bytes());
   }
   return access::WriteEffect(access::Growth::kData, net);

@@ -103,7 +103,7 @@ HubReply HubService::NoteDevice(Fiber& fiber, const HubCaller& caller, const Pul
   if (!claims.ok()) return Malformed(claims.status());
   if (is_jwt) return ProposeWithMetadata(fiber, call, *claims);
   // The hub refuses a reader's push, but notes its store. A full hub must still serve it.
-  if ((claims->permissions & kMayPush) == 0) ProposeWithMetadata(fiber, call, *claims);
+  if ((claims->permissions & kMayPush) == 0) Propose(fiber, call);
   return {};
 }
 

@@ -176,6 +176,17 @@ absl::StatusOr<std::vector<Document>> FindLink(Fiber& fiber, const MemoryView& v
       fiber, IdFilter(LinkId(related.relation.type, memory.id(), related.other.id()).ref()));
 }
 
+absl::Status UnknownOwner(ValueRef id) {
+  // The hub would erase whatever has that id.
+  return Error(ErrorCode::kSynced, "id", ToText(id),
+               "this store cannot tell whose memory has this id at the hub, if any. Purge the id "
+               "in the collection, or without a user and an agent");
+}
+
+bool IsScopeOfSyncedStore(const MemoryView& view) {
+  return view.state->state.sync.Covers(view.collection) && !view.scope.ToDocument().empty();
+}
+
 // The history has no text of this id. The files, the hub or other stores may still have one.
 absl::StatusOr<bool> MayPurgeWithoutHistory(Fiber& fiber, const MemoryView& view, ValueRef id) {
   const ReadState& state = *view.state;
@@ -189,13 +200,10 @@ absl::StatusOr<bool> MayPurgeWithoutHistory(Fiber& fiber, const MemoryView& view
     return view.scope.Contains(document) && document.Find("text").has_value();
   }
   if (last == nullptr && state.state.history_from == 1) return false;
-  if (!state.state.sync.Covers(view.collection) || view.scope.ToDocument().empty()) return true;
+  if (!IsScopeOfSyncedStore(view)) return true;
   ASSIGN_OR_RETURN(const DocumentPast past, ReadDocumentPast(fiber, state, *info, id));
   if (last != nullptr && last->rev == past.erased) return false;
-  // The hub would erase whatever has that id.
-  return Error(ErrorCode::kSynced, "id", ToText(id),
-               "this store no longer knows whose memory had this id, if any. Purge the id in the "
-               "collection, or without a user and an agent");
+  return UnknownOwner(id);
 }
 
 }  // namespace
@@ -342,6 +350,12 @@ absl::StatusOr<bool> MemoryWriter::Purge(Fiber& fiber, ValueRef id) {
   if (all.empty()) {
     ASSIGN_OR_RETURN(const bool may_purge, MayPurgeWithoutHistory(fiber, view, id));
     if (!may_purge) return false;
+  } else if (IsScopeOfSyncedStore(view)) {
+    // Without even a tombstone, the document may have left the sync's filter for another user.
+    ASSIGN_OR_RETURN(const Heads heads, ReadHeads(fiber, *view.state, collection_, id));
+    const SyncScope& synced = *view.state->state.sync.scope;
+    if (heads.all.empty() && (!synced.filter.empty() || synced.filter_id != 0))
+      return UnknownOwner(id);
   }
   Operation purge = PurgeOp(collection_, id);
   purge.options.actor = actor_;

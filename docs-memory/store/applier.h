@@ -126,7 +126,7 @@ class Applier final {
   absl::Status PrepareRestamp(Fiber& fiber, const machine::StoreView& view, Change& change) const;
   absl::Status PrepareRejoin(Fiber& fiber, const machine::StoreView& view, Change& change) const;
   // The document is what the hub says with the queued changes on top, but for those that go. With
-  // `is_queue_erased`, those become deletions.
+  // `is_queue_erased`, an erasure takes the others.
   absl::Status Rebase(Fiber& fiber, const machine::StoreView& view, const CollectionInfo& info,
                       ValueRef id, const Heads& base, const std::vector<uint64_t>& dropped,
                       Change& change, bool is_queue_erased = false) const;

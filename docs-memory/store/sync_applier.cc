@@ -61,9 +61,11 @@ absl::StatusOr<Document> WithKnownErasure(Fiber& fiber, const machine::StoreView
   if (!erased || erased->size() != kRevisionBytes) return request;
   const std::string prefix = QueuedOfPrefix(mutation.collection, id);
   const auto queue = view.NewIterator(Column::kHistory);
-  queue->Seek(fiber, prefix);
+  for (queue->Seek(fiber, prefix); queue->Valid() && queue->key().starts_with(prefix);
+       queue->Next(fiber)) {
+    if (!IsErasedChange(queue->value())) return request;
+  }
   RETURN_IF_ERROR(queue->status());
-  if (queue->Valid() && queue->key().starts_with(prefix)) return request;
   DocumentBuilder extended;
   extended.AddAll(request);
   extended.Add("erased", Revision::FromBytes(*erased).ToText());
@@ -202,9 +204,6 @@ void EraseQueued(uint64_t number, Mutation& queued, Change& change, std::string 
   PutQueued(number, queued, change, std::move(note));
 }
 
-// Stands in for the merge request of an edit that another's erasure has turned into a deletion.
-std::string ErasedEditNote() { return Document{{"was_edit", true}}.bytes(); }
-
 // Whether the pulled heads bring an erasure for which the hub will reject the document's queued
 // changes. A store that cannot push never hears that verdict, and would keep showing the text.
 absl::StatusOr<bool> IsQueueErased(Fiber& fiber, const machine::StoreView& view,
@@ -220,7 +219,8 @@ absl::StatusOr<bool> IsQueueErased(Fiber& fiber, const machine::StoreView& view,
   const std::string prefix = QueuedOfPrefix(pull.collection, id);
   const auto queue = view.NewIterator(Column::kHistory);
   for (queue->Seek(fiber, prefix); queue->Valid() && queue->key().starts_with(prefix);
-       queue->Next(fiber), is_first = false) {
+       queue->Next(fiber)) {
+    if (IsErasedChange(queue->value())) continue;
     ASSIGN_OR_RETURN(auto queued,
                      QueuedAt(fiber, view, FromBigEndian(queue->key().substr(prefix.size()))));
     if (!queued) return absl::DataLossError("documents: a queued change is missing");
@@ -230,6 +230,7 @@ absl::StatusOr<bool> IsQueueErased(Fiber& fiber, const machine::StoreView& view,
     if (is_upload || is_later_insertion || IsPurge(edit) || pulled.Find(edit.head.rev) != nullptr ||
         pulled.Find(edit.base) != nullptr)
       return false;
+    is_first = false;
   }
   RETURN_IF_ERROR(queue->status());
   return !is_first;
@@ -246,7 +247,7 @@ absl::Status PurgeSyncRows(Fiber& fiber, const machine::StoreView& view, Change&
        queue->Next(fiber)) {
     const uint64_t number = FromBigEndian(queue->key().substr(prefix.size()));
     ASSIGN_OR_RETURN(auto queued, QueuedAt(fiber, view, number));
-    if (queued) EraseQueued(number, *queued, change);
+    if (queued && !IsErasedChange(queue->value())) EraseQueued(number, *queued, change);
   }
   RETURN_IF_ERROR(queue->status());
   ASSIGN_OR_RETURN(const auto old_base, view.Get(fiber, Column::kHistory, BaseKey(collection, id)));
@@ -474,13 +475,15 @@ absl::Status Applier::Rebase(Fiber& fiber, const machine::StoreView& view,
         if (!mutant::Enabled(mutant::kM255MendedClockRepeats))
           change.sync->seen = std::max(change.sync->seen, mutation->rev);
       } else {
-        if (is_queue_erased && iterator->value() != ErasedEditNote()) {
-          const bool is_edit = mutation->op == MutationOp::kPut;
-          EraseQueued(number, *mutation, change, is_edit ? ErasedEditNote() : "");
+        ++left;
+        if (IsErasedChange(iterator->value())) continue;
+        if (is_queue_erased) {
+          const bool was_edit = mutation->op == MutationOp::kPut;
+          EraseQueued(number, *mutation, change, NoteOfErasedChange(was_edit));
+          continue;
         }
         Edit edit = EditOf(*std::move(mutation));
         if (FollowBookkeeping(heads, edit)) heads.Apply(edit);
-        ++left;
       }
     }
     RETURN_IF_ERROR(iterator->status());
@@ -560,7 +563,7 @@ absl::Status Applier::PrepareReject(Fiber& fiber, const machine::StoreView& view
   ASSIGN_OR_RETURN(
       const auto note,
       view.Get(fiber, Column::kHistory, QueuedOfKey(queued->collection, id, rejected.why.number)));
-  const bool was_edit = note == ErasedEditNote();
+  const bool was_edit = note == NoteOfErasedChange(/*was_edit=*/true);
   if (was_edit) rejected.mutation.op = MutationOp::kPut;
   if (was_edit || (erased && rejected.why.code == "E_DELETED")) DropBody(rejected);
   change.sync = state_.sync;

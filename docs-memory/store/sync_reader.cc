@@ -8,6 +8,7 @@
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/store/bookkeeping.h"
 #include "docs-memory/store/mutants.h"
+#include "docs-memory/store/synced_purge.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
@@ -28,6 +29,7 @@ absl::StatusOr<Heads> WithQueue(Fiber& fiber, const machine::StoreView& view, ui
   const std::string prefix = QueuedOfPrefix(collection, id);
   const auto iterator = view.NewIterator(Column::kHistory);
   for (iterator->Seek(fiber, prefix); HasPrefix(*iterator, prefix); iterator->Next(fiber)) {
+    if (IsErasedChange(iterator->value())) continue;
     const uint64_t number = FromBigEndian(iterator->key().substr(prefix.size()));
     ASSIGN_OR_RETURN(const auto row, view.Get(fiber, Column::kHistory, QueueKey(number)));
     if (!row) return absl::DataLossError("documents: a queued change is missing");

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <string>
 #include <string_view>
 
 #include "docs-memory/store/applier.h"
@@ -37,6 +38,15 @@ inline bool IsPurgeAfterRestore(const Edit& edit) {
 inline bool IsPurge(const Edit& edit) {
   return (edit.head.deleted && std::ranges::count(edit.resolves, kPurgeMark) > 0) ||
          IsPurgeAfterRestore(edit);
+}
+
+// Another's erasure turns the queued changes of a document into deletions, which the hub rejects.
+// Until then they have this note in place of a merge request, and do not count among the heads.
+inline std::string NoteOfErasedChange(bool was_edit) {
+  return Document{{"was_edit", was_edit}}.bytes();
+}
+inline bool IsErasedChange(std::string_view note) {
+  return !note.empty() && FindField(note, "was_edit").has_value();
 }
 
 // Takes the content of the change's document out of the queue, its base and the dead letters.

@@ -1,7 +1,10 @@
 #include "docs-memory/sync/withdrawn_changes.h"
 
+#include <map>
+#include <string>
 #include <utility>
 
+#include "docs-memory/bson/compare.h"
 #include "docs-memory/store/portable.h"
 #include "docs-memory/store/sync_reader.h"
 #include "docs-memory/store/sync_state.h"
@@ -47,6 +50,7 @@ absl::StatusOr<bool> DoDeletionsFollow(Fiber& fiber, const ReadState& state,
   constexpr int kReadsMax = 100;
   size_t added = 0;
   size_t freed = 0;
+  std::map<std::pair<uint32_t, std::string>, size_t> sizes;  // of the last queued versions
   uint64_t next = request.changes.front().number;
   for (int reads = 0; reads < kReadsMax; ++reads, fiber.Yield()) {
     ASSIGN_OR_RETURN(const auto queued,
@@ -55,7 +59,9 @@ absl::StatusOr<bool> DoDeletionsFollow(Fiber& fiber, const ReadState& state,
     next = queued.back().number + 1;
     for (const QueuedChange& change : queued) {
       if (change.mutation.op == MutationOp::kPut) {
-        added += change.mutation.document.size();
+        size_t& size = sizes[{change.mutation.collection, KeyOf(change.mutation.id)}];
+        added -= std::exchange(size, change.mutation.document.size());
+        added += size;
         continue;
       }
       ASSIGN_OR_RETURN(const size_t bytes, BytesFreedBy(fiber, state, change));

@@ -334,6 +334,17 @@ def a_store_that_has_only_the_deletion_can_purge(tools, directory):
         equal(memorize(desk, "forget", "pin", purge=True, user="ann")["n"], 0)
 
 
+def a_purge_spares_the_user_who_took_the_id(tools, directory):
+    with Site(tools, directory) as site:
+        ann, bob = site.store("ann"), site.store("bob")
+        memorize(bob, "remember", "door", text="Bob's code", user="bob")
+        memorize(bob, "forget", "door", user="bob")
+        bob.sync("--filter", '{"user": "bob"}')
+        memorize(ann.sync(), "remember", "door", text="Ann's code", user="ann")
+        ann.sync()
+        equal(bob.sync().ask({"forget": "memories", "id": "door", "purge": True, "user": "bob"})["code"], "E_SYNCED")
+
+
 def opposite_links_leave_the_later_fact(tools, directory):
     with Site(tools, directory) as site:
         desk, phone = site.store("desk"), site.store("phone")
@@ -381,4 +392,4 @@ if __name__ == "__main__":
           a_filtered_token_is_refused_before_it_harms_a_store, a_filtered_token_keeps_what_it_cannot_give_a_restored_hub,
           a_store_with_other_users_documents_pulls_and_keeps_them, metadata_undoes_neither_a_correction_nor_forgetting,
           a_conflict_shows_until_it_is_decided, a_collection_opts_in_to_merging, the_last_write_or_clock_does_not_choose_the_current_fact,
-          a_store_that_has_only_the_deletion_can_purge, opposite_links_leave_the_later_fact])
+          a_store_that_has_only_the_deletion_can_purge, opposite_links_leave_the_later_fact, a_purge_spares_the_user_who_took_the_id])

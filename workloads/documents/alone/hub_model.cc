@@ -152,7 +152,8 @@ std::string SpaceModel::LatenessOf(const HubRules& rules, const Pushed& pushed,
                  }));
   marks::Sometimes(is_old && !predates, {"hub.change_saved_by_marks"});
   const bool is_copied = copied_stores.contains(rev.node);
-  const bool precedes_erasure = rules.version >= 5 && rev < document.heads.erased;
+  const bool precedes_erasure =
+      rules.version >= 5 && !document.purges.empty() && rev < *document.purges.rbegin();
   if (predates && (is_copied || !edit.base.none() || precedes_erasure)) return "E_DELETED";
   const bool is_aged = pushed.is_called_forgotten && !document.versions.empty() && rev <= aged;
   return is_copied && (rev <= document.forgotten || is_aged) ? "E_FORGOTTEN" : "";

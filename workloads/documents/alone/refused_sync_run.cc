@@ -28,6 +28,7 @@ class RefusedSync final {
     Put(4, 600);
     ExpectRefused("E_QUOTA", full);
     const int gone = turns_.Pick({1, 4});
+    for (int edits = gone == 1 ? turns_.Below(3) : 0; edits > 0; --edits) Put(4, 600 + edits);
     turns_.OneIn(3) ? device_.Write(PurgeOp("c", Value(gone))) : device_.Delete(gone);
     texts_.erase(gone);
     ExpectSynced();
@@ -77,6 +78,16 @@ class RefusedSync final {
       device_.sync.hub.token = hub_.MakeToken({{"perms", Value::Array({"pull"})}});
       ExpectOutcome("E_FORBIDDEN", {});
       turns_.Same(RowWith(device_.Rows(), "secret"), "", "row of a purged document");
+      // A new document with that id is no edit of the purged one.
+      const int writer = turns_.Below(3);
+      if (writer == 0) {
+        other.Put(1, texts_[1] = "anew");
+        turns_.Same(other.Sync(), "", "outcome of a sync");
+        ExpectOutcome("E_FORBIDDEN", texts_);
+      } else if (writer == 1) {
+        Put(1, 10);
+        edit();
+      }
       device_.sync.hub.token = token_;
     }
     ExpectSynced();
@@ -97,6 +108,31 @@ class RefusedSync final {
     hub_.Post(LoneHub::kAdmin, "/v1/users/erase", {{"tenant", "t"}, {"ns", "n"}, {"wait_ms", 0}});
     turns_.Same(device_.Sync(), "E_ERASED", "outcome of an erased user's sync");
     turns_.Same(RowWith(device_.Rows(), "secret"), "", "row of an erased user");
+  }
+
+  // A merge would copy the edit into each version of the conflict.
+  void GrowConflict() {
+    HubServiceOptions options;
+    options.space_bytes_max = 100'000;
+    hub_.Serve(options);
+    Device other(turns_, wire_, name_ + "other", token_, "n");
+    Put(1, 1);
+    for (Device* const device : {&device_, &other}) {
+      device->Write(*SetPolicyOp("c", {.schema = {}, .merge_fields = true}));
+      turns_.Same(device->Sync(), "", "outcome of a sync");
+    }
+    device_.Put(1, "one");
+    other.Put(1, "other");
+    for (Device* const device : {&device_, &other, &device_})
+      turns_.Same(device->Sync(), "", "outcome of a sync");
+    device_.Write(UpdateOp("c", {{"_id", 1}},
+                           {{"$set", Document{{"large", std::string(90'000, 'x')}}}}, false));
+    turns_.Same(device_.Sync(), "E_QUOTA", "outcome of a sync that would double a write");
+    hub_.Granted(
+        hub_.Post(token_, "/v1/delete", Json("{'ns': 'n', 'coll': 'c', 'filter': {'_id': 1}}")));
+    const Document left =
+        hub_.Granted(hub_.Get(token_, "/v1/docs/c/1", {{"tenant", "t"}, {"ns", "n"}}));
+    turns_.Same(ListAt(left, "heads").size(), 1U, "number of versions after a deletion");
   }
 
   void ExceedRequestSize() {
@@ -238,6 +274,7 @@ void RunRefusedSyncs(Turns& turns) {
   turns.Take(10,
              {{"quota", 2, [&] { RefusedSync(turns, ++number).FillQuota(); }},
               {"quota at once", 1, [&] { RefusedSync(turns, ++number).ExceedQuotaAtOnce(); }},
+              {"growing conflict", 1, [&] { RefusedSync(turns, ++number).GrowConflict(); }},
               {"purge", 2, [&] { RefusedSync(turns, ++number).MeetPurge(); }},
               {"erased reader", 1, [&] { RefusedSync(turns, ++number).MeetErasureAsReader(); }},
               {"request size", 1, [&] { RefusedSync(turns, ++number).ExceedRequestSize(); }},
