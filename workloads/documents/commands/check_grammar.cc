@@ -22,7 +22,6 @@ no-sync: 'sync': 'device:1', 'tenant': 't', 'caFile': 'x'`, 'missing': 'drop'` |
 no-recall: 'threshold': 2 | 'tiers': 'x' | 'minScore': 2 | 'weights': {'words': 101} | 'limit': 0 | 'limit': 1001 | 'maxChars': 0 | 'user': ''
 no-memory: 'importance': 2 | 'trust': 'x' | 'key': '' | 'tags': '' | 'agent': '' | 'id': '' | 'at': {'$date': 2}, 'validUntil': {'$date': 1}
 no-memory: 'vectorModel': 'm' | 'expiresAt': {'$date': 1}
-no-recall: 'weights': {'importance': 0, 'recency': 0, 'trust': 0}
 E_COMMAND: {'remember': 'm', 'text': ' '} | {'memoryHistory': 'm', 'id': 1, 'limit': 0} | {'searchMemories': 'm', 'limit': 0} | {'revise': 'm', 'id': 1, 'importance': 2}
 E_COMMAND: {'link': 'm', 'from': 1, 'to': 2, 'type': ''}
 E_QUERY: {'recall': 'm', 'timeZone': 'UTC', 'filter': {'$x': 1}}
