@@ -154,12 +154,10 @@ absl::Status AuditLog::Write(Fiber& fiber) {
 absl::Status AuditLog::Open(Fiber& fiber) {
   runtime::Disk& disk = environment_.disk;
   auto file = disk.Open(fiber, path_, runtime::OpenMode::kReadWrite);
-  if (absl::IsNotFound(file.status())) {
-    file = disk.Open(fiber, path_, runtime::OpenMode::kCreate);
-    RETURN_IF_ERROR(file.status());
-    RETURN_IF_ERROR(disk.SyncDirectory(fiber, ""));
-  }
+  if (absl::IsNotFound(file.status())) file = disk.Open(fiber, path_, runtime::OpenMode::kCreate);
   RETURN_IF_ERROR(file.status());
+  // Also if the file exists: whoever created it may have failed or died before this sync.
+  RETURN_IF_ERROR(disk.SyncDirectory(fiber, ""));
   if (!has_end_) RETURN_IF_ERROR(FindEnd(fiber, **file));
   has_end_ = true;
   RETURN_IF_ERROR((*file)->Truncate(fiber, end_));

@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -95,6 +96,18 @@ class AuditLogTest : public ServiceTest {
                                   environment_.parts.fault_points,
                                   environment_.parts.trace};
 };
+
+TEST_F(AuditLogTest, AFileThatAnEarlierAttemptHasCreatedIsMadeDurable) {
+  disk_.names[kAuditLogFile] = std::make_shared<replica::MemoryInode>();
+  access::AuditLog log(with_disk_, kAuditLogFile);
+  fiber::Scope client(kv_.machine.scheduler());
+  client.Spawn("call", [&](Fiber& fiber) {
+    log.Note(fiber, {"method", "", "peer", [](Fiber&) { return "user"; }}, kNoDeadline, {},
+             [](access::AuditLog::Outcome&) {});
+  });
+  EXPECT_EQ(Lines().size(), 1u);
+  EXPECT_TRUE(disk_.durable_names.contains(kAuditLogFile));
+}
 
 TEST_F(AuditLogTest, WhoDoesNotWaitForTheAnswerIsNotedToo) {
   Services services(group_, with_disk_, ClusterId(11), {.has_audit_log = true});
