@@ -1,7 +1,8 @@
 // One of three members applies an entry differently, at once or in a replay. All must name that
 // entry, and that member alone must stop serving until it is repaired
-// (docs/operations/divergence.md).
+// (docs/operations/divergence.md). If two differ, the members serve that this page names.
 #include <algorithm>
+#include <array>
 #include <deque>
 #include <optional>
 
@@ -107,6 +108,12 @@ class DivergenceTrial final {
       const size_t chosen = trial_.Below(3);
       Voter& victim = voters_[chosen];
       Voter& other = voters_[(chosen + 1) % 3];
+      if (trial_.OneIn(4)) {
+        const std::array victims = {&victim, &voters_[(chosen + 2) % 3]};
+        RETURN_IF_ERROR(trial_.OneIn(2) ? DivergeThreeWays(victims, other)
+                                        : ReplayDifferentlyTwice(victims, other));
+        continue;
+      }
       RETURN_IF_ERROR(trial_.OneIn(4) ? RunWithoutCheck(victim, other)
                                       : DivergeAndRepair(victim, other));
     }
@@ -222,6 +229,63 @@ class DivergenceTrial final {
     RETURN_IF_ERROR(victim.node.disk().RemoveDirectory("shard-0/db"));
     victim.Start();
     return absl::OkStatus();
+  }
+
+  // As the manual's repair. The next start replays the log, or gets a snapshot.
+  absl::Status DropState(Voter& voter, const Deviation& deviation) {
+    RETURN_IF_ERROR(Stop(voter));
+    voter.deviation = deviation;
+    voter.options.replay.accepted.clear();
+    RETURN_IF_ERROR(voter.node.disk().RemoveDirectory("shard-0/outcomes"));
+    return voter.node.disk().RemoveDirectory("shard-0/db");
+  }
+
+  absl::Status RepairBoth(const std::array<Voter*, 2>& victims) {
+    for (Voter* const victim : victims) RETURN_IF_ERROR(DropState(*victim, {}));
+    for (Voter* const victim : victims) victim->Start();
+    return absl::OkStatus();
+  }
+
+  absl::Status AwaitOnlyServing(const char* what, const std::function<bool(Voter&)>& must_serve) {
+    return Await(what, [&] {
+      return std::ranges::all_of(voters_, [&](Voter& voter) {
+        const std::optional<replica::Divergence> alarm = voter.status().divergence;
+        return alarm && alarm->is_serving == must_serve(voter);
+      });
+    });
+  }
+
+  // No state has a majority, so clients may see only the leader's.
+  absl::Status DivergeThreeWays(const std::array<Voter*, 2>& victims, Voter& other) {
+    const std::string command = absl::StrCat("pa step ", trial_.step());
+    victims[0]->deviation = {command, /*is_in_result=*/true};
+    victims[1]->deviation = {command, /*is_in_result=*/false};
+    RETURN_IF_ERROR(Write(other, command));
+    RETURN_IF_ERROR(AwaitOnlyServing("only the leader to serve", [](Voter& voter) {
+      return voter.status().leader == voter.node.id();
+    }));
+    return RepairBoth(victims);
+  }
+
+  // All have confirmed the entry, so the later majority does not count.
+  absl::Status ReplayDifferentlyTwice(const std::array<Voter*, 2>& victims, Voter& other) {
+    const Deviation deviation{absl::StrCat("pa step ", trial_.step()), trial_.OneIn(3)};
+    RETURN_IF_ERROR(Write(other, deviation.command));
+    RETURN_IF_ERROR(AwaitAgreement());
+    const raft::Index applied = other.status().applied;
+    for (Voter* const victim : victims) RETURN_IF_ERROR(DropState(*victim, deviation));
+    for (Voter* const victim : victims) {
+      victim->Start();
+      RETURN_IF_ERROR(Await("a new state", [&] { return victim->status().applied >= applied; }));
+    }
+    const auto has_replayed = [](Voter* one) { return one->deviation.index != raft::Index(0); };
+    if (std::ranges::all_of(victims, has_replayed)) {
+      RETURN_IF_ERROR(AwaitOnlyServing("only the confirmed state to serve",
+                                       [&](Voter& voter) { return &voter == &other; }));
+      host_.world().RunFor(3 * other.options.divergence_check_interval);
+      for (Voter* const victim : victims) CheckRefusesClients(*victim);
+    }
+    return RepairBoth(victims);
   }
 
   absl::Status AwaitAlarm(Voter& victim) {

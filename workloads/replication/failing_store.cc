@@ -2,8 +2,11 @@
 
 #include <utility>
 
+#include "absl/strings/match.h"
+#include "framework/base/random.h"
 #include "framework/base/status_macros.h"
 #include "framework/machine/unlisted_files.h"
+#include "framework/store/memory_store.h"
 
 namespace lockstep::replication {
 namespace {
@@ -122,11 +125,41 @@ class CountedStore final : public machine::OrderedStore, public machine::Unliste
   Countdown& countdown_;
 };
 
+absl::Status CopyRows(Fiber& fiber, const machine::StoreView& from, machine::GroupStore& to) {
+  auto transaction = to.Begin();
+  for (uint8_t column = 0; column < machine::kColumnCount; ++column) {
+    ASSIGN_OR_RETURN(const auto rows, from.ReadRows(fiber, Column{column}, "", SIZE_MAX));
+    for (const machine::Row& row : rows) transaction->Put(Column{column}, row.key, row.value);
+  }
+  return to.Commit(fiber, std::move(transaction));
+}
+
 }  // namespace
 
 std::unique_ptr<machine::OrderedStore> WithFailure(std::unique_ptr<machine::OrderedStore> store,
                                                    Countdown& countdown) {
   return std::make_unique<CountedStore>(std::move(store), countdown);
+}
+
+absl::Status CheckFailedStoreCalls(
+    Fiber& fiber, const std::vector<machine::GroupStore*>& stores, uint64_t seed,
+    absl::FunctionRef<absl::Status(const std::vector<machine::GroupStore*>& copies)> work) {
+  base::SequentialRandom random(seed);
+  for (uint64_t good = random.Below(8);; good += 1 + random.Below(8 + 2 * good)) {
+    Countdown calls;
+    const auto whole = WithFailure(std::make_unique<store::MemoryStore>(), calls);
+    std::vector<std::unique_ptr<machine::GroupStore>> owned;
+    std::vector<machine::GroupStore*> copies;
+    for (machine::GroupStore* const original : stores) {
+      copies.push_back(owned.emplace_back(whole->Group(GroupId(owned.size() + 1))).get());
+      RETURN_IF_ERROR(CopyRows(fiber, *original->Snapshot(), *copies.back()));
+    }
+    calls.good_calls = static_cast<int64_t>(good);
+    const absl::Status status = work(copies);
+    if (!calls.has_failed()) return absl::OkStatus();
+    if (!absl::StrContains(status.message(), "injected"))
+      return absl::InternalError("a failed call of the store ends with " + status.ToString());
+  }
 }
 
 }  // namespace lockstep::replication

@@ -5,7 +5,9 @@
 #include <cstdint>
 #include <limits>
 #include <memory>
+#include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "framework/machine/ordered_store.h"
 
 namespace lockstep::replication {
@@ -22,6 +24,12 @@ struct Countdown final {
 // `countdown` is borrowed. An iterator counts as one read.
 std::unique_ptr<machine::OrderedStore> WithFailure(std::unique_ptr<machine::OrderedStore> store,
                                                    Countdown& countdown);
+
+// Runs `work` on copies of the stores, a few times, each time with another call failing. It must
+// return that call's error. The stores stay as they are.
+absl::Status CheckFailedStoreCalls(
+    Fiber& fiber, const std::vector<machine::GroupStore*>& stores, uint64_t seed,
+    absl::FunctionRef<absl::Status(const std::vector<machine::GroupStore*>& copies)> work);
 
 }  // namespace lockstep::replication
 

@@ -14,6 +14,11 @@ struct Component final {
   void (*run)(Trial&);
 };
 
+// These are too short for seeds of their own.
+void TryReplicaParts(Trial& trial) {
+  for (const auto run : {TryRecords, TrySkips, TryCrashes}) run(trial);
+}
+
 // Those with more situations come twice.
 constexpr auto kComponents = std::to_array<Component>({{"applier", TryApplier},
                                                        {"applier", TryApplier},
@@ -29,6 +34,7 @@ constexpr auto kComponents = std::to_array<Component>({{"applier", TryApplier},
                                                        {"raft", TryRaftCores},
                                                        {"recovery", TryRecovery},
                                                        {"recovery", TryRecovery},
+                                                       {"replica_parts", TryReplicaParts},
                                                        {"store", TryStore},
                                                        {"store", TryStore}});
 

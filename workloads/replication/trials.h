@@ -8,6 +8,7 @@ class Trial;
 
 void TryApplier(Trial& trial);
 void TryCalmCluster(Trial& trial);
+void TryCrashes(Trial& trial);
 void TryDivergence(Trial& trial);
 void TryEncodings(Trial& trial);
 void TryFileContents(Trial& trial);
@@ -17,7 +18,9 @@ void TryMembers(Trial& trial);
 void TryOfflineTools(Trial& trial);
 void TryPolicies(Trial& trial);
 void TryRaftCores(Trial& trial);
+void TryRecords(Trial& trial);
 void TryRecovery(Trial& trial);
+void TrySkips(Trial& trial);
 void TryStore(Trial& trial);
 // TryFileContents and TryFileErrors end with it.
 void TryStoreParts(Trial& trial);
