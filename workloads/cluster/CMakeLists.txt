@@ -14,7 +14,7 @@ lockstep_library(partition_sim
   SOURCES partition/checked_partition.cc partition/partition_episode.cc partition/partition_model.cc partition/request_source.cc
     partition/large_ranges_model.cc partition/restore_episode.cc
   HEADERS partition/checked_partition.h partition/episodes.h partition/partition_model.h partition/request_source.h
-  DEPS lockstep_base lockstep_fiber lockstep_ranges lockstep_ranges_proto lockstep_ranges_state lockstep_sim lockstep_store
+  DEPS lockstep_base lockstep_fiber lockstep_ranges lockstep_ranges_proto lockstep_ranges_state lockstep_replication_models lockstep_sim lockstep_store
   LIBS absl::strings)
 
 lockstep_library(serial_sim

@@ -13,6 +13,7 @@
 #include "framework/service/command_runner.h"
 #include "framework/service/service_format.h"
 #include "framework/service/typed_machine.h"
+#include "workloads/replication/failing_store.h"
 #include "workloads/services/archive.h"
 #include "workloads/services/lone_machine.h"
 
@@ -81,7 +82,7 @@ class DeploySteps final : public Steps {
     return service::MakeTypedMachine(service::Handlers(program), slot_);
   }
 
-  absl::StatusOr<replica::Rehearsed> Rehearse(machine::StateMachine& machine) {
+  absl::Status CopyGroup() {
     RETURN_IF_ERROR(copy_->Clear(fiber_));
     auto copied = copy_->Begin();
     group_->Edit([&](machine::StoreTransaction& rows) {
@@ -91,8 +92,23 @@ class DeploySteps final : public Steps {
         for (const machine::Row& row : found.value()) copied->Put(column, row.key, row.value);
       }
     });
-    RETURN_IF_ERROR(copy_->Commit(fiber_, std::move(copied)));
+    return copy_->Commit(fiber_, std::move(copied));
+  }
+
+  absl::StatusOr<replica::Rehearsed> Rehearse(machine::StateMachine& machine) {
+    RETURN_IF_ERROR(CopyGroup());
     return replica::RehearseDeploy(fiber_, GroupId(1000 + slot_), *copy_, machine);
+  }
+
+  // A failed read must not pass for a safe deploy. REQUIRES: the slot has the program's version.
+  absl::Status RehearseWithFailures(const Service& program) {
+    RETURN_IF_ERROR(CopyGroup());
+    return replication::CheckFailedStoreCalls(
+        fiber_, {copy_.get()}, dice_.Bits(), [&](const std::vector<machine::GroupStore*>& copies) {
+          return replica::RehearseDeploy(fiber_, GroupId(1000 + slot_), *copies[0],
+                                         *MachineOf(program))
+              .status();
+        });
   }
 
   // As the operator and the leader do it. Returns whether every migration has ended.
@@ -177,6 +193,7 @@ class DeploySteps final : public Steps {
     RETURN_IF_ERROR(Deploy(next, filing));
 
     const std::shared_ptr<Service> last = MakeArchive(next);
+    if (filing.count < 10 && dice_.OneIn(2)) RETURN_IF_ERROR(RehearseWithFailures(*last));
     ASSIGN_OR_RETURN(const replica::Rehearsed rehearsed, Rehearse(*MachineOf(*last)));
     const std::string unused = absl::StrJoin(rehearsed.unused_code, ", ");
     const bool has_converted = next.work == Work::kConversion;

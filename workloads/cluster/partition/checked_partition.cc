@@ -140,6 +140,47 @@ absl::Status CheckedPartition::CheckFailedRead(const ranges::internal::Command& 
   });
 }
 
+absl::Status CheckedPartition::CheckMalformedRows(const ranges::internal::Command& command,
+                                                  const ranges::internal::Query& query,
+                                                  machine::Column column, bool adds_rows) {
+  RETURN_IF_ERROR(EndBatch());
+  ASSIGN_OR_RETURN(auto malformed, rows_->Snapshot()->ReadRows(fiber_, column, "", SIZE_MAX));
+  for (machine::Row& row : malformed) {
+    // An escape that neither ends the key nor stands for a zero.
+    if (adds_rows) row.key = row.key.substr(0, row.key.find('\0') + 1) + '\2';
+    row.value = "\xff";
+  }
+  ranges::Head next = model_.head();
+  ++next.index;
+  ++next.time;
+  const auto run = [&](bool damages_command, bool damages_query) -> absl::StatusOr<std::string> {
+    const auto begin = [&](bool is_damaged) {
+      auto discarded = rows_->Begin();
+      for (size_t i = 0; is_damaged && i < malformed.size(); ++i)
+        discarded->Put(column, malformed[i].key, malformed[i].value);
+      return discarded;
+    };
+    ranges::PartitionMachine twin(descriptor_);
+    RETURN_IF_ERROR(twin.Load(fiber_, *rows_->Snapshot()));
+    auto rows = begin(damages_command);
+    EntryAt entry(*rows, next);
+    ASSIGN_OR_RETURN(std::string results, twin.Apply(fiber_, command.SerializeAsString(), entry));
+    rows.reset();
+    ASSIGN_OR_RETURN(const std::string answer,
+                     twin.Query(fiber_, query.SerializeAsString(), *begin(damages_query)));
+    return results + answer;
+  };
+  ASSIGN_OR_RETURN(const std::string usual, run(false, false));
+  for (const bool damages_command : {true, false}) {
+    const absl::StatusOr<std::string> found = run(damages_command, !damages_command);
+    if (absl::IsDataLoss(found.status()) || (found.ok() && *found == usual)) continue;
+    return absl::InternalError(
+        absl::StrCat("a partition believes malformed rows of column ", static_cast<int>(column),
+                     " in ", damages_command ? ShowMessage(command) : ShowMessage(query)));
+  }
+  return absl::OkStatus();
+}
+
 absl::Status CheckedPartition::CheckCorruptRow(machine::Column column, const std::string& key,
                                                const std::string& value) {
   RETURN_IF_ERROR(EndBatch());

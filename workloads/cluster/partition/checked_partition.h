@@ -31,6 +31,11 @@ class CheckedPartition final {
   // These leave the state as it is. The machine must return the error of a failed read.
   absl::Status CheckFailedRead(const ranges::internal::Command& command,
                                const ranges::internal::Query& query, int good_reads);
+  // With the column's values garbled, or with rows that have no key, the command and the query must
+  // fail with DATA_LOSS or give their usual results. The query reads the state before the command.
+  absl::Status CheckMalformedRows(const ranges::internal::Command& command,
+                                  const ranges::internal::Query& query, machine::Column column,
+                                  bool adds_rows);
   // The machine's own check must notice the row.
   absl::Status CheckCorruptRow(machine::Column column, const std::string& key,
                                const std::string& value);

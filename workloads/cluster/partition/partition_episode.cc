@@ -1,9 +1,11 @@
 #include <algorithm>
+#include <optional>
 #include <tuple>
 #include <vector>
 
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
+#include "kv/partitions/request_checks.h"
 #include "workloads/cluster/partition/checked_partition.h"
 #include "workloads/cluster/partition/episodes.h"
 #include "workloads/cluster/partition/request_source.h"
@@ -42,6 +44,7 @@ class PartitionEpisode final : private limits::Tuner {
       const Command command = DrawCommand();
       const auto query = DrawQuery();
       RETURN_IF_ERROR(partition_.CheckFailedRead(command, query, source_.Below(6)));
+      if (source_.Chance(25)) RETURN_IF_ERROR(ReadMalformedRows(command, query));
     }
     RETURN_IF_ERROR(CorruptRows());
     return partition_.Reload();
@@ -52,7 +55,8 @@ class PartitionEpisode final : private limits::Tuner {
     if (limit.name == "ranges.keys_per_read") return model_.keys_per_read;
     if (limit.name == "ranges.sweep_rows") return model_.rows_per_sweep;
     if (limit.name == "ranges.keys_per_entry") return model_.keys_per_entry;
-    return limit.low + source_.Next() % (limit.high - limit.low + 1) / 4;
+    return limit.low +
+           (fixed_draw_ ? *fixed_draw_ : source_.Next()) % (limit.high - limit.low + 1) / 4;
   }
 
   absl::StatusOr<ranges::internal::Result> Apply(const Command& command) {
@@ -213,6 +217,20 @@ class PartitionEpisode final : private limits::Tuner {
     return partition_.Query(query).status();
   }
 
+  absl::Status ReadMalformedRows(const Command& command, ranges::internal::Query query) {
+    if (source_.Chance(15)) query.mutable_export_page()->set_until(now_);
+    if (source_.Chance(15)) query.mutable_garbage()->set_horizon(now_);
+    if (query.has_read() && query.read().keys().empty() && source_.Chance(30))
+      query.mutable_read()->set_changes_after(Past());
+    const machine::Column column = source_.Chance(50)   ? ranges::kVersions
+                                   : source_.Chance(70) ? ranges::kOpenRows
+                                                        : ranges::kRecords;
+    fixed_draw_ = source_.Next();
+    absl::Status status = partition_.CheckMalformedRows(command, query, column, source_.Chance(40));
+    fixed_draw_.reset();
+    return status;
+  }
+
   absl::Status CorruptRows() {
     using ranges::kOpenRows, ranges::kVersions, ranges::VersionKey;
     const std::string id = ranges::MakeId(2, UINT64_MAX);
@@ -237,6 +255,11 @@ class PartitionEpisode final : private limits::Tuner {
         {kOpenRows, ranges::TaggedKey("cc", ranges::kTombstoneTag, id), with_id},
         {kOpenRows, ranges::TaggedKey("cc", ranges::kOptimisticLockTag, id), with_id},
         {kOpenRows, vote, with_id + '\xff'},
+        {kOpenRows, ranges::TaggedKey("cc", ranges::kOptimisticLockTag, id), "\xff"},
+        {kOpenRows, ranges::TaggedKey("cc", ranges::kOptimisticLockTag, id), ""},
+        {kOpenRows, ranges::TaggedKey("cc", ranges::kTombstoneTag, id), "\xff"},
+        {kOpenRows, "c", ""},
+        {kSystem, "t", "\xff"},
         {kSystem, "g", std::string(49, '\1')},
         {kSystem, "p", ""},
         {kSystem, "p", "\x18\1\xff"},
@@ -253,6 +276,7 @@ class PartitionEpisode final : private limits::Tuner {
   CheckedPartition partition_;
   PartitionModel& model_ = partition_.model();
   ranges::Stamp now_ = 100;
+  std::optional<uint64_t> fixed_draw_;  // while runs are compared, whose pages must be equal
   std::vector<ranges::internal::Part> parts_;
   limits::Tuner* const outer_ = std::exchange(limits::current_tuner, static_cast<Tuner*>(this));
 };
@@ -296,7 +320,12 @@ absl::Status RunLimitEpisode(Fiber& fiber, uint64_t seed) {
   ranges::v1::Write& excess = *part.add_writes();
   excess.set_op(limit == kLocks ? ranges::v1::Write::PUT : ranges::v1::Write::DELETE_RANGE);
   excess.set_key("z");
-  RETURN_IF_ERROR(send(3));
+  part.set_id(ranges::MakeId(3, 0));
+  ASSIGN_OR_RETURN(const auto refused, partition.Apply(command, 3));
+  // Only locks go away by themselves, so only then should the client try again.
+  const absl::Status told = ranges::RefusalOf({}, refused);
+  if (limit == kLocks ? !absl::IsResourceExhausted(told) : !absl::IsInvalidArgument(told))
+    return absl::InternalError("a part beyond a limit is refused with " + told.ToString());
   part.mutable_writes()->RemoveLast();
   return send(4);
 }

@@ -11,6 +11,7 @@
 #include "workloads/cluster/partition/checked_partition.h"
 #include "workloads/cluster/partition/episodes.h"
 #include "workloads/cluster/partition/request_source.h"
+#include "workloads/replication/failing_store.h"
 
 namespace lockstep::system {
 namespace {
@@ -36,7 +37,8 @@ class RestoreEpisode final {
     }
     if (source_.Chance(60)) cut_ = source_.Below(now_ + 1);
     is_complete_ = source_.Chance(30);
-    return Restore();
+    if (count < 100 && source_.Chance(30)) RETURN_IF_ERROR(RestoreWithFailures());
+    return cut_ >= horizon_ && source_.Chance(5) ? RestoreMalformedRow() : Restore();
   }
 
  private:
@@ -120,12 +122,47 @@ class RestoreEpisode final {
     return Apply(first, command).status();
   }
 
+  ranges::RestoreCut Cut() const {
+    return {cut_ == ranges::kNewest ? std::nullopt : std::optional(cut_), is_complete_};
+  }
+
+  absl::Status RestoreWithFailures() {
+    std::vector<machine::GroupStore*> stores;
+    for (const auto& copy : copies_) stores.push_back(copy.rows);
+    return replication::CheckFailedStoreCalls(
+        fiber_, stores, source_.Next(), [&](const std::vector<machine::GroupStore*>& failing) {
+          auto copies = copies_;
+          for (size_t i = 0; i < copies.size(); ++i) copies[i].rows = failing[i];
+          return ranges::ReconcilePartitions(fiber_, copies, Cut(), [](const std::string&) {})
+              .status();
+        });
+  }
+
+  // Versions are read only if some are later than the cut.
+  absl::Status RestoreMalformedRow() {
+    const std::string id = ranges::MakeId(1, 1);
+    const std::vector<machine::Row> records = {
+        {"0", std::string(8, '\1')},
+        {ranges::TaggedKey("0", ranges::kVoteTag, id), "\xff"},
+        {ranges::TaggedKey("0", ranges::kVoteTag), std::string(8, '\1')}};
+    auto rows = copies_[0].rows->Begin();
+    if (partitions_[0].model().head().changed > cut_ && source_.Chance(50)) {
+      rows->Put(ranges::kVersions, ranges::VersionKey("0", 1), "\xff");
+    } else {
+      const machine::Row& row = source_.Pick(records);
+      rows->Put(ranges::kRecords, row.key, row.value);
+    }
+    RETURN_IF_ERROR(copies_[0].rows->Commit(fiber_, std::move(rows)));
+    const auto restored =
+        ranges::ReconcilePartitions(fiber_, copies_, Cut(), [](const std::string&) {});
+    if (absl::IsDataLoss(restored.status())) return absl::OkStatus();
+    return absl::InternalError("a restore accepts a malformed row");
+  }
+
   absl::Status Restore() {
     std::vector<std::string> reports;
     const auto newest = ranges::ReconcilePartitions(
-        fiber_, copies_,
-        {cut_ == ranges::kNewest ? std::nullopt : std::optional(cut_), is_complete_},
-        [&](const std::string& text) { reports.push_back(text); });
+        fiber_, copies_, Cut(), [&](const std::string& text) { reports.push_back(text); });
     if (absl::IsOutOfRange(newest.status()) != (cut_ < horizon_))
       return absl::InternalError("a restore misjudges whether its cut is in the history");
     if (cut_ < horizon_) return absl::OkStatus();

@@ -4,6 +4,7 @@
 
 #include "kv/partitions/restored_ranges.h"
 #include "workloads/cluster/conformance/steps.h"
+#include "workloads/replication/failing_store.h"
 
 namespace lockstep::mixed {
 
@@ -47,6 +48,16 @@ void StaggeredBackup::Restore(const std::vector<ranges::CoveredSpan>& spans) {
   script_.ExpectOk(
       ranges::ReconcilePartitions(script_.fiber(), suppliers, {cut_, true}, [](const std::string&) {
       }).status());
+  std::vector<machine::GroupStore*> stores;
+  for (const auto& [group, one] : all) stores.push_back(one.rows);
+  script_.ExpectOk(replication::CheckFailedStoreCalls(
+      script_.fiber(), stores, script_.Below(SIZE_MAX),
+      [&](const std::vector<machine::GroupStore*>& failing) {
+        auto copies = all;
+        auto next = failing.begin();
+        for (auto& [group, one] : copies) one.rows = *next++;
+        return ranges::AssignRanges(script_.fiber(), copies, spans, keyspace_.now).status();
+      }));
   std::map<std::string, std::string> ends;
   for (const ranges::Partition& one :
        script_.ValueOf(ranges::AssignRanges(script_.fiber(), all, spans, keyspace_.now))) {
