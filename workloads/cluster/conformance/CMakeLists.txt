@@ -1,6 +1,7 @@
 lockstep_library(conformance_machine
-  SOURCES machine_commands.cc machine_queries.cc machine_restore.cc machine_script.cc machine_storage.cc machine_twins.cc script.cc
-  HEADERS conformance.h machine_script.h memory_file.h requests.h script.h
+  SOURCES machine_commands.cc machine_damage.cc machine_formats.cc machine_queries.cc machine_restore.cc machine_script.cc machine_storage.cc
+    machine_twins.cc machine_work.cc script.cc
+  HEADERS conformance.h machine_script.h machine_work.h memory_file.h requests.h script.h
   DEPS lockstep_mixed_sim lockstep_base lockstep_fiber lockstep_wire lockstep_edge lockstep_members lockstep_store lockstep_sim lockstep_sim_cluster lockstep_sim_scenario
     lockstep_backups lockstep_bbolt lockstep_kv_api lockstep_kv_backup lockstep_kv_state lockstep_kv_testing
   LIBS absl::strings)

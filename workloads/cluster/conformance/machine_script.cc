@@ -102,11 +102,13 @@ void RunMachineSteps(MachineScript& script) {
     step.run(script);
   }
   uint64_t number = kSteps + 2;
-  for (const MachineStep& step : MachineTwins()) {
-    for (const uint64_t end = number + step.weight; number < end; ++number) {
-      if (!script.TakesStep(number, end)) continue;
-      script.requests.Reseed(script.Below(SIZE_MAX));
-      step.run(script);
+  for (const auto table : {MachineDamage, MachineFormats, MachineTwins}) {
+    for (const MachineStep& step : table()) {
+      for (const uint64_t end = number + step.weight; number < end; ++number) {
+        if (!script.TakesStep(number, end)) continue;
+        script.requests.Reseed(script.Below(SIZE_MAX));
+        step.run(script);
+      }
     }
   }
   if (script.TakesStep(kSteps + 1, 0)) RestoreMachine(script);

@@ -103,6 +103,8 @@ std::vector<MachineStep> MachineCommands();
 std::vector<MachineStep> MachineQueries();
 std::vector<MachineStep> MachineStorage();
 // These run near the end, each as often as its weight says.
+std::vector<MachineStep> MachineDamage();
+std::vector<MachineStep> MachineFormats();
 std::vector<MachineStep> MachineTwins();
 // Replaces the script's store with a restored one, so it must come last.
 void RestoreMachine(MachineScript& script);

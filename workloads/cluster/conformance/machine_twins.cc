@@ -1,17 +1,14 @@
-// Other ways to the same result: a replica that has just started and meets a failing read, and the
-// prediction of a renewal.
+// Other ways to the same result: a replica that has just started and meets a failing read, a
+// response that is sent while it is read, and the prediction of a renewal.
 #include "kv/state/lease/renewal_prediction.h"
-#include "workloads/cluster/conformance/machine_script.h"
+#include "workloads/cluster/conformance/machine_work.h"
 #include "workloads/kv/counting_store.h"
 
 namespace lockstep::mixed {
 namespace {
 
-using TwinWork =
-    absl::FunctionRef<absl::StatusOr<std::string>(kv::KvMachine&, machine::StoreTransaction&)>;
-
 // Long scans repeat themselves, so the stride grows.
-void FailReadsInTurn(MachineScript& script, TwinWork work) {
+void FailReadsInTurn(MachineScript& script, const MachineWork& work) {
   const auto twin = std::make_unique<kv::KvMachine>(script.limits);
   for (int failing = 1;; failing += 1 + static_cast<int>(script.Between(0, failing / 4))) {
     const auto discarded = script.rows->Begin();
@@ -24,34 +21,32 @@ void FailReadsInTurn(MachineScript& script, TwinWork work) {
   }
 }
 
-void FailReadsOfCommand(MachineScript& script) {
-  using enum CommandKind;
-  const std::string command = script.OneOf(
-      {kv::EncodeCommand(kTxn, script.requests.Txn(script.revision(), 2)),
-       kv::EncodeCommand(kPut, PutOf(script.Key())),
-       kv::EncodeCommand(kDeleteRange, script.requests.DeleteRange()),
-       kv::EncodeCommand(kCompact, Numbers(script.Revision())),
-       kv::EncodeCommand(kLeaseRevoke, Numbers(script.Lease())), kv::EncodeCommand(kSweep, "")});
-  const std::string sent = OnBehalfOf(script.DrawLogin(), command);
-  script.NoteRequest(kv::NameOf(static_cast<CommandKind>(command.front())), command.substr(1));
-  FailReadsInTurn(script, [&](kv::KvMachine& twin, machine::StoreTransaction& rows) {
-    ScriptContext context(rows, script.environment().clock.Wall(), /*awaits=*/true);
-    return twin.Apply(script.fiber(), sent, context);
-  });
-}
+void FailReadsOfCommand(MachineScript& script) { FailReadsInTurn(script, DrawCommandWork(script)); }
 
-void FailReadsOfQuery(MachineScript& script) {
-  using enum CommandKind;
-  const std::string query = script.OneOf(
-      {kv::EncodeCommand(kRange, script.requests.Range(script.revision())),
-       kv::EncodeCommand(kRange, AllKeysAt(script.Revision())), kv::EncodeCommand(kHashKv, ""),
-       kv::EncodeCommand(kLeaseTimeToLive, Numbers(script.Lease(), 1)),
-       kv::EncodeCommand(kUserSpace, kv::EncodeCommand(kPut, PutOf(script.Key())))});
-  const std::string sent = OnBehalfOf(script.DrawLogin(), query);
-  script.NoteRequest(kv::NameOf(static_cast<CommandKind>(query.front())), query.substr(1));
-  FailReadsInTurn(script, [&](kv::KvMachine& twin, machine::StoreTransaction& rows) {
-    return twin.Query(script.fiber(), sent, rows);
-  });
+void FailReadsOfQuery(MachineScript& script) { FailReadsInTurn(script, DrawQueryWork(script)); }
+
+void ReadPlannedResponse(MachineScript& script) {
+  const pb::RequestOp read = DrawValidRead(script);
+  const auto view = script.rows->Snapshot();
+  const auto in_pieces = [&](const kv::ResponseLimits& limits, int64_t good_pieces = INT64_MAX) {
+    return ReadInPieces(script.fiber(), *view, read, limits, good_pieces);
+  };
+  const std::string whole = script.ValueOf(in_pieces({}));
+  const auto cut = in_pieces({}, script.Between(0, 6));
+  script.Require(cut.ok() ? *cut == whole : absl::IsCancelled(cut.status()), "the sink's error");
+  const Answer answer = FromOutcome(whole);
+  const size_t limit = script.Below(2 * whole.size());
+  const Answer refusal = Refuse(kv::kResponseOverLimit);
+  script.Expect(FromOutcome(script.ValueOf(in_pieces({.result_bytes_max = limit}))),
+                answer.code == 0 && answer.body.size() > limit ? refusal : answer);
+  const Answer sorted = FromOutcome(script.ValueOf(in_pieces({.bytes_max = limit})));
+  if (sorted != refusal) script.Expect(sorted, answer);
+  if (script.model.HasAlarm(pb::CORRUPT)) return;
+  script.Expect(
+      answer, script.model.Try(kMember,
+                               read.has_request_txn()
+                                   ? kv::EncodeCommand(CommandKind::kTxn, read.request_txn())
+                                   : kv::EncodeCommand(CommandKind::kRange, read.request_range())));
 }
 
 void FailReadsOfCheck(MachineScript& script) {
@@ -93,6 +88,19 @@ std::string DrawEarlierCommand(MachineScript& script, const KeyspaceModel& model
   return kv::EncodeCommand(kLeaseTick, tick);
 }
 
+// It changes nothing.
+std::string DrawMalformedCommand(MachineScript& script, const KeyspaceModel& model) {
+  using enum CommandKind;
+  kv::internal::LeaseTick tick;
+  tick.set_from(model.keys().lease_time());
+  tick.set_to(tick.from() + script.OneOf({0, 5000}));
+  tick.set_until(tick.to() - 1);
+  const std::string unreadable =
+      kv::EncodeCommand(script.OneOf({kLeaseGrant, kLeaseRenew, kLeaseTick}), kGarbage);
+  const std::string command = script.OneOf({unreadable, kv::EncodeCommand(kLeaseTick, tick), {}});
+  return script.Chance(10) ? kv::EncodeCommand(kAsUser, "") : OnBehalfOf(kMember, command);
+}
+
 void PredictRenewal(MachineScript& script) {
   KeyspaceModel future = script.model;
   std::vector<std::pair<Login, std::string>> earlier;
@@ -103,6 +111,7 @@ void PredictRenewal(MachineScript& script) {
         earlier.emplace_back(login, DrawEarlierCommand(script, future)).second;
     sent.push_back(OnBehalfOf(login, command));
     future.Apply(login, command);
+    if (script.Chance(10)) sent.push_back(DrawMalformedCommand(script, future));
   }
   const Login login = script.Chance(80) ? kMember : script.OneOf({Login(), script.DrawLogin()});
   const std::string renewal = RenewalOf(script);
@@ -126,8 +135,11 @@ void PredictRenewal(MachineScript& script) {
 }  // namespace
 
 std::vector<MachineStep> MachineTwins() {
-  return {
-      {12, FailReadsOfCommand}, {8, FailReadsOfQuery}, {1, FailReadsOfCheck}, {40, PredictRenewal}};
+  return {{12, FailReadsOfCommand},
+          {10, FailReadsOfQuery},
+          {1, FailReadsOfCheck},
+          {6, ReadPlannedResponse},
+          {40, PredictRenewal}};
 }
 
 }  // namespace lockstep::mixed
