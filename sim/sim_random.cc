@@ -10,6 +10,8 @@ bool SimFaultPoints::Fire(std::string_view site) {
     if (world_.now() < it->second) return true;
     demanded_.erase(it);
   }
+  // Such a site is for a script that fails one visit and knows which answers that excuses.
+  if (site.starts_with("scripted.")) return false;
   if (rates.fault_point_site_percent == 0 && !draws.replaying("fault_point.fire")) return false;
   // Whether a site is active is one fact per universe, not a new decision on each visit.
   const bool active = base::KeyedDraw(world_.seed(), "fault_point.site", id, 0) % 100 <

@@ -18,6 +18,12 @@
 #include "framework/runtime/timeline.h"
 
 namespace lockstep::replica {
+namespace {
+
+// With several shards, any call may fail because the group's shard is reopening or slow.
+constexpr std::string_view kGroupCallFails = "scripted.group_call_fails";
+
+}  // namespace
 
 absl::Status ShardDirectory::Slot::CheckNotSetBack(const Replica& replica) const {
   const auto found = shown.find(replica.group());
@@ -33,6 +39,7 @@ absl::Status GroupClient::NotUp(GroupId group) {
 }
 
 Replica* GroupClient::ReplicaHere() const {
+  if (environment_.fault_points.Fire(kGroupCallFails)) return nullptr;
   Shard* const shard = directory_.slot(environment_.shard).shard;
   return shard == nullptr ? nullptr : shard->group(group_);
 }
@@ -275,7 +282,8 @@ absl::StatusOr<std::vector<T>> GroupClient::FromAllShards(Fiber& fiber, MonoTime
                                         });
     });
   }
-  if (answers->missing > 0 && !answers->done.Wait(fiber, deadline)) {
+  if (environment_.fault_points.Fire(kGroupCallFails) ||
+      (answers->missing > 0 && !answers->done.Wait(fiber, deadline))) {
     return absl::DeadlineExceededError("a shard did not answer in time");
   }
   return std::move(answers->values);

@@ -1,6 +1,6 @@
 lockstep_library(kv_testing
   SOURCES kv_model.cc kv_model_leases.cc kv_workload.cc
-  HEADERS counting_store.h kv_model.h kv_workload.h
+  HEADERS counting_store.h failing_group_calls.h kv_model.h kv_workload.h
   DEPS lockstep_base lockstep_kv_state lockstep_kv_proto lockstep_machine
   LIBS absl::strings)
 

@@ -19,7 +19,7 @@ lockstep_library(service_machine_sim
     changing_service.cc manifest_steps.cc restore_steps.cc archive.cc deploy_steps.cc
   DEPS lockstep_recovery lockstep_replication_models lockstep_service_formats_sim lockstep_service_model_sim lockstep_service_parts_sim lockstep_sim_cluster lockstep_store)
 lockstep_library(service_api_sim
-  SOURCES api_calls.cc api_cluster.cc api_operator.cc api_outages.cc api_run.cc bank_run.cc crash_run.cc crashing_bank.cc duties_run.cc notebook.cc plain_run.cc redeploys_run.cc transports.cc
+  SOURCES api_backups.cc api_calls.cc api_cluster.cc api_operator.cc api_outages.cc api_run.cc bank_run.cc crash_run.cc crashing_bank.cc duties_run.cc notebook.cc plain_run.cc redeploys_run.cc transports.cc
     ticket_office.cc upgrade_run.cc restarts_run.cc repairs_run.cc workshop.cc
-  DEPS lockstep_client lockstep_diagnostics lockstep_service lockstep_service_machine_sim lockstep_sim_scenario lockstep_store simulated_samples_schema
+  DEPS lockstep_client lockstep_diagnostics lockstep_restore_attempt lockstep_service lockstep_service_machine_sim lockstep_sim_scenario lockstep_store simulated_samples_schema
   LIBS Boost::json)

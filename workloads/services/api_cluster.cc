@@ -5,9 +5,11 @@
 #include "framework/edge/http/http_client.h"
 #include "framework/members/member_change.h"
 #include "framework/node/admin_service.h"
+#include "framework/node/backup/backup_service.h"
 #include "framework/telemetry/options.h"
 #include "lockstep/module.h"
 #include "sim/cluster/simulated_store.h"
+#include "workloads/kv/failing_group_calls.h"
 
 namespace lockstep::services {
 namespace {
@@ -44,6 +46,9 @@ class Insider final : public Module {
   void Spawn(fiber::Scope& work) override { member_.work = &work; }
   void GuardMethods(edge::GrpcRegistry& methods) override {
     for (const auto& [name, method] : methods.methods()) cluster_.registered.insert(name);
+    // As an administrator's guard does, which turns online backups on.
+    methods.AddGuard(replica::kBackupMethod,
+                     [](Fiber&, const edge::GrpcRequest&) { return edge::GrpcStatus(); });
   }
 
  private:
@@ -106,7 +111,8 @@ void ApiCluster::Member::Start(sim::Stage& stage) {
   shared = std::make_unique<replica::NodeShared>(1);
   stage.Boot(host, [this](Fiber& fiber, runtime::Environment& own) {
     fiber::Event never;
-    return replica::RunNode(fiber, own, options, *shared, never);
+    kv::FailingGroupCalls failing(own, good_group_calls);
+    return replica::RunNode(fiber, failing.environment(), options, *shared, never);
   });
 }
 

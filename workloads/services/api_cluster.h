@@ -34,6 +34,7 @@ struct ApiCluster final : Judge {
     sim::SimNode& host;
     replica::NodeOptions options{};
     std::unique_ptr<replica::NodeShared> shared{};
+    int64_t good_group_calls = INT64_MAX;  // as in kv::FailingGroupCalls
     // For RunAt, while the node runs.
     service::ServiceGroups* groups = nullptr;
     fiber::Scope* work = nullptr;

@@ -12,6 +12,7 @@
 #include "framework/placement/messages.h"
 #include "framework/service/channels.h"
 #include "framework/service/service_format.h"
+#include "sim/cluster/exemptions.h"
 
 namespace lockstep::services {
 namespace {
@@ -186,6 +187,42 @@ absl::Status ApiOperator::AskRoutes(Fiber& fiber) {
     return cluster_.Same("routes", absl::CHexEscape(routes),
                          absl::CHexEscape(service::Encoded(expected)));
   });
+}
+
+absl::Status ApiOperator::AskWithFailingCalls(Fiber& fiber) {
+  struct Question final {
+    const char* method;
+    std::string request;
+    bool varies = false;
+  };
+  const auto listing = [](const service::Inspection& asked) { return service::Encoded(asked); };
+  const Question question = dice_.Pick<Question>(
+      {{replica::kInspectMethod, listing({})},
+       {replica::kInspectMethod, listing({Subject::kRows, "heads"})},
+       {replica::kInspectMethod, listing({Subject::kSlots}), true},
+       {replica::kResolveMessageMethod, service::Encoded(service::Resolution{"9999", true})},
+       {replica::kPlaceMethod, service::Encoded(placement::OperatorRequest{}), true},
+       {replica::kDiagnoseMethod, dice_.Pick({"", replica::kExamineCluster}), true},
+       {replica::kReleaseOutboxMethod, "", true},
+       {service::kRoutesMethod, "", true}});
+  ApiCluster::Member& member = dice_.From(cluster_.members);
+  const auto ask = [&] {
+    cluster_.Pace(fiber);
+    return cluster_.Call(fiber, member.address(), question.method, question.request);
+  };
+  const absl::StatusOr<std::string> right = ask();
+  for (int64_t good = 0; good < 40; good += dice_.Between<int64_t>(1, 1 + good / 4)) {
+    member.good_group_calls = good;
+    const absl::StatusOr<std::string> answer = ask();
+    const bool has_failed = std::exchange(member.good_group_calls, INT64_MAX) < 0;
+    if (!sim::Exempts(has_failed, {"exemption.query_failed"})) break;
+    if (absl::IsUnavailable(answer.status()) || absl::IsDeadlineExceeded(answer.status())) continue;
+    RETURN_IF_ERROR(Require(
+        answer == right || (question.varies && answer.ok()) || absl::IsUnavailable(right.status()),
+        absl::StrCat(question.method, " answers ", Shown(answer), " after a failed call, and not ",
+                     Shown(right))));
+  }
+  return absl::OkStatus();
 }
 
 absl::Status ApiOperator::LabelMember(Fiber& fiber) {

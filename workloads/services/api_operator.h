@@ -20,6 +20,8 @@ class ApiOperator final {
   // The steps.
   absl::Status ListRows(Fiber& fiber);
   absl::Status AskRoutes(Fiber& fiber);
+  // Each call of a member to its own groups fails in turn. It must refuse or answer rightly.
+  absl::Status AskWithFailingCalls(Fiber& fiber);
   absl::Status LabelMember(Fiber& fiber);
   absl::Status MakeMistake(Fiber& fiber);
   absl::Status BreakTimer(Fiber& fiber);

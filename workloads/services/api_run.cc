@@ -1,4 +1,5 @@
 // ServiceApiRun of runs.h.
+#include "workloads/services/api_backups.h"
 #include "workloads/services/api_operator.h"
 #include "workloads/services/runs.h"
 
@@ -30,6 +31,7 @@ class ApiRun final {
     for (int left = cluster_.size == 1 ? 50 : 20; left > 0; --left) {
       if (TakesTurn()) RETURN_IF_ERROR(Step(fiber));
     }
+    if (TakesTurn() && cluster_.dice.OneIn(2)) RETURN_IF_ERROR(BackUpAndRestore(fiber, cluster_));
     if (!TakesTurn()) return absl::OkStatus();
     if (cluster_.size == 1)
       return cluster_.dice.OneIn(3) ? calls_.StallSubscriber(fiber) : admin_.MisuseTable(fiber);
@@ -48,11 +50,12 @@ class ApiRun final {
     if (dice.OneIn(2))
       return dice.OneIn(4) ? calls_.RepeatCommand(fiber) : calls_.CallAnyRpc(fiber);
     if (dice.OneIn(4)) {
-      return (admin_.*
-              dice.Pick({&ApiOperator::ListRows, &ApiOperator::AskRoutes, &ApiOperator::LabelMember,
-                         &ApiOperator::MakeMistake, &ApiOperator::MakeMistake,
-                         &ApiOperator::BreakTimer, &ApiOperator::Upgrade, &ApiOperator::SendMail,
-                         &ApiOperator::SendMail}))(fiber);
+      return (
+          admin_.*
+          dice.Pick({&ApiOperator::ListRows, &ApiOperator::AskRoutes, &ApiOperator::LabelMember,
+                     &ApiOperator::MakeMistake, &ApiOperator::MakeMistake, &ApiOperator::BreakTimer,
+                     &ApiOperator::Upgrade, &ApiOperator::SendMail, &ApiOperator::SendMail,
+                     &ApiOperator::AskWithFailingCalls, &ApiOperator::AskWithFailingCalls}))(fiber);
     }
     return (
         calls_.*

@@ -148,6 +148,7 @@ class UpgradeRun final {
       straggler_ = nullptr;
       is_deployed_ = false;
     }
+    if (failures_.OneIn(3)) RETURN_IF_ERROR(TryWithFailingCalls(fiber));
     for (int round = 0; round < 4 && version_ == 1; ++round) {
       if (!stage_.TakesTurn(0)) continue;
       RETURN_IF_ERROR(TryUnderLoad(fiber));
@@ -274,6 +275,27 @@ class UpgradeRun final {
     odd_build_ = nullptr;
     DeployAll(fiber, previous_);
     return judge_.Same("version with mixed builds", version_, 1);
+  }
+
+  // Each attempt meets a failure later than the one before. All groups must end at one version, and
+  // a refusal that says "stays" must be true.
+  absl::Status TryWithFailingCalls(Fiber& fiber) {
+    RETURN_IF_ERROR(Deploy(fiber));
+    const uint64_t stride = failures_.Pick({6u, 30u});
+    uint64_t good = 0;
+    for (int left = 12; left > 0 && version_ == 1; --left) {
+      good += failures_.Between<uint64_t>(1, stride);
+      for (ApiCluster::Member& member : members_)
+        member.good_group_calls = static_cast<int64_t>(good);
+      const absl::Status finished = Finish(fiber);
+      for (ApiCluster::Member& member : members_) member.good_group_calls = INT64_MAX;
+      const bool stays = absl::StrContains(finished.message(), "stays at version 1");
+      RETURN_IF_ERROR(CheckOutcome(fiber, finished, /*had_fault=*/!finished.ok() && !stays, 0));
+      if (stays) RETURN_IF_ERROR(judge_.Same("version after " + finished.ToString(), version_, 1));
+    }
+    // An attempt may have ended after it raised the protocol.
+    is_of_old_release_ = false;
+    return absl::OkStatus();
   }
 
   absl::Status TryUnderLoad(Fiber& fiber) {
@@ -441,6 +463,7 @@ class UpgradeRun final {
   Dice manners_{stage_.seed() + 1};  // of asking for an upgrade
   Dice endings_{stage_.seed() + 2};
   Dice builds_{stage_.seed() + 3};
+  Dice failures_{stage_.seed() + 4};
   Judge judge_;
   const size_t size_ = dice_.OneIn(3) ? 1 : 3;
   const Slots slots_{dice_.Pick({0u, 2u, 3u, 3u}), dice_.Pick({1u, 3u})};

@@ -32,7 +32,9 @@ lockstep_library(kv_models
   DEPS lockstep_partition_models lockstep_access lockstep_placement lockstep_planner lockstep_system)
 
 lockstep_library(kv_methods
-  SOURCES methods/admin_commands.cc methods/any_flags.cc methods/any_method.cc methods/hold_commands.cc methods/method_table.cc
-    methods/layout_commands.cc methods/methods.cc methods/repair_commands.cc methods/served_cluster.cc methods/undo_commands.cc
-  DEPS lockstep_conformance lockstep_client lockstep_diagnostics lockstep_kv_undo lockstep_system lockstep_system_proto lockstep_telemetry
+  SOURCES methods/admin_commands.cc methods/any_flags.cc methods/any_method.cc methods/failing_calls.cc methods/hold_commands.cc
+    methods/method_table.cc methods/layout_commands.cc methods/methods.cc methods/partial_restores.cc methods/repair_commands.cc
+    methods/served_cluster.cc methods/undo_commands.cc
+  DEPS lockstep_conformance lockstep_client lockstep_diagnostics lockstep_kv_undo lockstep_restore_attempt lockstep_system lockstep_system_proto
+    lockstep_system_sim lockstep_telemetry
   LIBS protobuf::libprotobuf)

@@ -17,6 +17,7 @@
 #include "framework/node/node.h"
 #include "framework/store/memory_store.h"
 #include "workloads/cluster/conformance/conformance.h"
+#include "workloads/kv/failing_group_calls.h"
 
 namespace lockstep::mixed {
 namespace {
@@ -74,11 +75,12 @@ replica::NodeOptions ApiScript::OptionsOf(size_t id) {
 }
 
 void ApiScript::Boot(size_t id) {
-  host(id).Boot([options = OptionsOf(id)](Fiber& own, runtime::Environment& devices) {
+  host(id).Boot([this, options = OptionsOf(id)](Fiber& own, runtime::Environment& devices) {
     replica::NodeShared shared(1);
     fiber::Event never;
+    kv::FailingGroupCalls failing(devices, good_group_calls);
     // The script notices a node that has ended.
-    replica::RunNode(own, devices, options, shared, never).IgnoreError();
+    replica::RunNode(own, failing.environment(), options, shared, never).IgnoreError();
   });
 }
 

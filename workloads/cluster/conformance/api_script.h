@@ -104,6 +104,8 @@ class ApiScript final : public Script {
   edge::Metadata headers;
   edge::GrpcChannelOptions channel_options;
   Duration timeout = Seconds(20);
+  // Of all nodes together, as in kv::FailingGroupCalls.
+  int64_t good_group_calls = INT64_MAX;
   // By node, and valid while it runs.
   std::map<size_t, machine::OrderedStore*> stores;
   std::map<size_t, machine::StateMachine*> machines;

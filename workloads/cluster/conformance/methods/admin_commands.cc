@@ -15,6 +15,7 @@ class AdminCommands final {
       options.is_new_cluster = is_upgraded;
     };
     cluster.has_failing_queries = api_.Chance(50);
+    cluster.has_failing_calls = !cluster.has_failing_queries;
     api_.Start(static_cast<size_t>(members_));
     cluster.Expect("Explain", Strings(), Code::kFailedPrecondition, "no partitions");
     cluster.Expect("SetConfig", Strings("backups/a", "off"), Code::kNotFound);

@@ -20,7 +20,8 @@ namespace {
 class AnyMethod final {
  public:
   explicit AnyMethod(ServedCluster& cluster) : cluster_(cluster) {
-    cluster.has_failing_queries = !is_isolated_ && api_.Chance(60);
+    cluster.has_failing_queries = !is_isolated_ && api_.Chance(70);
+    cluster.has_failing_calls = cluster.has_failing_queries && api_.Chance(50);
     api_.settings.audit_log = api_.Chance(30);
     api_.settings.max_request_bytes = kRequestBytes;
     api_.Start(is_isolated_ ? 3 : 1);
@@ -168,11 +169,16 @@ class AnyMethod final {
     };
     if (!method.json_paths.empty() && (!method.Has(kWaits) || first.code != 0))
       expect_same(Send(method, request, is_json));
-    for (int64_t good = 0; cluster_.has_failing_queries && good < 12; ++good) {
+    for (int64_t good = 0; cluster_.has_failing_queries && good < 16; ++good) {
       Answer again;
       if (!cluster_.FailsQuery(good, [&] { again = OverGrpc(method, request); })) return;
       JudgeAccess(method, caller, again, /*has_failed=*/true);
-      if (again.code == 0 && !IsAuthRefusal(first)) expect_same(again);
+      if (again.code != 0 || IsAuthRefusal(first)) continue;
+      // A header lacks the term if the call for that has failed.
+      const bool has_header =
+          method.descriptor->output_type()->FindFieldByName("header") != nullptr;
+      if (has_header && HeaderOf(again).raft_term() == 0 && Matches(first, again)) continue;
+      expect_same(again);
     }
   }
 

@@ -13,10 +13,11 @@ struct MethodScript final {
 };
 
 constexpr MethodScript kMethodScripts[] = {
-    {"any method", 25, 1, RunAnyMethod},  {"undo", 8, 3, RunUndoCommands},
-    {"layout", 12, 1, RunLayoutCommands}, {"any flags", 10, 5, RunAnyFlags},
-    {"admin", 15, 1, RunAdminCommands},   {"holds", 10, 1, RunHoldCommands},
-    {"repair", 16, 1, RunRepairCommands}, {"second loss", 4, 1, RunRepairAfterSecondLoss}};
+    {"any method", 22, 1, RunAnyMethod},      {"undo", 8, 3, RunUndoCommands},
+    {"layout", 10, 1, RunLayoutCommands},     {"any flags", 9, 5, RunAnyFlags},
+    {"admin", 13, 1, RunAdminCommands},       {"holds", 8, 1, RunHoldCommands},
+    {"repair", 16, 1, RunRepairCommands},     {"second loss", 4, 1, RunRepairAfterSecondLoss},
+    {"failing calls", 10, 1, RunFailingCalls}};
 
 }  // namespace
 

@@ -13,6 +13,7 @@ sim::RunResult RunKvMethods(uint64_t seed, sim::Draws& steps);
 void RunAnyMethod(ServedCluster& cluster);
 void RunAnyFlags(ServedCluster& cluster);
 void RunAdminCommands(ServedCluster& cluster);
+void RunFailingCalls(ServedCluster& cluster);
 void RunHoldCommands(ServedCluster& cluster);
 void RunLayoutCommands(ServedCluster& cluster);
 void RunUndoCommands(ServedCluster& cluster);

@@ -30,9 +30,11 @@ class RepairCommands final {
     if (api_.Chance(60)) Interrupt();
     options_.allows_missing_ranges = factor_ == 1 && backup_.empty();
     absl::Status status;
-    const bool has_failed =
-        cluster_.FailsQuery(api_.Between(0, 300), [&] { status = Repair(options_, backup_); });
-    api_.ExpectOk(has_failed ? Repair(options_, backup_) : status);
+    const auto repair = [&] { status = Repair(options_, backup_); };
+    // Each attempt gets further than the one before.
+    for (int64_t good = api_.Between(0, 20); cluster_.FailsQuery(good, repair) && !status.ok();)
+      good += api_.Between(1, 20 + good / 2);
+    api_.ExpectOk(status);
     CheckRepaired();
   }
 
@@ -76,6 +78,7 @@ class RepairCommands final {
 
   void SetUp() {
     cluster_.has_failing_queries = true;
+    cluster_.has_failing_calls = api_.Chance(60);
     api_.timeout = Seconds(40);
     api_.Start(3);
     early_backup_ = TakeBackup();

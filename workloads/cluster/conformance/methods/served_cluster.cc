@@ -85,9 +85,10 @@ void ServedCluster::Configure(replica::NodeOptions& options, kv::KvNodeOptions k
 }
 
 bool ServedCluster::FailsQuery(int64_t good_queries, absl::FunctionRef<void()> work) {
-  good_queries_ = good_queries;
+  int64_t& good = has_failing_calls ? api.good_group_calls : good_queries_;
+  good = good_queries;
   work();
-  return sim::Exempts(std::exchange(good_queries_, INT64_MAX) < 0, {"exemption.query_failed"});
+  return sim::Exempts(std::exchange(good, INT64_MAX) < 0, {"exemption.query_failed"});
 }
 
 Answer ServedCluster::Call(const std::string& method, const Message& request) {

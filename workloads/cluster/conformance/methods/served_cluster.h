@@ -33,7 +33,8 @@ class ServedCluster final {
     return Parse<Response>(Expect(method, request, Code::kOk, "", where));
   }
   // Whether the query that follows so many good ones has failed during `work`. REQUIRES for that:
-  // `has_failing_queries` was set before the start.
+  // `has_failing_queries` was set before the start. With `has_failing_calls`, all calls of a node
+  // to its groups count instead.
   bool FailsQuery(int64_t good_queries, absl::FunctionRef<void()> work);
 
   ranges::Stamp Now();
@@ -48,6 +49,7 @@ class ServedCluster final {
 
   ApiScript& api;
   bool has_failing_queries = false;
+  bool has_failing_calls = false;
   std::set<std::string> registered;  // the methods of the client port
 
  private:
