@@ -12,7 +12,7 @@ lockstep_library(storage_trials
 lockstep_library(node_trials
   SOURCES node/admin.cc node/doctor.cc node/fleet.cc node/load.cc node/made_up_cluster.cc node/pages.cc node/scheduler.cc
     node/served_node.cc node/settings.cc node/stopped_node.cc node/tracing.cc
-  DEPS lockstep_diagnostics lockstep_edge_trials lockstep_health lockstep_server_proto lockstep_storage_trials lockstep_top_proto)
+  DEPS lockstep_diagnostics lockstep_edge_trials lockstep_health lockstep_replication_models lockstep_server_proto lockstep_storage_trials lockstep_top_proto)
 
 find_package(CLI11 REQUIRED)
 lockstep_library(flag_parser SOURCES node/flag_parser.cc DEPS lockstep_server LIBS CLI11::CLI11)
@@ -27,4 +27,6 @@ lockstep_library(warning_trials SOURCES node/trends.cc node/warnings.cc DEPS loc
 
 lockstep_library(peer_trials SOURCES peers/membership.cc peers/snapshots.cc DEPS lockstep_node lockstep_store lockstep_trial)
 
-lockstep_library(components_sim SOURCES run.cc DEPS lockstep_peer_trials lockstep_start_trials lockstep_warning_trials)
+lockstep_library(operator_trials SOURCES peers/entry_resolution.cc peers/stray_frames.cc storage/audit_log.cc
+  DEPS lockstep_access lockstep_node_trials)
+lockstep_library(components_sim SOURCES run.cc DEPS lockstep_operator_trials lockstep_peer_trials lockstep_start_trials lockstep_warning_trials)

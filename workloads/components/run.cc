@@ -44,6 +44,8 @@ constexpr TrialKind kTrials[] = {
     {"components.flags", TryFlags, TryPlans},
     {"components.restarts", TryRestarts},
     {"components.result_forecast", TryResultForecast, TryRehearsals},
+    {"components.entry_resolution", TryEntryResolution, TryAuditLog},
+    {"components.stray_frames", TryStrayFrames},
 };
 
 // The trials judge errors and delays exactly, so they inject all other faults themselves.

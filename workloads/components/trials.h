@@ -21,6 +21,7 @@ void TryWebSockets(const Setup& setup);
 
 // storage/
 void TryArchive(const Setup& setup);
+void TryAuditLog(const Setup& setup);
 void TryBackupFiles(const Setup& setup);
 void TryDirectory(const Setup& setup);
 void TryS3(const Setup& setup);
@@ -28,9 +29,11 @@ void TryS3Keys(const Setup& setup);
 void TryS3Settings(const Setup& setup);
 
 // peers/
+void TryEntryResolution(const Setup& setup);
 void TryMembership(const Setup& setup);
 void TryNodeCalls(const Setup& setup);
 void TrySnapshots(const Setup& setup);
+void TryStrayFrames(const Setup& setup);
 
 // node/
 void TryAdmin(const Setup& setup);

@@ -17,6 +17,7 @@
 #include "sim/failing_disk.h"
 #include "workloads/components/node/fleet.h"
 #include "workloads/components/trials.h"
+#include "workloads/replication/failing_store.h"
 
 namespace lockstep::components {
 namespace {
@@ -27,9 +28,11 @@ class StoppedNodeTrial final : public Trial {
 
   void Run() {
     Serve();
-    if (fleet_.size() > 1) return QuarantineAllStores();
+    if (fleet_.size() > 1) return OneIn(2) ? QuarantineAllStores() : TakeBackOneGroup();
     Steps(3, [this] {
       // The tools work on a copy, because a stopped host's disk takes no calls.
+      core_.CopyContents(fleet_.host(0).disk());
+      ChangeKeyOfDamagedLog();
       core_.CopyContents(fleet_.host(0).disk());
       ChangeKey();
       fleet_.host(0).disk().CopyContents(core_);
@@ -42,11 +45,26 @@ class StoppedNodeTrial final : public Trial {
   using enum absl::StatusCode;
   static constexpr char kSecret[] = "Zq7hush";
 
-  void Serve() {
+  void StartAll() {
     replica::NodeOptions options = QuietOptions();
     options.log.cipher = cipher_.get();
     options.compaction_interval = Milliseconds(200);
+    options.more_groups = more_groups_;
     for (size_t member = 0; member < fleet_.size(); ++member) fleet_.Start(member, options);
+  }
+
+  void StopAll() {
+    for (size_t member = 0; member < fleet_.size(); ++member)
+      Ok("a stop", fleet_.Stop(fiber_, member));
+  }
+
+  void RenameAll(const std::string& from, const std::string& to) {
+    for (size_t member = 0; member < fleet_.size(); ++member)
+      Ok("a rename", fleet_.host(member).disk().Rename(from, to));
+  }
+
+  void Serve() {
+    StartAll();
     const size_t leader = fleet_.AwaitLeader(fiber_);
     Equal("the state after a restart", Ok("a query", fleet_.Ask(fiber_, leader)), text_);
     for (uint64_t left = 1 + Below(3); left > 0; --left) {
@@ -57,16 +75,61 @@ class StoppedNodeTrial final : public Trial {
     }
     Sleep(Milliseconds(500));
     last_ = fleet_.Status(0).value();
-    for (size_t member = 0; member < fleet_.size(); ++member)
-      Ok("a stop", fleet_.Stop(fiber_, member));
+    StopAll();
   }
 
   void QuarantineAllStores() {
     // This start compacts the logs.
     Serve();
-    for (size_t member = 0; member < fleet_.size(); ++member)
-      Ok("a rename", fleet_.host(member).disk().Rename("shard-0/db", "shard-0/db.damaged"));
+    RenameAll("shard-0/db", "shard-0/db.damaged");
     Serve();
+  }
+
+  // Another group has gone on in the new stores, so the old ones cannot come back as a whole. Both
+  // groups must keep all their commands.
+  void TakeBackOneGroup() {
+    constexpr GroupId kLater(2);
+    Serve();
+    RenameAll("shard-0/db", "shard-0/away");
+    more_groups_ = {kLater};
+    StartAll();
+    Sleep(Seconds(OneIn(4) ? 62 : 3));
+    Equal("another group's result", Ok("a command", fleet_.Ask(fiber_, 0, "later", kLater)),
+          "later");
+    Sleep(Milliseconds(500));
+    StopAll();
+    RenameAll("shard-0/away", "shard-0/db.damaged");
+    Serve();
+    StartAll();
+    fleet_.AwaitLeader(fiber_);
+    Equal("the other group's state", Ok("a query", fleet_.Ask(fiber_, 0, "", kLater)), "later");
+    StopAll();
+  }
+
+  // The new files have new checksums, which must not make a corrupt or unread batch look intact.
+  void ChangeKeyOfDamagedLog() {
+    const auto inspect = [&](const encryption::DirectoryCipher& cipher) {
+      replica::SealedDisk sealed(disk_, cipher.get(), environment_.random);
+      return replica::InspectShard(fiber_, sealed, {"shard-0", ShardId(0)}, cipher.get());
+    };
+    const replica::SegmentReport segment = PickFrom(inspect(cipher_).segments);
+    const std::string path = "shard-0/log/" + segment.name;
+    const uint64_t offset = Below(std::min<uint64_t>(segment.bytes, 32U << Below(9)));
+    const bool is_unreadable = OneIn(4);
+    Given(Text(path, " at ", offset));
+    using enum sim::SimDiskCore::Damage;
+    core_.Spoil(path, offset, is_unreadable ? kUnreadable : kFlipBit, 0);
+    const bool was_damaged = inspect(cipher_).is_damaged();
+    encryption::MasterKeys masters;
+    if (key_) masters.previous = {*key_};
+    masters.current.emplace(Bytes(crypto::kKeyBytes));
+    const auto converted = Convert(masters);
+    if (is_unreadable) return Contains("a key change", Text(converted.status()), "cannot read");
+    Ok("a key change of a corrupt log", converted.status());
+    const replica::ShardReport after = inspect(*converted);
+    Expect("a key change does not damage a log", was_damaged || !after.is_damaged());
+    Expect("a log that passes for intact has all entries",
+           after.is_damaged() || after.groups.at(0).log_end == last_.last_index);
   }
 
   void Plant(const std::string& path, const std::string& content) {
@@ -163,8 +226,9 @@ class StoppedNodeTrial final : public Trial {
     meta.term = log.last_term;
     meta.configuration.voters = {NodeId(1)};
     const raft::Index applied = meta.index;
-    store::MemoryStore state;
-    const auto rows = state.Group(log.group);
+    replication::Countdown reads;
+    const auto state = replication::WithFailure(std::make_unique<store::MemoryStore>(), reads);
+    const auto rows = state->Group(log.group);
     auto change = rows->Begin();
     if (applied > raft::Index(0))
       change->Put(machine::Column::kSystem, replica::kAppliedKey, wire::EncodeSnapshotMeta(meta));
@@ -182,9 +246,15 @@ class StoppedNodeTrial final : public Trial {
              wire::SnapshotBegin{log.group, meta, meta.term, NodeId(1), 0}, chunk, sums.end()})
       Ok("a frame", writer->Append(fiber_, frame));
     if (is_staged) Ok("a snapshot", writer->Commit(fiber_));
-    Equal("whether a state and a log mismatch",
-          replica::InspectShard(fiber_, disk, {"shard-0", ShardId(0), &state}, cipher_.get())
-              .is_damaged(),
+    const auto is_damaged = [&] {
+      return replica::InspectShard(fiber_, disk, {"shard-0", ShardId(0), state.get()},
+                                   cipher_.get())
+          .is_damaged();
+    };
+    reads.good_calls = Between(0, 7);
+    Expect("a store that cannot be read does not pass", is_damaged() || !reads.has_failed());
+    reads = {};
+    Equal("whether a state and a log mismatch", is_damaged(),
           is_short || applied > log.log_end || (applied < log.log_start && !is_staged));
     Ok("a removal", staged.RemoveUpTo(fiber_, log.group, meta.index));
   }
@@ -229,6 +299,7 @@ class StoppedNodeTrial final : public Trial {
   sim::SimDiskCore& core_ = setup_.client.disk();
   sim::FailingDisk disk_{environment_.disk};
   std::optional<crypto::SecretKey> key_;
+  std::vector<GroupId> more_groups_;
   std::string text_;
   replica::ReplicaStatus last_;
 };
