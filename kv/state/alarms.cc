@@ -6,7 +6,6 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/bytes.h"
-#include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "kv/proto/rpc.pb.h"
 #include "kv/state/marks.h"
@@ -142,7 +141,7 @@ absl::Status CheckAlarms(Fiber& fiber, const machine::StoreView& view) {
     request.set_limit(1);
     etcdserverpb::RangeResponse found;
     ASSIGN_OR_RETURN(const Verdict verdict, ExecuteRange(fiber, view, head, request, found));
-    CHECK(verdict == nullptr);
+    if (verdict != nullptr) return absl::InternalError("the newest revision cannot be read");
     if (found.kvs().empty()) continue;
     return absl::InternalError(absl::StrCat(
         "'", found.kvs(0).key(), "' was put at revision ", found.kvs(0).mod_revision(),

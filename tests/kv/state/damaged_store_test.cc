@@ -172,6 +172,12 @@ TEST_F(DamagedStoreTest, TheCheckComparesLeasesAndAlarmsWithKeys) {
             "'c' was put at revision 6 although an alarm of type 1 was raised at revision 5");
 }
 
+TEST_F(DamagedStoreTest, TheCheckOfAlarmsSurvivesAHeadThatSkipsItsOwnRevision) {
+  WriteHead({.revision = 6, .gap = {5, 7}}, store_);
+  store_.Put(Column::kPrimary, "\0alarm\1member 1"s, "6");
+  EXPECT_EQ(Check(), "the newest revision cannot be read");
+}
+
 TEST_F(DamagedStoreTest, ALoadRefusesMalformedRows) {
   constexpr Column kPrimary = Column::kPrimary;
   EXPECT_EQ(LoadWith(kPrimary, kHeadKey, std::string(17, '\1')), "malformed head of the key space");
