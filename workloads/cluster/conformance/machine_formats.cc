@@ -113,7 +113,8 @@ void DecodeCutPage(MachineScript& script) {
 
 // The fast path for puts must agree with protobuf on all bytes.
 void ParseChangedPut(MachineScript& script) {
-  std::string bytes = PutOf(script.Key(), "value", script.Between(0, 300)).SerializeAsString();
+  const int64_t lease = script.Between(0, 300);
+  std::string bytes = PutOf(script.Key(), "value", lease).SerializeAsString();
   // The key's length gets more bytes than it needs.
   if (bytes[1] > 0 && script.Chance(30)) {
     bytes[1] = static_cast<char>(bytes[1] | 0x80);

@@ -82,13 +82,14 @@ MachineWork DrawChangesWork(MachineScript& script) {
 
 MachineWork DrawCommandWork(MachineScript& script) {
   using enum CommandKind;
+  const size_t write_cap = script.Below(2000);
   const std::string command = script.OneOf(
       {kv::EncodeCommand(kTxn, script.requests.Txn(script.revision(), 2)),
        kv::EncodeCommand(kPut, PutOf(script.Key())),
        kv::EncodeCommand(kDeleteRange, script.requests.DeleteRange()),
        kv::EncodeCommand(kCompact, Numbers(script.Revision())),
        kv::EncodeCommand(kLeaseRevoke, Numbers(script.Lease())), kv::EncodeCommand(kSweep, ""),
-       DrawWriteWithPrevious(script) + kv::EncodeWriteCap(script.Below(2000))});
+       DrawWriteWithPrevious(script) + kv::EncodeWriteCap(write_cap)});
   NoteWork(script, command);
   return [&script, sent = OnBehalfOf(script.DrawLogin(), command),
           now = script.environment().clock.Wall()](kv::KvMachine& twin,
@@ -109,8 +110,8 @@ MachineWork DrawQueryWork(MachineScript& script) {
   const std::string query = DrawQueryOfRows(script);
   NoteWork(script, query);
   const bool has_ttl = query.front() == static_cast<char>(CommandKind::kLeaseTimeToLive);
-  return [&script, has_ttl, follows_cache = script.Chance(50),
-          sent = OnBehalfOf(script.DrawLogin(), query)](
+  const bool follows_cache = script.Chance(50);
+  return [&script, has_ttl, follows_cache, sent = OnBehalfOf(script.DrawLogin(), query)](
              kv::KvMachine& twin, machine::StoreTransaction& rows) -> absl::StatusOr<std::string> {
     // Counts and sizes are then derived from the changes since that view.
     if (follows_cache) RETURN_IF_ERROR(twin.Query(script.fiber(), sent, *script.old_view).status());

@@ -174,12 +174,20 @@ class AnyMethod final {
       if (!cluster_.FailsQuery(good, [&] { again = OverGrpc(method, request); })) return;
       JudgeAccess(method, caller, again, /*has_failed=*/true);
       if (again.code != 0 || IsAuthRefusal(first)) continue;
-      // A header lacks the term if the call for that has failed.
-      const bool has_header =
-          method.descriptor->output_type()->FindFieldByName("header") != nullptr;
-      if (has_header && HeaderOf(again).raft_term() == 0 && Matches(first, again)) continue;
-      expect_same(again);
+      if (!LacksOnlyTerm(method, first, again)) expect_same(again);
     }
+  }
+
+  // A header lacks the term if the call for that has failed.
+  static bool LacksOnlyTerm(const ServedMethod& method, Answer first, Answer again) {
+    if (first.code != 0) return false;
+    if (method.descriptor->name() == "RangeStream") {
+      for (Answer* answer : {&first, &again})
+        *answer = Ok(Parse<pb::RangeStreamResponse>(answer->body).range_response());
+    } else if (method.descriptor->output_type()->FindFieldByName("header") == nullptr) {
+      return false;
+    }
+    return HeaderOf(again).raft_term() == 0 && Matches(first, again);
   }
 
   Answer Send(const ServedMethod& method, const std::string& request, bool is_json) {

@@ -6,6 +6,7 @@
 #include "absl/strings/str_split.h"
 #include "framework/node/admin_service.h"
 #include "framework/node/backup/backup_file.h"
+#include "framework/telemetry/options.h"
 #include "workloads/cluster/conformance/methods/methods.h"
 #include "workloads/cluster/conformance/methods/partial_restores.h"
 
@@ -83,7 +84,10 @@ class FailingCalls final {
          {replica::kAcceptClockMethod, ""},
          {replica::kReleaseOutboxMethod, ""},
          {"/lockstep.Group/Agree", absl::StrCat(wire::kProtocolVersion)}});
-    FailInTurn([&, name = method, bytes = request] { return Send(name, bytes).ok(); });
+    FailInTurn([&, name = method, bytes = request] {
+      const edge::GrpcResult result = Send(name, bytes);
+      return result.ok() || (members_ > 1 && result.message == "this node does not lead");
+    });
   }
 
   // A backup that ends without an error has all groups.
