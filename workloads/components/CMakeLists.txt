@@ -27,6 +27,7 @@ lockstep_library(warning_trials SOURCES node/trends.cc node/warnings.cc DEPS loc
 
 lockstep_library(peer_trials SOURCES peers/membership.cc peers/snapshots.cc DEPS lockstep_node lockstep_store lockstep_trial)
 
-lockstep_library(operator_trials SOURCES peers/entry_resolution.cc peers/stray_frames.cc storage/audit_log.cc
+lockstep_library(operator_trials SOURCES peers/entry_resolution.cc peers/rivalry.cc peers/stray_frames.cc storage/audit_log.cc
+  storage/file_purge.cc
   DEPS lockstep_access lockstep_node_trials)
 lockstep_library(components_sim SOURCES run.cc DEPS lockstep_operator_trials lockstep_peer_trials lockstep_start_trials lockstep_warning_trials)

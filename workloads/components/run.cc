@@ -45,7 +45,8 @@ constexpr TrialKind kTrials[] = {
     {"components.restarts", TryRestarts},
     {"components.result_forecast", TryResultForecast, TryRehearsals},
     {"components.entry_resolution", TryEntryResolution, TryAuditLog},
-    {"components.stray_frames", TryStrayFrames},
+    {"components.stray_frames", TryStrayFrames, TryRivalry},
+    {"components.file_purge", TryFilePurge},
 };
 
 // The trials judge errors and delays exactly, so they inject all other faults themselves.

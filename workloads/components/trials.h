@@ -22,6 +22,7 @@ void TryWebSockets(const Setup& setup);
 // storage/
 void TryArchive(const Setup& setup);
 void TryAuditLog(const Setup& setup);
+void TryFilePurge(const Setup& setup);
 void TryBackupFiles(const Setup& setup);
 void TryDirectory(const Setup& setup);
 void TryS3(const Setup& setup);
@@ -32,6 +33,7 @@ void TryS3Settings(const Setup& setup);
 void TryEntryResolution(const Setup& setup);
 void TryMembership(const Setup& setup);
 void TryNodeCalls(const Setup& setup);
+void TryRivalry(const Setup& setup);
 void TrySnapshots(const Setup& setup);
 void TryStrayFrames(const Setup& setup);
 
