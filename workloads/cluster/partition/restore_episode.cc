@@ -128,6 +128,7 @@ class RestoreEpisode final {
 
   absl::Status RestoreWithFailures() {
     std::vector<machine::GroupStore*> stores;
+    stores.reserve(copies_.size());
     for (const auto& copy : copies_) stores.push_back(copy.rows);
     return replication::CheckFailedStoreCalls(
         fiber_, stores, source_.Next(), [&](const std::vector<machine::GroupStore*>& failing) {

@@ -29,6 +29,7 @@ class RepairCommands final {
     if (api_.Chance(60)) TryWrongly();
     if (api_.Chance(60)) Interrupt();
     options_.allows_missing_ranges = factor_ == 1 && backup_.empty();
+    if (!backup_.empty() && api_.Chance(50) && RepairWithFailingBackup()) return CheckRepaired();
     absl::Status status;
     const auto repair = [&] { status = Repair(options_, backup_); };
     // Each attempt gets further than the one before.
@@ -198,6 +199,28 @@ class RepairCommands final {
       };
     }
     return system::RepairPartitions(api_.fiber(), *connection_, options);
+  }
+
+  // The backup is read once to verify it, and again for each partition that needs it. If a read
+  // fails, the repair must not go on without the rest. Returns whether all reads were good.
+  bool RepairWithFailingBackup() {
+    const size_t piece_bytes = backup_.size() / 4 + 1;
+    int64_t good_reads = api_.Between(3, 10);
+    system::RepairOptions options = options_;
+    options.open_backup = [&](Fiber& fiber) {
+      return replica::BackupReader::Open(
+          fiber, [&, at = size_t{0}](Fiber&) mutable -> absl::StatusOr<std::string> {
+            if (good_reads-- == 0) return absl::UnavailableError("the bucket is gone");
+            std::string piece = backup_.substr(at, piece_bytes);
+            at += piece.size();
+            return piece;
+          });
+    };
+    const absl::Status status = Repair(options, "");
+    api_.Require(
+        good_reads < 0 ? absl::StrContains(status.message(), "the bucket is gone") : status.ok(),
+        "the error of the backup, if it has one, not " + status.ToString());
+    return status.ok();
   }
 
   void ExpectNoEffect(const system::RepairOptions& options, const std::string& backup,

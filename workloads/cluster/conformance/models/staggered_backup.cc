@@ -49,6 +49,7 @@ void StaggeredBackup::Restore(const std::vector<ranges::CoveredSpan>& spans) {
       ranges::ReconcilePartitions(script_.fiber(), suppliers, {cut_, true}, [](const std::string&) {
       }).status());
   std::vector<machine::GroupStore*> stores;
+  stores.reserve(all.size());
   for (const auto& [group, one] : all) stores.push_back(one.rows);
   script_.ExpectOk(replication::CheckFailedStoreCalls(
       script_.fiber(), stores, script_.Below(SIZE_MAX),
