@@ -19,7 +19,7 @@ run service-machine --seeds 3 --double 100
 run service-api --seeds 6 --double 100
 run kv-models --seeds 24 --double 100
 run kv-methods --seeds 12 --double 100
-run components --seeds 25 --double 100
+run components --seeds 33 --double 100
 for workload in commands hub-machine queries recall; do run "$workload" --seeds 6 --double 100; done
 for mutant in M530 M535 M540; do finds kv-models "$mutant" 24; done
 for mutant in M78 M303 M320 M324 M325 M360 M424; do finds kv-machine "$mutant"; done
