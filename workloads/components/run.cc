@@ -44,6 +44,9 @@ constexpr TrialKind kTrials[] = {
     {"components.flags", TryFlags, TryPlans},
     {"components.restarts", TryRestarts},
     {"components.result_forecast", TryResultForecast, TryRehearsals},
+    {"components.entry_resolution", TryEntryResolution, TryAuditLog},
+    {"components.stray_frames", TryStrayFrames, TryRivalry},
+    {"components.file_purge", TryFilePurge},
 };
 
 // The trials judge errors and delays exactly, so they inject all other faults themselves.
