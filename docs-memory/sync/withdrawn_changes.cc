@@ -48,6 +48,8 @@ absl::StatusOr<bool> DoDeletionsFollow(Fiber& fiber, const ReadState& state,
                                        const PushRequest& request) {
   // A live sync looks again after each refusal.
   constexpr int kReadsMax = 100;
+  // New documents that replace others are seldom of exactly their size.
+  constexpr size_t kGrowthShare = 4;
   size_t added = 0;
   size_t freed = 0;
   std::map<std::pair<uint32_t, std::string>, size_t> sizes;  // of the last queued versions
@@ -67,7 +69,8 @@ absl::StatusOr<bool> DoDeletionsFollow(Fiber& fiber, const ReadState& state,
       ASSIGN_OR_RETURN(const size_t bytes, BytesFreedBy(fiber, state, change));
       freed += bytes;
       // The hub may cut off the end of a large request.
-      if (freed >= added && change.number >= request.changes.back().number) return true;
+      if (freed + freed / kGrowthShare >= added && change.number >= request.changes.back().number)
+        return true;
     }
   }
   return false;

@@ -10,8 +10,8 @@
 
 namespace lockstep::docs {
 
-// Whether changes that are queued after the request delete as much as the queue adds up to there.
-// Suspends.
+// Whether changes that are queued after the request delete about as much as the queue adds up to
+// there. Suspends.
 absl::StatusOr<bool> DoDeletionsFollow(Fiber& fiber, const ReadState& state,
                                        const PushRequest& request);
 
