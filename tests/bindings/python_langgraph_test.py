@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import importlib
+import itertools
 import operator
 import os
 import random
@@ -84,6 +85,17 @@ def form_on(saver, on_answer=lambda: None, remembers=None):
 def answers(saver):
     """Of the current state, and then of each fork."""
     return [form_on(saver).get_state(config).values["log"] for config in (thread("t"), *saver.forks(thread("t")))]
+
+
+def quiz_on(saver, on_answer=lambda: None, is_nested=False):
+    """Its node asks three times."""
+    builder = StateGraph(State).add_node("ask", lambda _: {"log": [(interrupt(1), on_answer())[0], interrupt(2), interrupt(3)]})
+    builder.add_edge(START, "ask")
+    return (StateGraph(State).add_node("quiz", builder.compile()).add_edge(START, "quiz") if is_nested else builder).compile(saver)
+
+
+def lost_answers(saver, id="t"):
+    return [sorted(fork["configurable"]["answers"]) for fork in saver.forks(thread(id))]
 
 
 def released(test, name, commit="2e5853f0", helpers=("_records",)):
@@ -276,6 +288,45 @@ class Saver(StoreCase):
             saver.dismiss_fork(*saver.forks(thread("t")))
             saver.prune(["t"])
             self.assertEqual([saver.forks(thread("t")), len(list(saver.list(thread("t"))))], [[], 2])
+
+    def test_simultaneous_answers_to_a_node_that_asks_again_are_reported(self):
+        for is_nested, durability in itertools.product((False, True), ("async", "exit")):
+            saver = LockstepSaver(self.store, f"{durability}{is_nested}")
+            graph = quiz_on(saver, threading.Barrier(2).wait, is_nested)
+            graph.invoke({"log": []}, thread("t"))
+            with ThreadPoolExecutor(2) as pool, warnings.catch_warnings():
+                warnings.simplefilter("ignore", LockstepWarning)
+                list(pool.map(lambda text: graph.invoke(Command(resume=text), thread("t"), durability=durability), "ab"))
+            with self.assertWarnsRegex(LockstepWarning, "has forked"):
+                finish(quiz_on(saver, is_nested=is_nested), thread("t"))
+            saver.prune(["t"])
+            saver.copy_thread("t", "copy")
+            self.assertEqual([lost_answers(saver), lost_answers(saver, "copy")], [[["a", "b"]]] * 2)
+            saver.dismiss_fork(*saver.forks(thread("t")))
+            self.assertEqual(saver.forks(thread("t")), [])
+            saver.prune(["t"])
+            self.assertEqual(self.store[f"{durability}{is_nested}"].count_documents({"thread": "t", "kind": "answer"}), 0)
+
+    def test_an_answer_that_time_travel_replaces_is_not_reported(self):
+        saver = LockstepSaver(self.store)
+        graph = quiz_on(saver, is_nested=True)
+        graph.invoke({"log": []}, thread("t"))
+        finish(graph, thread("t"))
+        graph.invoke(Command(resume="x"), graph.get_state(thread("t"), subgraphs=True).tasks[0].state.config)
+        graph.invoke(Command(resume="y"), thread("t"))
+        self.assertEqual([graph.invoke(Command(resume="z"), thread("t"))["log"], saver.forks(thread("t"))], [["x", "y", "z"], []])
+
+    def test_an_answer_that_a_new_turn_overtakes_is_reported(self):
+        saver = LockstepSaver(self.store)
+
+        def new_turn():
+            with ThreadPoolExecutor() as pool:
+                pool.submit(quiz_on(saver).invoke, {"log": []}, thread("t")).result()
+        new_turn()
+        quiz_on(saver, new_turn).invoke(Command(resume="a"), thread("t"))
+        with self.assertWarnsRegex(LockstepWarning, "has forked"):
+            saver.get_tuple(thread("t"))
+        self.assertEqual(lost_answers(saver), [["a"]])
 
     def test_parallel_and_replayed_subgraphs_are_not_forks(self):
         for remembers in None, True:
@@ -630,6 +681,54 @@ class Devices(StoreCase):
             here.prune(["t"])
             self.sync(self.laptop, self.phone)
             self.assertEqual(answers(there), expected)
+
+    def test_answers_of_two_stores_to_a_node_that_asks_again_are_reported(self):
+        for at, (texts, expected) in enumerate([("a", [["a", "b"]]), ("axy", [["a", "b"]]), ("b", [])]):
+            here, there = (LockstepSaver(store, f"case{at}") for store in (self.laptop, self.phone))
+            quiz_on(here).invoke({"log": []}, thread("t"))
+            self.sync(self.laptop, self.phone)
+            for saver, text in [*((here, text) for text in texts), (there, "b")]:
+                quiz_on(saver).invoke(Command(resume=text), thread("t"))
+            self.sync(self.laptop, self.phone, self.laptop)
+            for saver in here, there:
+                with self.assertWarnsRegex(LockstepWarning, "has forked") if expected else contextlib.nullcontext():
+                    saver.get_tuple(thread("t"))
+                self.assertEqual(lost_answers(saver), expected)
+
+    def test_updates_and_large_answers_of_two_stores_at_a_waiting_node_are_reported(self):
+        cases = [(lambda text: Command(update={"note": text}), r"^\[\[\[\['note', 'a'\]\], \[\['note', 'b'\]\]\]\]$"),
+                 (lambda text: Command(resume=text * 20_000), r"^\[\['<200\d\d bytes[^>]*>', '<200\d\d bytes[^>]*>'\]\]$")]
+        for at, (command, expected) in enumerate(cases):
+            here, there = (LockstepSaver(store, f"case{at}") for store in (self.laptop, self.phone))
+            quiz_on(here).invoke({"log": []}, thread("t"))
+            self.sync(self.laptop, self.phone)
+            for saver, text in (here, "a"), (there, "b"):
+                quiz_on(saver).invoke(command(text), thread("t"))
+            self.sync(self.laptop, self.phone, self.laptop)
+            self.assertRegex(str(lost_answers(here)), expected)
+
+    def test_an_answer_beside_a_new_turn_is_reported_unless_the_turn_saw_it(self):
+        cases = itertools.product((form_on, quiz_on), ("async", "exit"), ("saw", "missed", "pruned"))
+        for at, (graph, durability, case) in enumerate(cases):
+            here, there = (LockstepSaver(store, f"case{at}") for store in (self.laptop, self.phone))
+            graph(here).invoke({"log": []}, thread("t"), durability=durability)
+            self.sync(self.laptop, self.phone)
+            graph(here).invoke(Command(resume="a"), thread("t"), durability=durability)
+            if case == "saw":
+                self.sync(self.laptop, self.phone)
+            graph(there).invoke({"log": []}, thread("t"), durability=durability)
+            if case == "pruned":
+                there.prune(["t"])
+            self.sync(self.laptop, self.phone, self.laptop)
+            # With "exit", LangGraph keeps a subgraph's answer only in that subgraph's state.
+            expected = [] if case == "saw" else [[]] if (graph, durability) == (form_on, "exit") else [["a"]]
+            for saver in here, there:
+                with self.assertWarnsRegex(LockstepWarning, "has forked") if expected else contextlib.nullcontext():
+                    saver.get_tuple(thread("t"))
+                saver.prune(["t"])
+                self.assertEqual(lost_answers(saver), expected, (graph, durability, case))
+            if graph is form_on and case == "missed":
+                self.assertEqual(graph(here).get_state(*here.forks(thread("t")), subgraphs=True).tasks[0].state.values["log"], ["a"])
 
     def test_an_edit_beside_an_offline_turn_is_a_fork(self):
         for order in 1, -1:

@@ -3,6 +3,7 @@
 import threading
 from typing import NamedTuple
 
+from ._answers import Answers
 from ._connection import Document
 from ._forks import forks_among, is_shared
 from ._order import newest_first, order_after, order_of
@@ -24,6 +25,7 @@ class _Head(NamedTuple):
     top: str  # the highest position
     forks: list[str]  # not yet reported
     nested: tuple[str, str] = "", ""  # order and id of the newest checkpoint that was put into a subgraph since `order` was read
+    answers: int = 0  # counted like the checkpoints, in the outermost graph
 
 
 def _scope(thread: str, ns: str) -> Document:
@@ -38,8 +40,9 @@ def _by_namespace(outline: list[Document]) -> dict[str, list[Document]]:
 
 
 class Heads:
-    def __init__(self, records: Records) -> None:
+    def __init__(self, records: Records, answers: Answers) -> None:
         self._records = records
+        self._answers = answers
         self._collection = records.collection
         self._lock = threading.Lock()  # parallel tasks update one head
         self._heads: dict[tuple[str, str], _Head] = {}  # by thread and namespace
@@ -48,7 +51,7 @@ class Heads:
 
     def outline(self, thread: str, ns: str) -> list[Document]:
         """The checkpoints of a subgraph, or for "" those of the whole thread. The newest comes first."""
-        fields = [*_ORDER_FIELDS, "key", "writer", "afterLatest", "left", "caller", "dismissed"]
+        fields = [*_ORDER_FIELDS, "key", "writer", "afterLatest", "left", "caller", "dismissed", "saw", "saver"]
         return newest_first(self._collection.find(_scope(thread, ns), fields, with_meta=True).to_list())
 
     def history(self, scope: Document, id: str | None, before: str | None, limit: int) -> list[Document]:
@@ -90,6 +93,9 @@ class Heads:
         top = self._collection.find_one({"thread": thread, "kind": "checkpoint", "ns": ns}, ["position"], sort={"position": -1})
         return str(top["position"]) if top else ""
 
+    def _counts(self, thread: str, ns: str) -> tuple[int, int]:
+        return self._collection.count_documents(_scope(thread, ns)), 0 if ns else self._answers.count(thread)
+
     def _head(self, thread: str, ns: str, by_id: bool = False) -> _Head | None:
         """Only counting shows that a checkpoint has arrived in a subgraph, or with a lower position.
 
@@ -98,14 +104,16 @@ class Heads:
         head, top = self._heads.get((thread, ns)), self._top(thread, ns)
         if head and head.top == top and self._records.has(thread, digest("checkpoint", ns, head.id)):
             counts = not by_id or self._has_writes({"thread": thread, "ns": ns, "id": head.id})
-            if not counts or head.checkpoints == self._collection.count_documents(_scope(thread, ns)):
+            if not counts or (head.checkpoints, head.answers) == self._counts(thread, ns):
                 return head
         self._heads.pop((thread, ns), None)
         outline = self.outline(thread, ns) if top else []
         if ns not in (outlines := _by_namespace(outline)):
             return None
+        answers = [] if ns else self._answers.find(thread)
         forks = [] if ns else [fork["id"] for fork in self.forks(outlines)]
-        return self._remember(thread, ns, _Head(outlines[ns][0]["id"], outline[0]["order"], len(outline), top, forks))
+        forks += [id for id in self._answers.lost(thread, outline, answers) if id not in forks] if answers else []
+        return self._remember(thread, ns, _Head(outlines[ns][0]["id"], outline[0]["order"], len(outline), top, forks, answers=len(answers)))
 
     def _remember(self, thread: str, ns: str, head: _Head) -> _Head:
         if len(self._heads) >= _REMEMBERED_MAX:
@@ -113,9 +121,11 @@ class Heads:
         self._heads[thread, ns] = head
         return head
 
-    def refresh(self, thread: str) -> None:
-        """For a write to a subgraph that no read of the outermost graph precedes."""
-        self._head(thread, "")
+    def refresh(self, thread: str, outermost: str | None) -> None:
+        """For a write to a subgraph that no read of the outermost graph precedes. `outermost` is that graph's checkpoint."""
+        head = self._head(thread, "")
+        if head and outermost:
+            self._take(thread, "", outermost, head.id)
 
     def _take(self, thread: str, ns: str, id: str | None, latest: str | None) -> None:
         with self._lock:
@@ -128,10 +138,12 @@ class Heads:
         head = self._head(thread, ns, by_id=bool(id))
         latest = head.id if head else None
         self._take(thread, ns, id or latest, latest)
+        if latest and not ns:
+            self._answers.read(thread, latest)
         if not id and head and head.forks:
             self._heads[thread, ns] = head._replace(forks=[])
-            warn(f"the thread {thread!r} has forked: its current state lacks the turns up to the checkpoint {', '.join(head.forks)}; "
-                 "see LockstepSaver.forks")
+            warn(f"the thread {thread!r} has forked: its current state lacks turns or answers up to the checkpoint "
+                 f"{', '.join(head.forks)}; see LockstepSaver.forks")
         record = self._records.get(thread, digest("checkpoint", ns, id or latest))
         return record if record or id or not head else self.read(thread, ns, None)  # it was pruned just now
 
@@ -168,14 +180,20 @@ class Heads:
         stored = self._records.get(thread, digest("checkpoint", ns, id))
         return order_of(stored) if stored else order_after(max(orders), id)
 
+    def answered(self, answer: Document) -> None:
+        thread, is_suspect = answer["thread"], self._answers.may_be_lost(answer)
+        with self._lock:
+            if root := self._heads.get((thread, "")):
+                self._heads[thread, ""] = root._replace(answers=_STALE if is_suspect else root.answers + 1)
+
     def wrote(self, record: Document, id: str) -> None:
-        thread, ns = record["thread"], record["ns"]
+        thread, ns, is_suspect = record["thread"], record["ns"], self._answers.may_be_lost(record)
         self._take(thread, ns, id, id)
         with self._lock:
             head = self._heads.get((thread, ns)) or _Head("", "", 0, "", [])
             is_in_line = head.id == (record["parent"] or "")
             if head.id or is_in_line:
-                count, top = head.checkpoints + 1 if is_in_line else _STALE, max(head.top, record["position"])
+                count, top = head.checkpoints + 1 if is_in_line and not is_suspect else _STALE, max(head.top, record["position"])
                 self._remember(thread, ns, head._replace(id=id, order=max(head.order, order_of(record)), checkpoints=count, top=top))
             if ns and (root := self._heads.get((thread, ""))):
                 self._heads[thread, ""] = root._replace(checkpoints=root.checkpoints + 1 if is_in_line else _STALE,

@@ -359,6 +359,79 @@ test("the answer that a subgraph did not end with is a fork", async (t) => {
   }
 });
 
+/** Its node asks three times. */
+function quizOn(checkpointer, onAnswer = () => {}) {
+  const ask = async () => ({ log: [(await Promise.all([lg.interrupt(1), onAnswer()]))[0], lg.interrupt(2), lg.interrupt(3)] });
+  return new lg.StateGraph(Log).addNode("ask", ask).addEdge(lg.START, "ask").compile({ checkpointer });
+}
+const lostAnswers = async (saver) => (await saver.forks(chat)).map(({ configurable }) => configurable.answers.sort());
+
+async function warnsOfFork(saver) {
+  await new Promise(setImmediate);
+  const messages = [];
+  const listener = ({ message }) => messages.push(message);
+  process.on("warning", listener);
+  await saver.getTuple(chat);
+  await new Promise(setImmediate);
+  process.off("warning", listener);
+  return /"t" has forked/.test(messages.join());
+}
+
+test("simultaneous answers to a node that asks again are reported", async (t) => {
+  for (const durability of ["async", "exit"]) {
+    const saver = new LockstepSaver(await fresh(t));
+    const graph = quizOn(saver, meeting());
+    await graph.invoke({ log: [] }, chat);
+    await Promise.all(["a", "b"].map((resume) => graph.invoke(new lg.Command({ resume }), { ...chat, durability })));
+    assert.ok(await warnsOfFork(saver));
+    await finish(quizOn(saver), chat);
+    assert.deepEqual(await lostAnswers(saver), [["a", "b"]]);
+    await saver.dismissFork((await saver.forks(chat))[0]);
+    assert.deepEqual(await saver.forks(chat), []);
+  }
+});
+
+test("simultaneous updates at a waiting node are reported", async (t) => {
+  const store = await fresh(t);
+  const [one, other] = [new LockstepSaver(store), new LockstepSaver(store)];
+  await quizOn(one).invoke({ log: [] }, chat);
+  const meet = meeting();
+  const update = (saver, text) => quizOn(saver, meet).invoke(new lg.Command({ resume: "same", update: { log: [text] } }), { ...chat, durability: "exit" });
+  await Promise.all([update(one, "a"), update(other, "b")]);
+  assert.deepEqual(await lostAnswers(one), [[[["log", ["a"]]], [["log", ["b"]]]]]);
+});
+
+test("an answer that another store's answer or turn missed is reported", async (t) => {
+  const [turn, reply] = [() => ({ log: [] }), (resume) => () => new lg.Command({ resume })];
+  const cases = [
+    [quizOn, reply("b"), [["a", "b"]]],
+    [quizOn, reply("a"), []],
+    [quizOn, reply("b".repeat(20_000)), [[`<20002 bytes with the SHA-256 ${createHash("sha256").update(`"${"b".repeat(20_000)}"`).digest("hex")}>`, "a"]]],
+    [quizOn, turn, [["a"]]],
+    [formOn, turn, [["a"]]],
+    [quizOn, turn, [], "saw"],
+    [formOn, turn, [], "saw"],
+  ];
+  for (const durability of ["async", "exit"]) {
+    for (const [at, [graph, input, expected, saw]] of cases.entries()) {
+      const [stores, config] = [[await fresh(t), await fresh(t)], { ...chat, durability }];
+      const exchange = async () => {
+        for (const store of [...stores, stores[0]]) await sync(store, `missed-${durability}-${at}`);
+      };
+      const [here, there] = stores.map((store) => new LockstepSaver(store));
+      await graph(here).invoke(turn(), config);
+      await exchange();
+      await graph(here).invoke(reply("a")(), config);
+      if (saw) await exchange();
+      await graph(there).invoke(input(), config);
+      await exchange();
+      // With "exit", LangGraph keeps a subgraph's answer only in that subgraph's state.
+      const lost = graph === formOn && durability === "exit" ? expected.map(() => []) : expected;
+      for (const saver of [here, there]) assert.deepEqual([at, await warnsOfFork(saver), await lostAnswers(saver)], [at, lost.length > 0, lost]);
+    }
+  }
+});
+
 test("parallel and replayed subgraphs are not forks", async (t) => {
   for (const remembers of [undefined, true]) {
     const [saver, meet] = [new LockstepSaver(await fresh(t)), meeting()];

@@ -1,6 +1,7 @@
 // Finds the latest checkpoint of a thread, places new ones after it, and reports forks. python/lockstep_docs/_heads.py does the same.
 import type { Document } from "bson";
 import { digest, type Records } from "../records.js";
+import type { Answers } from "./answers.js";
 import { forksAmong, groupedBy, isShared } from "./forks.js";
 import { newestFirst, orderAfter, orderOf } from "./order.js";
 
@@ -15,6 +16,8 @@ interface Head {
   /** While this count and the highest position, `top`, hold, no checkpoint has come or gone. */
   checkpoints: number;
   top: string;
+  /** Counted like the checkpoints, in the outermost graph. */
+  answers: number;
   /** Not yet reported. */
   forks: string[];
   /** The newest checkpoint that was put into a subgraph since `order` was read. */
@@ -30,12 +33,15 @@ export class Heads {
   /** By thread, namespace and id: the latest checkpoint when this one was read or put. To continue another one is time travel. */
   private latestThen = new Map<string, string | null>();
 
-  constructor(private readonly records: Records) {}
+  constructor(
+    private readonly records: Records,
+    private readonly answers: Answers,
+  ) {}
 
   /** The checkpoints of a subgraph, or for "" those of the whole thread. The newest comes first. */
   async outline(thread: string, ns: string): Promise<Document[]> {
-    const [collection, projection] = [await this.records.collection(), { ...ORDER_FIELDS, writer: 1, afterLatest: 1, left: 1, caller: 1, dismissed: 1 }];
-    return newestFirst(await collection.find(scopeOf(thread, ns), { projection, withMeta: true }).toArray());
+    const projection = { ...ORDER_FIELDS, writer: 1, afterLatest: 1, left: 1, caller: 1, dismissed: 1, saw: 1, saver: 1 };
+    return newestFirst(await (await this.records.collection()).find(scopeOf(thread, ns), { projection, withMeta: true }).toArray());
   }
 
   /** Outlines of the checkpoints in `scope`, the newest first. More than `limit` may come back, and 0 means all. */
@@ -81,17 +87,18 @@ export class Heads {
    */
   private async head(thread: string, ns: string, byId = false): Promise<Head | undefined> {
     const [collection, place, top] = [await this.records.collection(), digest(thread, ns), await this.top(thread, ns)];
-    const known = this.heads.get(place);
+    const [known, countAnswers] = [this.heads.get(place), () => (ns ? 0 : this.answers.count(thread))];
     if (known?.top === top && (await this.records.hasAll([digest(thread, digest("checkpoint", ns, known.id))]))) {
       const counts = !byId || (await this.hasWrites({ thread, ns, id: known.id }));
-      if (!counts || known.checkpoints === (await collection.countDocuments(scopeOf(thread, ns)))) return known;
+      if (!counts || (known.checkpoints === (await collection.countDocuments(scopeOf(thread, ns))) && known.answers === (await countAnswers()))) return known;
     }
     this.heads.delete(place);
     const outline = top ? await this.outline(thread, ns) : [];
     const latest = outline.find((one) => one.ns === ns);
     if (!latest) return undefined;
-    const forks = ns ? [] : (await this.forks(outline)).map(({ id }) => id);
-    return this.remember(place, { id: latest.id, order: outline[0].order, checkpoints: outline.length, top, forks });
+    const answers = await countAnswers();
+    const forks = ns ? [] : [...new Set([...(await this.forks(outline)).map(({ id }) => id), ...(await this.answers.lost(thread, outline)).keys()])];
+    return this.remember(place, { id: latest.id, order: outline[0].order, checkpoints: outline.length, top, answers, forks });
   }
 
   private remember(place: string, head: Head): Head {
@@ -100,9 +107,10 @@ export class Heads {
     return head;
   }
 
-  /** For a write to a subgraph that no read of the outermost graph precedes. */
-  async refresh(thread: string): Promise<void> {
-    await this.head(thread, "");
+  /** For a write to a subgraph that no read of the outermost graph precedes. `outermost` is that graph's checkpoint. */
+  async refresh(thread: string, outermost?: string): Promise<void> {
+    const head = await this.head(thread, "");
+    if (head && outermost) this.take(thread, "", outermost, head.id);
   }
 
   private take(thread: string, ns: string, id: string | null, latest: string | null): void {
@@ -115,9 +123,10 @@ export class Heads {
     const head = await this.head(thread, ns, Boolean(id));
     const latest = head?.id ?? null;
     this.take(thread, ns, id ?? latest, latest);
+    if (latest && !ns) await this.answers.read(thread, latest);
     if (!id && head?.forks.length) {
       const ids = head.forks.splice(0).join(", ");
-      const message = `the thread "${thread}" has forked: its current state lacks the turns up to the checkpoint ${ids}; see LockstepSaver.forks`;
+      const message = `the thread "${thread}" has forked: its current state lacks turns or answers up to the checkpoint ${ids}; see LockstepSaver.forks`;
       process.emitWarning(message, "LockstepWarning");
     }
     const record = await this.records.get(thread, digest("checkpoint", ns, id ?? latest));
@@ -156,11 +165,18 @@ export class Heads {
     return stored ? orderOf(stored) : orderAfter(earlier, id);
   }
 
+  /** Follows the write of an answer, and `wrote`. */
+  async check(record: Document): Promise<void> {
+    const isSuspect = await this.answers.mayBeLost(record);
+    const root = this.heads.get(digest(record.thread, ""));
+    if (root) root.answers = isSuspect ? STALE : root.answers + Number(record.kind === "answer");
+  }
+
   wrote(record: Document, id: string): void {
     const { thread, ns, parent, position } = record;
     this.take(thread, ns, id, id);
     const [place, order] = [digest(thread, ns), orderOf(record)];
-    const head = this.heads.get(place) ?? { id: "", order: "", checkpoints: 0, top: "", forks: [] };
+    const head = this.heads.get(place) ?? { id: "", order: "", checkpoints: 0, top: "", answers: 0, forks: [] };
     const isInLine = head.id === (parent ?? "");
     const counted = ({ checkpoints }: Head) => (isInLine ? checkpoints + 1 : STALE);
     if (head.id || isInLine) this.remember(place, { ...head, id, order: highest(head.order, order), checkpoints: counted(head), top: highest(head.top, position) });

@@ -11,6 +11,7 @@ import { Pieces } from "../pieces.js";
 import { digest, ignorePruned, ignoreUnreadable, incomplete, Records } from "../records.js";
 import { BLOCKS, PIECES, Releases } from "../releases.js";
 import type { Store } from "../store.js";
+import { Answers } from "./answers.js";
 import { callerOf, isShared, writerOf } from "./forks.js";
 import { Heads } from "./heads.js";
 import { layoutOf, repeatsBase } from "./layouts.js";
@@ -40,6 +41,7 @@ interface Put {
 }
 
 const THREADS_MAX = 100_000;
+const NO_TASK = "00000000-0000-0000-0000-000000000000";
 const MAINTENANCE_MS = 1000;
 const INLINE_VALUE_BYTES = 256;
 const INLINE_TOTAL_BYTES = 64 << 10;
@@ -75,7 +77,10 @@ export class LockstepSaver extends BaseCheckpointSaver {
   private readonly pieces: Pieces;
   private readonly blocks: Blocks;
   private readonly releases: Releases;
+  private readonly answers: Answers;
   private readonly heads: Heads;
+  /** By thread, namespace and id: the checkpoints that were read in subgraphs. */
+  private readonly resumable = new Set<string>();
   private readonly layout?: number;
 
   constructor(store: Store, { collection = "checkpoints", serde, offlineGraceMs = 30 * 86_400_000, layout }: LockstepSaverOptions = {}) {
@@ -87,7 +92,8 @@ export class LockstepSaver extends BaseCheckpointSaver {
     this.pieces = new Pieces(this.records);
     this.blocks = new Blocks(this.records);
     this.releases = new Releases(this.records, offlineGraceMs / 1000, this.pieces, this.blocks);
-    this.heads = new Heads(this.records);
+    this.answers = new Answers(this.records, (record) => this.load(record), (value) => this.serde.dumpsTyped(value));
+    this.heads = new Heads(this.records, this.answers);
   }
 
   /** The random fraction keeps the values of two branches of a thread apart, also if two stores wrote them. */
@@ -120,7 +126,7 @@ export class LockstepSaver extends BaseCheckpointSaver {
       { payload: refusal(3), state: null, metadata: refusal(3), channels: ANCHOR_CHANNELS, body: state, about, entries: values },
     ][layout - 1];
     const record: Document = { thread, kind: "checkpoint", ns, position, key, parent, values: [], metadata: about, reads: 3, ...content };
-    if (ns && metadata?.source === "update") await this.heads.refresh(thread);
+    if (ns && metadata?.source === "update") await this.heads.refresh(thread, metadata.parents?.[""]);
     const continues = parent ? isAfterLatest || (await this.records.get(thread, digest("checkpoint", ns, parent))) : metadata?.parents?.[""];
     const order = await this.heads.nextOrder(thread, ns, position, Boolean(continues));
     // Older packages take the position for the id.
@@ -129,9 +135,32 @@ export class LockstepSaver extends BaseCheckpointSaver {
     if (isAfterLatest && !isCopy) record.afterLatest = true;
     else if (continues) record.left = await this.heads.leftBy(thread, ns, parent, isCopy);
     if (isShared(ns)) record.caller = callerOf(metadata?.parents?.[""], config.configurable?.__pregel_task_id);
-    await this.blocks.write(thread, put.large, [...put.records, record], [], !this.hasExpiry);
+    if (!ns) this.answers.stamp(record, metadata?.source);
+    const [outermost, answers] = [metadata?.parents?.[""], [] as Document[]];
+    if (parent && outermost && this.resumable.has(digest(thread, ns, parent)) && metadata.source !== "input") {
+      const isNew = this.heads.isAfterLatest(thread, "", outermost) && !(await this.records.get(thread, key));
+      if (isNew) answers.push(this.answers.record(thread, outermost, ns, parent, position));
+    }
+    await this.blocks.write(thread, put.large, [...put.records, record], answers, !this.hasExpiry);
     this.heads.wrote(record, position);
+    for (const one of [record, ...answers]) await this.heads.check(one);
     return configOf(thread, ns, position);
+  }
+
+  private async newAnswers(config: Config, task: string, writes: Map<number, graph.PendingWrite>): Promise<Document[]> {
+    const { thread, ns, id } = placeOf(config);
+    const outermost = ns ? config.configurable?.checkpoint_map?.[""] : id;
+    // Time travel answers again on purpose.
+    if (!(id && outermost && this.heads.isAfterLatest(thread, ns, id) && this.heads.isAfterLatest(thread, "", outermost))) return [];
+    if (task === NO_TASK) {
+      // A Command's update and goto also stay pending while the step waits.
+      const update = [...writes].flatMap(([index, write]) => (index >= 0 ? [write] : []));
+      return update.length ? this.answers.create(thread, outermost, ns, id, this.answers.seenAt(thread, outermost), update) : [];
+    }
+    const given = writes.get(WRITES_IDX_MAP.__resume__)?.[1]; // the task's answers so far
+    // Answers that are given by id are first written with the interrupt's id, which has no dash, as their task.
+    if (!task.includes("-") || !Array.isArray(given) || !given.length) return [];
+    return this.answers.create(thread, outermost, ns, id, [task, given.length], given.at(-1));
   }
 
   private async layoutAfter(thread: string, ns: string, parent: string | null): Promise<number> {
@@ -207,7 +236,7 @@ export class LockstepSaver extends BaseCheckpointSaver {
     const { thread, ns, id } = placeOf(config);
     const position = idOf("checkpoint_id", id);
     const byIndex = new Map(writes.map((write, at) => [Object.hasOwn(WRITES_IDX_MAP, write[0]) ? WRITES_IDX_MAP[write[0]] : at, write]));
-    const records = await Promise.all([...byIndex].map(async ([index, [channel, value]]) => {
+    const writing = Promise.all([...byIndex].map(async ([index, [channel, value]]) => {
       const key = digest("write", ns, position, task, index);
       const [type, data] = await this.serde.dumpsTyped(value);
       const content = data.length > INLINE_WRITE_BYTES && (this.layout ?? (await layoutOf(this.records, thread, ns, data))) === 3
@@ -215,11 +244,14 @@ export class LockstepSaver extends BaseCheckpointSaver {
         : { payload: await this.records.pack(thread, key, [type, data]), entries: null };
       return { thread, kind: "write", ns, position, key, task, path, index, count: byIndex.size, channel, ...content };
     }));
+    const [records, answers] = await Promise.all([writing, this.newAnswers(config, task, byIndex)]);
     if (await this.isGone(thread, ns, position)) return this.pieces.deleteStrayChunks(thread);
     const large = records.flatMap(({ entries }) => entries ?? []);
     if (large.length) await this.maintain();
     // Errors and interrupts have negative indexes and replace earlier ones. Of a task's results, the first stay.
-    await this.blocks.write(thread, large, records.filter(({ index }) => index < 0), records.filter(({ index }) => index >= 0), !this.hasExpiry);
+    const ifAbsent = [...records.filter(({ index }) => index >= 0), ...answers];
+    await this.blocks.write(thread, large, records.filter(({ index }) => index < 0), ifAbsent, !this.hasExpiry);
+    for (const answer of answers) await this.heads.check(answer);
   }
 
   async getTuple(config: Config): Promise<graph.CheckpointTuple | undefined> {
@@ -228,6 +260,8 @@ export class LockstepSaver extends BaseCheckpointSaver {
     const record = await this.heads.read(thread, ns, id);
     await this.beginRun(thread, ns); // every run begins with this call
     if (!record) return undefined;
+    if (this.resumable.size >= THREADS_MAX) this.resumable.clear();
+    if (ns) this.resumable.add(digest(thread, ns, record.id ?? record.position));
     const tuple = await this.tupleOf(record).catch(ignorePruned);
     return tuple || id ? tuple : (await this.list(configOf(thread, ns, "")).next()).value;
   }
@@ -276,19 +310,30 @@ export class LockstepSaver extends BaseCheckpointSaver {
   /**
    * The branches that lost because two runs continued the thread at once, the newest first. Pass one to graph.getState.
    * They include those of subgraphs, whose configs have a checkpoint_ns.
+   * After them come the checkpoints at which an answer to interrupt() was lost. Their configs have `answers`.
    */
   async forks(config: Config): Promise<Config[]> {
     const { thread, ns } = placeOf(config);
-    const forks = await this.heads.forks(await this.heads.outline(thread, ""));
-    return forks.filter((fork) => !ns || `${fork.ns}|`.startsWith(`${ns}|`)).map((fork) => configOf(thread, fork.ns, fork.id));
+    const outline = await this.heads.outline(thread, "");
+    const forks = (await this.heads.forks(outline)).filter((fork) => !ns || `${fork.ns}|`.startsWith(`${ns}|`));
+    const configs = new Map(forks.map((fork) => [digest(fork.ns, fork.id), configOf(thread, fork.ns, fork.id)]));
+    for (const [id, lost] of ns ? [] : [...(await this.answers.lost(thread, outline))].sort(([a], [b]) => (a < b ? 1 : -1))) {
+      configs.set(digest("", id), { configurable: { ...configOf(thread, "", id).configurable, answers: await this.answers.values(thread, lost) } });
+    }
+    return [...configs.values()];
   }
 
   /** Takes a result of `forks`. The branch is no longer reported. */
   async dismissFork(config: Config): Promise<void> {
     const { thread, ns, id } = placeOf(config);
-    const fork = (await this.heads.outline(thread, ns)).find((one) => one.ns === ns && one.id === id);
+    const [collection, outline] = [await this.records.collection(), await this.heads.outline(thread, ns)];
+    const lost = !ns && id && (await this.answers.lost(thread, outline)).get(id);
+    if (lost) {
+      for (const { _id } of lost) await collection.updateOne({ _id }, { $set: { dismissed: true } }, { bookkeeping: true });
+      if (!(await this.heads.forks(outline)).some((one) => one.id === id)) return;
+    }
+    const fork = outline.find((one) => one.ns === ns && one.id === id);
     if (!fork) throw new TypeError(`the thread "${thread}" has no checkpoint "${id}"; pass a config that forks returned`);
-    const collection = await this.records.collection();
     await collection.updateOne({ _id: fork._id }, { $set: { dismissed: true, writer: writerOf(fork) } }, { bookkeeping: true });
   }
 

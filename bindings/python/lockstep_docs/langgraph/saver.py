@@ -17,6 +17,7 @@ from langgraph.checkpoint.base import (WRITES_IDX_MAP, BaseCheckpointSaver, Chan
                                        CheckpointTuple, get_checkpoint_metadata)
 from langgraph.checkpoint.serde.base import SerializerProtocol
 
+from .._answers import Answers
 from .._blocks import ANCHOR_CHANNELS, Blocks
 from .._connection import Document
 from .._forks import caller_of, forks_among, is_shared, writer_of
@@ -33,6 +34,7 @@ from ..errors import LockstepError
 from ..store import Store
 
 _THREADS_MAX = 100_000
+_NO_TASK = "00000000-0000-0000-0000-000000000000"
 _MAINTENANCE_SECONDS = 1
 _INLINE_VALUE_BYTES = 256
 _INLINE_TOTAL_BYTES = 64 << 10
@@ -81,7 +83,9 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         self._pieces = Pieces(self._records)
         self._blocks = Blocks(self._records)
         self._releases = Releases(self._records, offline_grace.total_seconds(), self._pieces, self._blocks)
-        self._heads = Heads(self._records)
+        self._answers = Answers(self._records, self._load, lambda value: self.serde.dumps_typed(value))
+        self._heads = Heads(self._records, self._answers)
+        self._resumable: set[tuple[str, str, str]] = set()  # thread, namespace and id of the checkpoints that were read in subgraphs
         self._maintain_at = 0.0
         self._has_expiry = self._records.has_expiry()
         self._runs: dict[tuple[str, str], str] = {}  # by thread and namespace: a part of the keys of the current run's values
@@ -158,8 +162,9 @@ class LockstepSaver(BaseCheckpointSaver[str]):
             new_versions: ChannelVersions) -> RunnableConfig:
         thread, ns, parent = _place(config)
         key, metadata = digest("checkpoint", ns, checkpoint["id"]), get_checkpoint_metadata(config, metadata)
+        outermost = (metadata.get("parents") or {}).get("")
         # The first checkpoint of a subgraph builds on that of the outermost graph.
-        if self._is_gone(thread, ns, parent) if parent else self._is_gone(thread, "", (metadata.get("parents") or {}).get("")):
+        if self._is_gone(thread, ns, parent) if parent else self._is_gone(thread, "", outermost):
             self._drop(thread, ns, checkpoint["id"])
             return _config(thread, ns, checkpoint["id"])
         if time.monotonic() >= self._maintain_at:
@@ -169,7 +174,7 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         records: List[Document] = []
         id, earlier = checkpoint["id"], self._records.get(thread, digest("checkpoint", ns, parent)) or {}
         if ns and metadata.get("source") == "update":
-            self._heads.refresh(thread)
+            self._heads.refresh(thread, outermost)
         is_after_latest = self._heads.is_after_latest(thread, ns, parent)
         continues = bool(earlier or (is_after_latest if parent else metadata.get("parents")))
         order = self._heads.next_order(thread, ns, id, continues)
@@ -195,11 +200,35 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         elif continues:
             record["left"] = self._heads.left_by(thread, ns, parent, is_copy)
         if is_shared(ns):
-            record["caller"] = caller_of((metadata.get("parents") or {}).get(""), config["configurable"].get("__pregel_task_id"))
+            record["caller"] = caller_of(outermost, config["configurable"].get("__pregel_task_id"))
+        if not ns:
+            self._answers.stamp(record, metadata.get("source"))
+        answers = []
+        if parent and (thread, ns, parent) in self._resumable and metadata.get("source") != "input":
+            if outermost and self._heads.is_after_latest(thread, "", outermost) and not self._records.has(thread, key):
+                answers.append(self._answers.record(thread, outermost, ns, parent, id))
         large = [entry for entry in record.get("entries", ()) if len(entry.get("data", b"")) > _inline_bytes(checkpoint)]
-        self._blocks.write(thread, large, [*records, record], [], not self._has_expiry)
+        self._blocks.write(thread, large, [*records, record], answers, not self._has_expiry)
         self._heads.wrote(record, id)
+        for answer in answers:
+            self._heads.answered(answer)
         return _config(thread, ns, id)
+
+    def _new_answers(self, config: RunnableConfig, task: str, writes: dict[int, tuple[str, Any]]) -> List[Document]:
+        thread, ns, id = _place(config)
+        addressed = config["configurable"].get("checkpoint_map") or {}
+        outermost = addressed.get("") if ns else id
+        if not (id and outermost and self._heads.is_after_latest(thread, ns, id) and self._heads.is_after_latest(thread, "", outermost)):
+            return []  # time travel answers again on purpose
+        if task == _NO_TASK:  # a Command's update and goto also stay pending while the step waits
+            update = [list(write) for index, write in writes.items() if index >= 0]
+            return self._answers.new(thread, outermost, ns, id, self._answers.seen(thread, outermost), update) if update else []
+        given = writes.get(WRITES_IDX_MAP["__resume__"], ("", None))[1]  # the task's answers so far
+        if not isinstance(given, list) or not given:
+            return []
+        if ns and ns in addressed:
+            self._answers.withdraw(thread, outermost, ns, id)
+        return self._answers.new(thread, outermost, ns, id, [task, len(given)], given[-1])
 
     def put_writes(self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = "") -> None:
         thread, ns, id = _place(config)
@@ -222,7 +251,10 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         # Errors and interrupts have negative indexes and replace earlier ones. Of a task's results, the first stay.
         replacing, if_absent = [one for one in records if one["index"] < 0], [one for one in records if one["index"] >= 0]
         large = [entry for one in records for entry in one.get("entries", ())]
-        self._blocks.write(thread, large, replacing, if_absent, not self._has_expiry)
+        answers = self._new_answers(config, task_id, indexed)
+        self._blocks.write(thread, large, replacing, if_absent + answers, not self._has_expiry)
+        for answer in answers:
+            self._heads.answered(answer)
 
     def _channel_value(self, record: Document, entry: Document) -> Any:
         if "extents" in entry:
@@ -255,6 +287,10 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         thread, ns, id = _place(config)
         self._begin_run(thread, ns)  # every run begins with this call
         record = self._heads.read(thread, ns, id)
+        if record and ns:
+            if len(self._resumable) >= _THREADS_MAX:
+                self._resumable.clear()
+            self._resumable.add((thread, ns, id_of(record)))
         try:
             return self._tuple(record) if record else None
         except Pruned:
@@ -264,14 +300,28 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         """The branches that lost because two runs continued the thread at once, the newest first. Pass one to graph.get_state.
 
         They include those of subgraphs, whose configs have a checkpoint_ns.
+        After them come the checkpoints at which an answer to interrupt() was lost. Their configs have "answers".
         """
         thread, ns, _ = _place(config)
-        return [_config(thread, fork["ns"], fork["id"]) for fork in self._heads.forks(self._heads.by_namespace(thread))
-                if not ns or (fork["ns"] + "|").startswith(ns + "|")]
+        lost = {} if ns else self._lost_answers(thread)
+        places = [(fork["ns"], fork["id"]) for fork in self._heads.forks(self._heads.by_namespace(thread))
+                  if not ns or (fork["ns"] + "|").startswith(ns + "|")]
+        configs = {place: _config(thread, *place) for place in places + [("", id) for id in sorted(lost, reverse=True)]}
+        for id, answers in lost.items():
+            configs["", id]["configurable"]["answers"] = self._answers.values(thread, answers)
+        return list(configs.values())
+
+    def _lost_answers(self, thread: str) -> dict[str, List[Document]]:
+        answers = self._answers.find(thread)
+        return self._answers.lost(thread, self._heads.outline(thread, ""), answers) if answers else {}
 
     def dismiss_fork(self, config: RunnableConfig) -> None:
         """Takes a result of `forks`. The branch is no longer reported, and `prune` deletes it."""
         thread, ns, id = _place(config)
+        if not ns and (answers := self._lost_answers(thread).get(id or "")):
+            self._answers.mark(answers, "dismissed")
+            if all(fork["id"] != id for fork in self._heads.forks(self._heads.by_namespace(thread))):
+                return
         fork = next((one for one in self._heads.outline(thread, ns) if (one["ns"], one["id"]) == (ns, id)), None)
         if not fork:
             raise ValueError(f"the thread {thread!r} has no checkpoint {id!r}; pass a config that forks returned")
@@ -364,7 +414,9 @@ class LockstepSaver(BaseCheckpointSaver[str]):
     def _keep_latest(self, thread: str) -> None:
         outlines = self._heads.by_namespace(thread).values()
         forks = [fork for outline in outlines for fork in forks_among(outline)]
-        kept = {record["key"] for record in forks + [outline[0] for outline in outlines]}
+        lost = self._lost_answers(thread)
+        answered = [one for outline in outlines for one in outline if not one["ns"] and one["id"] in lost]
+        kept = {record["key"] for record in forks + answered + [outline[0] for outline in outlines]}
         if any(self._metadata(self._records.require(thread, key)).get("counters_since_delta_snapshot") for key in kept):
             raise ValueError(f"cannot prune the thread {thread!r}: its DeltaChannel is rebuilt from older checkpoints")
         for record in (one for outline in outlines for one in outline if one["key"] in kept and one["order"] != one["position"]):
@@ -372,6 +424,15 @@ class LockstepSaver(BaseCheckpointSaver[str]):
             self._collection.update_one({"_id": record["_id"]}, {"$set": {"order": record["order"]}}, bookkeeping=True)
         for fork in forks:  # a writer of its own keeps it a fork without the checkpoints that showed it
             self._collection.update_one({"_id": fork["_id"]}, {"$set": {"writer": fork["key"]}}, bookkeeping=True)
+        parents = {(one["ns"], one["parent"]) for outline in outlines for one in outline}
+        for one in answered:  # without its children it would pass for a branch
+            if ("", one["id"]) in parents:
+                self._collection.update_one({"_id": one["_id"]}, {"$set": {"dismissed": True, "writer": writer_of(one)}}, bookkeeping=True)
+        # The checkpoints that decide about an answer may go, so only those that are lost or still wait stay.
+        reported = {one["key"]: one for answers in lost.values() for one in answers}
+        self._answers.mark([one for one in reported.values() if not one.get("lost")], "lost")
+        self._answers.delete([one for one in self._answers.find(thread) if one["key"] not in reported
+                              and (one.get("dismissed") or parents & {(one["graph"], one["at"]), ("", one["position"])})])
         self._delete_checkpoints(thread, {record["key"] for outline in outlines for record in outline} - kept)
 
     def copy_thread(self, source_thread_id: str, target_thread_id: str) -> None:
