@@ -730,6 +730,18 @@ class Devices(StoreCase):
             if graph is form_on and case == "missed":
                 self.assertEqual(graph(here).get_state(*here.forks(thread("t")), subgraphs=True).tasks[0].state.values["log"], ["a"])
 
+    def test_a_fork_with_as_many_checkpoints_as_were_pruned_is_reported(self):
+        here, there = LockstepSaver(self.laptop), LockstepSaver(self.phone)
+        say(here, "first")
+        here.prune(["t"])
+        self.sync(self.laptop, self.phone)
+        say(there, "phone")
+        say(here, "laptop")
+        LockstepSaver(self.laptop).prune(["t"])
+        self.sync(self.phone, self.laptop)
+        with self.assertWarnsRegex(LockstepWarning, "has forked"):
+            here.get_tuple(thread("t"))
+
     def test_an_edit_beside_an_offline_turn_is_a_fork(self):
         for order in 1, -1:
             here, there = (LockstepSaver(store, f"order{order + 1}") for store in (self.laptop, self.phone))

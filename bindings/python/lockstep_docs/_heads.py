@@ -26,6 +26,7 @@ class _Head(NamedTuple):
     forks: list[str]  # not yet reported
     nested: tuple[str, str] = "", ""  # order and id of the newest checkpoint that was put into a subgraph since `order` was read
     answers: int = 0  # counted like the checkpoints, in the outermost graph
+    parent: str = ""  # if it is stored. A prune deletes it, while checkpoints that arrive may make up the count
 
 
 def _scope(thread: str, ns: str) -> Document:
@@ -102,7 +103,8 @@ class Heads:
         It takes longer in a long thread, so a read by id counts only during a step, when subgraphs may have gone on.
         """
         head, top = self._heads.get((thread, ns)), self._top(thread, ns)
-        if head and head.top == top and self._records.has(thread, digest("checkpoint", ns, head.id)):
+        if head and head.top == top and self._records.has_all([digest(thread, digest("checkpoint", ns, id))
+                                                               for id in (head.id, head.parent) if id]):
             counts = not by_id or self._has_writes({"thread": thread, "ns": ns, "id": head.id})
             if not counts or (head.checkpoints, head.answers) == self._counts(thread, ns):
                 return head
@@ -113,7 +115,10 @@ class Heads:
         answers = [] if ns else self._answers.find(thread)
         forks = [] if ns else [fork["id"] for fork in self.forks(outlines)]
         forks += [id for id in self._answers.lost(thread, outline, answers) if id not in forks] if answers else []
-        return self._remember(thread, ns, _Head(outlines[ns][0]["id"], outline[0]["order"], len(outline), top, forks, answers=len(answers)))
+        latest = outlines[ns][0]
+        parent = next((one["id"] for one in outlines[ns] if one["id"] == latest["parent"]), "")
+        head = _Head(latest["id"], outline[0]["order"], len(outline), top, forks, answers=len(answers), parent=parent)
+        return self._remember(thread, ns, head)
 
     def _remember(self, thread: str, ns: str, head: _Head) -> _Head:
         if len(self._heads) >= _REMEMBERED_MAX:
@@ -194,7 +199,8 @@ class Heads:
             is_in_line = head.id == (record["parent"] or "")
             if head.id or is_in_line:
                 count, top = head.checkpoints + 1 if is_in_line and not is_suspect else _STALE, max(head.top, record["position"])
-                self._remember(thread, ns, head._replace(id=id, order=max(head.order, order_of(record)), checkpoints=count, top=top))
+                self._remember(thread, ns, head._replace(id=id, order=max(head.order, order_of(record)), checkpoints=count, top=top,
+                                                         parent=head.id))
             if ns and (root := self._heads.get((thread, ""))):
                 self._heads[thread, ""] = root._replace(checkpoints=root.checkpoints + 1 if is_in_line else _STALE,
                                                         nested=max(root.nested, (order_of(record), id)))

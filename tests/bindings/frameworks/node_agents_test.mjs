@@ -432,6 +432,21 @@ test("an answer that another store's answer or turn missed is reported", async (
   }
 });
 
+test("a fork with as many checkpoints as were pruned is reported", async (t) => {
+  const stores = [await fresh(t), await fresh(t)];
+  const [here, there] = stores.map((store) => new LockstepSaver(store));
+  await say(here, "first");
+  for (const store of stores) await sync(store, "pruned-count");
+  await say(there, "phone");
+  await say(here, "laptop");
+  // Only Python prunes, so this deletes three checkpoints as it would.
+  const collection = stores[0].collection("checkpoints");
+  const pruned = await collection.find({ kind: "checkpoint" }, { sort: { position: -1 }, skip: 1, limit: 3 }).toArray();
+  await collection.deleteMany({ _id: { $in: pruned.map(({ _id }) => _id) } });
+  for (const store of stores.reverse()) await sync(store, "pruned-count");
+  assert.ok(await warnsOfFork(here));
+});
+
 test("parallel and replayed subgraphs are not forks", async (t) => {
   for (const remembers of [undefined, true]) {
     const [saver, meet] = [new LockstepSaver(await fresh(t)), meeting()];

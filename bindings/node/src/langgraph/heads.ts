@@ -18,6 +18,8 @@ interface Head {
   top: string;
   /** Counted like the checkpoints, in the outermost graph. */
   answers: number;
+  /** If it is stored. A prune deletes it, while checkpoints that arrive may make up the count. */
+  parent?: string;
   /** Not yet reported. */
   forks: string[];
   /** The newest checkpoint that was put into a subgraph since `order` was read. */
@@ -88,7 +90,8 @@ export class Heads {
   private async head(thread: string, ns: string, byId = false): Promise<Head | undefined> {
     const [collection, place, top] = [await this.records.collection(), digest(thread, ns), await this.top(thread, ns)];
     const [known, countAnswers] = [this.heads.get(place), () => (ns ? 0 : this.answers.count(thread))];
-    if (known?.top === top && (await this.records.hasAll([digest(thread, digest("checkpoint", ns, known.id))]))) {
+    const ids = [known?.id, known?.parent].flatMap((id) => (id ? [digest(thread, digest("checkpoint", ns, id))] : []));
+    if (known?.top === top && (await this.records.hasAll(ids))) {
       const counts = !byId || (await this.hasWrites({ thread, ns, id: known.id }));
       if (!counts || (known.checkpoints === (await collection.countDocuments(scopeOf(thread, ns))) && known.answers === (await countAnswers()))) return known;
     }
@@ -98,7 +101,8 @@ export class Heads {
     if (!latest) return undefined;
     const answers = await countAnswers();
     const forks = ns ? [] : [...new Set([...(await this.forks(outline)).map(({ id }) => id), ...(await this.answers.lost(thread, outline)).keys()])];
-    return this.remember(place, { id: latest.id, order: outline[0].order, checkpoints: outline.length, top, answers, forks });
+    const parent = outline.find((one) => one.ns === ns && one.id === latest.parent)?.id;
+    return this.remember(place, { id: latest.id, parent, order: outline[0].order, checkpoints: outline.length, top, answers, forks });
   }
 
   private remember(place: string, head: Head): Head {
@@ -179,7 +183,8 @@ export class Heads {
     const head = this.heads.get(place) ?? { id: "", order: "", checkpoints: 0, top: "", answers: 0, forks: [] };
     const isInLine = head.id === (parent ?? "");
     const counted = ({ checkpoints }: Head) => (isInLine ? checkpoints + 1 : STALE);
-    if (head.id || isInLine) this.remember(place, { ...head, id, order: highest(head.order, order), checkpoints: counted(head), top: highest(head.top, position) });
+    const next = { ...head, id, parent: head.id, order: highest(head.order, order), checkpoints: counted(head), top: highest(head.top, position) };
+    if (head.id || isInLine) this.remember(place, next);
     const root = ns && this.heads.get(digest(thread, ""));
     if (!root) return;
     root.checkpoints = counted(root);
