@@ -83,7 +83,7 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         self._pieces = Pieces(self._records)
         self._blocks = Blocks(self._records)
         self._releases = Releases(self._records, offline_grace.total_seconds(), self._pieces, self._blocks)
-        self._answers = Answers(self._records, self._load, lambda value: self.serde.dumps_typed(value))
+        self._answers = Answers(self._records, self._load, self._serialize)
         self._heads = Heads(self._records, self._answers)
         self._resumable: set[tuple[str, str, str]] = set()  # thread, namespace and id of the checkpoints that were read in subgraphs
         self._maintain_at = 0.0
@@ -112,6 +112,10 @@ class LockstepSaver(BaseCheckpointSaver[str]):
             self._runs.clear()
         if self._layout == 1 and self._records.is_synced():
             self._runs[thread, ns] = secrets.token_hex(8)
+
+    def _serialize(self, value: Any) -> tuple[str, bytes]:
+        type, data = self.serde.dumps_typed(value)
+        return type, bytes(data)
 
     def _dump(self, thread: str, key: str, value: Any) -> Document:
         return self._records.pack(thread, key, self.serde.dumps_typed(value))
