@@ -317,16 +317,17 @@ class Saver(StoreCase):
         self.assertEqual([graph.invoke(Command(resume="z"), thread("t"))["log"], saver.forks(thread("t"))], [["x", "y", "z"], []])
 
     def test_an_answer_that_a_new_turn_overtakes_is_reported(self):
-        saver = LockstepSaver(self.store)
+        for durability in "async", "exit":
+            saver = LockstepSaver(self.store, durability)
 
-        def new_turn():
-            with ThreadPoolExecutor() as pool:
-                pool.submit(quiz_on(saver).invoke, {"log": []}, thread("t")).result()
-        new_turn()
-        quiz_on(saver, new_turn).invoke(Command(resume="a"), thread("t"))
-        with self.assertWarnsRegex(LockstepWarning, "has forked"):
-            saver.get_tuple(thread("t"))
-        self.assertEqual(lost_answers(saver), [["a"]])
+            def new_turn():
+                with ThreadPoolExecutor() as pool:
+                    pool.submit(quiz_on(saver).invoke, {"log": []}, thread("t"), durability=durability).result()
+            new_turn()
+            quiz_on(saver, new_turn).invoke(Command(resume="a"), thread("t"), durability=durability)
+            with self.assertWarnsRegex(LockstepWarning, "has forked"):
+                saver.get_tuple(thread("t"))
+            self.assertEqual(lost_answers(saver), [["a"]])
 
     def test_parallel_and_replayed_subgraphs_are_not_forks(self):
         for remembers in None, True:

@@ -40,6 +40,9 @@ class Answers:
         return {"thread": thread, "kind": "answer", "ns": "", "position": outermost, "graph": ns, "at": id, "saver": self._saver,
                 "key": digest("answer", ns, id, *identity)}
 
+    def was_read(self, thread: str, outermost: str | None) -> bool:
+        return (thread, outermost) in self._seen
+
     def seen(self, thread: str, outermost: str) -> list[str]:
         return self._seen.get((thread, outermost), [])
 
@@ -69,12 +72,12 @@ class Answers:
             self._seen, self._left = dict(list(self._seen.items())[_REMEMBERED_MAX // 2:]), set()
         self._seen[thread, latest] = [_short(one) for one in self.find(thread, latest)]
 
-    def stamp(self, record: Document, source: str | None) -> None:
+    def stamp(self, record: Document, finishes_step: bool) -> None:
         """For a checkpoint of the outermost graph, before it is written."""
         place = record["thread"], record.get("left") or record["parent"]
         if (seen := self._seen.get(place)) is not None:
             record["saw"] = seen
-            if source == "loop" and not record.get("left"):
+            if finishes_step and not record.get("left"):
                 record["saver"] = self._saver
             else:
                 self._left.add(place)

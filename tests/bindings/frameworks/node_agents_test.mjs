@@ -391,6 +391,19 @@ test("simultaneous answers to a node that asks again are reported", async (t) =>
   }
 });
 
+test("an answer that a new turn overtakes is reported", async (t) => {
+  for (const durability of ["async", "exit"]) {
+    const [saver, config, meet] = [new LockstepSaver(await fresh(t)), { ...chat, durability }, meeting()];
+    await quizOn(saver).invoke({ log: [] }, config);
+    const answering = quizOn(saver, () => meet().then(meet)).invoke(new lg.Command({ resume: "a" }), config);
+    await meet();
+    await quizOn(saver).invoke({ log: [] }, config);
+    await Promise.all([meet(), answering]);
+    assert.ok(await warnsOfFork(saver));
+    assert.deepEqual(await lostAnswers(saver), [["a"]]);
+  }
+});
+
 test("simultaneous updates at a waiting node are reported", async (t) => {
   const store = await fresh(t);
   const [one, other] = [new LockstepSaver(store), new LockstepSaver(store)];

@@ -33,6 +33,10 @@ export class Answers {
     return { thread, kind: "answer", ns: "", position: outermost, graph: ns, at: id, saver: this.saver, key: digest("answer", ns, id, ...identity) };
   }
 
+  wasRead(thread: string, outermost: string | null): boolean {
+    return this.seen.has(digest(thread, outermost));
+  }
+
   seenAt(thread: string, outermost: string): string[] {
     return this.seen.get(digest(thread, outermost)) ?? [];
   }
@@ -72,11 +76,11 @@ export class Answers {
   }
 
   /** For a checkpoint of the outermost graph, before it is written. */
-  stamp(record: Document, source?: string): void {
+  stamp(record: Document, finishesStep: boolean): void {
     const place = digest(record.thread, record.left ?? record.parent);
     if (!this.seen.has(place)) return;
     record.saw = this.seen.get(place);
-    if (source === "loop" && !record.left) record.saver = this.saver;
+    if (finishesStep && !record.left) record.saver = this.saver;
     else this.left.add(place);
   }
 

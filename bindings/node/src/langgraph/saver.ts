@@ -135,7 +135,7 @@ export class LockstepSaver extends BaseCheckpointSaver {
     if (isAfterLatest && !isCopy) record.afterLatest = true;
     else if (continues) record.left = await this.heads.leftBy(thread, ns, parent, isCopy);
     if (isShared(ns)) record.caller = callerOf(metadata?.parents?.[""], config.configurable?.__pregel_task_id);
-    if (!ns) this.answers.stamp(record, metadata?.source);
+    if (!ns) this.answers.stamp(record, metadata?.source === "loop" && !(await this.isNewTurn(put, metadata.step)));
     const [outermost, answers] = [metadata?.parents?.[""], [] as Document[]];
     if (parent && outermost && this.resumable.has(digest(thread, ns, parent)) && metadata.source !== "input") {
       const isNew = this.heads.isAfterLatest(thread, "", outermost) && !(await this.records.get(thread, key));
@@ -145,6 +145,12 @@ export class LockstepSaver extends BaseCheckpointSaver {
     this.heads.wrote(record, position);
     for (const one of [record, ...answers]) await this.heads.check(one);
     return configOf(thread, ns, position);
+  }
+
+  /** With the durability "exit", only the new input and the steps that were not saved tell a new turn from a resumed one. */
+  private async isNewTurn({ thread, ns, parent, newVersions }: Put, step: number): Promise<boolean> {
+    const earlier = newVersions?.__start__ && this.answers.wasRead(thread, parent) && (await this.records.get(thread, digest("checkpoint", ns, parent)));
+    return earlier ? step > (await this.load<Document>(earlier, earlier.entries ? "about" : "metadata")).step + 1 : false;
   }
 
   private async newAnswers(config: Config, task: string, writes: Map<number, graph.PendingWrite>): Promise<Document[]> {

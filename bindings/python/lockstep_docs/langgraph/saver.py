@@ -206,7 +206,10 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         if is_shared(ns):
             record["caller"] = caller_of(outermost, config["configurable"].get("__pregel_task_id"))
         if not ns:
-            self._answers.stamp(record, metadata.get("source"))
+            # With the durability "exit", only the new input and the steps that were not saved tell a new turn from a resumed one.
+            has_input = earlier and "__start__" in new_versions and self._answers.was_read(thread, parent)
+            is_new_turn = has_input and metadata.get("step", 0) > self._metadata(earlier).get("step", 0) + 1
+            self._answers.stamp(record, metadata.get("source") == "loop" and not is_new_turn)
         answers = []
         if parent and (thread, ns, parent) in self._resumable and metadata.get("source") != "input":
             if outermost and self._heads.is_after_latest(thread, "", outermost) and not self._records.has(thread, key):
