@@ -367,9 +367,10 @@ absl::StatusOr<std::string> HubPush::LatenessOf(Fiber& fiber, const PushChange& 
   if (IsBookkeeping(change.edit)) return std::string();  // its version is still a head
   const Revision& rev = change.edit.head.rev;
   const bool is_new = document.heads.all.empty();
-  const bool is_first = change.edit.base.none();
   // An erasure puts the grave above all revisions, so only the author can tell what came later.
   const Revision& erased = document.heads.erased;
+  const bool is_first = change.edit.base.none() || (merges_ && !erased.none() && is_base_unknown &&
+                                                    change.merge.Find(kInsertsField));
   const bool follows_erasure =
       merges_ && !erased.none() && change.merge.Find("erased") == Value(erased.ToText()).ref();
   // Planted bug M200: only what is not there is watched.

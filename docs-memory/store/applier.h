@@ -125,11 +125,11 @@ class Applier final {
   absl::Status PrepareReject(Fiber& fiber, const machine::StoreView& view, Change& change) const;
   absl::Status PrepareRestamp(Fiber& fiber, const machine::StoreView& view, Change& change) const;
   absl::Status PrepareRejoin(Fiber& fiber, const machine::StoreView& view, Change& change) const;
-  // The document is what the hub says with the queued changes on top, but for those that go. With
-  // `is_queue_erased`, an erasure takes the others.
+  // The document is what the hub says with the queued changes on top, but for those that go. An
+  // erasure takes the others up to the number `last_erased`.
   absl::Status Rebase(Fiber& fiber, const machine::StoreView& view, const CollectionInfo& info,
                       ValueRef id, const Heads& base, const std::vector<uint64_t>& dropped,
-                      Change& change, bool is_queue_erased = false) const;
+                      Change& change, uint64_t last_erased = 0) const;
   absl::Status RemoveDocument(Fiber& fiber, const machine::StoreView& view,
                               const CollectionInfo& info, ValueRef id, const std::string& old_row,
                               Change& change) const;

@@ -1,5 +1,5 @@
 // What a pushed change tells the hub about merging it: {rules?, base?, resolved?, erased?,
-// upload?}.
+// inserts?, upload?}.
 //
 // A store records it when it queues the change. By the time of the push, both the store and the hub
 // may have trimmed the version that the change replaced.
@@ -18,6 +18,9 @@ namespace lockstep::docs {
 
 // Every release creates this index in a collection that it uses for memories.
 inline constexpr char kMemoryScopeIndex[] = "memory_scope";
+
+// The change replaces a tombstone, so it cannot quote a purged version. Any collection sends this.
+inline constexpr char kInsertsField[] = "inserts";
 
 // Nothing: the collection does not merge.
 std::optional<MergeRules> MergeRulesOf(const CollectionInfo& info);

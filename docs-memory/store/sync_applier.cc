@@ -72,6 +72,28 @@ absl::StatusOr<Document> WithKnownErasure(Fiber& fiber, const machine::StoreView
   return extended.Build();
 }
 
+// The merge request to queue with a change of an existing row, or "".
+absl::StatusOr<std::string> DescribeChange(Fiber& fiber, const machine::StoreView& view,
+                                           const CollectionInfo& info, const std::string& old_row,
+                                           const std::optional<std::string>& base_row,
+                                           const Mutation& mutation) {
+  ASSIGN_OR_RETURN(const Record old, DecodeRecord(old_row));
+  DocumentBuilder described;
+  if (old.meta.deleted && mutation.op == MutationOp::kPut) described.Add(kInsertsField, true);
+  if (const auto rules = MergeRulesOf(info)) {
+    const Edit edit = EditOf(mutation);
+    Document request = MakeMergeRequest(*rules, HeadOf(old), edit.head);
+    if (base_row && !edit.resolves.empty() && !IsPurge(edit)) {
+      ASSIGN_OR_RETURN(const Heads heads, DecodeHeads(*base_row));
+      request = WithResolvedVersions(request, *rules, heads, edit);
+    }
+    ASSIGN_OR_RETURN(request, WithKnownErasure(fiber, view, mutation, request));
+    described.AddAll(request);
+  }
+  const Document request = described.Build();
+  return request.empty() ? "" : request.bytes();
+}
+
 void DropQueued(uint64_t number, const Mutation& mutation, Change& change) {
   change.writes.push_back({Column::kHistory, QueueKey(number), std::nullopt});
   change.writes.push_back({Column::kHistory,
@@ -204,36 +226,42 @@ void EraseQueued(uint64_t number, Mutation& queued, Change& change, std::string 
   PutQueued(number, queued, change, std::move(note));
 }
 
-// Whether the pulled heads bring an erasure for which the hub will reject the document's queued
-// changes. A store that cannot push never hears that verdict, and would keep showing the text.
-absl::StatusOr<bool> IsQueueErased(Fiber& fiber, const machine::StoreView& view,
-                                   const Mutation& pull, const Heads& pulled) {
-  if (pulled.erased.none()) return false;
+// The pulled heads may bring an erasure for which the hub will reject queued changes of the
+// document. A store that cannot push never hears that verdict, and would keep showing the text.
+// Returns the number of the last such change, or 0.
+absl::StatusOr<uint64_t> LastErasedChange(Fiber& fiber, const machine::StoreView& view,
+                                          const Mutation& pull, const Heads& pulled,
+                                          bool is_hub_restored) {
+  if (pulled.erased.none()) return 0;
   const std::string id = KeyOf(pull.id);
   ASSIGN_OR_RETURN(const auto known,
                    view.Get(fiber, Column::kHistory, ErasedKey(pull.collection, id)));
   std::string erased;
   pulled.erased.AppendTo(erased);
-  if (known == erased) return false;
-  bool is_first = true;
+  if (known == erased) return 0;
+  uint64_t last = 0;
   const std::string prefix = QueuedOfPrefix(pull.collection, id);
   const auto queue = view.NewIterator(Column::kHistory);
   for (queue->Seek(fiber, prefix); queue->Valid() && queue->key().starts_with(prefix);
        queue->Next(fiber)) {
     if (IsErasedChange(queue->value())) continue;
-    ASSIGN_OR_RETURN(auto queued,
-                     QueuedAt(fiber, view, FromBigEndian(queue->key().substr(prefix.size()))));
+    const uint64_t number = FromBigEndian(queue->key().substr(prefix.size()));
+    ASSIGN_OR_RETURN(auto queued, QueuedAt(fiber, view, number));
     if (!queued) return absl::DataLossError("documents: a queued change is missing");
     const Edit edit = EditOf(*std::move(queued));
-    const bool is_upload = !queue->value().empty() && FindField(queue->value(), "upload");
-    const bool is_later_insertion = is_first && edit.base.none() && edit.head.rev > pulled.erased;
-    if (is_upload || is_later_insertion || IsPurge(edit) || pulled.Find(edit.head.rev) != nullptr ||
+    const auto says = [&](std::string_view field) {
+      return !queue->value().empty() && FindField(queue->value(), field).has_value();
+    };
+    if ((edit.base.none() || says(kInsertsField)) && edit.head.rev > pulled.erased) return last;
+    // A restored hub may have repeated a purge that is older than the edited version.
+    const bool may_be_later = is_hub_restored && last == 0 && edit.base > pulled.erased;
+    if (may_be_later || says("upload") || IsPurge(edit) || pulled.Find(edit.head.rev) != nullptr ||
         pulled.Find(edit.base) != nullptr)
-      return false;
-    is_first = false;
+      return 0;
+    last = number;
   }
   RETURN_IF_ERROR(queue->status());
-  return !is_first;
+  return last;
 }
 
 }  // namespace
@@ -347,16 +375,9 @@ absl::Status Applier::PrepareQueued(Fiber& fiber, const machine::StoreView& view
     change.writes.push_back({Column::kHistory, base_key, std::move(row)});
   }
   std::string merge_request;
-  if (const auto rules = MergeRulesOf(info); rules && old_row && !KeepsTimeOfBase(mutation)) {
-    ASSIGN_OR_RETURN(const Record old, DecodeRecord(*old_row));
-    const Edit edit = EditOf(mutation);
-    Document request = MakeMergeRequest(*rules, HeadOf(old), edit.head);
-    if (base_row && !edit.resolves.empty() && !IsPurge(edit)) {
-      ASSIGN_OR_RETURN(const Heads heads, DecodeHeads(*base_row));
-      request = WithResolvedVersions(request, *rules, heads, edit);
-    }
-    ASSIGN_OR_RETURN(request, WithKnownErasure(fiber, view, mutation, request));
-    merge_request = request.bytes();
+  if (old_row && !KeepsTimeOfBase(mutation)) {
+    ASSIGN_OR_RETURN(merge_request,
+                     DescribeChange(fiber, view, info, *old_row, base_row, mutation));
   }
   PutQueued(sync.next_number, mutation, change, std::move(merge_request));
   ++sync.next_number;
@@ -415,13 +436,13 @@ absl::Status Applier::PreparePull(Fiber& fiber, const machine::StoreView& view,
   change.sync = state_.sync;
   for (const Head& head : pulled.heads.all)
     change.sync->seen = std::max(change.sync->seen, head.rev);
-  ASSIGN_OR_RETURN(bool is_queue_erased, IsQueueErased(fiber, view, change.mutation, pulled.heads));
-  // A restored hub may have repeated a purge that is older than the queued changes.
-  is_queue_erased = is_queue_erased && !state_.sync.lineage.is_broken;
+  ASSIGN_OR_RETURN(
+      const uint64_t last_erased,
+      LastErasedChange(fiber, view, change.mutation, pulled.heads, state_.sync.lineage.is_broken));
   RETURN_IF_ERROR(Rebase(fiber, view, *info, change.mutation.id, pulled.heads, pulled.dropped,
-                         change, is_queue_erased));
+                         change, last_erased));
   if (pulled.heads.erased.none()) return absl::OkStatus();
-  change.erases = change.erases || is_queue_erased;
+  change.erases = change.erases || last_erased != 0;
   // Queued bookkeeping has the content too, and may be dropped after the erasure was carried out.
   const Head* const winner = pulled.heads.winner();
   if (!pulled.dropped.empty() && winner != nullptr && winner->rev == pulled.heads.erased)
@@ -452,7 +473,7 @@ absl::Status Applier::CarryOutErasure(Fiber& fiber, const machine::StoreView& vi
 absl::Status Applier::Rebase(Fiber& fiber, const machine::StoreView& view,
                              const CollectionInfo& info, ValueRef id, const Heads& base,
                              const std::vector<uint64_t>& dropped, Change& change,
-                             bool is_queue_erased) const {
+                             uint64_t last_erased) const {
   const std::string key = KeyOf(id);
   const std::string base_key = BaseKey(info.id, key);
   ASSIGN_OR_RETURN(const auto old_base, view.Get(fiber, Column::kHistory, base_key));
@@ -477,7 +498,7 @@ absl::Status Applier::Rebase(Fiber& fiber, const machine::StoreView& view,
       } else {
         ++left;
         if (IsErasedChange(iterator->value())) continue;
-        if (is_queue_erased) {
+        if (number <= last_erased) {
           const bool was_edit = mutation->op == MutationOp::kPut;
           EraseQueued(number, *mutation, change, NoteOfErasedChange(was_edit));
           continue;
@@ -578,7 +599,10 @@ absl::Status Applier::PrepareReject(Fiber& fiber, const machine::StoreView& view
   RETURN_IF_ERROR(Rebase(fiber, view, *info, queued->id, base, {rejected.why.number}, change));
   // It may have been made of what was erased.
   change.erases = erased.has_value();
-  return erased ? EraseVersions(fiber, view, info->id, id, change) : absl::OkStatus();
+  // The history may by now be that of a new document with this id.
+  if (!erased || rejected.why.code != "E_DELETED" || IsErasedChange(note.value_or("")))
+    return absl::OkStatus();
+  return EraseVersions(fiber, view, info->id, id, change);
 }
 
 // Nobody has seen these revisions: they were ahead of the hub's clock, and refused for that.

@@ -88,7 +88,9 @@ class VersionComparison final {
         pulled_.lost.push_back(std::move(edit));
         continue;
       }
-      const bool is_loss = expires_early || (is_visible && WouldGoBack(head));
+      // It would have stayed as a conflict beside the hub's later version.
+      const bool is_unsent = !rules_.may_push && !head.deleted && !MayHaveBeenForgotten(edit);
+      const bool is_loss = expires_early || (is_visible && (is_unsent || WouldGoBack(head)));
       if (!is_loss || rules_.missing == MissingAtHub::kDrop) continue;
       if (IsUseCount(pulled_.collection, pulled_.id)) continue;
       if (rules_.missing == MissingAtHub::kRefuse || !rules_.may_push) return false;

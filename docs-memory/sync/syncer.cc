@@ -205,7 +205,7 @@ absl::Status Syncer::OnceThrough(Fiber& fiber) {
     RETURN_IF_ERROR(progress.Visit({state().checkpoint}));
     pushed = PushAll(fiber);
     // A hub that takes no more changes can still be read. A refused first sync binds nothing.
-    const bool may_only_pull = is_push_forbidden_ && state().epoch != 0;
+    const bool may_only_pull = is_push_forbidden_ && IsAcceptedByHub(state());
     // Only a pull takes an unfinished purge out of the queue.
     const bool awaits_upgrade = CodeOf(pushed) == "E_UPGRADE";
     if (!IsOverLimit(pushed) && !may_only_pull && !awaits_upgrade) RETURN_IF_ERROR(pushed);
@@ -252,7 +252,10 @@ void Syncer::Run(Fiber& fiber) {
   int failed = 0;
   for (;;) {
     const uint64_t before = status_.pulled;
-    const absl::Status pulled = PullAll(fiber, PullWait::kForNews);
+    // An idle hub answers a wait for news only at its end, and the store would seem to lag until
+    // then.
+    const absl::Status pulled =
+        PullAll(fiber, status_.is_caught_up ? PullWait::kForNews : PullWait::kLinear);
     if (OrdersErasure(pulled)) break;
     if (pulled.ok() || status_.pulled > before) failed = 0;
     if (!pulled.ok()) BackOff(fiber, pulled, &failed);

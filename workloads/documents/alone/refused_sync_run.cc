@@ -69,6 +69,7 @@ class RefusedSync final {
     };
     if (!inserts) turns_.Same(device_.Sync(), "", "outcome of a sync");
     if (turns_.OneIn(2)) edit();
+    if (!inserts && turns_.OneIn(3)) hub_.Granted(hub_.Post(LoneHub::kAdmin, "/v1/epoch", {}));
     turns_.fiber.SleepFor(Milliseconds(2));
     other.Write(PurgeOp("c", Value(1)));
     turns_.Same(other.Sync(), "", "outcome of a sync");
@@ -76,6 +77,7 @@ class RefusedSync final {
     edit();
     if (!inserts) {
       device_.sync.hub.token = hub_.MakeToken({{"perms", Value::Array({"pull"})}});
+      if (turns_.OneIn(3)) device_.sync.scope.filter = {{"mine", true}};
       ExpectOutcome("E_FORBIDDEN", {});
       turns_.Same(RowWith(device_.Rows(), "secret"), "", "row of a purged document");
       // A new document with that id is no edit of the purged one.
@@ -85,15 +87,32 @@ class RefusedSync final {
         turns_.Same(other.Sync(), "", "outcome of a sync");
         ExpectOutcome("E_FORBIDDEN", texts_);
       } else if (writer == 1) {
+        device_.Put(1, "a draft");
         Put(1, 10);
-        edit();
       }
       device_.sync.hub.token = token_;
     }
     ExpectSynced();
+    turns_.Same(!RowWith(device_.Rows(), "a draft").empty(),
+                texts_.contains(1) && texts_[1] != "anew", "presence of a new document's history");
     turns_.Expect(device_.CountDeadLetters() > 0, "an erased change leaves no dead letter");
     for (const AllRows& rows : {hub_.Rows(), device_.Rows()})
       turns_.Same(RowWith(rows, "secret"), "", "row of a purged document");
+  }
+
+  // This store knows of the deletion, but not of the purge that followed it.
+  void InsertAfterUnknownPurge() {
+    Device other(turns_, wire_, name_ + "other", token_, "n");
+    other.Put(1, "a secret");
+    turns_.Same(other.Sync(), "", "outcome of a sync");
+    turns_.Same(device_.Sync(), "", "outcome of a sync");
+    device_.Delete(1);
+    if (turns_.OneIn(2)) ExpectSynced();
+    other.Write(PurgeOp("c", Value(1)));
+    turns_.Same(other.Sync(), "", "outcome of a sync");
+    turns_.fiber.SleepFor(Milliseconds(2));
+    Put(1, 10);
+    ExpectSynced();
   }
 
   void MeetErasureAsReader() {
@@ -276,6 +295,8 @@ void RunRefusedSyncs(Turns& turns) {
               {"quota at once", 1, [&] { RefusedSync(turns, ++number).ExceedQuotaAtOnce(); }},
               {"growing conflict", 1, [&] { RefusedSync(turns, ++number).GrowConflict(); }},
               {"purge", 2, [&] { RefusedSync(turns, ++number).MeetPurge(); }},
+              {"insertion after a purge", 1,
+               [&] { RefusedSync(turns, ++number).InsertAfterUnknownPurge(); }},
               {"erased reader", 1, [&] { RefusedSync(turns, ++number).MeetErasureAsReader(); }},
               {"request size", 1, [&] { RefusedSync(turns, ++number).ExceedRequestSize(); }},
               {"filter", 2, [&] { RefusedSync(turns, ++number).BringDocumentsOutsideFilter(); }},
