@@ -65,6 +65,7 @@ absl::StatusOr<docs::Document> RunMemoryCall(const char* name, MemoryCall& call,
   command.Add(name, call.memory.collection);
   command.AddAll(call.memory.Scope());
   command.AddAll(call.fields.Build());
+  if (!call.memory.time_zone.empty()) command.Add("timeZone", call.memory.time_zone);
   if (!call.tags.empty()) command.Add("tags", docs::BuildArray(call.tags));
   if (!call.tiers.empty()) command.Add("tiers", docs::BuildArray(call.tiers));
   if (call.touch) command.Add("touch", true);
@@ -150,11 +151,7 @@ Command AddDocsRecall(CLI::App& docs) {
   app.add_option("--tier", call->tiers, "Only this tier; may be repeated");
   app.add_flag("--touch", call->touch, "Count a use of each result");
   AddDocsFormat(app, call->memory.docs, {"simple", "json"});
-  return {&app, [call] {
-            if (!call->memory.time_zone.empty())
-              call->fields.Add("timeZone", call->memory.time_zone);
-            return FinishMemoryCall("recall", *call, IfMissing::kFail);
-          }};
+  return {&app, [call] { return FinishMemoryCall("recall", *call, IfMissing::kFail); }};
 }
 
 absl::StatusOr<std::unique_ptr<docs::BlockingStore>> OpenOrCreateDocs(const DocsFlags& flags) {

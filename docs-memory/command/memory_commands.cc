@@ -8,13 +8,11 @@
 #include "docs-memory/bson/error.h"
 #include "docs-memory/command/machine_zone.h"
 #include "docs-memory/memory/browse.h"
-#include "docs-memory/memory/caller_filter.h"
 #include "docs-memory/memory/index_reader.h"
 #include "docs-memory/memory/index_saver.h"
 #include "docs-memory/memory/indexes.h"
 #include "docs-memory/memory/memory_writer.h"
 #include "docs-memory/memory/recall_as_of.h"
-#include "docs-memory/memory/search_in_zone.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs::memory_commands {
@@ -42,6 +40,20 @@ absl::StatusOr<memory::Scope> ScopeOf(const Fields& fields) {
   return memory::Scope{fields.String("user"), fields.String("agent")};
 }
 
+absl::StatusOr<memory::Calendar> CalendarOf(const Fields& fields, int64_t now_ms) {
+  if (!fields.Has("timeZone")) return memory::Calendar{MachineZone(now_ms), /*is_assumed=*/true};
+  if (const auto zone = TimeZone::Find(fields.String("timeZone")))
+    return memory::Calendar{.zone = *zone, .has_utc_dates = fields.Bool("utcDates")};
+  return Error(ErrorCode::kCommand, "timeZone", fields.String("timeZone"),
+               "must be an IANA name such as Europe/Berlin, or an offset such as +02:00");
+}
+
+absl::StatusOr<std::shared_ptr<const TimeZone>> NamedZoneOf(const Fields& fields) {
+  if (!fields.Has("timeZone")) return std::shared_ptr<const TimeZone>();
+  ASSIGN_OR_RETURN(const auto calendar, CalendarOf(fields, 0));
+  return calendar.LocalZone();
+}
+
 absl::Status OnStoreThread(CommandContext& context,
                            absl::FunctionRef<absl::Status(Fiber&, Store&)> work) {
   const auto call = [&](Fiber& fiber, Store& store) -> absl::StatusOr<WriteResult> {
@@ -54,13 +66,14 @@ absl::Status OnStoreThread(CommandContext& context,
 absl::Status WithWriter(CommandContext& context, const CommandCall& call, Writer& reply,
                         absl::FunctionRef<Reply(Fiber&, MemoryWriter&)> write) {
   ASSIGN_OR_RETURN(const memory::Scope scope, ScopeOf(call.fields));
+  ASSIGN_OR_RETURN(const auto zone, NamedZoneOf(call.fields));
   Durability durability = context.durability;
   if (call.fields.Has("durability"))
     durability =
         call.fields.String("durability") == "sync" ? Durability::kSync : Durability::kAsync;
   return OnStoreThread(context, [&](Fiber& fiber, Store& store) {
     MemoryWriter writer(store, call.target, scope, durability, call.fields.String("actor"),
-                        context.memory_indexes);
+                        context.memory_indexes, zone);
     return AppendReply(write(fiber, writer), reply);
   });
 }
@@ -69,9 +82,10 @@ absl::Status WithWriter(CommandContext& context, const CommandCall& call, Writer
 absl::Status WithView(CommandContext& context, const CommandCall& call, Writer& reply,
                       absl::FunctionRef<Reply(Fiber&, const MemoryView&)> read) {
   ASSIGN_OR_RETURN(const memory::Scope scope, ScopeOf(call.fields));
+  ASSIGN_OR_RETURN(const auto zone, NamedZoneOf(call.fields));
   RETURN_IF_ERROR(CheckCollectionName(call.target));
-  MemoryView view{context.store.state(), call.target, scope, context.store.now_ms(),
-                  context.memory_indexes};
+  MemoryView view{context.store.state(),  call.target, scope, context.store.now_ms(),
+                  context.memory_indexes, zone};
   absl::Status indexed;
   if (view.state->catalog->Find(call.target) != nullptr &&
       !memory::HasIndexes(*view.state, call.target)) {
@@ -130,9 +144,9 @@ Value IdsInAllForms(const std::vector<std::string>& texts) {
 
 memory::Draft DraftOf(const Fields& fields) {
   DocumentBuilder content;
-  for (const char* name :
-       {"text", "importance", "trust", "at", "timedAt", "localAt", "validUntil", "key", "source",
-        "tier", "metadata", "thread", "author", "vector", "vectorModel"}) {
+  for (const char* name : {"text", "importance", "trust", "at", "timedAt", "localAt", "validUntil",
+                           "timedUntil", "localUntil", "key", "source", "tier", "metadata",
+                           "thread", "author", "vector", "vectorModel"}) {
     if (const auto value = fields.Get(name)) content.Add(name, *value);
   }
   if (fields.Has("tags")) content.Add("tags", BuildArray(fields.Strings("tags")));
@@ -204,40 +218,6 @@ absl::StatusOr<memory::RecallRequest> RecallRequestOf(const Fields& fields) {
   return request;
 }
 
-absl::StatusOr<memory::Calendar> CalendarOf(const Fields& fields, int64_t now_ms) {
-  if (!fields.Has("timeZone")) return memory::Calendar{MachineZone(now_ms), /*is_assumed=*/true};
-  if (const auto zone = TimeZone::Find(fields.String("timeZone")))
-    return memory::Calendar{.zone = *zone, .has_utc_dates = fields.Bool("utcDates")};
-  return Error(ErrorCode::kCommand, "timeZone", fields.String("timeZone"),
-               "must be an IANA name such as Europe/Berlin, or an offset such as +02:00");
-}
-
-absl::StatusOr<std::optional<TimeZone>> NamedZoneOf(const Fields& fields) {
-  if (!fields.Has("timeZone")) return std::optional<TimeZone>();
-  ASSIGN_OR_RETURN(const auto calendar, CalendarOf(fields, 0));
-  return calendar.LocalZone();
-}
-
-// The writer's own filter reads dates that have no zone as UTC.
-absl::StatusOr<memory::Tidied> TidyInZone(Fiber& fiber, MemoryWriter& writer,
-                                          const Document& filter,
-                                          const std::optional<TimeZone>& zone) {
-  if (!zone) return writer.Tidy(fiber, filter);
-  const MemoryView view = writer.View();
-  ASSIGN_OR_RETURN(const auto wanted, memory::CallerFilter::Parse(view, filter, "", zone));
-  if (!wanted.compares_dates()) return writer.Tidy(fiber, filter);
-  memory::Tidied all;
-  const auto tidy_one = [&](const memory::Memory& one) -> absl::Status {
-    ASSIGN_OR_RETURN(const memory::Tidied tidied, writer.Tidy(fiber, memory::IdFilter(one.id())));
-    all.examined += tidied.examined;
-    all.linked += tidied.linked;
-    all.unlinked += tidied.unlinked;
-    return absl::OkStatus();
-  };
-  RETURN_IF_ERROR(wanted.ForEach(fiber, view, tidy_one));
-  return all;
-}
-
 }  // namespace
 
 absl::Status Remember(CommandContext& context, const CommandCall& call, Writer& reply) {
@@ -284,11 +264,10 @@ absl::Status Recall(CommandContext& context, const CommandCall& call, Writer& re
 
 absl::Status Search(CommandContext& context, const CommandCall& call, Writer& reply) {
   const Fields& fields = call.fields;
-  ASSIGN_OR_RETURN(const auto zone, NamedZoneOf(fields));
   return WithView(context, call, reply, [&](Fiber& fiber, const MemoryView& view) {
-    return memory::SearchInZone(
+    return memory::SearchMemories(
         fiber, view,
-        {fields.String("query"), FilterOf(fields), fields.Count("skip"), BudgetOf(fields)}, zone);
+        {fields.String("query"), FilterOf(fields), fields.Count("skip"), BudgetOf(fields)});
   });
 }
 
@@ -329,15 +308,13 @@ absl::Status Summary(CommandContext& context, const CommandCall& call, Writer& r
 }
 
 absl::Status Tidy(CommandContext& context, const CommandCall& call, Writer& reply) {
-  ASSIGN_OR_RETURN(const auto zone, NamedZoneOf(call.fields));
   const ReadStateRef state = context.store.state();
   absl::Status verified;
   context.store.Read([&](Fiber& fiber) { verified = memory::VerifySavedIndexes(fiber, *state); });
   if (absl::IsDataLoss(verified))
     RETURN_IF_ERROR(OnStoreThread(context, memory::DiscardSavedIndexes));
   return WithWriter(context, call, reply, [&](Fiber& fiber, MemoryWriter& writer) -> Reply {
-    ASSIGN_OR_RETURN(const memory::Tidied tidied,
-                     TidyInZone(fiber, writer, FilterOf(call.fields), zone));
+    ASSIGN_OR_RETURN(const memory::Tidied tidied, writer.Tidy(fiber, FilterOf(call.fields)));
     return Document{
         {"examined", tidied.examined}, {"linked", tidied.linked}, {"unlinked", tidied.unlinked}};
   });

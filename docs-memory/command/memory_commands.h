@@ -24,6 +24,9 @@ inline constexpr FieldRule kRemember[] = {
     {"timedAt", kDate},
     {"localAt", kDate},
     {"validUntil", kDate},
+    {"timedUntil", kDate},
+    {"localUntil", kDate},
+    {"timeZone", kString},
     {"key", kString},
     {"tags", kStrings},
     {"source", kString},
@@ -51,6 +54,9 @@ inline constexpr FieldRule kRevise[] = {
     {"timedAt", kDate},
     {"localAt", kDate},
     {"validUntil", kDate},
+    {"timedUntil", kDate},
+    {"localUntil", kDate},
+    {"timeZone", kString},
     {"key", kString},
     {"tags", kStrings},
     {"source", kString},
@@ -123,9 +129,14 @@ inline constexpr FieldRule kLink[] = {
     kDurability,
     kActor,
 };
-inline constexpr FieldRule kHistory[] = {
-    {"memoryHistory", kString, true}, {"id", kAny, true}, {"limit", kCount}, kUser, kAgent};
-inline constexpr FieldRule kSummary[] = {{"memorySummary", kString, true}, kUser, kAgent};
+inline constexpr FieldRule kHistory[] = {{"memoryHistory", kString, true},
+                                         {"id", kAny, true},
+                                         {"limit", kCount},
+                                         {"timeZone", kString},
+                                         kUser,
+                                         kAgent};
+inline constexpr FieldRule kSummary[] = {
+    {"memorySummary", kString, true}, {"timeZone", kString}, kUser, kAgent};
 inline constexpr FieldRule kTidy[] = {{"tidyMemories", kString, true},
                                       {"filter", kDocument},
                                       {"timeZone", kString},

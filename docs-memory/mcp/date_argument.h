@@ -24,15 +24,15 @@ inline absl::StatusOr<Value> DateArgument(std::string_view name, std::string_vie
       " must be a time with an offset, such as 2026-03-01T08:00:00Z, or a day, such as 2026-03-01");
 }
 
-// The fields of a command for that date. `timedAt` keeps midnight UTC from counting as a bare day.
-// Without a zone, a time of 00:00 stands for the day.
+// The fields of a command for that date. `timedAt` and `timedUntil` keep midnight UTC from counting
+// as a bare day. Without a zone, a time of 00:00 stands for the day.
 inline Document DateFields(std::string_view name, const Value& date, std::string_view text,
                            std::string_view zone) {
   constexpr int64_t kMsPerUtcDay = 86'400'000;
   const bool has_time =
       text.find(':') != text.npos && (!zone.empty() || text.find("T00:00") == text.npos);
-  if (name == "at" && has_time && date.ref().int64() % kMsPerUtcDay == 0)
-    return Document{{name, date}, {"timedAt", date}};
+  if (name != "asOf" && has_time && date.ref().int64() % kMsPerUtcDay == 0)
+    return Document{{name, date}, {name == "at" ? "timedAt" : "timedUntil", date}};
   return Document{{name, date}};
 }
 

@@ -179,7 +179,7 @@ absl::StatusOr<Document> Tools::CommandOf(const Tool& tool, const Document& argu
   DocumentBuilder command;
   command.Add(tool.command, options_.collection);
   command.AddAll(options_.scope);
-  if (tool.name == "recall" && !options_.time_zone.empty())
+  if (tool.name != "forget" && tool.name != "link" && !options_.time_zone.empty())
     command.Add("timeZone", options_.time_zone);
   std::vector<std::string> unused = ArgumentsOf(tool);
   ElementReader reader(arguments.view());

@@ -10,7 +10,7 @@ lockstep_library(docs_memory
           results.h score.h tiers.h wording.h
           index_cache.h lookalikes.h periods.h probe_map.h question.h ranking.h scope_index.h shortlist.h statement.h
           asked_time.h calendar.h caller_filter.h dates.h explanation.h
-          centred_query.h fusion.h inflections.h links.h recall_as_of.h search_in_zone.h timeline.h unread_fields.h
+          centred_query.h fusion.h inflections.h links.h recall_as_of.h timeline.h unread_fields.h
           collection_index.h index_reader.h index_saver.h saved_indexes.h segment.h segment_builder.h segment_cache.h segment_format.h slot_map.h
           segment_writer.h
   DEPS lockstep_base lockstep_ciphers lockstep_fiber lockstep_machine lockstep_docs_bson lockstep_docs_query lockstep_docs_index lockstep_docs_store

@@ -142,8 +142,7 @@ AskedTime ReadAskedTime(std::string_view question, Cutoff present, const Calenda
   asked.is_past_tense = reader.is_past();
   asked.wants_earliest = reader.WantsEarliest();
   asked.present = present;
-  asked.first.zone = asked.last.zone = asked.present.zone = calendar.LocalZone();
-  if (calendar.LocalZone()) return asked;
+  if (calendar.has_local_dates()) return asked;
   for (Cutoff* const cutoff : {&asked.first, &asked.last}) {
     const int64_t day = calendar.DayOf(cutoff->ms + 1);
     if (*cutoff != present && day != calendar.DayOf(cutoff->ms) && day * kDayMs <= cutoff->ms)

@@ -20,10 +20,8 @@ struct Cutoff final {
   // Clocks differ, so a fact that held when it was written may be dated this much later.
   int64_t slack_ms = 0;
   // At the end of a day west of UTC: the next day's start in UTC. A fact with exactly that date was
-  // given as a bare day, so it has not begun.
+  // given as a bare day, so it has not begun. Not needed with Calendar::LocalZone.
   std::optional<int64_t> next_day_ms = {};
-  // Calendar::LocalZone. With it, bare days need no `next_day_ms`.
-  std::optional<TimeZone> zone = {};
 
   // By the store's clock, which may be any amount behind that of a writer.
   static Cutoff Present(int64_t now_ms) { return {now_ms, kEndOfTimeMs}; }

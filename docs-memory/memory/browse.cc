@@ -10,7 +10,6 @@
 #include "docs-memory/bson/error.h"
 #include "docs-memory/memory/caller_filter.h"
 #include "docs-memory/memory/index_reader.h"
-#include "docs-memory/memory/search_in_zone.h"
 #include "docs-memory/memory/shortlist.h"
 #include "docs-memory/memory/tiers.h"
 #include "docs-memory/memory/wording.h"
@@ -24,13 +23,13 @@ constexpr int64_t kVersionsShownMax = 100;
 constexpr size_t kNamesShownMax = 50;
 constexpr limits::Tunable<size_t> kSummaryBatch{"memory.summary_batch", 256, 1, 4};
 
-Document DescribeVersion(const ChangeEvent& version) {
+Document DescribeVersion(const MemoryView& view, const ChangeEvent& version) {
   DocumentBuilder fields;
   fields.AddAll({{"rev", version.rev.ToText()},
                  {"op", NameOfChange(version.op)},
                  {"time", Value::Date(version.time_ms)}});
   if (version.op == MutationOp::kPut) {
-    const Memory memory{{version.document, {.rev = version.rev}}};
+    const Memory memory{.stored = {version.document, {.rev = version.rev}}, .zone = view.zone};
     fields.Add("text", FirstChars(memory.text(), kTextBytesMax));
     fields.AddAll(DescribeContent(memory));
     fields.Copy(version.document, "tier");
@@ -123,11 +122,9 @@ absl::StatusOr<std::vector<std::string>> ListNewestMatching(Fiber& fiber, const 
 
 // One more than the budget allows, to show whether there are more.
 absl::StatusOr<std::vector<Memory>> FindPage(Fiber& fiber, const MemoryView& view,
-                                             const SearchRequest& request,
-                                             const std::optional<TimeZone>& zone) {
+                                             const SearchRequest& request) {
   if (request.skip < 0) return Error(ErrorCode::kQuery, "skip", "", "may not be negative");
-  ASSIGN_OR_RETURN(const auto filter,
-                   CallerFilter::Parse(view, request.filter, request.search, zone));
+  ASSIGN_OR_RETURN(const auto filter, CallerFilter::Parse(view, request.filter, request.search));
   const auto wanted = static_cast<size_t>(request.budget.items + 1);
   for (size_t count = static_cast<size_t>(request.skip) + wanted;; count *= 16) {
     std::vector<std::string> ids;
@@ -135,7 +132,7 @@ absl::StatusOr<std::vector<Memory>> FindPage(Fiber& fiber, const MemoryView& vie
       ASSIGN_OR_RETURN(ids, ListNewestMatching(fiber, view, filter));
     } else {
       RETURN_IF_ERROR(ReadIndex(fiber, view, [&](const IndexReader& index) {
-        ids = ListIds(index, filter.text(), count);
+        ids = ListIds(index, filter.text(), count, view.zone.get());
       }));
     }
     std::vector<Memory> page;
@@ -154,14 +151,8 @@ absl::StatusOr<std::vector<Memory>> FindPage(Fiber& fiber, const MemoryView& vie
 
 absl::StatusOr<Document> SearchMemories(Fiber& fiber, const MemoryView& view,
                                         const SearchRequest& request) {
-  return SearchInZone(fiber, view, request, std::nullopt);
-}
-
-absl::StatusOr<Document> SearchInZone(Fiber& fiber, const MemoryView& view,
-                                      const SearchRequest& request,
-                                      const std::optional<TimeZone>& zone) {
   RETURN_IF_ERROR(request.budget.Check());
-  ASSIGN_OR_RETURN(auto found, FindPage(fiber, view, request, zone));
+  ASSIGN_OR_RETURN(auto found, FindPage(fiber, view, request));
   RETURN_IF_ERROR(view.Annotate(fiber, found));
   ResultList results(request.budget, view.now_ms);
   size_t added = 0;
@@ -210,7 +201,7 @@ absl::StatusOr<Document> DescribeHistory(Fiber& fiber, const MemoryView& view, V
   if (versions.empty()) return NoSuchMemory(id);
   std::vector<Document> shown;
   for (; !versions.empty() && std::ssize(shown) < limit; versions.pop_back())
-    shown.push_back(DescribeVersion(versions.back()));
+    shown.push_back(DescribeVersion(view, versions.back()));
   return Document{{"versions", BuildArray(shown)}, {"more", !versions.empty()}};
 }
 

@@ -3,7 +3,7 @@
 #define LOCKSTEP_DOCS_MEMORY_MEMORY_CALENDAR_H_
 
 #include <cstdint>
-#include <optional>
+#include <memory>
 #include <string_view>
 
 #include "docs-memory/memory/periods.h"
@@ -26,9 +26,10 @@ struct Calendar final {
   int64_t DayOf(int64_t ms) const;
   // The calendar that chooses among facts, most of which begin on a bare day.
   Calendar ForFacts() const { return is_assumed ? Calendar{.is_assumed = true} : *this; }
-  // The zone in which filters and the periods of facts read dates that have none. Nothing: UTC.
-  std::optional<TimeZone> LocalZone() const {
-    return is_assumed || has_utc_dates ? std::nullopt : std::optional(zone);
+  bool has_local_dates() const { return !is_assumed && !has_utc_dates; }
+  // The zone in which dates that have none are read (MemoryView::zone).
+  std::shared_ptr<const TimeZone> LocalZone() const {
+    return has_local_dates() ? std::make_shared<const TimeZone>(zone) : nullptr;
   }
 };
 

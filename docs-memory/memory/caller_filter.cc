@@ -61,12 +61,12 @@ absl::Status AddWidened(ValueRef filter, bool has_zone, std::vector<Document>& c
     }
     std::vector<Document> any{Document{{field.name, field.value}}};
     ASSIGN_OR_RETURN(const Filter parsed, Filter::Parse(any[0].view()));
-    for (const std::string_view name : ComparedDateFields(parsed))
+    for (const std::string_view name : ComparedDateFields(parsed)) {
       any.push_back({{name, Document{{"$type", Value::Array({"string", "number"})}}}});
-    // A zone moves a stored date by less than a day, so only one near a bound can cross it.
-    if (const auto dates = DatesComparedWith(parsed.conjuncts(), "at");
-        has_zone && !dates.empty()) {
-      any.push_back({{"at", Document{{"$gte", Value::Date(std::ranges::min(dates) - kDayMs)},
+      if (!has_zone) continue;
+      // A zone moves a stored date by less than a day, so only one near a bound can cross it.
+      const auto dates = DatesComparedWith(parsed.conjuncts(), name);
+      any.push_back({{name, Document{{"$gte", Value::Date(std::ranges::min(dates) - kDayMs)},
                                      {"$lte", Value::Date(std::ranges::max(dates) + kDayMs)}}}});
     }
     conditions.push_back(any.size() == 1 ? any[0] : Document{{"$or", BuildArray(any)}});
@@ -77,19 +77,17 @@ absl::Status AddWidened(ValueRef filter, bool has_zone, std::vector<Document>& c
 }  // namespace
 
 absl::StatusOr<CallerFilter> CallerFilter::Parse(const MemoryView& view, const Document& filter,
-                                                 const std::string& search,
-                                                 const std::optional<TimeZone>& zone) {
+                                                 const std::string& search) {
   CallerFilter result;
   ASSIGN_OR_RETURN(result.parsed_, view.ParseFilter(filter, search));
   result.superset_ = filter;
-  result.zone_ = zone;
   result.date_fields_ = ComparedDateFields(result.parsed_);
   std::erase_if(result.date_fields_, [&](std::string_view field) {
     return TestsStoredForm(result.parsed_.conjuncts(), field);
   });
   if (result.date_fields_.empty()) return result;
   std::vector<Document> conditions;
-  RETURN_IF_ERROR(AddWidened(filter.ref(), zone.has_value(), conditions));
+  RETURN_IF_ERROR(AddWidened(filter.ref(), view.zone != nullptr, conditions));
   result.superset_ = {{"$and", BuildArray(conditions)}};
   return result;
 }
@@ -99,10 +97,9 @@ bool CallerFilter::Matches(const Memory& memory) const {
   DocumentBuilder dated;
   ElementReader reader(memory.stored.document.view());
   for (Element field; reader.Next(&field);) {
-    const bool is_converted =
-        std::ranges::count(date_fields_, field.name) > 0 &&
-        (!field.value.is(Type::kDate) || (zone_ && IsLocalDate(memory, field.name)));
-    if (const auto ms = is_converted ? DateFieldIn(memory, field.name, zone_) : std::nullopt) {
+    const bool is_compared = std::ranges::count(date_fields_, field.name) > 0;
+    const auto ms = is_compared ? InstantField(memory, field.name) : std::nullopt;
+    if (ms && (!field.value.is(Type::kDate) || *ms != ClampDate(field.value.int64()))) {
       dated.Add(field.name, Value::Date(*ms));
     } else {
       dated.Add(field.name, field.value);

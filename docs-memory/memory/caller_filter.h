@@ -3,22 +3,19 @@
 #ifndef LOCKSTEP_DOCS_MEMORY_MEMORY_CALLER_FILTER_H_
 #define LOCKSTEP_DOCS_MEMORY_MEMORY_CALLER_FILTER_H_
 
-#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "docs-memory/memory/memory_view.h"
-#include "docs-memory/query/time_zone.h"
 
 namespace lockstep::docs::memory {
 
 class CallerFilter final {
  public:
-  // `search` is a text search, or empty. `zone` is Calendar::LocalZone. E_QUERY.
+  // `search` is a text search, or empty. E_QUERY.
   static absl::StatusOr<CallerFilter> Parse(const MemoryView& view, const Document& filter,
-                                            const std::string& search = "",
-                                            const std::optional<TimeZone>& zone = {});
+                                            const std::string& search = "");
 
   bool Matches(const Memory& memory) const;
   absl::Status ForEach(Fiber& fiber, const MemoryView& view,
@@ -26,13 +23,11 @@ class CallerFilter final {
   // A filter for the store that passes at least the memories that match.
   const Document& superset() const { return superset_; }
   const TextSearch* text() const { return parsed_.text(); }
-  bool compares_dates() const { return !date_fields_.empty(); }
 
  private:
   Filter parsed_;
   Document superset_;
   std::vector<std::string_view> date_fields_;
-  std::optional<TimeZone> zone_;
 };
 
 }  // namespace lockstep::docs::memory

@@ -4,14 +4,16 @@
 #include <set>
 
 #include "docs-memory/bson/document_builder.h"
+#include "docs-memory/memory/dates.h"
 #include "docs-memory/store/sync_reader.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs::memory {
 namespace {
 
-constexpr std::string_view kUnshownFields[] = {"vector",  "vectorLength", "vectorModel", "clockAt",
-                                               "timedAt", "localAt",      "position",    "rev"};
+constexpr std::string_view kUnshownFields[] = {
+    "vector",  "vectorLength", "vectorModel", "clockAt",  "timedAt",
+    "localAt", "timedUntil",   "localUntil",  "position", "rev"};
 
 // REQUIRES: neither is deleted. The names refer to the heads.
 std::set<std::string_view> FieldsThatDiffer(const Head& a, const Head& b) {
@@ -31,6 +33,15 @@ bool IsHeadInScope(const MemoryView& view, const Head& head) {
   return head.deleted || view.scope.Contains(Document::FromBytes(head.document));
 }
 
+// The caller may pass it to `revise`, so a date is the instant that results would show.
+Value ShownField(const MemoryView& view, const Head& head, std::string_view name) {
+  if (view.zone != nullptr && (name == "at" || name == kValidUntil)) {
+    const Memory version{.stored = {Document::FromBytes(head.document), {}}, .zone = view.zone};
+    if (const auto ms = InstantField(version, name)) return Value::Date(*ms);
+  }
+  return Value(FindField(head.document, name).value_or(ValueRef()));
+}
+
 }  // namespace
 
 absl::Status AnnotateConflicts(Fiber& fiber, const MemoryView& view, Memory& memory) {
@@ -45,7 +56,7 @@ absl::Status AnnotateConflicts(Fiber& fiber, const MemoryView& view, Memory& mem
       conflict.Add("forgotten", true);
     } else if (IsHeadInScope(view, other)) {
       for (const std::string_view name : FieldsThatDiffer(heads.all[0], other))
-        conflict.Add(name, FindField(other.document, name).value_or(ValueRef()));
+        conflict.Add(name, ShownField(view, other, name));
     }
     memory.conflicts.push_back(conflict.Build());
   }

@@ -15,6 +15,10 @@ constexpr int64_t kUnixSecondsMax = 100'000'000'000;
 // A larger one is in microseconds, and so after June 1979. As milliseconds it would be after the
 // year 9999, which often stands for "never".
 constexpr int64_t kUnixMsMax = 300'000'000'000'000;
+// The first and the last year stand for "always" and "never". A zone could move them out of the
+// range of a caller's date type.
+constexpr int64_t kYear2Ms = -62'104'060'800'000;
+constexpr int64_t kYear9999Ms = 253'370'764'800'000;
 // From reading the clock for `at` to the write.
 constexpr int64_t kWriteDelayMsMax = 10'000;
 
@@ -63,34 +67,44 @@ std::optional<int64_t> DateField(const Memory& memory, std::string_view field) {
   return ms ? std::optional(ClampDate(*ms)) : std::nullopt;
 }
 
-bool IsLocalDate(const Memory& memory, std::string_view field) {
-  const ValueRef value = memory.stored.document.Find(field).value_or(ValueRef());
+bool IsLocalDate(const Memory& memory, const DateNames& names) {
+  const ValueRef value = memory.stored.document.Find(names.date).value_or(ValueRef());
   if (IsNumber(value.type)) return DaySpelledBy(value).has_value();
-  const auto ms = DateField(memory, field);
-  if (!ms) return false;
-  const std::string_view text = memory.String(field);
+  const auto ms = DateField(memory, names.date);
+  if (!ms || *ms < kYear2Ms || *ms >= kYear9999Ms) return false;
+  const std::string_view text = memory.String(names.date);
   if (!text.empty() && !ParseDate(text).ok()) return true;
-  // Only `at` has fields that tell a bare day from an instant.
-  if (field != "at") return false;
-  return DateField(memory, "localAt") == ms ||
-         (*ms % kDayMs == 0 && DateField(memory, "timedAt") != ms &&
+  return DateField(memory, names.local) == ms ||
+         (*ms % kDayMs == 0 && DateField(memory, names.timed) != ms &&
           DateField(memory, kClockAt) != ms && !NamesTimeOfDay(text));
 }
 
-std::optional<int64_t> DateFieldIn(const Memory& memory, std::string_view field,
-                                   const std::optional<TimeZone>& zone) {
-  const auto ms = DateField(memory, field);
-  return ms && zone ? Calendar{*zone}.InstantOf(*ms, IsLocalDate(memory, field)) : ms;
+std::optional<int64_t> DateInZone(const Memory& memory, const DateNames& names) {
+  const auto ms = DateField(memory, names.date);
+  if (!ms || memory.zone == nullptr) return ms;
+  return Calendar{*memory.zone}.InstantOf(*ms, IsLocalDate(memory, names));
+}
+
+std::optional<int64_t> InstantField(const Memory& memory, std::string_view field) {
+  if (field != kValidUntil) return DateInZone(memory, kBeginNames);
+  const auto end_ms = DateInZone(memory, kEndNames);
+  if (!end_ms || memory.zone == nullptr) return end_ms;
+  const auto begin_ms = DateInZone(memory, kBeginNames);
+  if (!begin_ms || *begin_ms < *end_ms) return end_ms;
+  // Only one of the two dates has moved. The fact keeps its length, or it would never hold.
+  const int64_t length_ms = *DateField(memory, kValidUntil) - *DateField(memory, "at");
+  return length_ms > 0 ? *begin_ms + length_ms : *end_ms;
 }
 
 std::optional<int64_t> EventDate(const Memory& memory) {
   const auto at_ms = DateField(memory, "at");
   if (!at_ms || !memory.String("key").empty() || DateField(memory, kClockAt) == at_ms)
     return std::nullopt;
-  if (DateField(memory, "timedAt") == at_ms) return at_ms;
+  if (DateField(memory, "timedAt") == at_ms) return memory.at_ms();
   // Releases up to 0.5 set `clockAt` only with a key.
   const int64_t written_ms = TimeOfChange(memory.stored.meta.rev, memory.stored.meta.updated_ms);
-  return std::abs(written_ms - *at_ms) <= kWriteDelayMsMax ? std::nullopt : at_ms;
+  if (std::abs(written_ms - *at_ms) <= kWriteDelayMsMax) return std::nullopt;
+  return memory.at_ms();
 }
 
 }  // namespace lockstep::docs::memory

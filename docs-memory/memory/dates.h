@@ -7,7 +7,6 @@
 #include <string_view>
 
 #include "docs-memory/memory/memory.h"
-#include "docs-memory/query/time_zone.h"
 
 namespace lockstep::docs::memory {
 
@@ -17,26 +16,31 @@ inline constexpr std::string_view kValidUntil = "validUntil";
 // would stay set when an older release or a plain update changes `at`.
 inline constexpr std::string_view kClockAt = "clockAt";
 
+// A date of a memory, and the fields that say how to read it while they are equal to it.
+struct DateNames final {
+  std::string_view date;
+  std::string_view timed;  // this midnight of UTC is an instant, not a bare day
+  std::string_view local;  // this time had no zone
+};
+inline constexpr DateNames kBeginNames{"at", "timedAt", "localAt"};
+inline constexpr DateNames kEndNames{kValidUntil, "timedUntil", "localUntil"};
+
 // A BSON date, ISO 8601 text, a Unix time or a number such as 20260310, clamped. Nothing for any
-// other value.
+// other value. It ignores the memory's zone, so use InstantField to compare with other times.
 std::optional<int64_t> DateField(const Memory& memory, std::string_view field);
 // Whether it is a bare day or a time without a zone. DateField reads those as UTC, but they must
 // keep their day in every zone.
-bool IsLocalDate(const Memory& memory, std::string_view field);
-// DateField, with such a date in `zone`. The two differ by less than a day.
-std::optional<int64_t> DateFieldIn(const Memory& memory, std::string_view field,
-                                   const std::optional<TimeZone>& zone);
-// The same for Memory::at_ms.
-inline int64_t BeginIn(const Memory& memory, const std::optional<TimeZone>& zone) {
-  const auto at_ms = DateFieldIn(memory, "at", zone);
-  return at_ms ? *at_ms : memory.at_ms();
-}
+bool IsLocalDate(const Memory& memory, const DateNames& names);
+// DateField, with such a date in the memory's zone.
+std::optional<int64_t> DateInZone(const Memory& memory, const DateNames& names);
+// When a memory begins ("at") or ends (kValidUntil). It differs from DateField by less than a day.
+std::optional<int64_t> InstantField(const Memory& memory, std::string_view field);
 
 // When an event happened, if its writer said so. Nothing for a fact with a key.
 std::optional<int64_t> EventDate(const Memory& memory);
 
-inline bool HasEndedBy(const Memory& memory, int64_t ms, const std::optional<TimeZone>& zone = {}) {
-  return DateFieldIn(memory, kValidUntil, zone).value_or(INT64_MAX) <= ms;
+inline bool HasEndedBy(const Memory& memory, int64_t ms) {
+  return InstantField(memory, kValidUntil).value_or(INT64_MAX) <= ms;
 }
 
 }  // namespace lockstep::docs::memory

@@ -90,11 +90,11 @@ absl::StatusOr<CachedIndexRef> BuildScopeIndex(Fiber& fiber, const MemoryView& v
   auto cached = std::make_shared<CachedIndex>(key, view);
   const Document filter =
       key.owners == Owners::kWithoutUser ? Document{{"user", Value()}} : Document();
-  RETURN_IF_ERROR(
-      view.ForEach(fiber, filter, "", {.show_expired = true}, [&](const Memory& memory) {
-        cached->index.Add(KeyOf(memory.id()), memory, cached->built);
-        return absl::OkStatus();
-      }));
+  RETURN_IF_ERROR(view.ForEach(fiber, filter, "", {.show_expired = true}, [&](Memory memory) {
+    memory.zone = nullptr;  // callers in all zones share the index
+    cached->index.Add(KeyOf(memory.id()), memory, cached->built);
+    return absl::OkStatus();
+  }));
   cached->index.FinishLoad();
   return cached;
 }

@@ -85,7 +85,7 @@ Fraction Memory::importance() const { return FractionField(stored.document, "imp
 Fraction Memory::trust() const { return FractionField(stored.document, "trust"); }
 
 int64_t Memory::at_ms() const {
-  const auto at = DateField(*this, "at");
+  const auto at = InstantField(*this, "at");
   // The revision is the same in every store that has this version.
   return at ? *at : TimeOfChange(stored.meta.rev, stored.meta.updated_ms);
 }

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -12,6 +13,10 @@
 #include "absl/status/status.h"
 #include "docs-memory/memory/fraction.h"
 #include "docs-memory/store/options.h"
+
+namespace lockstep::docs {
+class TimeZone;
+}
 
 namespace lockstep::docs::memory {
 
@@ -61,6 +66,8 @@ struct Memory final {
   std::optional<int64_t> used_ms = {};
   std::optional<Value> superseded_by = {};
   std::vector<Document> conflicts = {};  // how each concurrent version differs
+  // MemoryView::zone of the view that read it.
+  std::shared_ptr<const TimeZone> zone = {};
 
   ValueRef id() const { return stored.document.Find("_id").value_or(ValueRef()); }
   std::string_view String(std::string_view field) const;
@@ -68,6 +75,7 @@ struct Memory final {
   Fraction importance() const;
   Fraction trust() const;
   // `at` may also be ISO 8601 text or a Unix time. Without it, the time of the last write.
+  // A bare day or a time without an offset is read in `zone`.
   int64_t at_ms() const;
   Moment moment() const;
   // The time since `at` or the last use; never negative.

@@ -52,7 +52,8 @@ absl::Status MemoryView::ForEach(Fiber& fiber, const Document& filter, const std
     ASSIGN_OR_RETURN(auto found, cursor->Next(fiber));
     if (!found) return absl::OkStatus();
     // The filter also matches arrays that contain the value.
-    if (IsMemoryIn(within, found->document)) RETURN_IF_ERROR(visit(Memory{*std::move(found)}));
+    if (IsMemoryIn(within, found->document))
+      RETURN_IF_ERROR(visit(Memory{.stored = *std::move(found), .zone = zone}));
   }
 }
 
@@ -77,7 +78,7 @@ absl::StatusOr<std::optional<Memory>> MemoryView::GetByIdKey(Fiber& fiber,
   if (info == nullptr) return std::optional<Memory>();
   ASSIGN_OR_RETURN(auto found, GetDocument(fiber, *state->view, *info, id, now_ms));
   if (!found || !IsMemoryIn(scope, found->document)) return std::optional<Memory>();
-  return std::optional(Memory{{std::move(found->document), found->meta}});
+  return std::optional(Memory{.stored = {std::move(found->document), found->meta}, .zone = zone});
 }
 
 absl::StatusOr<Memory> MemoryView::Require(Fiber& fiber, ValueRef id) const {

@@ -25,6 +25,8 @@ struct MemoryView final {
   int64_t now_ms = 0;
   // Without a cache, each recall reads the whole scope.
   std::shared_ptr<IndexCache> cache = {};
+  // The zone that the caller named, in which dates that are stored without one are read. Null: UTC.
+  std::shared_ptr<const TimeZone> zone = {};
 
   // That of the collection's text index.
   WordForm word_form() const;

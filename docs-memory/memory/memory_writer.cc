@@ -80,9 +80,10 @@ absl::Status DateNewText(Fiber& fiber, const MemoryView& view, const Draft& draf
   if (!is_dated) {
     const int64_t now_ms = PresentAfterPulled(view);
     const Value at = Value::Date(newest ? std::max(now_ms, newest->at_ms() + 1) : now_ms);
-    document = Overlay(document, {{"at", at}, {kClockAt, at}});
+    // First, because the end of a fact may depend on its beginning (InstantField).
     if (!draft.content.Find(kValidUntil) && HasEndedBy(memory, view.now_ms))
       document = Overlay(document, {{kValidUntil, Value()}});
+    document = Overlay(document, {{"at", at}, {kClockAt, at}});
   } else if (newest && newest->at_ms() == memory.at_ms()) {
     const int64_t after = std::min(newest->moment().position, INT64_MAX - 1) + 1;
     document = Overlay(document, {{"position", std::max(after, memory.moment().position)}});
@@ -99,14 +100,24 @@ void MarkPresentEvent(Memory& memory, int64_t now_ms) {
     memory.stored.document = Overlay(memory.stored.document, {{"timedAt", Value::Date(at_ms)}});
 }
 
+// In a named zone results are instants, so a date that the caller passes back must be one too.
+void MarkInstants(const Draft& draft, Document& document) {
+  for (const DateNames& names : {kBeginNames, kEndNames}) {
+    const auto date = draft.content.Find(names.date);
+    if (!date || !date->is(Type::kDate) || draft.content.Find(names.local)) continue;
+    document = Overlay(document, {{names.local, Value()}});
+    if (date->int64() % kDayMs == 0) document = Overlay(document, {{names.timed, *date}});
+  }
+}
+
 absl::Status CheckPeriod(const Draft& draft, const Memory& memory, int64_t now_ms) {
   if (!draft.content.Find("at") && !draft.content.Find(kValidUntil)) return absl::OkStatus();
   // A date from a clock that is ahead must not keep the caller from ending the fact.
   const int64_t at_ms = memory.at_ms();
   const int64_t begin_ms = DateField(memory, kClockAt) == at_ms ? std::min(at_ms, now_ms) : at_ms;
-  if (!HasEndedBy(memory, begin_ms - 1)) return absl::OkStatus();
-  return Error(ErrorCode::kCommand, kValidUntil,
-               ToText(Value::Date(*DateField(memory, kValidUntil))),
+  const int64_t end_ms = DateInZone(memory, kEndNames).value_or(INT64_MAX);
+  if (end_ms >= begin_ms) return absl::OkStatus();
+  return Error(ErrorCode::kCommand, kValidUntil, ToText(Value::Date(end_ms)),
                absl::StrCat("is before the fact begins, at ", ToText(Value::Date(at_ms)),
                             "; give an earlier `at` or a later `validUntil`"));
 }
@@ -115,12 +126,13 @@ absl::StatusOr<Memory> ApplyDraft(Fiber& fiber, const MemoryView& view, Memory m
                                   const Draft& draft) {
   const bool has_new_text =
       draft.content.Find("text") && StringField(draft.content, "text") != memory.text();
-  const auto old_at_ms = DateField(memory, "at");
+  const auto old_at_ms = InstantField(memory, "at");
   Document& document = memory.stored.document;
   if (has_new_text) document = Overlay(document, {{"vector", Value()}, {"vectorLength", Value()}});
   if ((has_new_text || draft.content.Find("vector")) && !draft.content.Find("vectorModel"))
     document = Overlay(document, {{"vectorModel", Value()}});
   document = Overlay(document, draft.content);
+  if (view.zone != nullptr) MarkInstants(draft, document);
   if (const auto vector = draft.content.Find("vector")) {
     ASSIGN_OR_RETURN(const NearSearch near,
                      view.CheckVectorOf(fiber, memory.String("vectorModel"), *vector));
@@ -156,7 +168,8 @@ absl::StatusOr<std::string> WarnOfRevival(Fiber& fiber, const MemoryView& view,
       "this fact of the past now holds again, because a new text begins now; if you only corrected "
       "it, revise it with at ",
       ToText(Value::Date(before.at_ms())),
-      had_ended ? " and validUntil " + ToText(Value::Date(*DateField(before, kValidUntil))) : "");
+      had_ended ? " and validUntil " + ToText(Value::Date(*InstantField(before, kValidUntil)))
+                : "");
 }
 
 bool SetsOnlyVector(const Draft& draft) {
@@ -217,6 +230,7 @@ absl::StatusOr<Written> MemoryWriter::Remember(Fiber& fiber, const Draft& draft,
   const std::string drawn =
       absl::StrCat("m", absl::Hex(store_.environment().random.Draw("memory.id"), absl::kZeroPad16));
   Memory blank;
+  blank.zone = zone_;
   blank.stored.document = Overlay({{"_id", id.value_or(drawn)},
                                    {"text", ""},
                                    {"importance", FractionValue(blank.importance())},

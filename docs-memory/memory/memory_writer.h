@@ -38,19 +38,24 @@ struct Tidied final {
 // Borrows the store and runs on its thread. Every call that takes a fiber suspends, and may fail as
 // Store::Write does. A memory outside the scope is treated as one that does not exist.
 // Short-lived writers of one store should share a cache, or each reads its whole scope.
+// With a `zone` (MemoryView::zone), the dates of a draft are instants, even at midnight UTC.
 class MemoryWriter final {
  public:
   MemoryWriter(Store& store, std::string collection, Scope scope,
                Durability durability = Durability::kSync, std::string actor = {},
-               std::shared_ptr<IndexCache> cache = NewIndexCache())
+               std::shared_ptr<IndexCache> cache = NewIndexCache(),
+               std::shared_ptr<const TimeZone> zone = {})
       : store_(store),
         collection_(std::move(collection)),
         scope_(std::move(scope)),
         durability_(durability),
         actor_(std::move(actor)),
-        cache_(std::move(cache)) {}
+        cache_(std::move(cache)),
+        zone_(std::move(zone)) {}
 
-  MemoryView View() const { return {store_.state(), collection_, scope_, store_.now_ms(), cache_}; }
+  MemoryView View() const {
+    return {store_.state(), collection_, scope_, store_.now_ms(), cache_, zone_};
+  }
 
   // Writes the memory and its detected links atomically. E_COMMAND, E_QUERY, E_DUPLICATE_ID.
   // REQUIRES: the content has a text.
@@ -91,6 +96,7 @@ class MemoryWriter final {
   const Durability durability_;
   const std::string actor_;
   const std::shared_ptr<IndexCache> cache_;
+  const std::shared_ptr<const TimeZone> zone_;
 };
 
 }  // namespace lockstep::docs::memory

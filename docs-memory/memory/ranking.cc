@@ -81,7 +81,7 @@ std::string Ranking::OccasionOf(const Memory& memory) const {
 bool Ranking::SpellsAskedDate(const Memory& memory) const {
   const std::vector<std::string>& date = rules_.question.dates.words;
   if (rules_.asked.source != AskedTime::Source::kDate || date.empty() ||
-      BeginIn(memory, rules_.asked.last.zone) <= rules_.asked.last.ms)
+      memory.at_ms() <= rules_.asked.last.ms)
     return false;
   const std::vector<std::string> found = rules_.keywords.FindIn(memory.text());
   return std::ranges::all_of(date, [&](const std::string& word) {

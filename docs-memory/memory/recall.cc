@@ -31,10 +31,7 @@ constexpr size_t kFilterTriesPerCandidate = 8;
 
 AskedTime AskedTimeOf(const RecallRequest& request, std::optional<int64_t> as_of_ms,
                       int64_t clock_ms, const Calendar& calendar) {
-  if (as_of_ms) {
-    return AskedTime::At({.ms = ClampDate(*as_of_ms), .zone = calendar.LocalZone()},
-                         AskedTime::Source::kAsOf);
-  }
+  if (as_of_ms) return AskedTime::At({ClampDate(*as_of_ms)}, AskedTime::Source::kAsOf);
   // A caller may have read `now` from its clock shortly before the last write.
   return ReadAskedTime(request.query,
                        request.now_ms ? Cutoff{ClampDate(*request.now_ms), kClockErrorMsMax}
@@ -65,8 +62,7 @@ class Recaller final {
         keywords_(question_.keywords, view.word_form()) {}
 
   absl::StatusOr<Recalled> Run(Fiber& fiber) {
-    ASSIGN_OR_RETURN(filter_,
-                     CallerFilter::Parse(view_, request_.filter, "", calendar_.LocalZone()));
+    ASSIGN_OR_RETURN(filter_, CallerFilter::Parse(view_, request_.filter));
     if (request_.vector) {
       ASSIGN_OR_RETURN(near_, view_.CheckVectorOf(fiber, request_.vector_model, *request_.vector));
     }
@@ -347,6 +343,7 @@ class Recaller final {
 
 absl::StatusOr<Recalled> Recall(Fiber& fiber, const MemoryView& view,
                                 const RecallRequest& request) {
+  if (view.zone != nullptr) return RecallAsOf(fiber, view, request, std::nullopt, {*view.zone});
   return RecallAsOf(fiber, view, request, std::nullopt);
 }
 
@@ -358,6 +355,7 @@ absl::StatusOr<Recalled> RecallAsOf(Fiber& fiber, const MemoryView& view,
     return Error(ErrorCode::kCommand, "query", "", "is longer than 64 KiB; shorten it");
   MemoryView cached = view;
   if (cached.cache == nullptr) cached.cache = NewIndexCache();
+  cached.zone = calendar.LocalZone();
   return Recaller(cached, request, as_of_ms, calendar, threshold).Run(fiber);
 }
 

@@ -10,9 +10,9 @@
 
 namespace lockstep::docs::memory {
 
-// Recall among the memories that hold at `as_of_ms`. Without that date, the same as Recall, whose
-// days are those of UTC. `threshold` is the least reported score, whereas the request's `score_min`
-// applies before the query's evidence scales it.
+// Recall among the memories that hold at `as_of_ms`. Without that date, the same as Recall, but
+// with the calendar's zone in place of the view's. `threshold` is the least reported score, whereas
+// the request's `score_min` applies before the query's evidence scales it.
 absl::StatusOr<Recalled> RecallAsOf(Fiber& fiber, const MemoryView& view,
                                     const RecallRequest& request, std::optional<int64_t> as_of_ms,
                                     const Calendar& calendar = {}, Fraction threshold = 0);

@@ -73,7 +73,7 @@ Document DescribeContent(const Memory& memory) {
   for (const char* name :
        {"user", "agent", "key", "tags", "source", "thread", "author", "vectorModel", "metadata"})
     fields.Copy(memory.stored.document, name);
-  if (const auto until_ms = DateField(memory, kValidUntil))
+  if (const auto until_ms = InstantField(memory, kValidUntil))
     fields.Add(kValidUntil, Value::Date(*until_ms));
   if (memory.stored.meta.expires_ms != 0)
     fields.Add("expiresAt", Value::Date(memory.stored.meta.expires_ms));

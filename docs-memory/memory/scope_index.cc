@@ -82,7 +82,7 @@ void ScopeIndex::Add(std::string id, const Memory& memory, Sequence sequence) {
                       .has_thread = !memory.String("thread").empty(),
                       .has_author = !author.empty(),
                       .is_question = HasQuestionMark(text),
-                      .has_local_date = IsLocalDate(memory, "at")});
+                      .has_local_date = IsLocalDate(memory, kBeginNames)});
   sketches_.emplace_back();
   for (const Path& path : paths_) {
     VisitPathAndElements(document, path, [&](const ValueRef* value) {

@@ -99,11 +99,17 @@ class TermScorer final {
   int64_t idf_ = 0;
 };
 
+// Memory::at_ms in a view with this zone. The index serves all zones, so it has the stored date.
+int64_t BeginOf(const ScopeIndex::Entry& entry, const TimeZone* zone) {
+  return zone != nullptr && entry.has_local_date ? Calendar{*zone}.InstantOf(entry.at_ms, true)
+                                                 : entry.at_ms;
+}
+
 // Keeps the `count` slots with the highest scores. Ties go by date, then to the smaller id.
 class BestSlots final {
  public:
-  BestSlots(const IndexReader& index, size_t count, bool oldest_first = false)
-      : before_{index, oldest_first}, count_(count) {}
+  BestSlots(const IndexReader& index, const TimeZone* zone, size_t count, bool oldest_first = false)
+      : before_{index, zone, oldest_first}, count_(count) {}
 
   void Offer(Slot slot, int64_t score) {
     if (cutoff_ && !before_({score, slot}, *cutoff_)) return;
@@ -124,10 +130,12 @@ class BestSlots final {
   using Scored = std::pair<int64_t, Slot>;
   struct Before final {
     const IndexReader& index;
+    const TimeZone* zone;
     bool oldest_first;
     bool operator()(const Scored& a, const Scored& b) const {
       if (a.first != b.first) return a.first > b.first;
-      const int64_t newer_by = index.entry(a.second).at_ms - index.entry(b.second).at_ms;
+      const int64_t newer_by =
+          BeginOf(index.entry(a.second), zone) - BeginOf(index.entry(b.second), zone);
       return newer_by != 0 ? (newer_by < 0) == oldest_first
                            : index.id(a.second) < index.id(b.second);
     }
@@ -181,7 +189,7 @@ class Shortlister final {
     if (request_.only) only_ = SlotsOf(*request_.only);
     Shortlist list;
     list.weights = Calibrate(also);
-    BestSlots best(index_, request_.count, request_.asked.wants_earliest);
+    BestSlots best(index_, zone_, request_.count, request_.asked.wants_earliest);
     ForEachCandidate([&](Slot slot, const Evidence& evidence) {
       if (request_.question != nullptr) NoteCoverage(index_.entry(slot), evidence, list);
       Candidate one = Describe(slot, evidence);
@@ -393,8 +401,7 @@ class Shortlister final {
   }
 
   bool IsDatedByAskedTime(const ScopeIndex::Entry& entry) const {
-    const Cutoff& last = request_.asked.last;
-    return request_.calendar.InstantOf(entry.at_ms, entry.has_local_date && last.zone) <= last.ms;
+    return BeginOf(entry, zone_) <= request_.asked.last.ms;
   }
 
   bool MayHold(const ScopeIndex::Entry& entry) const {
@@ -404,7 +411,8 @@ class Shortlister final {
   // Without its id.
   Candidate Describe(Slot slot, const Evidence& evidence) const {
     const ScopeIndex::Entry& entry = index_.entry(slot);
-    const int64_t idle_ms = std::max<int64_t>(0, ClampDate(request_.now_ms) - entry.at_ms);
+    const int64_t idle_ms =
+        std::max<int64_t>(0, ClampDate(request_.now_ms) - BeginOf(entry, zone_));
     const Tier tier = entry.pinned_tier.value_or(TierByUse(entry.importance, 0, idle_ms));
     Candidate candidate{{},
                         {0, 0, entry.importance, RecencyIn(tier, idle_ms), entry.trust},
@@ -459,6 +467,8 @@ class Shortlister final {
 
   const IndexReader& index_;
   const ShortlistRequest& request_;
+  const TimeZone* const zone_ =
+      request_.calendar.has_local_dates() ? &request_.calendar.zone : nullptr;
   const int64_t date_rarity_ = Rarity(index_, 1);
   std::vector<Slot> only_;
   SlotMap<Evidence> reached_;
@@ -496,8 +506,9 @@ Shortlist MakeShortlist(const IndexReader& index, const ShortlistRequest& reques
   return Shortlister(index, request).Run();
 }
 
-std::vector<std::string> ListIds(const IndexReader& index, const TextSearch* search, size_t count) {
-  BestSlots best(index, count);
+std::vector<std::string> ListIds(const IndexReader& index, const TextSearch* search, size_t count,
+                                 const TimeZone* zone) {
+  BestSlots best(index, zone, count);
   if (search != nullptr) {
     OfferMatches(index, *search, best);
   } else {

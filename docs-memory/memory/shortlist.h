@@ -57,8 +57,10 @@ Signals IfHolding(Signals match);
 Shortlist MakeShortlist(const IndexReader& index, const ShortlistRequest& request);
 
 // The ids of the `count` best matches of the search's words and prefixes by BM25. The caller checks
-// phrases and exclusions. Without a search, the ids of the newest memories.
-std::vector<std::string> ListIds(const IndexReader& index, const TextSearch* search, size_t count);
+// phrases and exclusions. Without a search, the ids of the newest memories. `zone` is
+// MemoryView::zone.
+std::vector<std::string> ListIds(const IndexReader& index, const TextSearch* search, size_t count,
+                                 const TimeZone* zone = nullptr);
 
 }  // namespace lockstep::docs::memory
 

@@ -36,12 +36,21 @@ absl::StatusOr<bool> HeldWhenWritten(Fiber& fiber, const MemoryView& view, const
   return !before.empty();
 }
 
+// No memory whose stored date is at most this one's begins later. West of UTC, a date without a
+// zone moves past the instants of some hours.
+int64_t LatestBeginUpTo(const Memory& memory) {
+  const int64_t ms = *DateField(memory, "at");
+  if (memory.zone == nullptr) return ms;
+  return ms - std::min({int64_t{0}, memory.zone->OffsetAt(ms - kDayMs),
+                        memory.zone->OffsetAt(ms + kDayMs)});
+}
+
 // The index on `at` orders only BSON dates by time. Imported text, numbers and missing dates sort
 // before them, so this reads the newest dates from one end and all of those from the other.
 absl::StatusOr<std::optional<Memory>> FindNewest(Fiber& fiber, const MemoryView& view,
                                                  const Memory& of_key, Cutoff cutoff,
                                                  std::optional<ValueRef> except = {}) {
-  const int64_t at_max_ms = cutoff.ms + cutoff.slack_ms + (cutoff.zone ? kDayMs : 0);
+  const int64_t at_max_ms = cutoff.ms + cutoff.slack_ms + (view.zone ? kDayMs : 0);
   const Document dates = at_max_ms > ClampDate(at_max_ms)
                              ? Document()
                              : Document{{"at", Document{{"$lte", Value::Date(at_max_ms)}}}};
@@ -55,8 +64,9 @@ absl::StatusOr<std::optional<Memory>> FindNewest(Fiber& fiber, const MemoryView&
       if (!found && dates.empty()) return newest;
       if (!found) break;
       const bool is_date = found->document.Find("at").value_or(ValueRef()).is(Type::kDate);
-      Memory memory{*std::move(found)};
-      if (is_date && (direction == 1 || (newest && memory.at_ms() < newest->at_ms()))) break;
+      Memory memory{.stored = *std::move(found), .zone = view.zone};
+      if (is_date && (direction == 1 || (newest && LatestBeginUpTo(memory) < newest->at_ms())))
+        break;
       if (memory.text().empty() || !view.scope.Contains(memory.stored.document) ||
           (except && Equal(memory.id(), *except)) ||
           (newest && memory.moment() <= newest->moment()))
@@ -88,7 +98,7 @@ bool Replaces(const std::optional<Memory>& other, const Memory& memory) {
 absl::StatusOr<bool> HasBegun(Fiber& fiber, const MemoryView& view, const Memory& memory,
                               Cutoff cutoff) {
   if (memory.at_ms() == cutoff.next_day_ms) return false;
-  const int64_t ahead_ms = BeginIn(memory, cutoff.zone) - cutoff.ms;
+  const int64_t ahead_ms = memory.at_ms() - cutoff.ms;
   if (ahead_ms <= 0 || ahead_ms > cutoff.slack_ms) return ahead_ms <= 0;
   return HeldWhenWritten(fiber, view, memory);
 }
@@ -110,7 +120,7 @@ absl::StatusOr<Standing> Timeline::Place(Fiber& fiber, Memory& memory) {
     ASSIGN_OR_RETURN(const KeyFacts* const facts, FactsOf(fiber, memory));
     PlaceByKey(*facts, memory, has_begun, standing);
   }
-  if (HasEndedBy(memory, asked_.first.ms, asked_.first.zone)) standing.phase = Phase::kEnded;
+  if (HasEndedBy(memory, asked_.first.ms)) standing.phase = Phase::kEnded;
   if (memory.superseded_by) standing.phase = Phase::kSuperseded;
   return standing;
 }
@@ -121,8 +131,7 @@ absl::StatusOr<const Timeline::KeyFacts*> Timeline::FactsOf(Fiber& fiber, const 
   if (!is_new) return &facts;
   const auto narrow = [&](const std::optional<Memory>& newest,
                           Cutoff cutoff) -> absl::StatusOr<std::optional<Memory>> {
-    if (!newest ||
-        (BeginIn(*newest, cutoff.zone) <= cutoff.ms && newest->at_ms() != cutoff.next_day_ms))
+    if (!newest || (newest->at_ms() <= cutoff.ms && newest->at_ms() != cutoff.next_day_ms))
       return newest;
     return FindNewest(fiber, view_, memory, cutoff);
   };
@@ -180,12 +189,11 @@ void Timeline::PlaceByKey(const KeyFacts& facts, Memory& memory, bool has_begun,
   }
   if (memory.superseded_by) return;
   // Said again, this time with an end.
-  if (IsLater(facts.at_first, memory) &&
-      HasEndedBy(*facts.at_first, asked_.first.ms, asked_.first.zone))
+  if (IsLater(facts.at_first, memory) && HasEndedBy(*facts.at_first, asked_.first.ms))
     standing.phase = Phase::kEnded;
   if (Replaces(facts.newest, memory)) standing.later = facts.newest->id();
   if (has_begun ? Replaces(facts.at_last, memory)
-                : facts.at_last && !HasEndedBy(*facts.at_last, asked_.first.ms, asked_.first.zone))
+                : facts.at_last && !HasEndedBy(*facts.at_last, asked_.first.ms))
     standing.answer = facts.at_last->id();
 }
 

@@ -56,6 +56,14 @@ storeTest("with a time zone, a Date is an instant and text is a day", async (ite
   assert.deepEqual([(await imported.search(undefined, { filter })).length, (await imported.tidy({ filter })).examined], [1, 1]);
 });
 
+storeTest("with a time zone, a date that is passed back keeps its day", async (items, store) => {
+  await items.insertOne({ _id: "d", text: "dentst", at: "2026-03-10" });
+  const memory = store.memory({ collection: "items", timeZone: "America/Los_Angeles" });
+  await memory.revise("d", { text: "dentist", at: (await memory.search())[0].at });
+  const day = new Date("2026-03-10T00:00-07:00");
+  assert.deepEqual([...(await memory.history("d")).map(({ at }) => at), (await memory.summary()).oldest], [day, day, day]);
+});
+
 storeTest("values come back", async (items) => {
   const values = [null, true, -0, 2 ** 40, NaN, "a\0ß😀", "\ufeffx", "é".repeat(5000), [[], {}], new Date(-1), new UUID(), new ObjectId(),
     new Decimal128("1.10"), new Timestamp({ t: 1, i: 2 }), JSON.parse('{"__proto__": {"a": 1}, "_bsontype": "x", "toBSON": 1}')];

@@ -330,6 +330,30 @@ class Collections(StoreCase):
         # Without a named zone, imported times are UTC.
         self.assertEqual(len(self.store.memory("imported").recall(as_of=datetime(2026, 3, 10, 20, tzinfo=ZoneInfo(zone)))), 2)
 
+    def test_a_correction_follows_a_fact_without_a_zone(self):
+        zone = ZoneInfo("Asia/Tokyo")
+        self.store.memory().remember("The dose is 5 mg", key="dose", at=datetime.now(zone).replace(tzinfo=None) - timedelta(hours=1))
+        memory = self.store.memory(time_zone=zone)
+        memory.remember("The dose is 2 mg", key="dose")
+        self.assertEqual([one["text"] for one in memory.recall(as_of=datetime.now(zone) + timedelta(days=2))], ["The dose is 2 mg"])
+
+    def test_a_date_that_is_passed_back_keeps_its_day(self):
+        zone = ZoneInfo("America/Los_Angeles")
+        memory, day = self.store.memory(time_zone=zone), datetime(2026, 3, 10, tzinfo=zone)
+        self.store.memories.insert_one({"_id": "d", "text": "Ann saw the dentst", "at": "2026-03-10"})
+        memory.revise("d", text="Ann saw the dentist", at=memory.search()[0]["at"])
+        self.assertEqual([one["at"] for one in memory.history("d")] + [memory.summary()["oldest"]], [day] * 3)
+
+    def test_both_dates_of_a_fact_are_in_one_zone(self):
+        self.store.memory().remember("Ann is at the office", at=datetime(2026, 3, 10, 9), valid_until=datetime(2026, 3, 10, 16))
+        now = datetime.now(timezone.utc).replace(tzinfo=None)
+        self.store.memory("utc").remember("Ann is out", at=now, valid_until=now + timedelta(hours=1))
+        for zone in None, "America/Los_Angeles", "Asia/Tokyo":
+            memory = self.store.memory(time_zone=zone)
+            self.assertEqual([hour for hour in range(24) if memory.recall(as_of=datetime(2026, 3, 10, hour))], [*range(9, 16)], zone)
+            out = self.store.memory("utc", time_zone=zone).search()[0]
+            self.assertEqual(out["validUntil"] - out["at"], timedelta(hours=1))
+
     def test_more_stores_are_open_than_the_descriptors_allow(self):
         limits = resource.getrlimit(resource.RLIMIT_NOFILE)
         self.addCleanup(resource.setrlimit, resource.RLIMIT_NOFILE, limits)

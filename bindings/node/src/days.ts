@@ -20,9 +20,8 @@ function startOfDay(day: string, zone = "+00"): Date | string {
   return new Date(Math.min(...readings.filter((ms) => ms + offsetMs(zone, ms) >= midnight)));
 }
 
-/** Turns the days in a command into dates. With a zone, a Date is an instant even at midnight UTC. */
+/** Turns the days in a command into dates. */
 export function resolveDays(command: Document, zone: string | undefined): Document {
-  if (zone && command.at instanceof Date && command.at.getTime() % DAY_MS === 0) command.timedAt ??= command.at;
   for (const field of ["at", "validUntil", "asOf"]) {
     if (typeof command[field] === "string") command[field] = startOfDay(command[field], zone);
   }

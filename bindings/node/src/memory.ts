@@ -29,6 +29,8 @@ export interface MemoryFields extends Scope {
   timedAt?: Date;
   /** When the fact stops holding. */
   validUntil?: Date;
+  /** As `timedAt`, for `validUntil`. */
+  timedUntil?: Date;
   /** What the fact is about. A fact holds until the next one with its key begins. */
   key?: string;
   tags?: readonly string[];
@@ -133,12 +135,12 @@ export class Memory {
 
   /** The memories that fit best, each with its score and the reason. */
   async recall(query?: string, options?: WithDays<RecallOptions, "asOf">): Promise<Recalled[]> {
-    return (await this.runEmbedded("recall", query, { query }, this.zoned(options))).results;
+    return (await this.runEmbedded("recall", query, { query }, options)).results;
   }
 
   /** Text search by words alone. Without a query, the newest memories. */
   async search(query?: string, options?: Selection & { ids?: readonly string[]; skip?: number }): Promise<StoredMemory[]> {
-    return (await this.run("searchMemories", { query }, this.zoned(options))).results;
+    return (await this.run("searchMemories", { query }, options)).results;
   }
 
   revise(id: string, changes: WithDays<RememberOptions, "at" | "validUntil"> & { text?: string; expectRev?: string }): Promise<Remembered> {
@@ -166,7 +168,7 @@ export class Memory {
 
   /** Links repeats and contradictions among memories that came by sync or import. */
   async tidy(options?: WriteOptions & { filter?: Document }): Promise<{ examined: number; linked: number; unlinked: number }> {
-    return this.run("tidyMemories", {}, this.zoned(options));
+    return this.run("tidyMemories", {}, options);
   }
 
   /** Embeds the memories that have no vector of the embedder's model, and resolves to their number. After an error, call it again. */
@@ -174,10 +176,6 @@ export class Memory {
     const embedder = typeof this.embedder === "string" ? await this.load(this.embedder) : this.embedder;
     if (!embedder) throw new TypeError("reembed needs store.memory({embedder})");
     return (await this.reembedding(embedder).run()).count;
-  }
-
-  private zoned(options?: Document): Document {
-    return { timeZone: this.timeZone, ...withOptions({}, options) };
   }
 
   private async load(directory: string): Promise<Embedder> {
@@ -212,6 +210,7 @@ export class Memory {
   // An undefined user in the scope is sent as null and refused. Leaving it out would show the memories of all users.
   private async run<R = Document>(name: string, fields: Document, options?: Document): Promise<R> {
     const command = withOptions(withOptions({ [name]: this.collection, ...this.scope }, fields), options);
-    return (await this.connection.run(resolveDays(command, command.timeZone ?? this.timeZone))) as R;
+    if (this.timeZone !== undefined && name !== "forget" && name !== "link") command.timeZone ??= this.timeZone;
+    return (await this.connection.run(resolveDays(command, command.timeZone))) as R;
   }
 }

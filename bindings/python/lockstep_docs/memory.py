@@ -42,6 +42,15 @@ def _in_zone(date: object, zone: str | tzinfo | None) -> object:
     return date.replace(tzinfo=local)
 
 
+def _date_marks(date: object, timed: str, local: str) -> Document:
+    """The field that tells a reader with a named zone whether the date had a zone."""
+    if not isinstance(date, datetime):
+        return {}
+    if date.utcoffset() and date.timestamp() % 86400 == 0:
+        return {timed: date}  # or this midnight of UTC would count as a bare day
+    return {local: date} if _is_local(date) and date.time() != time() else {}
+
+
 def _filter_in_zone(part: object, zone: str | tzinfo | None, is_date: bool = False) -> object:
     """A copy of a filter in which the dates under `at` and `validUntil` are in the zone."""
     if isinstance(part, Mapping):
@@ -73,19 +82,20 @@ class Memory:
         if fixed := named.keys() & {name, *self._scope}:
             raise TypeError(f"store.memory() has set {', '.join(sorted(fixed))}; call it again for another scope")
         zone = named.get("timeZone") or self._time_zone
+        at, until = named.get("at"), named.get("validUntil")
+        if isinstance(at, datetime) and isinstance(until, datetime) and not (at.tzinfo or until.tzinfo or _is_local(at)):
+            named["validUntil"] = until.replace(tzinfo=timezone.utc)  # both come from datetime.utcnow()
         for field in named.keys() & {"at", "validUntil", "asOf", "now"}:
             named[field] = _in_zone(named[field], zone)
         if zone and "filter" in named:
             named["filter"] = _filter_in_zone(named["filter"], zone)
-        if name in ("recall", "searchMemories", "tidyMemories") and (zone_name := _zone_name(zone, named.get("now") or named.get("asOf"))):
+        if name not in ("forget", "link") and (zone_name := _zone_name(zone, named.get("now") or named.get("asOf"))):
             named["timeZone"] = zone_name
             if not zone:
                 named["utcDates"] = True  # the zone of `now` does not say what the stored dates mean
-        at = named.get("at")
-        if isinstance(at, datetime) and at.tzinfo and (zone or at.utcoffset()) and at.timestamp() % 86400 == 0:
-            named["timedAt"] = at  # or this midnight of UTC would count as a bare day
-        elif isinstance(at, datetime) and _is_local(at) and at.time() != time():
-            named["localAt"] = at
+        if not zone:
+            named.update(_date_marks(named.get("at"), "timedAt", "localAt"))
+            named.update(_date_marks(named.get("validUntil"), "timedUntil", "localUntil"))
         return {name: self._collection, **named, **self._scope}
 
     def _run(self, name: str, /, **options: Any) -> Document:

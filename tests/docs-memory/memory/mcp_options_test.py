@@ -116,6 +116,15 @@ class Options(unittest.TestCase):
             found = [self.call("recall", query=f"Did it snow on {day} January 2024?")["results"][0]["at"] for day in (5, 6)]
         self.assertEqual(found, ["2024-01-05T20:30:00-03:30", "2024-01-06T00:00:00-03:30"])
 
+    def test_a_bare_day_begins_in_the_named_zone(self):
+        with self.serve():
+            id = self.call("remember", text="Ann is awy", at="2024-01-06", validUntil="2024-01-07")["id"]
+        with self.serve("--time-zone", "America/St_Johns"):
+            found = self.call("search")["results"][0]
+            warning = self.call("update", id=id, text="Ann is away")["warning"]
+        self.assertEqual([found["at"], found["validUntil"]], ["2024-01-06T00:00:00-03:30", "2024-01-07T00:00:00-03:30"])
+        self.assertIn("2024-01-06T03:30:00Z", warning)
+
     def test_midnight_utc_is_an_instant_in_a_named_zone(self):
         with self.serve("--time-zone", "America/St_Johns"):
             for day in 6, 7:

@@ -13,6 +13,7 @@ namespace lockstep::docs {
 namespace {
 
 Value Day(const std::string& day) { return Value::Date(ParseDate(day + "T00:00Z")->ms); }
+Value Time(const std::string& time) { return Value::Date(ParseDate(time)->ms); }
 
 class TimelineTest : public MemoryTest {
  protected:
@@ -329,6 +330,84 @@ TEST_F(TimelineTest, AFactWithoutAZoneHoldsByTheDaysOfTheNamedOne) {
     EXPECT_THAT(as_of(ms - 1), ::testing::AnyOf("od", "do")) << zone;
     EXPECT_EQ(as_of(ms), "b") << zone;
   }
+}
+
+TEST_F(TimelineTest, FactsOfAKeyAreOrderedInTheNamedZone) {
+  const auto local = [&](int64_t hours) {
+    std::string text;
+    AppendDateText(store_->now_ms() + hours * 3'600'000, text);
+    return text.substr(0, 19);
+  };
+  // Each imported fact is an hour old.
+  const Document tokyo{{"user", "t"}, {"timeZone", "+09:00"}};
+  Import({{"_id", "a"}, {"text", "5 mg"}, {"user", "t"}, {"key", "k"}, {"at", local(8)}});
+  Do("remember", {{"id", "b"}, {"text", "2 mg"}, {"key", "k"}}, tokyo);
+  EXPECT_EQ(Ids({{"user", "t"}, {"timeZone", "+09:00"}, {"asOf", InDays(30)}}), "b");
+  EXPECT_EQ(Ids(tokyo, "searchMemories"), "ba");
+  EXPECT_EQ(At(Do("searchMemories", tokyo), "results.1.supersededBy"), "\"b\"");
+
+  Import({{"_id", "c"}, {"text", "2 mg"}, {"user", "l"}, {"key", "k"}, {"at", local(-9)}});
+  const Value earlier = Value::Date(store_->now_ms() - 5 * 3'600'000);
+  Put("d", "5 mg", {{"user", "l"}, {"key", "k"}, {"at", earlier}});
+  EXPECT_EQ(Ids({{"user", "l"}, {"timeZone", "-08:00"}, {"asOf", InDays(30)}}), "c");
+  EXPECT_EQ(Ids({{"user", "l"}, {"asOf", InDays(30)}}), "d");
+  EXPECT_EQ(Ids({{"user", "l"}}, "searchMemories"), "dc");
+}
+
+TEST_F(TimelineTest, ABareDayOvertakesInstantsWestOfUtc) {
+  PutCity("a", "Ann lives in Oslo", Day("2022-03-10"));
+  PutCity("b", "Ann lives in Bern", Time("2022-03-10T02:00Z"));
+  PutCity("c", "Ann lives in Rome", Time("2022-03-10T03:00Z"));
+  EXPECT_EQ(Ids({{"asOf", InDays(0)}, {"timeZone", "-08:00"}}), "a");
+  EXPECT_EQ(Ids({{"asOf", InDays(0)}}), "c");
+}
+
+TEST_F(TimelineTest, RepliesGiveTheInstantInTheNamedZone) {
+  const Document zone{{"timeZone", "-08:00"}};
+  const std::string begin = ToText(Time("2001-03-10T08:00Z"));
+  Put("a", "Ann is awy", {{"at", Day("2001-03-10")}, {"validUntil", Day("2001-03-11")}});
+  EXPECT_EQ(At(Do("recall", zone), "results.0.at"), begin);
+  EXPECT_EQ(At(Do("searchMemories", zone), "results.0.validUntil"),
+            ToText(Time("2001-03-11T08:00Z")));
+  EXPECT_EQ(At(Do("memoryHistory", {{"id", "a"}}, zone), "versions.0.at"), begin);
+  EXPECT_EQ(At(Do("memorySummary", zone), "oldest"), begin);
+  EXPECT_THAT(At(Do("revise", {{"id", "a"}, {"text", "Ann is away"}}, zone), "warning"),
+              testing::HasSubstr("2001-03-10T08:00:00Z"));
+}
+
+TEST_F(TimelineTest, ADateThatIsWrittenInANamedZoneIsAnInstant) {
+  const Document zone{{"timeZone", "-08:00"}};
+  const Value nine = Time("2001-03-10T09:00Z");
+  Put("a", "Ann is away", {{"at", nine}, {"localAt", nine}});
+  Do("revise", {{"id", "a"}, {"at", nine}, {"validUntil", Day("2001-03-11")}}, zone);
+  EXPECT_EQ(At(Do("recall", zone), "results.0.at"), ToText(nine));
+  EXPECT_EQ(At(Do("recall", zone), "results.0.validUntil"), ToText(Day("2001-03-11")));
+}
+
+TEST_F(TimelineTest, ANewTextDropsAnEndThatHasPassedInTheNamedZone) {
+  const Value until = Value::Date(store_->now_ms() + 7 * 3'600'000);
+  Put("a", "Ann is away", {{"at", InDays(-2)}, {"validUntil", until}, {"localUntil", until}});
+  Do("revise", {{"id", "a"}, {"text", "Ann is back"}, {"timeZone", "+09:00"}});
+  EXPECT_EQ(FieldOf("a", "validUntil"), "none");
+}
+
+TEST_F(TimelineTest, TheEndOfAFactIsReadLikeItsBeginning) {
+  const Value nine = Time("2001-03-10T09:00Z");
+  const Value four = Time("2001-03-10T16:00Z");
+  Put("a", "office", {{"at", nine}, {"localAt", nine}, {"validUntil", four}, {"localUntil", four}});
+  Put("b", "permit", {{"at", Day("2001-03-10")}, {"validUntil", Day("2001-03-11")}});
+  Put("c", "night", {{"at", Day("2001-03-10")}, {"validUntil", Time("2001-03-10T05:00Z")}});
+  const auto as_of = [&](const std::string& time) {
+    std::string ids = Ids({{"asOf", Time(time + "-08:00")}, {"timeZone", "-08:00"}});
+    std::ranges::sort(ids);
+    return ids;
+  };
+  EXPECT_EQ(as_of("2001-03-10T04:59"), "bc");
+  EXPECT_EQ(as_of("2001-03-10T15:59"), "ab");
+  EXPECT_EQ(as_of("2001-03-10T23:59"), "b");
+  EXPECT_EQ(as_of("2001-03-11T00:00"), "");
+  const Document filter{{"validUntil", Time("2001-03-11T00:00-08:00")}};
+  EXPECT_EQ(Ids({{"filter", filter}, {"timeZone", "-08:00"}}, "searchMemories"), "b");
 }
 
 TEST_F(TimelineTest, AnEventThatRecursIsNotARepeat) {

@@ -25,21 +25,27 @@ bool IsVisible(const Term& command, const Term& memory) {
 }
 
 // Midnight UTC is a bare day, which begins at midnight in the command's zone.
-Term InZone(const Term& command, const Term& at) {
-  const Term zone = command["timeZone"];
-  if (!zone.exists() || at.whole() % 86'400'000 != 0) return at;
-  const int64_t ms = TimeZone::Find(zone.text()).value_or(TimeZone()).ToUtc(at.whole());
-  return Value::Date(ms);
+Term InZone(const Term& command, Term memory) {
+  const Term name = command["timeZone"];
+  if (!name.exists()) return memory;
+  const TimeZone zone = TimeZone::Find(name.text()).value_or(TimeZone());
+  for (const char* field : {"at", "validUntil"}) {
+    const Term date = memory[field];
+    if (date.exists() && date.whole() % 86'400'000 == 0)
+      memory = memory.With(field, Value::Date(zone.ToUtc(date.whole())));
+  }
+  return memory;
 }
 
 // In the order of a listing.
 Terms Eligible(const Session& session, const Term& command) {
   Terms eligible;
-  for (const auto& [id, memory] : session.contents.memories.members()) {
+  for (const auto& [id, stored] : session.contents.memories.members()) {
+    const Term memory = InZone(command, stored);
     const bool has_tags = std::ranges::all_of(command["tags"].items(),
                                               std::bind_front(Contains, memory["tags"].items()));
     if (IsVisible(command, memory) && has_tags && Contains(command["ids"].Or(id).spread(), id) &&
-        QueryModel().Matches(command["filter"], memory.With("at", InZone(command, memory["at"]))))
+        QueryModel().Matches(command["filter"], memory))
       eligible.push_back(memory);
   }
   return ModelSort(eligible, Document{{"at", -1}, {"id", 1}});
@@ -60,7 +66,7 @@ void CheckResults(Session& session, const Term& command, const Term& reply) {
   const Terms ids = Column(Eligible(session, command), "id");
   for (const Term& result : results) {
     trial.Expect(Contains(ids, result["id"]), "a result is forgotten, filtered or out of scope");
-    const Term memory = session.contents.memories[result["id"].text()];
+    const Term memory = InZone(command, session.contents.memories[result["id"].text()]);
     for (const auto& [name, value] :
          Without(memory, result["truncated"].is_true() ? "text" : "").members())
       trial.Same(name, result[name], value);
@@ -192,7 +198,7 @@ void CheckRecall(Session& session) {
   const Term reply = session.Read(command);
   CheckResults(session, command, reply);
   for (const Term& result : reply["results"].items()) {
-    const Term at = InZone(command, result["at"]);
+    const Term at = result["at"];
     trial.Expect(Order(at, command["asOf"].Or(at)) <= 0 &&
                      result["score"].real() + 0.001 >= command["threshold"].real() &&
                      result["tier"] == command["tiers"].Or(result["tier"]),

@@ -136,13 +136,15 @@ class ToolCall final {
                     (absl::StrContains(value.text(), 'T') ? 0 : zone_minutes_ * 60'000));
     const bool is_timed_midnight =
         absl::StrContains(value.text(), 'T') && date.whole() % 86'400'000 == 0;
-    return Term::Object(
-        {{name, date}, {"timedAt", name == "at" && is_timed_midnight ? date : Term()}});
+    return Term::Object({{name, date},
+                         {name == "at" ? "timedAt" : "timedUntil",
+                          name != "asOf" && is_timed_midnight ? date : Term()}});
   }
 
   Term ExpectedCommand(const Term& arguments) const {
     Term command = Merge(Document{{tool_.command, kToolCollection}}, options_.scope);
-    if (tool_.name == "recall") command = command.With("timeZone", options_.time_zone);
+    if (tool_.name != "forget" && tool_.name != "link")
+      command = command.With("timeZone", options_.time_zone);
     for (const auto& [name, value] : arguments.members()) {
       if (value.is_null()) continue;
       if (!ExpectedFields(name, value).exists()) return {};
