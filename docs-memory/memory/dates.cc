@@ -1,8 +1,10 @@
 #include "docs-memory/memory/dates.h"
 
+#include <algorithm>
 #include <cstdlib>
 #include <string>
 
+#include "absl/strings/numbers.h"
 #include "docs-memory/bson/date_text.h"
 #include "docs-memory/bson/number.h"
 #include "docs-memory/memory/calendar.h"
@@ -37,7 +39,24 @@ int64_t UnixTimeMs(int64_t time) {
   return is_below(kUnixMsMax * 1000) ? time / 1000 : time / 1'000'000;
 }
 
+// An import from CSV has a day such as 20260310, or a Unix time, as text. Other lengths are rather
+// a year, or a day with a time, than a Unix time of our era.
+std::optional<Value> NumberSpelledBy(ValueRef value) {
+  if (!value.is(Type::kString)) return std::nullopt;
+  const std::string_view text = value.string();
+  if (text.find_first_not_of("0123456789.") != text.npos || text.find('.') != text.rfind('.'))
+    return std::nullopt;
+  const std::string whole(text.substr(0, text.find('.')));
+  int64_t number = 0;
+  if (!absl::SimpleAtoi(whole, &number)) return std::nullopt;
+  constexpr size_t kUnixTimeDigits[] = {9, 10, 13, 16, 19};
+  if (std::ranges::count(kUnixTimeDigits, whole.size()) == 0 && !DaySpelledBy(Value(number)))
+    return std::nullopt;
+  return Value(number);
+}
+
 std::optional<int64_t> DateMsOf(ValueRef value) {
+  if (const auto number = NumberSpelledBy(value)) return DateMsOf(*number);
   if (value.is(Type::kDate)) return value.int64();
   if (const auto day_ms = DaySpelledBy(value)) return day_ms;
   if (IsNumber(value.type)) {
@@ -70,6 +89,7 @@ std::optional<int64_t> DateField(const Memory& memory, std::string_view field) {
 bool IsLocalDate(const Memory& memory, const DateNames& names) {
   const ValueRef value = memory.stored.document.Find(names.date).value_or(ValueRef());
   if (IsNumber(value.type)) return DaySpelledBy(value).has_value();
+  if (const auto number = NumberSpelledBy(value)) return DaySpelledBy(*number).has_value();
   const auto ms = DateField(memory, names.date);
   if (!ms || *ms < kYear2Ms || *ms >= kYear9999Ms) return false;
   const std::string_view text = memory.String(names.date);

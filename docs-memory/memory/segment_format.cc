@@ -15,7 +15,7 @@ using base::AppendVarint;
 using IndexEntry = ScopeIndex::Entry;
 
 // Raise it when these bytes change, or what ScopeIndex::Add makes of a memory.
-constexpr uint64_t kIndexVersion = 3;
+constexpr uint64_t kIndexVersion = 4;
 constexpr size_t kSharedKeyBytesMax = 255;
 constexpr size_t kThreadKeyBytes = 16;
 constexpr size_t kTurnIdAt = kThreadKeyBytes + 16 + kRevisionBytes;

@@ -289,6 +289,20 @@ TEST_F(TimelineTest, AUnixTimeIsAnInstantInAnyUnit) {
   EXPECT_EQ(FieldOf("n", "validUntil"), ToText(never));
 }
 
+TEST_F(TimelineTest, ADayOrAUnixTimeMayBeText) {
+  const char* const cases[][2] = {{"20260310", "2026-03-10T00:00-08:00"},
+                                  {"1773135000", "2026-03-10T09:30Z"},
+                                  {"1773135000.25", "2026-03-10T09:30Z"},
+                                  {"1773135000000", "2026-03-10T09:30Z"}};
+  for (const auto& [text, time] : cases) {
+    Import({{"_id", text}, {"text", "Swam"}, {"at", text}});
+    EXPECT_EQ(At(Do("searchMemories", {{"ids", text}, {"timeZone", "-08:00"}}), "results.0.at"),
+              ToText(Time(time)));
+  }
+  for (const char* text : {"2026", "20261340", "20260310093000", "10.03.2026"})
+    EXPECT_EQ(memory::DescribeUnreadFields({{"text", "x"}, {"at", text}}).size(), 1u) << text;
+}
+
 TEST_F(TimelineTest, AFilterAndAsOfReadDatesWithoutAZoneInTheNamedOne) {
   const auto date = [](const std::string& text) { return Value::Date(ParseDate(text)->ms); };
   for (const std::string day : {"10", "11", "12"}) {
