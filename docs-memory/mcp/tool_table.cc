@@ -17,7 +17,7 @@ constexpr Tool kTools[] = {
      "Get the memories that best fit a question, ranked by words, importance, recency and trust, "
      "each with the reason. Matching is by words, so include names and likely synonyms. Without a "
      "query, returns the most important and recent memories. If a result has conflicts, two "
-     "devices disagree: ask the user, then revise its text."},
+     "devices disagree: ask the user, then update its text."},
     {"search", "searchMemories", Effect::kReads, "", "query ids tags limit skip maxChars",
      "List memories by words, tags or ids, page by page, including repeats. The query may have "
      "\"exact phrases\" and -excluded words. Without a query, the newest come first."},

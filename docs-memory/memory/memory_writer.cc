@@ -4,6 +4,7 @@
 #include <cstdlib>
 
 #include "absl/strings/str_cat.h"
+#include "absl/time/time.h"
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/bson/document_builder.h"
 #include "docs-memory/bson/error.h"
@@ -38,6 +39,11 @@ Document Overlay(const Document& base, const Document& changes) {
     if (!base.Find(field.name) && !field.value.is_null()) merged.Add(field.name, field.value);
   }
   return merged.Build();
+}
+
+// Text that every caller can pass back as a date, unlike Extended JSON.
+std::string InstantText(int64_t ms) {
+  return absl::FormatTime("%E4Y-%m-%dT%H:%M:%E*SZ", absl::FromUnixMillis(ms), absl::UTCTimeZone());
 }
 
 absl::Status CheckDraft(const Draft& draft, int64_t now_ms) {
@@ -117,8 +123,8 @@ absl::Status CheckPeriod(const Draft& draft, const Memory& memory, int64_t now_m
   const int64_t begin_ms = DateField(memory, kClockAt) == at_ms ? std::min(at_ms, now_ms) : at_ms;
   const int64_t end_ms = DateInZone(memory, kEndNames).value_or(INT64_MAX);
   if (end_ms >= begin_ms) return absl::OkStatus();
-  return Error(ErrorCode::kCommand, kValidUntil, ToText(Value::Date(end_ms)),
-               absl::StrCat("is before the fact begins, at ", ToText(Value::Date(at_ms)),
+  return Error(ErrorCode::kCommand, kValidUntil, InstantText(end_ms),
+               absl::StrCat("is before the fact begins, at ", InstantText(at_ms),
                             "; give an earlier `at` or a later `validUntil`"));
 }
 
@@ -166,10 +172,9 @@ absl::StatusOr<std::string> WarnOfRevival(Fiber& fiber, const MemoryView& view,
   if (!had_ended && !(newest && newest->at_ms() > before.at_ms())) return "";
   return absl::StrCat(
       "this fact of the past now holds again, because a new text begins now; if you only corrected "
-      "it, revise it with at ",
-      ToText(Value::Date(before.at_ms())),
-      had_ended ? " and validUntil " + ToText(Value::Date(*InstantField(before, kValidUntil)))
-                : "");
+      "it, set its `at` to ",
+      InstantText(before.at_ms()),
+      had_ended ? " and `validUntil` to " + InstantText(*InstantField(before, kValidUntil)) : "");
 }
 
 bool SetsOnlyVector(const Draft& draft) {

@@ -51,7 +51,7 @@ std::string AgeText(const Memory& memory, int64_t now_ms) {
 
 void AppendDoubts(const Memory& memory, std::vector<std::string>& why) {
   if (!memory.conflicts.empty())
-    why.emplace_back("in conflict with a change on another device: revise its text to decide");
+    why.emplace_back("in conflict with a change on another device: set its text to decide");
   if (memory.superseded_by) {
     why.push_back("superseded by " + IdText(*memory.superseded_by));
     return;

@@ -223,7 +223,7 @@ TEST_F(TimelineTest, WarnsWhenANewTextRevivesAFact) {
   PutCity("b", "Ann lives in Bern", Day("2005-01-01"));
   Put("c", "Ann is awy", {{"at", Day("2001-01-01")}, {"validUntil", Day("2002-01-01")}});
   EXPECT_EQ(revise("b"), "none");
-  EXPECT_THAT(revise("a"), testing::HasSubstr("2001-01-01"));
+  EXPECT_THAT(revise("a"), testing::HasSubstr("set its `at` to 2001-01-01T00:00:00Z"));
   EXPECT_THAT(revise("c"), testing::HasSubstr("2002-01-01"));
 }
 
