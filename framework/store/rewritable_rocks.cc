@@ -3,6 +3,7 @@
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
 
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -10,6 +11,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/store/fenced_files.h"
 #include "framework/store/pinned_files.h"
+#include "framework/store/rewrite_turn.h"
 #include "framework/store/rocks_database.h"
 
 namespace lockstep::store {
@@ -29,7 +31,8 @@ class RewritableRocks final : public machine::RewritableStore {
   absl::Status Open(Fiber& fiber) {
     const RocksStoreOptions options = options_();
     path_ = options.path;
-    if (options.env == RealEnv()) pinned_ = PinnedEnv(path_);
+    is_real_ = options.env == RealEnv();
+    if (is_real_) pinned_ = PinnedEnv(path_);
     env_ = pinned_ != nullptr ? pinned_.get() : options.env;
     absl::Status locked = FromRocks(env_->CreateDirIfMissing(path_));
     if (locked.ok()) locked = FromRocks(env_->LockFile(path_ + "/LOCK", &lock_));
@@ -40,6 +43,8 @@ class RewritableRocks final : public machine::RewritableStore {
   std::shared_ptr<const void> Hold() override { return current_; }
 
   absl::Status Rewrite(Fiber& fiber) override {
+    std::optional<RewriteTurn> turn;
+    if (is_real_) turn.emplace().Await(fiber);
     RETURN_IF_ERROR(Flush(fiber));
     RETURN_IF_ERROR(current_->files.Fence(path_));
     const FencedFiles files(*env_);
@@ -112,6 +117,7 @@ class RewritableRocks final : public machine::RewritableStore {
   runtime::Offload& offload_;
   const std::function<RocksStoreOptions()> options_;
   std::string path_;
+  bool is_real_ = false;
   std::unique_ptr<rocksdb::Env> pinned_;
   rocksdb::Env* env_ = nullptr;
   rocksdb::FileLock* lock_ = nullptr;

@@ -372,6 +372,21 @@ class Collections(StoreCase):
             self.assertEqual(list(pool.map(lambda n: stores[n // 2].c.find_one()["n"], range(2, 48))), [n // 2 for n in range(2, 48)])
         self.assertEqual(len(list(cursor)), 4)
 
+    def test_many_stores_purge_at_once(self):
+        limits = resource.getrlimit(resource.RLIMIT_NOFILE)
+        self.addCleanup(resource.setrlimit, resource.RLIMIT_NOFILE, limits)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (1024, limits[1]))
+        memories = []
+        for n in range(30):
+            store = docs.Store(f"{self.directory}{n}")
+            self.addCleanup(store.close)
+            memories.append(store.memory())
+            memories[-1].remember("The door code is 4711", id="code")
+        with ThreadPoolExecutor(30) as pool:
+            self.assertTrue(all(list(pool.map(lambda memory: memory.forget("code", purge=True), memories))))
+        for memory in memories:
+            memory.remember("Ann drinks tea")
+
     def test_more_stores_are_in_use_at_once_than_the_descriptors_allow(self):
         limits = resource.getrlimit(resource.RLIMIT_NOFILE)
         self.addCleanup(resource.setrlimit, resource.RLIMIT_NOFILE, limits)
