@@ -18,7 +18,7 @@ import uuid
 from collections import OrderedDict
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
-from datetime import date, datetime, timedelta, timezone
+from datetime import date, datetime, timedelta, timezone, tzinfo
 from decimal import Decimal
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from unittest import mock
@@ -329,6 +329,23 @@ class Collections(StoreCase):
         self.assertEqual(len(self.store.memory(time_zone=zone).search(filter={"metadata": {"at": datetime(2026, 1, 1)}})), 3)
         # Without a named zone, imported times are UTC.
         self.assertEqual(len(self.store.memory("imported").recall(as_of=datetime(2026, 3, 10, 20, tzinfo=ZoneInfo(zone)))), 2)
+
+    def test_the_zone_of_a_date_need_not_have_a_known_name(self):
+        class Unknown(tzinfo):
+            key = "localtime"  # as ZoneInfo("localtime") has
+
+            def utcoffset(self, _):
+                return timedelta(hours=-8)
+
+            def dst(self, _):
+                return None
+
+        memory, now = self.store.memory(), datetime(2024, 6, 3, 20, tzinfo=Unknown())
+        for day, name in enumerate(["Ann", "Bob", "Eve"], 1):
+            memory.remember(name + " called", at=now.replace(day=day, hour=19))
+        for option in "now", "as_of":
+            self.assertEqual(memory.recall("Who called yesterday?", **{option: now})[0]["text"], "Bob called")
+        self.assertRaises(docs.LockstepError, memory.recall, "called", now=now, time_zone="Mars/Olympus")
 
     def test_a_correction_follows_a_fact_without_a_zone(self):
         zone = ZoneInfo("Asia/Tokyo")

@@ -101,6 +101,17 @@ class Memory:
     def _run(self, name: str, /, **options: Any) -> Document:
         return self._connection.run(self._command(name, **options))
 
+    def _send(self, command: Document) -> Document:
+        """A zone that only comes with `now` or `as_of` counts with its offset if the library does not know its name."""
+        try:
+            return self._connection.run(command)
+        except LockstepError as error:
+            date = command.get("now") or command.get("asOf")
+            is_inferred = command.get("utcDates") and command.get("timeZone") == _zone_name(None, date)
+            if error.field != "timeZone" or not is_inferred or not isinstance(date, datetime):
+                raise
+            return self._connection.run({**command, "timeZone": date.strftime("%z")[:5]})
+
     def _reembedding(self, embedder: Embedder) -> Reembedding:
         scope = {name: {"$eq": value} for name, value in self._scope.items()}
         return Reembedding(self._connection, self._collection, scope, embedder, "text",
@@ -113,17 +124,17 @@ class Memory:
         if embedder and "vector" in command:
             command.setdefault("vectorModel", embedder.model)
         if not embedder or "vector" in command or not isinstance(text, str) or not text.strip():
-            return self._connection.run(command)
+            return self._send(command)
         try:
             vector = embedder.query(text) if is_recall else embedder.documents([text])[0]
             if is_recall:
                 self._reembedding(embedder).catch_up()
-            return self._connection.run({**command, "vector": vector, "vectorModel": embedder.model})
+            return self._send({**command, "vector": vector, "vectorModel": embedder.model})
         except LockstepError as error:
             if not isinstance(error, EmbeddingError) and error.field != "vector":
                 raise
             warning = f"{'recall ranked without vectors' if is_recall else 'the memory was stored without a vector'}: {error}"
-        reply = self._connection.run(command)
+        reply = self._send(command)
         recheck_soon(self._connection)
         warn(warning)
         return {**reply, "warning": warning}
