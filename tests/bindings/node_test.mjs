@@ -64,6 +64,18 @@ storeTest("with a time zone, a date that is passed back keeps its day", async (i
   assert.deepEqual([...(await memory.history("d")).map(({ at }) => at), (await memory.summary()).oldest], [day, day, day]);
 });
 
+storeTest("a filter takes days", async (items, store) => {
+  const memory = store.memory({ collection: "items", timeZone: "America/Los_Angeles" });
+  await memory.remember("tea", { id: "9", at: new Date("2026-03-09T23:00-07:00") });
+  await memory.remember("tea", { id: "10", at: "2026-03-10", validUntil: "2026-03-11" });
+  await items.insertOne({ _id: "11", text: "tea", at: "2026-03-11T09:00", metadata: { at: "2026-03-10" } });
+  const ids = async (filter) => (await memory.search(undefined, { filter })).map(({ id }) => id);
+  assert.deepEqual(await ids({ at: { $gte: "2026-03-10" } }), ["11", "10"]);
+  assert.deepEqual(await ids({ $or: [{ validUntil: "2026-03-11" }, { metadata: { at: "2026-03-10" } }] }), ["11", "10"]);
+  assert.deepEqual(await ids({ at: { $gte: "2026-03-10", $lt: "2026-03-11T10" } }), ["11"]);
+  assert.deepEqual(await ids({ at: { $regex: "2026-03-11" } }), ["11"]);
+});
+
 storeTest("values come back", async (items) => {
   const values = [null, true, -0, 2 ** 40, NaN, "a\0ß😀", "\ufeffx", "é".repeat(5000), [[], {}], new Date(-1), new UUID(), new ObjectId(),
     new Decimal128("1.10"), new Timestamp({ t: 1, i: 2 }), JSON.parse('{"__proto__": {"a": 1}, "_bsontype": "x", "toBSON": 1}')];

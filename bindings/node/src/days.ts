@@ -20,10 +20,34 @@ function startOfDay(day: string, zone = "+00"): Date | string {
   return new Date(Math.min(...readings.filter((ms) => ms + offsetMs(zone, ms) >= midnight)));
 }
 
+const isPlain = (value: unknown): value is Document => value instanceof Object && Object.getPrototypeOf(value) === Object.prototype;
+
+/** A copy of a filter with `change` applied to each operand of the conditions on `field`. */
+function mapOperands(part: unknown, field: string, change: (operand: unknown) => unknown, isOperand = false): unknown {
+  if (Array.isArray(part)) return part.map((item) => mapOperands(item, field, change, isOperand));
+  if (!isPlain(part) || (isOperand && ("$regex" in part || "$type" in part))) return isOperand ? change(part) : part;
+  return Object.fromEntries(Object.entries(part).map(([name, value]) =>
+    [name, name === field || /^\$(and|n?or|not|eq|ne|[gl]te?|n?in)$/.test(name) ? mapOperands(value, field, change, isOperand || name === field) : value]));
+}
+
+/** Turns the days under `field` into dates. Other text, a number or a pattern there is meant for the stored form, and so then are the days. */
+function filterWithDays(filter: unknown, field: string, zone: string | undefined): unknown {
+  let hasDays = false;
+  let testsStoredForm = false;
+  const dated = mapOperands(filter, field, (operand) => {
+    const date = typeof operand === "string" ? startOfDay(operand, zone) : operand;
+    hasDays ||= date !== operand;
+    testsStoredForm ||= !(date instanceof Date || date === null || typeof date === "boolean");
+    return date;
+  });
+  return hasDays && !testsStoredForm ? dated : filter;
+}
+
 /** Turns the days in a command into dates. */
 export function resolveDays(command: Document, zone: string | undefined): Document {
   for (const field of ["at", "validUntil", "asOf"]) {
     if (typeof command[field] === "string") command[field] = startOfDay(command[field], zone);
   }
+  if (command.filter) command.filter = filterWithDays(filterWithDays(command.filter, "at", zone), "validUntil", zone);
   return command;
 }
