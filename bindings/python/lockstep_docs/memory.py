@@ -42,6 +42,15 @@ def _in_zone(date: object, zone: str | tzinfo | None) -> object:
     return date.replace(tzinfo=local)
 
 
+def _date_marks(date: object, timed: str, local: str) -> Document:
+    """The field that tells a reader with a named zone whether the date had a zone."""
+    if not isinstance(date, datetime):
+        return {}
+    if date.utcoffset() and date.timestamp() % 86400 == 0:
+        return {timed: date}  # or this midnight of UTC would count as a bare day
+    return {local: date} if _is_local(date) and date.time() != time() else {}
+
+
 def _filter_in_zone(part: object, zone: str | tzinfo | None, is_date: bool = False) -> object:
     """A copy of a filter in which the dates under `at` and `validUntil` are in the zone."""
     if isinstance(part, Mapping):
@@ -73,23 +82,35 @@ class Memory:
         if fixed := named.keys() & {name, *self._scope}:
             raise TypeError(f"store.memory() has set {', '.join(sorted(fixed))}; call it again for another scope")
         zone = named.get("timeZone") or self._time_zone
+        at, until = named.get("at"), named.get("validUntil")
+        if isinstance(at, datetime) and isinstance(until, datetime) and not (at.tzinfo or until.tzinfo or _is_local(at)):
+            named["validUntil"] = until.replace(tzinfo=timezone.utc)  # both come from datetime.utcnow()
         for field in named.keys() & {"at", "validUntil", "asOf", "now"}:
             named[field] = _in_zone(named[field], zone)
         if zone and "filter" in named:
             named["filter"] = _filter_in_zone(named["filter"], zone)
-        if name in ("recall", "searchMemories", "tidyMemories") and (zone_name := _zone_name(zone, named.get("now") or named.get("asOf"))):
+        if name not in ("forget", "link") and (zone_name := _zone_name(zone, named.get("now") or named.get("asOf"))):
             named["timeZone"] = zone_name
             if not zone:
                 named["utcDates"] = True  # the zone of `now` does not say what the stored dates mean
-        at = named.get("at")
-        if isinstance(at, datetime) and at.tzinfo and (zone or at.utcoffset()) and at.timestamp() % 86400 == 0:
-            named["timedAt"] = at  # or this midnight of UTC would count as a bare day
-        elif isinstance(at, datetime) and _is_local(at) and at.time() != time():
-            named["localAt"] = at
+        if not zone:
+            named.update(_date_marks(named.get("at"), "timedAt", "localAt"))
+            named.update(_date_marks(named.get("validUntil"), "timedUntil", "localUntil"))
         return {name: self._collection, **named, **self._scope}
 
     def _run(self, name: str, /, **options: Any) -> Document:
         return self._connection.run(self._command(name, **options))
+
+    def _send(self, command: Document) -> Document:
+        """A zone that only comes with `now` or `as_of` counts with its offset if the library does not know its name."""
+        try:
+            return self._connection.run(command)
+        except LockstepError as error:
+            date = command.get("now") or command.get("asOf")
+            is_inferred = command.get("utcDates") and command.get("timeZone") == _zone_name(None, date)
+            if error.field != "timeZone" or not is_inferred or not isinstance(date, datetime):
+                raise
+            return self._connection.run({**command, "timeZone": date.strftime("%z")[:5]})
 
     def _reembedding(self, embedder: Embedder) -> Reembedding:
         scope = {name: {"$eq": value} for name, value in self._scope.items()}
@@ -103,17 +124,17 @@ class Memory:
         if embedder and "vector" in command:
             command.setdefault("vectorModel", embedder.model)
         if not embedder or "vector" in command or not isinstance(text, str) or not text.strip():
-            return self._connection.run(command)
+            return self._send(command)
         try:
             vector = embedder.query(text) if is_recall else embedder.documents([text])[0]
             if is_recall:
                 self._reembedding(embedder).catch_up()
-            return self._connection.run({**command, "vector": vector, "vectorModel": embedder.model})
+            return self._send({**command, "vector": vector, "vectorModel": embedder.model})
         except LockstepError as error:
             if not isinstance(error, EmbeddingError) and error.field != "vector":
                 raise
             warning = f"{'recall ranked without vectors' if is_recall else 'the memory was stored without a vector'}: {error}"
-        reply = self._connection.run(command)
+        reply = self._send(command)
         recheck_soon(self._connection)
         warn(warning)
         return {**reply, "warning": warning}
