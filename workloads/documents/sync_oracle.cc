@@ -238,10 +238,15 @@ std::string SyncOracle::CheckStore(Fiber& fiber, const ReadState& state,
     const bool may_differ = (forgets || stays_deleted) && is_reconciling && mutation->is_remote;
     // (What leaves the filter goes, but for changes that are still queued.)
     const bool left = is_filtered && mutation->is_remote;
+    // A pulled erasure takes this store's queued changes before the hub rejects them.
+    const bool is_erased =
+        mutation->is_remote && made.contains(last) &&
+        past_.refusals.WasErased(tenant, std::string(mutation->id.ref().string()));
     // An expiry is undone if the hub does not take it.
     if (mutation->rev < last && last != ExpiryRevision(mutation->rev) && refused.count(last) == 0 &&
         !sim::Exempts(may_begin_anew || may_differ, {"exemption.sync_tombstone_dropped"}) &&
-        !sim::Exempts(left, {"exemption.sync_left_filter"})) {
+        !sim::Exempts(left, {"exemption.sync_left_filter"}) &&
+        !sim::Exempts(is_erased, {"exemption.sync_queued_change_erased"})) {
       return absl::StrCat(
           "at sequence ", sequence, " ", docs::ToText(mutation->id), " went back from ",
           last.ToText(), is_deleted ? " (deleted)" : "", " to ", mutation->rev.ToText(),
