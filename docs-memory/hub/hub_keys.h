@@ -115,8 +115,8 @@ struct HubDocument final {
   Revision grave;
   Revision forgotten;       // the greatest of its versions that went because there were too many
   std::string stamps = {};  // FieldStamps, if it merges
-  Revision overtaken_purge =
-      {};  // the greatest erasure that arrived before a purge with a lower revision
+  // The greatest erasure that arrived before a purge with a lower revision.
+  Revision overtaken_purge = {};
 };
 std::string EncodeHubDocument(const HubDocument& document);
 absl::StatusOr<HubDocument> DecodeHubDocument(std::string_view row);

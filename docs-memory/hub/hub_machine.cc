@@ -405,8 +405,7 @@ absl::StatusOr<HubReply> ReadDevice(Fiber& fiber, const HubCall& call, const Cla
 }
 
 // Short-lived readers of a shared namespace must not use up the quota of its writers' devices.
-constexpr limits::Tunable<size_t> kDevicesBesideReadersMax{"hub.devices_beside_readers", 1000, 2,
-                                                           4};
+constexpr limits::Tunable<size_t> kDevicesBesideReadersMax{"hub.reader_devices", 1000, 2, 4};
 
 // An erasure must reach a store that may only pull, also after its token is revoked. The row has no
 // time, so retention does not wait for that store.

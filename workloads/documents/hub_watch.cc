@@ -385,7 +385,8 @@ std::string HubWatch::CheckErased(Fiber& fiber, const ReadState& state,
   if (!rejected.ok()) return rejected.status().ToString();
   for (const RejectedChange& one : *rejected) {
     const Mutation& change = one.mutation;
-    if (change.op == MutationOp::kPut &&
+    // Another refusal may be of a new document with that id, which keeps its history.
+    if (change.op == MutationOp::kPut && one.why.code == "E_DELETED" &&
         erased_.count({tenant, std::string(change.id.ref().string())}) != 0)
       gone.insert(MarkOf(change.document));
   }
