@@ -14,8 +14,8 @@ namespace {
 constexpr size_t kMergeDepthMax = 8;
 constexpr size_t kMergeNameBytesMax = 64;
 constexpr size_t kDigestEntryBytes = 16;
-// `at` comes first, so that the later of two texts sorts higher.
-constexpr std::string_view kTextFields[] = {"at", "text", "clockAt"};
+// `at` comes first, so that the later of two texts sorts higher. The last three say how to read it.
+constexpr std::string_view kTextFields[] = {"at", "text", "clockAt", "timedAt", "localAt"};
 constexpr std::string_view kVectorFields[] = {"vector", "vectorLength", "vectorModel"};
 
 Document GroupOfFields(std::string_view document, std::span<const std::string_view> names) {

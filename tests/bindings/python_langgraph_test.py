@@ -329,6 +329,15 @@ class Saver(StoreCase):
                 saver.get_tuple(thread("t"))
             self.assertEqual(lost_answers(saver), [["a"]])
 
+    def test_an_answer_whose_checkpoint_expired_is_not_reported(self):
+        self.store.checkpoints.set_policy(expire_after_ms=3_600_000)
+        graph = quiz_on(LockstepSaver(self.store))
+        graph.invoke({"log": []}, thread("t"))
+        graph.invoke(Command(resume="a"), thread("t"))
+        self.store.checkpoints.update_many({"kind": "checkpoint"}, {"$set": {"_expires": datetime.now(timezone.utc)}})
+        graph.invoke({"log": []}, thread("t"))
+        self.assertEqual(graph.checkpointer.forks(thread("t")), [])
+
     def test_parallel_and_replayed_subgraphs_are_not_forks(self):
         for remembers in None, True:
             saver, both = LockstepSaver(self.store, f"remembers{remembers}"), threading.Barrier(2)
@@ -952,6 +961,7 @@ class Items(StoreCase):
         self.assertEqual(found(("u",), "green tea", filter={"n": {"$gt": 1}}), [("bob", "drink")])
         self.assertEqual([found(("u",), "Oslo"), found(("v",), "tea")], [[("ann", "titled")], []])
         self.assertEqual(len(items.search(("u", "ann"), query="tea", limit=2000)), 4)
+        self.assertEqual(found(("u", "ann"), "Oslo " * 20_000), [("ann", "titled")])
 
     def test_items_of_release_0_4_are_ranked(self):
         older, items = released(self, "store").LockstepStore(self.store), LockstepStore(self.store)

@@ -124,7 +124,7 @@ class Answers:
                 return False
             if answer["position"] not in successors:  # it still waits, unless a store that lacked the answer has pruned it
                 key = digest(thread, digest("checkpoint", "", answer["position"]))
-                return answer["position"] not in ids and bool(self._records.collection.history(key))
+                return answer["position"] not in ids and any(one["op"] == "delete" for one in self._records.collection.history(key))
             return not any(_knows(one, answer) for one in successors[answer["position"]])
 
         found: dict[str, list[Document]] = {}

@@ -201,14 +201,17 @@ class MergeRuleRun final {
   }
 
   void ChangeDate() {
-    Begin({{"at", Value::Date(1)}});
+    Begin({{"at", Value::Date(1)}, {"localAt", Value::Date(1)}});
     const int corrector = turns_.Below(2);
     for (const int i : {0, 1})
-      Set(devices_[i],
-          i == corrector ? Document{{"text", "second"}} : Document{{"at", Value::Date(2)}});
+      Set(devices_[i], i == corrector
+                           ? Document{{"text", "second"}}
+                           : Document{{"at", Value::Date(2)}, {"localAt", Value::Date(2)}});
     const std::vector<Document> versions = Settle();
     if (!turns_.Same(ValuesOf(versions, "text"), "first,second", "texts of a conflict")) return;
     turns_.Same(TextAt(versions[0], "text"), "second", "winner over a new date");
+    for (const Document& version : versions)
+      turns_.Expect(version.Find("localAt") == version.Find("at"), "a date loses its marker");
   }
 
   void ForgetLostCorrection() {

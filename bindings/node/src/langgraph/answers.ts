@@ -123,7 +123,9 @@ export class Answers {
       const later = successors.get(position);
       if (later) return !later.some((one) => knows(one, answer));
       // It still waits, unless a store that lacked the answer has pruned it.
-      return !ids.has(position) && (await (await this.records.collection()).history(digest(thread, digest("checkpoint", "", position)))).length > 0;
+      if (ids.has(position)) return false;
+      const history = await (await this.records.collection()).history(digest(thread, digest("checkpoint", "", position)));
+      return history.some((version) => version.op === "delete");
     };
     const found: Document[] = [];
     for (const rivals of groupedBy(answers.map((one) => ({ ...one, group: one.question ?? one.key })), "group").values()) {

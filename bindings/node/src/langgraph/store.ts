@@ -40,9 +40,13 @@ function stringsOf(value: unknown): string[] {
   return typeof value === "string" || typeof value === "number" ? [String(value)] : [];
 }
 
+function cut(text: string): string {
+  return new TextDecoder().decode(Buffer.from(text).subarray(0, TEXT_BYTES), { stream: true });
+}
+
 /** Makes an item a memory that recall ranks. Its namespace is its scope, so that equal keys of two namespaces are unrelated. */
 function memoryFields(path: string, value: unknown, texts: string[], at: Date): Document {
-  const text = new TextDecoder().decode(Buffer.from(texts.join("\n")).subarray(0, TEXT_BYTES), { stream: true });
+  const text = cut(texts.join("\n"));
   return { text: text && calculateObjectSize({ value }) <= RANKED_VALUE_BYTES ? text : null, agent: digest(path), at, putAt: null };
 }
 
@@ -140,7 +144,8 @@ export class LockstepStore extends BaseStore {
     const paths = await items.distinct("path", under(prefix));
     if (!paths.length) return [];
     const scope = paths.length === 1 && { agent: digest(paths[0]) };
-    const { results } = await this.documents.command({ recall: this.name, query, filter, limit: Math.min(limit, RECALL_LIMIT), ...scope });
+    const recall = { recall: this.name, query: cut(query), filter, limit: Math.min(limit, RECALL_LIMIT), ...scope };
+    const { results } = await this.documents.command(recall);
     const found: Document[] = [];
     for (const { id, score } of results) {
       const item = await items.get(id);

@@ -51,9 +51,13 @@ def _strings(value: Any) -> Iterator[str]:
         yield str(value)
 
 
+def _cut(text: str) -> str:
+    return text.encode()[:_TEXT_BYTES].decode(errors="ignore")
+
+
 def _memory_fields(path: str, value: Any, texts: Iterable[str], updated: datetime) -> Document:
     """Makes an item a memory that recall ranks. Its namespace is its scope, so that equal keys of two namespaces are unrelated."""
-    text = "\n".join(texts).encode()[:_TEXT_BYTES].decode(errors="ignore")
+    text = _cut("\n".join(texts))
     fits = text and len(encoded({"value": value}).data) <= _RANKED_VALUE_BYTES
     return {"text": text if fits else None, "agent": digest(path), "at": updated, "putAt": None}
 
@@ -172,7 +176,7 @@ class LockstepStore(BaseStore):
         if not paths:
             return []
         scope = {"agent": digest(paths[0])} if len(paths) == 1 else {}
-        hits = self._store._connection.run({"recall": self._items.name, "query": words, "filter": query,
+        hits = self._store._connection.run({"recall": self._items.name, "query": _cut(words), "filter": query,
                                             "limit": min(count, _RECALL_LIMIT), **scope})["results"]
         found = [{**item, "_score": hit["score"] * _SCORE_UNIT} for hit in hits if (item := self._items.get(hit["id"]))]
         others = {**query, "_id": {"$nin": [item["_id"] for item in found]}}
