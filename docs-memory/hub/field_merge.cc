@@ -138,9 +138,11 @@ class FieldMerger final {
     const bool is_tag = IsMemoryField(path, "tags");
     if (is_tag && Hash(edited) == base_.Of(path) && values.size() == 1) return;
     // Two authors who resolve one conflict in opposite ways still disagree.
-    const bool is_contested = is_seen && !is_tag && !std::ranges::all_of(seen, [&](uint64_t hash) {
-                                return Has(values, hash);
-                              });
+    const bool is_decided =
+        !is_tag && seen.size() > 1 &&
+        !std::ranges::all_of(seen, [&](uint64_t hash) { return Has(values, hash); });
+    const bool is_contested =
+        is_decided && (is_seen || OverrulesChoice(path, edited, seen, values));
     const auto sight = [&](const Slot& value) {
       if (is_contested || !seen.contains(Hash(value))) return Sight::kUnseen;
       return is_tag && !value ? Sight::kSeen : SightOf(path, value);
@@ -163,6 +165,20 @@ class FieldMerger final {
       if (Hash(value) == Hash(edited)) return own;
       return sight(value) == Sight::kDoubtful ? Origin() : OriginOf(path, value);
     });
+  }
+
+  // Another author has chosen among the conflicting values, which stamps no write. This one has
+  // decided the same conflict with a new value, or with a new date for another of its texts.
+  bool OverrulesChoice(const MergePath& path, const Slot& edited, const std::set<uint64_t>& seen,
+                       const Slots& values) const {
+    const auto is_chosen = [&](const Slot& value) {
+      return seen.contains(Hash(value)) && SightOf(path, value) == Sight::kSeen;
+    };
+    if (merge_.is_upload() || !std::ranges::all_of(values, is_chosen)) return false;
+    // On a branch, the author's conflict may have been with a change of its own that merged well.
+    return merge_.viewpoint.branches.empty() ||
+           (IsMemoryField(path, "text") &&
+            std::ranges::count(merge_.seen, Hash(TextOf(edited)), &FieldDigest::content) > 0);
   }
 
   // The lost versions before an upload may have changed the field and changed it back.

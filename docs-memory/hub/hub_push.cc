@@ -383,7 +383,9 @@ absl::StatusOr<std::string> HubPush::LatenessOf(Fiber& fiber, const PushChange& 
   }
   // The erasure would have taken an insertion that had arrived before it.
   const bool precedes_erasure = merges_ && rev < std::max(erased, document.overtaken_purge);
-  if (may_be_deleted && (!is_first || precedes_erasure)) return std::string(kDeleted);
+  const bool restores_erased = merges_ && !erased.none() && change.merge.Find(kRestoresField);
+  if (may_be_deleted && (!is_first || precedes_erasure || restores_erased))
+    return std::string(kDeleted);
   // (Of what is not there, nothing but a purge has taken versions away.)
   const bool may_be_forgotten = !is_new && rev <= std::max(document.forgotten, counts_.forgotten);
   if (!may_be_deleted && !may_be_forgotten) return std::string();

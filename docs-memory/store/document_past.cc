@@ -45,9 +45,9 @@ std::optional<Value> IdOfKey(const std::string& key) {
   return id;
 }
 
-absl::StatusOr<std::optional<Mutation>> OplogEntryAt(Fiber& fiber, const ReadState& state,
+absl::StatusOr<std::optional<Mutation>> OplogEntryAt(Fiber& fiber, const machine::StoreView& view,
                                                      Sequence sequence) {
-  ASSIGN_OR_RETURN(const auto row, state.view->Get(fiber, Column::kHistory, OplogKey(sequence)));
+  ASSIGN_OR_RETURN(const auto row, view.Get(fiber, Column::kHistory, OplogKey(sequence)));
   if (!row) return std::optional<Mutation>();
   ASSIGN_OR_RETURN(Mutation mutation, DecodeOplogRow(*row));
   return std::optional(std::move(mutation));
@@ -80,7 +80,7 @@ absl::StatusOr<std::set<Revision>> ReadSeenRevisions(Fiber& fiber, const ReadSta
   const auto row = state.view->NewIterator(Column::kHistory);
   for (row->Seek(fiber, prefix); row->Valid() && row->key().starts_with(prefix); row->Next(fiber)) {
     const Sequence sequence = FromBigEndian(row->key().substr(prefix.size()));
-    ASSIGN_OR_RETURN(const auto version, OplogEntryAt(fiber, state, sequence));
+    ASSIGN_OR_RETURN(const auto version, OplogEntryAt(fiber, *state.view, sequence));
     if (!version) continue;
     seen.insert({version->rev, version->base});
     seen.insert(version->resolves.begin(), version->resolves.end());
@@ -88,6 +88,19 @@ absl::StatusOr<std::set<Revision>> ReadSeenRevisions(Fiber& fiber, const ReadSta
   RETURN_IF_ERROR(row->status());
   seen.erase(Revision());
   return seen;
+}
+
+absl::StatusOr<bool> RepeatsKeptVersion(Fiber& fiber, const machine::StoreView& view,
+                                        const Mutation& put) {
+  const std::string prefix = VersionPrefix(put.collection) + KeyOf(put.id);
+  const auto row = view.NewIterator(Column::kHistory);
+  for (row->Seek(fiber, prefix); row->Valid() && row->key().starts_with(prefix); row->Next(fiber)) {
+    const Sequence sequence = FromBigEndian(row->key().substr(prefix.size()));
+    ASSIGN_OR_RETURN(const auto version, OplogEntryAt(fiber, view, sequence));
+    if (version && version->document == put.document) return true;
+  }
+  RETURN_IF_ERROR(row->status());
+  return false;
 }
 
 absl::StatusOr<std::vector<Value>> ReadDeletedIds(Fiber& fiber, const ReadState& state,
@@ -98,7 +111,7 @@ absl::StatusOr<std::vector<Value>> ReadDeletedIds(Fiber& fiber, const ReadState&
   }));
   std::vector<Value> ids;
   for (const auto& [key, sequence] : tombstones) {
-    ASSIGN_OR_RETURN(const auto deletion, OplogEntryAt(fiber, state, sequence));
+    ASSIGN_OR_RETURN(const auto deletion, OplogEntryAt(fiber, *state.view, sequence));
     if (auto id = deletion ? std::optional(deletion->id) : IdOfKey(key))
       ids.push_back(*std::move(id));
   }

@@ -1,5 +1,5 @@
 // What a pushed change tells the hub about merging it: {rules?, base?, resolved?, erased?,
-// inserts?, upload?}.
+// inserts?, restores?, upload?}.
 //
 // A store records it when it queues the change. By the time of the push, both the store and the hub
 // may have trimmed the version that the change replaced.
@@ -19,8 +19,10 @@ namespace lockstep::docs {
 // Every release creates this index in a collection that it uses for memories.
 inline constexpr char kMemoryScopeIndex[] = "memory_scope";
 
-// The change replaces a tombstone, so it cannot quote a purged version. Any collection sends this.
+// The change replaces a tombstone, so it edits no purged version. Any collection sends this.
 inline constexpr char kInsertsField[] = "inserts";
+// The insertion brings back an earlier or a conflicting version, which a purge may have covered.
+inline constexpr char kRestoresField[] = "restores";
 
 // Nothing: the collection does not merge.
 std::optional<MergeRules> MergeRulesOf(const CollectionInfo& info);

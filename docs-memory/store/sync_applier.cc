@@ -8,6 +8,7 @@
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/store/applier.h"
 #include "docs-memory/store/bookkeeping.h"
+#include "docs-memory/store/document_past.h"
 #include "docs-memory/store/merge_request.h"
 #include "docs-memory/store/mutants.h"
 #include "docs-memory/store/synced_purge.h"
@@ -72,6 +73,18 @@ absl::StatusOr<Document> WithKnownErasure(Fiber& fiber, const machine::StoreView
   return extended.Build();
 }
 
+// What the hub must know if an insertion restores a version or chooses it in a conflict.
+absl::StatusOr<Document> DescribeRestore(Fiber& fiber, const machine::StoreView& view,
+                                         const std::optional<std::string>& base_row,
+                                         const Mutation& put) {
+  ASSIGN_OR_RETURN(bool restores, RepeatsKeptVersion(fiber, view, put));
+  if (base_row && !restores) {
+    ASSIGN_OR_RETURN(const Heads heads, DecodeHeads(*base_row));
+    restores = std::ranges::count(heads.all, put.document, &Head::document) > 0;
+  }
+  return restores ? Document{{kRestoresField, true}} : Document();
+}
+
 // The merge request to queue with a change of an existing row, or "".
 absl::StatusOr<std::string> DescribeChange(Fiber& fiber, const machine::StoreView& view,
                                            const CollectionInfo& info, const std::string& old_row,
@@ -79,19 +92,35 @@ absl::StatusOr<std::string> DescribeChange(Fiber& fiber, const machine::StoreVie
                                            const Mutation& mutation) {
   ASSIGN_OR_RETURN(const Record old, DecodeRecord(old_row));
   DocumentBuilder described;
-  if (old.meta.deleted && mutation.op == MutationOp::kPut) described.Add(kInsertsField, true);
+  Document request;
+  if (old.meta.deleted && mutation.op == MutationOp::kPut) {
+    described.Add(kInsertsField, true);
+    ASSIGN_OR_RETURN(request, DescribeRestore(fiber, view, base_row, mutation));
+  }
   if (const auto rules = MergeRulesOf(info)) {
+    described.AddAll(request);
     const Edit edit = EditOf(mutation);
-    Document request = MakeMergeRequest(*rules, HeadOf(old), edit.head);
+    request = MakeMergeRequest(*rules, HeadOf(old), edit.head);
     if (base_row && !edit.resolves.empty() && !IsPurge(edit)) {
       ASSIGN_OR_RETURN(const Heads heads, DecodeHeads(*base_row));
       request = WithResolvedVersions(request, *rules, heads, edit);
     }
-    ASSIGN_OR_RETURN(request, WithKnownErasure(fiber, view, mutation, request));
-    described.AddAll(request);
   }
-  const Document request = described.Build();
+  if (!request.empty()) {
+    ASSIGN_OR_RETURN(request, WithKnownErasure(fiber, view, mutation, request));
+  }
+  described.AddAll(request);
+  request = described.Build();
   return request.empty() ? "" : request.bytes();
+}
+
+// The same for a document without a row. Its history may outlive its tombstone.
+absl::StatusOr<std::string> DescribeInsertion(Fiber& fiber, const machine::StoreView& view,
+                                              const Mutation& put) {
+  ASSIGN_OR_RETURN(Document request, DescribeRestore(fiber, view, std::nullopt, put));
+  if (request.empty()) return "";
+  ASSIGN_OR_RETURN(request, WithKnownErasure(fiber, view, put, request));
+  return request.bytes();
 }
 
 void DropQueued(uint64_t number, const Mutation& mutation, Change& change) {
@@ -252,7 +281,8 @@ absl::StatusOr<uint64_t> LastErasedChange(Fiber& fiber, const machine::StoreView
     const auto says = [&](std::string_view field) {
       return !queue->value().empty() && FindField(queue->value(), field).has_value();
     };
-    if ((edit.base.none() || says(kInsertsField)) && edit.head.rev > pulled.erased) return last;
+    const bool is_new = (edit.base.none() || says(kInsertsField)) && !says(kRestoresField);
+    if (is_new && edit.head.rev > pulled.erased) return last;
     // A restored hub may have repeated a purge that is older than the edited version.
     const bool may_be_later = is_hub_restored && last == 0 && edit.base > pulled.erased;
     if (may_be_later || says("upload") || IsPurge(edit) || pulled.Find(edit.head.rev) != nullptr ||
@@ -378,6 +408,8 @@ absl::Status Applier::PrepareQueued(Fiber& fiber, const machine::StoreView& view
   if (old_row && !KeepsTimeOfBase(mutation)) {
     ASSIGN_OR_RETURN(merge_request,
                      DescribeChange(fiber, view, info, *old_row, base_row, mutation));
+  } else if (!old_row && state_.sync.enqueued && mutation.op == MutationOp::kPut) {
+    ASSIGN_OR_RETURN(merge_request, DescribeInsertion(fiber, view, mutation));
   }
   PutQueued(sync.next_number, mutation, change, std::move(merge_request));
   ++sync.next_number;

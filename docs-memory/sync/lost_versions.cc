@@ -38,8 +38,8 @@ class VersionComparison final {
     }
   }
 
-  bool IsMissing(const Head& head) const {
-    return !at_hub_.contains(head.rev) && head.rev > erased_before_ && !IsQueued(head.rev);
+  bool IsMissing(const Revision& rev) const {
+    return !at_hub_.contains(rev) && rev > erased_before_ && !IsQueued(rev);
   }
   bool WasErased(const Head& head) const {
     return head.rev < past_.erased && past_.confirmed.Find(head.rev) == nullptr &&
@@ -70,13 +70,21 @@ class VersionComparison final {
     return past_.erased.none() && !IsPurgeAfterRestore({{erased, true, 0, 0, ""}, {}, known_.revs});
   }
 
-  // `seen`: the revisions in the local history. False: the user must decide.
-  bool PlanUploads(std::set<Revision> seen) {
+  // `seen`: the revisions in the local history. `node`: this store's. False: the user must decide.
+  bool PlanUploads(std::set<Revision> seen, uint64_t node) {
+    const auto is_own_loss = [&](const Revision& rev) {
+      return StoreOf(rev.node) == StoreOf(node) && rev > known_.forgotten && IsMissing(rev) &&
+             !rules_.rejected.contains(rev);
+    };
+    const bool has_own_loss = absl::c_any_of(seen, is_own_loss) ||
+                              absl::c_any_of(past_.confirmed.all, [&](const Head& head) {
+                                return is_own_loss(head.rev);
+                              });
     std::erase_if(seen, [&](const Revision& rev) {
       return past_.confirmed.Find(rev) != nullptr || IsQueued(rev) || rules_.rejected.contains(rev);
     });
     for (const Head& head : past_.confirmed.all) {
-      if (!IsMissing(head) || (repeats_purge_ && head.rev == past_.erased)) continue;
+      if (!IsMissing(head.rev) || (repeats_purge_ && head.rev == past_.erased)) continue;
       if (HubKnowsWriteOf(head)) {
         PlanBookkeeping(head);
         continue;
@@ -88,8 +96,10 @@ class VersionComparison final {
         pulled_.lost.push_back(std::move(edit));
         continue;
       }
-      // It would have stayed as a conflict beside the hub's later version.
-      const bool is_unsent = !rules_.may_push && !head.deleted && !MayHaveBeenForgotten(edit);
+      // It would have stayed as a conflict beside the hub's later version. What another store
+      // wrote is left to that store: the hub's version may have replaced it without naming it.
+      const bool is_unsent =
+          !rules_.may_push && has_own_loss && !head.deleted && !MayHaveBeenForgotten(edit);
       const bool is_loss = expires_early || (is_visible && (is_unsent || WouldGoBack(head)));
       if (!is_loss || rules_.missing == MissingAtHub::kDrop) continue;
       if (IsUseCount(pulled_.collection, pulled_.id)) continue;
@@ -199,9 +209,9 @@ absl::StatusOr<RefillVerdict> FindLostVersions(Fiber& fiber, const ReadState& st
   if (comparison.IsCoveredByNewErasure()) return verdict;
   comparison.PlanPurge();
   if (absl::c_any_of(past.confirmed.all,
-                     [&](const Head& head) { return comparison.IsMissing(head); })) {
+                     [&](const Head& head) { return comparison.IsMissing(head.rev); })) {
     ASSIGN_OR_RETURN(std::set<Revision> seen, ReadSeenRevisions(fiber, state, *info, pulled.id));
-    verdict.is_undecided = !comparison.PlanUploads(std::move(seen));
+    verdict.is_undecided = !comparison.PlanUploads(std::move(seen), state.state.node);
   }
   if (pulled.heads.erased < past.erased) {
     pulled.heads.erased = past.erased;

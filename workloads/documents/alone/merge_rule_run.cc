@@ -176,6 +176,7 @@ class MergeRuleRun final {
     std::vector<Document> chosen;
     for (const int i : {0, 1}) {
       chosen.push_back(Document::FromBytes(turns_.Among(heads).document));
+      if (i == 1 && turns_.OneIn(3)) chosen[1] = With(chosen[1], field, Value("z"));
       devices_[i].Write(
           ReplaceOp("c", {{"_id", id_}}, chosen.back(), {.resolves = {heads[1].rev}}));
     }

@@ -111,8 +111,14 @@ class RefusedSync final {
     other.Write(PurgeOp("c", Value(1)));
     turns_.Same(other.Sync(), "", "outcome of a sync");
     turns_.fiber.SleepFor(Milliseconds(2));
-    Put(1, 10);
+    if (turns_.OneIn(2)) {
+      Put(1, 10);
+      return ExpectSynced();
+    }
+    device_.Put(1, "a secret");  // as a restore of that version does
     ExpectSynced();
+    for (const AllRows& rows : {hub_.Rows(), device_.Rows()})
+      turns_.Same(RowWith(rows, "secret"), "", "row of a purged document");
   }
 
   void MeetErasureAsReader() {
