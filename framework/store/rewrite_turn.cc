@@ -2,11 +2,13 @@
 
 #include <algorithm>
 #include <chrono>
+#include <memory>
 #include <mutex>
 #include <utility>
 #include <vector>
 
 #include "absl/functional/function_ref.h"
+#include "framework/base/computed_once.h"
 #include "framework/store/fork_safety.h"
 
 namespace lockstep::store {
@@ -25,7 +27,7 @@ struct RewriteQueue final {
 
 void WithRewriteQueue(absl::FunctionRef<void(RewriteQueue&)> use) {
   const ForkGuard no_fork;
-  static auto* const queue = new RewriteQueue;  // stores may close in exit handlers
+  const auto& queue = base::ComputedOnce([] { return std::make_unique<RewriteQueue>(); });
   const std::lock_guard lock(queue->mutex);
   // The rewrites of the parent never end in a forked child.
   if (std::exchange(queue->fork_depth, ForkDepth()) != ForkDepth()) queue->tickets.clear();

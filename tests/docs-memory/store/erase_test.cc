@@ -90,8 +90,9 @@ TEST(SyncedStore, KeepsRefusedEditsOfAnErasedDocumentWithoutTheirBodies) {
     Collection c(store, "c");
     const Document own{{"_id", "a"}, {"t", "made of it"}};
     ASSERT_TRUE(c.ReplaceOne(fiber, Document{{"_id", "a"}}, own).ok());
-    MustApply(fiber, store, {.documents = {pulled}});
     ASSERT_TRUE(c.UpdateOne(fiber, {}, Document{{"$set", Value(Document{{"n", "1"}})}}).ok());
+    MustApply(fiber, store, {.documents = {pulled}});
+    EXPECT_EQ(IdsOf(fiber, store, "{}"), "") << "the store does not wait for the hub's verdict";
     MustApply(fiber, store, {.rejections = {{1, "E_DELETED", ""}, {2, "E_DELETED", ""}}});
     EXPECT_EQ(IdsOf(fiber, store, "{}"), "");
     const auto rows = store.state()->view->NewIterator(machine::Column::kHistory);
