@@ -217,7 +217,8 @@ absl::StatusOr<bool> MayPurgeWithoutHistory(Fiber& fiber, const MemoryView& view
     const Document document = Document::FromBytes(last->document);
     return view.scope.Contains(document) && document.Find("text").has_value();
   }
-  if (last == nullptr && state.state.history_from == 1) return false;
+  const bool is_synced = state.state.sync.Covers(view.collection);
+  if (last == nullptr && state.state.history_from == 1 && !is_synced) return false;
   if (!IsScopeOfSyncedStore(view)) return true;
   ASSIGN_OR_RETURN(const DocumentPast past, ReadDocumentPast(fiber, state, *info, id));
   if (last != nullptr && last->rev == past.erased) return false;

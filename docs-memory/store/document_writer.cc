@@ -241,14 +241,8 @@ absl::Status DocumentWriter::Purge(Fiber& fiber, const Operation& operation, Wri
   const std::string key = DocumentKey(info->id, KeyOf(*id));
   ASSIGN_OR_RETURN(const auto row, work_.rows().Get(fiber, Column::kPrimary, key));
   // A trim removes the last row of a deleted document, but leaves its versions in the files.
-  if (!row && work_.state().history_from == 1) {
-    // Sync removes rows too, and leaves their history.
-    const std::string prefix = VersionPrefix(info->id) + KeyOf(*id);
-    const auto version = work_.rows().NewIterator(Column::kHistory);
-    version->Seek(fiber, prefix);
-    if (!is_synced || !version->Valid() || !version->key().starts_with(prefix))
-      return version->status();
-  }
+  // A hub keeps versions of a document that was deleted before this store first pulled.
+  if (!row && work_.state().history_from == 1 && !is_synced) return absl::OkStatus();
   ASSIGN_OR_RETURN(const Record record, row ? DecodeRecord(*row) : Record());
   Mutation purge;
   purge.op = MutationOp::kPurge;

@@ -319,7 +319,7 @@ def a_conflict_shows_until_it_is_decided(tools, directory):
         equal([(one["text"], one.get("conflicts")) for one in recalled(phone).values()], [(day["text"], None)])
 
 
-def a_store_that_has_only_the_deletion_can_purge(tools, directory):
+def a_store_that_joined_after_the_deletion_can_purge(tools, directory):
     with Site(tools, directory) as site:
         desk, phone = site.store("desk"), site.store("phone")
         memorize(desk, "remember", "pin", text="The PIN is 9876", user="ann")
@@ -327,7 +327,7 @@ def a_store_that_has_only_the_deletion_can_purge(tools, directory):
         desk.sync()
         phone.sync()
         equal(phone.ask({"forget": "memories", "id": "pin", "purge": True, "user": "bob"})["code"], "E_SYNCED")
-        equal(memorize(phone, "forget", "pin", purge=True)["n"], 1)
+        equal(memorize(phone, "forget", "pin", purge=True)["n"], 0)
         phone.sync()
         desk.sync()
         equal(desk.ask({"memoryHistory": "memories", "id": "pin"})["code"], "NOT_FOUND")
@@ -392,4 +392,4 @@ if __name__ == "__main__":
           a_filtered_token_is_refused_before_it_harms_a_store, a_filtered_token_keeps_what_it_cannot_give_a_restored_hub,
           a_store_with_other_users_documents_pulls_and_keeps_them, metadata_undoes_neither_a_correction_nor_forgetting,
           a_conflict_shows_until_it_is_decided, a_collection_opts_in_to_merging, the_last_write_or_clock_does_not_choose_the_current_fact,
-          a_store_that_has_only_the_deletion_can_purge, opposite_links_leave_the_later_fact, a_purge_spares_the_user_who_took_the_id])
+          a_store_that_joined_after_the_deletion_can_purge, opposite_links_leave_the_later_fact, a_purge_spares_the_user_who_took_the_id])
