@@ -283,6 +283,8 @@ absl::StatusOr<uint64_t> LastErasedChange(Fiber& fiber, const machine::StoreView
     };
     const bool is_new = (edit.base.none() || says(kInsertsField)) && !says(kRestoresField);
     if (is_new && edit.head.rev > pulled.erased) return last;
+    // A hub before its upgrade takes every first insertion. Only a user's purge proves the upgrade.
+    if (edit.base.none() && pulled.erased.node == 0) return last;
     // A restored hub may have repeated a purge that is older than the edited version.
     const bool may_be_later = is_hub_restored && last == 0 && edit.base > pulled.erased;
     if (may_be_later || says("upload") || IsPurge(edit) || pulled.Find(edit.head.rev) != nullptr ||

@@ -161,7 +161,9 @@ TEST(SyncUniverse, FindsVerdictsOfOldNumbers) {
   EXPECT_THAT(FirstFailure(mutant::kM250VerdictsOutliveNumbers, 1200, 221, 17), Not(IsEmpty()));
 }
 TEST(SyncUniverse, FindsCopiesThatWriteAlike) {
-  EXPECT_THAT(FirstFailureOfVariants(mutant::kM220CopiesWriteAlike, 323), HasSubstr("is lost"));
+  ExpectSeedsPass(SyncRun(), 323);
+  EXPECT_THAT(FirstFailureOfVariants(mutant::kM220CopiesWriteAlike, 323),
+              AnyOf(HasSubstr("is lost"), HasSubstr("the heads of")));
 }
 TEST(SyncUniverse, FindsWhatACopyPushesOnceMore) {
   EXPECT_THAT(FirstFailure(mutant::kM205AgainTakenForNew, 500, 17, 17), Not(IsEmpty()));
