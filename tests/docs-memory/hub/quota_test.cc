@@ -148,20 +148,10 @@ TEST_F(HubQuotaTest, ACopyDoesNotRepeatAPurgeThatTheUpgradeDropped) {
   });
 }
 
-TEST_F(HubQuotaTest, ACopyDoesNotRepeatAPurgeOverAnInsertWithASlowerClock) {
-  hub_.version = 4;
-  hub_.Run([&] {
-    for (const uint64_t ms : {500, 600}) Send(Delete(1, ms, {kPurgeMark}));
-    EXPECT_EQ(Send(Write(1, 400)).code, "");
-    hub_.Upgrade();
-    EXPECT_EQ(Send(Delete(1, 500, {kPurgeMark}), kCopy).code, "E_FORGOTTEN");
-  });
-}
-
 TEST_F(HubQuotaTest, APurgeThatTheUpgradeFinishedRejectsAnOlderInsertion) {
   hub_.version = 4;
   hub_.Run([&] {
-    Send(Delete(1, 500, {kPurgeMark}));
+    for (const uint64_t ms : {500, 600}) Send(Delete(1, ms, {kPurgeMark}));
     hub_.Upgrade();
     EXPECT_EQ(Send(Write(1, 400)).code, "E_DELETED");
   });

@@ -209,6 +209,29 @@ class RefusedSync final {
     turns_.Same(RowWith(hub_.Rows(), "secret"), "", "row of a purged document");
   }
 
+  // The upload does not name the reader's version, which the uploader never pulled.
+  void ReadOnAfterRestore() {
+    Device writer(turns_, wire_, name_ + "writer", token_, "n");
+    device_.sync.hub.token = hub_.MakeToken({{"perms", Value::Array({"pull"})}});
+    const auto put = [this](const char* text) {
+      const Document document{{"_id", 1}, {"text", texts_[1] = text}};
+      hub_.now_ms += 10;
+      hub_.Granted(hub_.Post(token_, "/v1/put", {{"ns", "n"}, {"coll", "c"}, {"doc", document}}));
+    };
+    put("first");
+    turns_.Same(writer.Sync(), "", "outcome of a sync");
+    const AllRows backup = hub_.Rows();
+    put("second");
+    ExpectOutcome("", texts_);
+    put("third");
+    turns_.Same(writer.Sync(), "", "outcome of a sync");
+    hub_.Load(backup);
+    hub_.Granted(hub_.Post(LoneHub::kAdmin, "/v1/epoch", {}));
+    turns_.Same(writer.Sync(), "", "outcome of an upload");
+    turns_.Same(device_.Sync(), "", "outcome of a reader's sync");
+    turns_.Same(Show(device_.Read()), Show(texts_), "documents of a reader");
+  }
+
   void MeetRestoredHub() {
     Put(1, 10);
     ExpectSynced();
@@ -296,18 +319,20 @@ class RefusedSync final {
 
 void RunRefusedSyncs(Turns& turns) {
   int number = 0;
-  turns.Take(10,
-             {{"quota", 2, [&] { RefusedSync(turns, ++number).FillQuota(); }},
-              {"quota at once", 1, [&] { RefusedSync(turns, ++number).ExceedQuotaAtOnce(); }},
-              {"growing conflict", 1, [&] { RefusedSync(turns, ++number).GrowConflict(); }},
-              {"purge", 2, [&] { RefusedSync(turns, ++number).MeetPurge(); }},
-              {"insertion after a purge", 1,
-               [&] { RefusedSync(turns, ++number).InsertAfterUnknownPurge(); }},
-              {"erased reader", 1, [&] { RefusedSync(turns, ++number).MeetErasureAsReader(); }},
-              {"request size", 1, [&] { RefusedSync(turns, ++number).ExceedRequestSize(); }},
-              {"filter", 2, [&] { RefusedSync(turns, ++number).BringDocumentsOutsideFilter(); }},
-              {"restore", 2, [&] { RefusedSync(turns, ++number).MeetRestoredHub(); }},
-              {"index", 1, [&] { RefusedSync(turns, ++number).MeetOtherIndex(); }}});
+  turns.Take(
+      10,
+      {{"quota", 2, [&] { RefusedSync(turns, ++number).FillQuota(); }},
+       {"quota at once", 1, [&] { RefusedSync(turns, ++number).ExceedQuotaAtOnce(); }},
+       {"growing conflict", 1, [&] { RefusedSync(turns, ++number).GrowConflict(); }},
+       {"purge", 2, [&] { RefusedSync(turns, ++number).MeetPurge(); }},
+       {"insertion after a purge", 1,
+        [&] { RefusedSync(turns, ++number).InsertAfterUnknownPurge(); }},
+       {"erased reader", 1, [&] { RefusedSync(turns, ++number).MeetErasureAsReader(); }},
+       {"request size", 1, [&] { RefusedSync(turns, ++number).ExceedRequestSize(); }},
+       {"filter", 2, [&] { RefusedSync(turns, ++number).BringDocumentsOutsideFilter(); }},
+       {"reader after a restore", 1, [&] { RefusedSync(turns, ++number).ReadOnAfterRestore(); }},
+       {"restore", 2, [&] { RefusedSync(turns, ++number).MeetRestoredHub(); }},
+       {"index", 1, [&] { RefusedSync(turns, ++number).MeetOtherIndex(); }}});
 }
 
 }  // namespace lockstep::docs::alone
