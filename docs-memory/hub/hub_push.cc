@@ -360,6 +360,22 @@ absl::StatusOr<bool> HubPush::HasCopies(Fiber& fiber, const Revision& rev) {
   return row.has_value();
 }
 
+// An author who has not heard of the erasure may only restore a version that the hub took since.
+absl::StatusOr<bool> HubPush::RestoresErasedVersion(Fiber& fiber, const PushChange& change,
+                                                    const HubDocument& document) {
+  const auto restores = change.merge.Find(kRestoresField);
+  const Revision& erased = document.heads.erased;
+  if (!merges_ || erased.none() || !restores || !restores->is(Type::kDocument)) return false;
+  if (FindField(*restores, "erased") == Value(erased.ToText()).ref()) return false;
+  const auto text = FindField(*restores, "rev");
+  const auto rev =
+      text && text->is(Type::kString) ? Revision::FromText(text->string()) : std::nullopt;
+  if (!rev || document.heads.Find(*rev) != nullptr) return false;
+  ASSIGN_OR_RETURN(const auto kept,
+                   store_.Get(fiber, Column::kHistory, HubVersionKey(KeyOfDocument(change), *rev)));
+  return !kept.has_value();
+}
+
 // The hub does not know any more what was deleted and purged, and which versions a document had
 // long ago. It knows the greatest revisions among them: what is later is new.
 absl::StatusOr<std::string> HubPush::LatenessOf(Fiber& fiber, const PushChange& change,
@@ -383,8 +399,8 @@ absl::StatusOr<std::string> HubPush::LatenessOf(Fiber& fiber, const PushChange& 
   }
   // The erasure would have taken an insertion that had arrived before it.
   const bool precedes_erasure = merges_ && rev < std::max(erased, document.overtaken_purge);
-  const bool restores_erased = merges_ && !erased.none() && change.merge.Find(kRestoresField);
-  if (may_be_deleted && (!is_first || precedes_erasure || restores_erased))
+  ASSIGN_OR_RETURN(const bool restores_erased, RestoresErasedVersion(fiber, change, document));
+  if (restores_erased || (may_be_deleted && (!is_first || precedes_erasure)))
     return std::string(kDeleted);
   // (Of what is not there, nothing but a purge has taken versions away.)
   const bool may_be_forgotten = !is_new && rev <= std::max(document.forgotten, counts_.forgotten);

@@ -78,6 +78,8 @@ class HubPush final {
   // What was processed before, if it was: under another number, or by another node.
   absl::StatusOr<bool> IsKnown(Fiber& fiber, const PushChange& change, const std::string& key,
                                const HubDocument& document, ChangeVerdict& verdict);
+  absl::StatusOr<bool> RestoresErasedVersion(Fiber& fiber, const PushChange& change,
+                                             const HubDocument& document);
   // Whether the change may be one that the hub knew and has forgotten: then why it is refused.
   absl::StatusOr<std::string> LatenessOf(Fiber& fiber, const PushChange& change,
                                          const HubDocument& document, bool is_base_unknown);

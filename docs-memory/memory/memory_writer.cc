@@ -217,8 +217,9 @@ absl::StatusOr<bool> MayPurgeWithoutHistory(Fiber& fiber, const MemoryView& view
     const Document document = Document::FromBytes(last->document);
     return view.scope.Contains(document) && document.Find("text").has_value();
   }
-  const bool is_synced = state.state.sync.Covers(view.collection);
-  if (last == nullptr && state.state.history_from == 1 && !is_synced) return false;
+  // The hub may have a history that this store never pulled, but only it knows of which scope.
+  const bool asks_hub = state.state.sync.Covers(view.collection) && !IsScopeOfSyncedStore(view);
+  if (last == nullptr && state.state.history_from == 1 && !asks_hub) return false;
   if (!IsScopeOfSyncedStore(view)) return true;
   ASSIGN_OR_RETURN(const DocumentPast past, ReadDocumentPast(fiber, state, *info, id));
   if (last != nullptr && last->rev == past.erased) return false;

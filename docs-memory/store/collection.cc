@@ -224,6 +224,15 @@ absl::StatusOr<WriteResult> Collection::Restore(Fiber& fiber, ValueRef id, const
   if (version == nullptr || version->op != MutationOp::kPut) return NoVersion(rev);
   WriteOptions options;
   options.upsert = true;
+  // The hub takes a new document that replaces a purged one. To name the version makes the queue
+  // tell the hub what the change restores, so that it does not take that as well.
+  const auto ends_it = [&](const ChangeEvent& one) {
+    return one.op != MutationOp::kPut && one.rev > rev;
+  };
+  if (store_->state()->state.sync.Covers(name_) && std::ranges::any_of(versions, ends_it)) {
+    ASSIGN_OR_RETURN(const auto current, Get(fiber, id));
+    if (current && current->document != version->document) options.resolves = {rev};
+  }
   return ReplaceOne(fiber, Document{{"_id", Value(id)}}, version->document, options);
 }
 

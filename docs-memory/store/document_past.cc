@@ -90,17 +90,17 @@ absl::StatusOr<std::set<Revision>> ReadSeenRevisions(Fiber& fiber, const ReadSta
   return seen;
 }
 
-absl::StatusOr<bool> RepeatsKeptVersion(Fiber& fiber, const machine::StoreView& view,
-                                        const Mutation& put) {
+absl::StatusOr<Revision> FindEqualVersion(Fiber& fiber, const machine::StoreView& view,
+                                          const Mutation& put) {
   const std::string prefix = VersionPrefix(put.collection) + KeyOf(put.id);
   const auto row = view.NewIterator(Column::kHistory);
   for (row->Seek(fiber, prefix); row->Valid() && row->key().starts_with(prefix); row->Next(fiber)) {
     const Sequence sequence = FromBigEndian(row->key().substr(prefix.size()));
     ASSIGN_OR_RETURN(const auto version, OplogEntryAt(fiber, view, sequence));
-    if (version && version->document == put.document) return true;
+    if (version && version->document == put.document) return version->rev;
   }
   RETURN_IF_ERROR(row->status());
-  return false;
+  return Revision();
 }
 
 absl::StatusOr<std::vector<Value>> ReadDeletedIds(Fiber& fiber, const ReadState& state,

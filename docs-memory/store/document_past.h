@@ -25,9 +25,9 @@ absl::StatusOr<DocumentPast> ReadDocumentPast(Fiber& fiber, const ReadState& sta
 absl::StatusOr<std::set<Revision>> ReadSeenRevisions(Fiber& fiber, const ReadState& state,
                                                      const CollectionInfo& info, ValueRef id);
 
-// Whether an earlier version in the history has exactly the document of this put.
-absl::StatusOr<bool> RepeatsKeptVersion(Fiber& fiber, const machine::StoreView& view,
-                                        const Mutation& put);
+// The oldest version in the history that has exactly the document of this put, or none.
+absl::StatusOr<Revision> FindEqualVersion(Fiber& fiber, const machine::StoreView& view,
+                                          const Mutation& put);
 
 // The ids of the collection's tombstones. A tombstone's row has only the key of the id. Once the
 // deletion has left the history, ids other than strings, integers, binaries and ObjectIds are

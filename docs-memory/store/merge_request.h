@@ -21,7 +21,8 @@ inline constexpr char kMemoryScopeIndex[] = "memory_scope";
 
 // The change replaces a tombstone, so it edits no purged version. Any collection sends this.
 inline constexpr char kInsertsField[] = "inserts";
-// The insertion brings back an earlier or a conflicting version, which a purge may have covered.
+// {rev, erased?}: the change brings back this version, which a purge may have covered. `erased` is
+// the last erasure that its author had carried out.
 inline constexpr char kRestoresField[] = "restores";
 
 // Nothing: the collection does not merge.

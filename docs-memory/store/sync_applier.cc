@@ -73,16 +73,24 @@ absl::StatusOr<Document> WithKnownErasure(Fiber& fiber, const machine::StoreView
   return extended.Build();
 }
 
-// What the hub must know if an insertion restores a version or chooses it in a conflict.
+// What the hub must know if a put restores a version or chooses it in a conflict.
 absl::StatusOr<Document> DescribeRestore(Fiber& fiber, const machine::StoreView& view,
                                          const std::optional<std::string>& base_row,
                                          const Mutation& put) {
-  ASSIGN_OR_RETURN(bool restores, RepeatsKeptVersion(fiber, view, put));
-  if (base_row && !restores) {
+  ASSIGN_OR_RETURN(Revision rev, FindEqualVersion(fiber, view, put));
+  if (base_row && rev.none()) {
     ASSIGN_OR_RETURN(const Heads heads, DecodeHeads(*base_row));
-    restores = std::ranges::count(heads.all, put.document, &Head::document) > 0;
+    const auto chosen = std::ranges::find(heads.all, put.document, &Head::document);
+    if (chosen != heads.all.end()) rev = chosen->rev;
   }
-  return restores ? Document{{kRestoresField, true}} : Document();
+  if (rev.none()) return Document();
+  ASSIGN_OR_RETURN(const auto erased,
+                   view.Get(fiber, Column::kHistory, ErasedKey(put.collection, KeyOf(put.id))));
+  DocumentBuilder restores;
+  restores.Add("rev", rev.ToText());
+  if (erased && erased->size() == kRevisionBytes)
+    restores.Add("erased", Revision::FromBytes(*erased).ToText());
+  return Document{{kRestoresField, restores.Build()}};
 }
 
 // The merge request to queue with a change of an existing row, or "".
@@ -92,35 +100,23 @@ absl::StatusOr<std::string> DescribeChange(Fiber& fiber, const machine::StoreVie
                                            const Mutation& mutation) {
   ASSIGN_OR_RETURN(const Record old, DecodeRecord(old_row));
   DocumentBuilder described;
-  Document request;
-  if (old.meta.deleted && mutation.op == MutationOp::kPut) {
-    described.Add(kInsertsField, true);
-    ASSIGN_OR_RETURN(request, DescribeRestore(fiber, view, base_row, mutation));
+  if (old.meta.deleted && mutation.op == MutationOp::kPut) described.Add(kInsertsField, true);
+  if (mutation.op == MutationOp::kPut && (old.meta.deleted || !mutation.resolves.empty())) {
+    ASSIGN_OR_RETURN(const Document restore, DescribeRestore(fiber, view, base_row, mutation));
+    described.AddAll(restore);
   }
   if (const auto rules = MergeRulesOf(info)) {
-    described.AddAll(request);
     const Edit edit = EditOf(mutation);
-    request = MakeMergeRequest(*rules, HeadOf(old), edit.head);
+    Document request = MakeMergeRequest(*rules, HeadOf(old), edit.head);
     if (base_row && !edit.resolves.empty() && !IsPurge(edit)) {
       ASSIGN_OR_RETURN(const Heads heads, DecodeHeads(*base_row));
       request = WithResolvedVersions(request, *rules, heads, edit);
     }
-  }
-  if (!request.empty()) {
     ASSIGN_OR_RETURN(request, WithKnownErasure(fiber, view, mutation, request));
+    described.AddAll(request);
   }
-  described.AddAll(request);
-  request = described.Build();
+  const Document request = described.Build();
   return request.empty() ? "" : request.bytes();
-}
-
-// The same for a document without a row. Its history may outlive its tombstone.
-absl::StatusOr<std::string> DescribeInsertion(Fiber& fiber, const machine::StoreView& view,
-                                              const Mutation& put) {
-  ASSIGN_OR_RETURN(Document request, DescribeRestore(fiber, view, std::nullopt, put));
-  if (request.empty()) return "";
-  ASSIGN_OR_RETURN(request, WithKnownErasure(fiber, view, put, request));
-  return request.bytes();
 }
 
 void DropQueued(uint64_t number, const Mutation& mutation, Change& change) {
@@ -283,8 +279,6 @@ absl::StatusOr<uint64_t> LastErasedChange(Fiber& fiber, const machine::StoreView
     };
     const bool is_new = (edit.base.none() || says(kInsertsField)) && !says(kRestoresField);
     if (is_new && edit.head.rev > pulled.erased) return last;
-    // A hub before its upgrade takes every first insertion. Only a user's purge proves the upgrade.
-    if (edit.base.none() && pulled.erased.node == 0) return last;
     // A restored hub may have repeated a purge that is older than the edited version.
     const bool may_be_later = is_hub_restored && last == 0 && edit.base > pulled.erased;
     if (may_be_later || says("upload") || IsPurge(edit) || pulled.Find(edit.head.rev) != nullptr ||
@@ -411,7 +405,9 @@ absl::Status Applier::PrepareQueued(Fiber& fiber, const machine::StoreView& view
     ASSIGN_OR_RETURN(merge_request,
                      DescribeChange(fiber, view, info, *old_row, base_row, mutation));
   } else if (!old_row && state_.sync.enqueued && mutation.op == MutationOp::kPut) {
-    ASSIGN_OR_RETURN(merge_request, DescribeInsertion(fiber, view, mutation));
+    // The history may outlive the tombstone.
+    ASSIGN_OR_RETURN(const Document restore, DescribeRestore(fiber, view, std::nullopt, mutation));
+    if (!restore.empty()) merge_request = restore.bytes();
   }
   PutQueued(sync.next_number, mutation, change, std::move(merge_request));
   ++sync.next_number;
@@ -534,6 +530,9 @@ absl::Status Applier::Rebase(Fiber& fiber, const machine::StoreView& view,
         if (IsErasedChange(iterator->value())) continue;
         if (number <= last_erased) {
           const bool was_edit = mutation->op == MutationOp::kPut;
+          // Before its upgrade a hub takes every change without a base, but none with an unknown
+          // one.
+          if (mutation->base.none()) mutation->base = {1, 0, mutation->rev.node};
           EraseQueued(number, *mutation, change, NoteOfErasedChange(was_edit));
           continue;
         }

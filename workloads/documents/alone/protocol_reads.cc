@@ -225,7 +225,7 @@ void ProtocolRun::ReadTotals() {
       if (heads.size() > 1) ++conflicts;
       if (!document.heads.erased.none() && heads.size() == 1 && heads[0].deleted) continue;
       for (const Head& head : heads) least += 37 + std::ssize(head.document);
-      overhead += 120;
+      overhead += document.heads.erased.none() ? 120 : 120 + 4 + kRevisionBytes;  // another purge
     }
     const int64_t used =
         NumberAt(hub_.Read("usage", {{"owner", docs::ScopeOf("t", space.name)}}), "bytes");

@@ -1,5 +1,6 @@
 // RunRefusedSyncs of runs.h. Each turn has a new hub and a new store.
 #include "absl/strings/str_cat.h"
+#include "docs-memory/store/sync_reader.h"
 #include "workloads/documents/alone/device.h"
 #include "workloads/documents/alone/runs.h"
 
@@ -106,6 +107,8 @@ class RefusedSync final {
     other.Put(1, "a secret");
     turns_.Same(other.Sync(), "", "outcome of a sync");
     turns_.Same(device_.Sync(), "", "outcome of a sync");
+    const Revision secret =
+        turns_.Must(ReadHeads(turns_.fiber, *device_.store().state(), "c", Value(1))).all.at(0).rev;
     device_.Delete(1);
     if (turns_.OneIn(2)) ExpectSynced();
     other.Write(PurgeOp("c", Value(1)));
@@ -115,7 +118,9 @@ class RefusedSync final {
       Put(1, 10);
       return ExpectSynced();
     }
-    device_.Put(1, "a secret");  // as a restore of that version does
+    if (turns_.OneIn(2)) Put(1, 10);
+    Collection notes(device_.store(), "c");
+    turns_.Must(notes.Restore(turns_.fiber, Value(1), secret));
     ExpectSynced();
     for (const AllRows& rows : {hub_.Rows(), device_.Rows()})
       turns_.Same(RowWith(rows, "secret"), "", "row of a purged document");

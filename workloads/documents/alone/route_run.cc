@@ -9,6 +9,7 @@
 #include "absl/strings/str_replace.h"
 #include "docs-memory/bson/document_builder.h"
 #include "docs-memory/bson/json.h"
+#include "docs-memory/hub/hub_keys.h"
 #include "docs-memory/hub/hub_request.h"
 #include "docs-memory/hub/openapi.h"
 #include "docs-memory/hub/token_list.h"
@@ -248,11 +249,12 @@ class RouteRun final {
                         body);
   }
 
-  // All but the audit trail, receipts and clocks, which a refusal may change.
+  // All but the audit trail, receipts, clocks and the note of a reader, which a refusal may change.
   std::string Contents() {
     std::string contents;
     for (const auto& [column, row] : hub_.Rows()) {
-      if (column == machine::Column::kPrimary && !absl::StrContains("uqR", row.key[0]))
+      if (column == machine::Column::kPrimary && !absl::StrContains("uqR", row.key[0]) &&
+          row.value != EncodeHubNode({}))
         contents.append(row.key).append(row.value);
     }
     return contents;
