@@ -47,7 +47,8 @@ absl::StatusOr<std::optional<Edit>> FindPurgeAmong(Fiber& fiber, const machine::
     if (!IsPurge(edit)) continue;
     ASSIGN_OR_RETURN(const bool is_inserted, WasInsertedAfter(fiber, view, key, version.sequence));
     ASSIGN_OR_RETURN(const bool is_written, WouldEraseLaterWrite(fiber, view, key, edit));
-    if (!is_inserted && !is_written) return edit;
+    ASSIGN_OR_RETURN(const bool is_early, PrecedesDocument(fiber, view, key, edit, heads));
+    if (!is_inserted && !is_written && !is_early) return edit;
   }
   return std::nullopt;
 }
@@ -81,6 +82,21 @@ absl::StatusOr<bool> WouldEraseLaterWrite(Fiber& fiber, const machine::StoreView
   }
   RETURN_IF_ERROR(row->status());
   return false;
+}
+
+absl::StatusOr<bool> PrecedesDocument(Fiber& fiber, const machine::StoreView& view,
+                                      const std::string& key, const Edit& purge,
+                                      const Heads& heads) {
+  if (!purge.base.none() || std::ranges::all_of(heads.all, &Head::deleted)) return false;
+  const std::string prefix = HubVersionPrefix(key);
+  const std::string end = HubVersionKey(key, purge.head.rev);
+  const auto row = view.NewIterator(Column::kHistory);
+  for (row->Seek(fiber, prefix); row->Valid() && row->key() < end; row->Next(fiber)) {
+    ASSIGN_OR_RETURN(const HubVersion version, DecodeHubVersion(row->value()));
+    if (!version.head.deleted) return false;
+  }
+  RETURN_IF_ERROR(row->status());
+  return true;
 }
 
 void ResendDocument(machine::StoreTransaction& store, const std::string& key, HubScope& counts,

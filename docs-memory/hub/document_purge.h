@@ -22,6 +22,12 @@ absl::Status NoteOvertakenPurges(Fiber& fiber, const machine::StoreView& view,
 absl::StatusOr<bool> WouldEraseLaterWrite(Fiber& fiber, const machine::StoreView& view,
                                           const std::string& key, const Edit& purge);
 
+// Whether the purge's store had no such document, and the hub's is alive and newer than the purge
+// in all its versions. It would also have stayed if it had arrived second. Suspends in the store.
+absl::StatusOr<bool> PrecedesDocument(Fiber& fiber, const machine::StoreView& view,
+                                      const std::string& key, const Edit& purge,
+                                      const Heads& heads);
+
 // The store of a refused purge has erased its copy of the document. The next sequence of the scope
 // makes it pull the document again.
 void ResendDocument(machine::StoreTransaction& store, const std::string& key, HubScope& counts,

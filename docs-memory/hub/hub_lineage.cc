@@ -6,6 +6,7 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "docs-memory/store/synced_purge.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
@@ -60,6 +61,16 @@ absl::StatusOr<HubNode> ReadHubNode(Fiber& fiber, const machine::StoreView& view
   ASSIGN_OR_RETURN(const auto row, view.Get(fiber, Column::kPrimary, NodeKey(scope, node)));
   if (!row) return HubNode();
   return DecodeHubNode(*row);
+}
+
+// Stores of 0.5.0 do not mark their uploads, and a hub ignores the mark before its upgrade.
+absl::StatusOr<bool> MayBeUpload(Fiber& fiber, const machine::StoreView& view, std::string_view key,
+                                 const HubVersion& version) {
+  if (version.is_upload) return true;
+  const Revision& rev = version.head.rev;
+  ASSIGN_OR_RETURN(const auto newest, view.Get(fiber, Column::kPrimary,
+                                               CopiedKey(ScopeOfKey(key), StoreOf(rev.node))));
+  return newest && (newest->size() != kRevisionBytes || rev <= Revision::FromBytes(*newest));
 }
 
 }  // namespace
@@ -120,6 +131,8 @@ absl::StatusOr<KnownVersions> ReadKnownVersions(Fiber& fiber, const machine::Sto
   KnownVersions known{.grave = document.grave,
                       .forgotten = std::max(document.forgotten, scope.forgotten)};
   std::set<Revision> revs;
+  std::set<Revision> kept;
+  Revision uploaded;
   const std::string prefix = HubVersionPrefix(key);
   const auto row = view.NewIterator(Column::kHistory);
   size_t count = 0;
@@ -132,10 +145,20 @@ absl::StatusOr<KnownVersions> ReadKnownVersions(Fiber& fiber, const machine::Sto
     ASSIGN_OR_RETURN(const HubVersion version, DecodeHubVersion(row->value()));
     revs.insert({version.head.rev, version.base});
     revs.insert(version.resolves.begin(), version.resolves.end());
+    kept.insert(version.head.rev);
+    if (uploaded.none()) {
+      ASSIGN_OR_RETURN(const bool may_be_upload, MayBeUpload(fiber, view, key, version));
+      if (may_be_upload) uploaded = version.head.rev;
+    }
     bytes += std::ssize(row->value());
   }
   RETURN_IF_ERROR(row->status());
   revs.erase(Revision());
+  // Nothing tells what a version replaced that the hub knows only by name.
+  for (const Revision& rev : revs) {
+    if (!kept.contains(rev) && rev.node != kPurgeMark.node) uploaded = std::max(uploaded, rev);
+  }
+  known.uploaded = uploaded;
   known.revs.assign(revs.begin(), revs.end());
   return known;
 }

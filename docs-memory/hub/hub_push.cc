@@ -258,13 +258,16 @@ absl::Status HubPush::Purge(Fiber& fiber, const PushChange& change, const std::s
   if (has_copies && !is_unsafe) {
     ASSIGN_OR_RETURN(is_unsafe, MayBeForgottenPurge(fiber, change.edit, key, document));
   }
-  if (is_unsafe) {
+  ASSIGN_OR_RETURN(const bool is_early,
+                   PrecedesDocument(fiber, store_, key, change.edit, document.heads));
+  if (is_unsafe || is_early) {
     verdict.verdict = Verdict::kRejected;
     verdict.code = kForgotten;
-    verdict.detail =
-        "this purge may be a repetition, after a restore or by a copied store, and the document "
-        "may have changed since. "
-        "The hub keeps it with its history: purge it again if it must go";
+    verdict.detail = absl::StrCat(
+        is_unsafe ? "this purge may be a repetition, after a restore or by a copied store, and the "
+                    "document may have changed since. "
+                  : "the store had no such document, and the hub's was written after this purge. ",
+        "The hub keeps it with its history: purge it again if it must go");
     ResendDocument(store_, key, counts_, document);
     return absl::OkStatus();
   }

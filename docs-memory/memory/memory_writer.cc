@@ -209,7 +209,9 @@ bool IsScopeOfSyncedStore(const MemoryView& view) {
 absl::StatusOr<bool> MayPurgeWithoutHistory(Fiber& fiber, const MemoryView& view, ValueRef id) {
   const ReadState& state = *view.state;
   const CollectionInfo* const info = state.catalog->Find(view.collection);
-  if (info == nullptr) return false;
+  // The hub may have a history that this store never pulled, but only it knows of which scope.
+  const bool asks_hub = state.state.sync.Covers(view.collection) && !IsScopeOfSyncedStore(view);
+  if (info == nullptr) return asks_hub;
   ASSIGN_OR_RETURN(const Heads heads, ReadHeads(fiber, state, view.collection, id));
   const Head* const last = heads.winner();
   if (last != nullptr && !last->deleted) {
@@ -217,8 +219,6 @@ absl::StatusOr<bool> MayPurgeWithoutHistory(Fiber& fiber, const MemoryView& view
     const Document document = Document::FromBytes(last->document);
     return view.scope.Contains(document) && document.Find("text").has_value();
   }
-  // The hub may have a history that this store never pulled, but only it knows of which scope.
-  const bool asks_hub = state.state.sync.Covers(view.collection) && !IsScopeOfSyncedStore(view);
   if (last == nullptr && state.state.history_from == 1 && !asks_hub) return false;
   if (!IsScopeOfSyncedStore(view)) return true;
   ASSIGN_OR_RETURN(const DocumentPast past, ReadDocumentPast(fiber, state, *info, id));

@@ -224,8 +224,8 @@ absl::StatusOr<WriteResult> Collection::Restore(Fiber& fiber, ValueRef id, const
   if (version == nullptr || version->op != MutationOp::kPut) return NoVersion(rev);
   WriteOptions options;
   options.upsert = true;
-  // The hub takes a new document that replaces a purged one. To name the version makes the queue
-  // tell the hub what the change restores, so that it does not take that as well.
+  // Another store may have purged the version. The change names it, so that the hub can tell it
+  // from an edit of the new document, and reject it.
   const auto ends_it = [&](const ChangeEvent& one) {
     return one.op != MutationOp::kPut && one.rev > rev;
   };

@@ -235,13 +235,14 @@ absl::Status DocumentWriter::Purge(Fiber& fiber, const Operation& operation, Wri
   const auto id = operation.filter.Find("_id");
   if (!id) return Error(ErrorCode::kIdInvalid, "_id", "", "say whose document is erased");
   RETURN_IF_ERROR(CheckId(*id));
-  const CollectionInfo* const info = work_.catalog()->Find(operation.collection);
-  if (info == nullptr) return absl::OkStatus();
-  const bool is_synced = work_.state().sync.Covers(info->name);
+  // A hub keeps versions of a document that was deleted before this store first pulled.
+  const bool is_synced = work_.state().sync.Covers(operation.collection);
+  if (!is_synced && work_.catalog()->Find(operation.collection) == nullptr) return absl::OkStatus();
+  ASSIGN_OR_RETURN(const CollectionInfo* const info,
+                   CollectionFor(fiber, work_, operation.collection));
   const std::string key = DocumentKey(info->id, KeyOf(*id));
   ASSIGN_OR_RETURN(const auto row, work_.rows().Get(fiber, Column::kPrimary, key));
   // A trim removes the last row of a deleted document, but leaves its versions in the files.
-  // A hub keeps versions of a document that was deleted before this store first pulled.
   if (!row && work_.state().history_from == 1 && !is_synced) return absl::OkStatus();
   ASSIGN_OR_RETURN(const Record record, row ? DecodeRecord(*row) : Record());
   Mutation purge;

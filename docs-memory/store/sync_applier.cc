@@ -530,8 +530,8 @@ absl::Status Applier::Rebase(Fiber& fiber, const machine::StoreView& view,
         if (IsErasedChange(iterator->value())) continue;
         if (number <= last_erased) {
           const bool was_edit = mutation->op == MutationOp::kPut;
-          // Before its upgrade a hub takes every change without a base, but none with an unknown
-          // one.
+          // The hub must reject the change. Before its upgrade, it does so only if the change has a
+          // base that it does not know.
           if (mutation->base.none()) mutation->base = {1, 0, mutation->rev.node};
           EraseQueued(number, *mutation, change, NoteOfErasedChange(was_edit));
           continue;

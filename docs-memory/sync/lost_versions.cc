@@ -96,10 +96,9 @@ class VersionComparison final {
         pulled_.lost.push_back(std::move(edit));
         continue;
       }
-      // It would have stayed as a conflict beside the hub's later version. What another store
-      // wrote is left to that store: the hub's version may have replaced it without naming it.
-      const bool is_unsent =
-          !rules_.may_push && has_own_loss && !head.deleted && !MayHaveBeenForgotten(edit);
+      // An upload would have merged it with the hub's later version, or kept it as a conflict.
+      const bool is_unsent = !rules_.may_push && !head.deleted && !MayHaveBeenForgotten(edit) &&
+                             (has_own_loss || IsConcurrentWithHub(head));
       const bool is_loss = expires_early || (is_visible && (is_unsent || WouldGoBack(head)));
       if (!is_loss || rules_.missing == MissingAtHub::kDrop) continue;
       if (IsUseCount(pulled_.collection, pulled_.id)) continue;
@@ -112,6 +111,13 @@ class VersionComparison final {
  private:
   bool HubKnowsWriteOf(const Head& head) const {
     return absl::c_any_of(at_hub_, [&](const Revision& rev) { return IsSameWrite(rev, head.rev); });
+  }
+
+  // Whether the hub shows a document whose authors cannot have seen this lost version.
+  bool IsConcurrentWithHub(const Head& head) const {
+    const Head* const theirs = pulled_.heads.winner();
+    return known_.uploaded && head.rev > *known_.uploaded && theirs != nullptr &&
+           !theirs->deleted && theirs->document != head.document;
   }
 
   // The hub lacks at most bookkeeping, which is never worth a failed sync.

@@ -368,6 +368,7 @@ void Append(Writer& writer, const PulledChange& change) {
   if (!change.known.revs.empty()) writer.Append("known", EnvelopeArray(change.known.revs));
   AppendRev(writer, "grave", change.known.grave);
   AppendRev(writer, "forgotten", change.known.forgotten);
+  if (change.known.uploaded) writer.AppendString("uploaded", change.known.uploaded->ToText());
   if (!is_state) return;
   const size_t heads = writer.Begin("heads", Type::kArray);
   for (size_t i = 0; i < change.heads.all.size(); ++i) {
@@ -398,6 +399,7 @@ absl::Status TakeChange(ValueRef value, PulledChange& change) {
   change.kind = kind == "state" ? PulledChange::Kind::kState : PulledChange::Kind::kRemove;
   change.heads.erased = one.RevOr("erased", {});
   change.known = {RevisionsIn(one, "known"), one.RevOr("grave", {}), one.RevOr("forgotten", {})};
+  if (one.Has("uploaded")) change.known.uploaded = one.RevOr("uploaded", {});
   one.ForEach("heads", [&](ValueRef each) -> absl::Status {
     if (!each.is(Type::kDocument) || change.heads.all.size() == kHeadsMax)
       return ParseError("heads", "", "are no heads");

@@ -112,6 +112,9 @@ struct KnownVersions final {
   std::vector<Revision> revs = {};  // that it keeps, or that those replace; ascending
   Revision grave = {};      // a version up to this one may belong to a purged life of the document
   Revision forgotten = {};  // a version up to this one may have been trimmed
+  // A version up to this one may have been replaced by an upload that does not name it. Nothing:
+  // the hub is too old to tell.
+  std::optional<Revision> uploaded = {};
 };
 
 struct PulledChange final {

@@ -39,6 +39,13 @@ uint64_t LastInsertionOf(const DocumentModel& document) {
   return last;
 }
 
+bool IsNewerThanBlindPurge(const DocumentModel& document, const Edit& purge) {
+  return purge.base.none() && !std::ranges::all_of(document.heads.all, &Head::deleted) &&
+         std::ranges::all_of(document.versions, [&](const auto& one) {
+           return one.second.edit.head.deleted || one.first > purge.head.rev;
+         });
+}
+
 void ForgetPurgesAbove(const Revision& rev, DocumentModel& document) {
   for (const auto& [other, version] : document.versions) {
     if (other > rev && (IsPurge(version.edit) || other == document.heads.erased))
@@ -201,7 +208,8 @@ ChangeVerdict SpaceModel::Decide(const HubRules& rules, const Pushed& pushed) {
                 });
   if (edit.erases && copied_stores.contains(rev.node) && IsRepeatedPurge(id, rev))
     return VerdictOf(Verdict::kDuplicate, document.heads.sequence);
-  if (edit.erases && MayRepeatPurge(rules, pushed, document)) {
+  if (edit.erases &&
+      (MayRepeatPurge(rules, pushed, document) || IsNewerThanBlindPurge(document, edit))) {
     if (!std::ranges::all_of(document.heads.all, &Head::deleted))
       documents.at(id).heads.sequence = ++last;
     return reject("E_FORGOTTEN");
@@ -299,7 +307,8 @@ void SpaceModel::FinishPurges(const HubRules& rules) {
     for (const Head& head : document.heads.all) {
       Edit edit = document.versions[head.rev].edit;
       edit.erases = IsPurge(edit);
-      if (!edit.erases || LastInsertionOf(document) > document.versions[head.rev].sequence)
+      if (!edit.erases || IsNewerThanBlindPurge(document, edit) ||
+          LastInsertionOf(document) > document.versions[head.rev].sequence)
         continue;
       ForgetPurgesAbove(head.rev, document);
       document.heads = {};

@@ -214,7 +214,25 @@ class RefusedSync final {
     turns_.Same(RowWith(hub_.Rows(), "secret"), "", "row of a purged document");
   }
 
-  // The upload does not name the reader's version, which the uploader never pulled.
+  // The store has never had the document, and perhaps not even its collection.
+  void PurgeUnknownDocument() {
+    Device other(turns_, wire_, name_ + "other", token_, "n");
+    ExpectSynced();
+    const bool is_inserted_later = turns_.OneIn(2);
+    if (is_inserted_later) device_.Write(PurgeOp("c", Value(1)));
+    turns_.fiber.SleepFor(Milliseconds(2));
+    other.Put(1, is_inserted_later ? texts_[1] = "anew" : "a secret");
+    if (!is_inserted_later && turns_.OneIn(2)) other.Delete(1);
+    turns_.Same(other.Sync(), "", "outcome of a sync");
+    turns_.fiber.SleepFor(Milliseconds(2));
+    if (!is_inserted_later) device_.Write(PurgeOp("c", Value(1)));
+    ExpectSynced();
+    turns_.Same(device_.CountDeadLetters() > 0, is_inserted_later, "presence of a dead letter");
+    turns_.Same(RowWith(hub_.Rows(), "secret"), "", "row of a purged document");
+  }
+
+  // An upload does not name the reader's version if the uploader never pulled that. A write at the
+  // restored hub cannot have replaced it.
   void ReadOnAfterRestore() {
     Device writer(turns_, wire_, name_ + "writer", token_, "n");
     device_.sync.hub.token = hub_.MakeToken({{"perms", Value::Array({"pull"})}});
@@ -228,10 +246,16 @@ class RefusedSync final {
     const AllRows backup = hub_.Rows();
     put("second");
     ExpectOutcome("", texts_);
+    const Texts lost = texts_;
     put("third");
     turns_.Same(writer.Sync(), "", "outcome of a sync");
     hub_.Load(backup);
     hub_.Granted(hub_.Post(LoneHub::kAdmin, "/v1/epoch", {}));
+    if (turns_.OneIn(2)) {
+      put("fourth");
+      turns_.Same(device_.Sync(), "E_SYNCED", "outcome of a reader's sync before the upload");
+      turns_.Same(Show(device_.Read()), Show(lost), "documents of a reader before the upload");
+    }
     turns_.Same(writer.Sync(), "", "outcome of an upload");
     turns_.Same(device_.Sync(), "", "outcome of a reader's sync");
     turns_.Same(Show(device_.Read()), Show(texts_), "documents of a reader");
@@ -332,6 +356,7 @@ void RunRefusedSyncs(Turns& turns) {
        {"purge", 2, [&] { RefusedSync(turns, ++number).MeetPurge(); }},
        {"insertion after a purge", 1,
         [&] { RefusedSync(turns, ++number).InsertAfterUnknownPurge(); }},
+       {"purge of an unknown id", 1, [&] { RefusedSync(turns, ++number).PurgeUnknownDocument(); }},
        {"erased reader", 1, [&] { RefusedSync(turns, ++number).MeetErasureAsReader(); }},
        {"request size", 1, [&] { RefusedSync(turns, ++number).ExceedRequestSize(); }},
        {"filter", 2, [&] { RefusedSync(turns, ++number).BringDocumentsOutsideFilter(); }},
