@@ -87,16 +87,22 @@ absl::StatusOr<bool> WouldEraseLaterWrite(Fiber& fiber, const machine::StoreView
 absl::StatusOr<bool> PrecedesDocument(Fiber& fiber, const machine::StoreView& view,
                                       const std::string& key, const Edit& purge,
                                       const Heads& heads) {
-  if (!purge.base.none() || std::ranges::all_of(heads.all, &Head::deleted)) return false;
+  if (std::ranges::all_of(heads.all, &Head::deleted)) return false;
   const std::string prefix = HubVersionPrefix(key);
-  const std::string end = HubVersionKey(key, purge.head.rev);
+  std::set<Revision> deletions;
   const auto row = view.NewIterator(Column::kHistory);
-  for (row->Seek(fiber, prefix); row->Valid() && row->key() < end; row->Next(fiber)) {
+  for (row->Seek(fiber, prefix); row->Valid() && row->key().starts_with(prefix); row->Next(fiber)) {
     ASSIGN_OR_RETURN(const HubVersion version, DecodeHubVersion(row->value()));
-    if (!version.head.deleted) return false;
+    if (version.head.deleted) {
+      deletions.insert(version.head.rev);
+      continue;
+    }
+    // If the oldest version is an edit, the purge's store may have had the trimmed ones before it.
+    const bool is_first = version.base.none() || deletions.contains(version.base);
+    return version.head.rev > purge.head.rev && (is_first || purge.base.none());
   }
   RETURN_IF_ERROR(row->status());
-  return true;
+  return false;
 }
 
 void ResendDocument(machine::StoreTransaction& store, const std::string& key, HubScope& counts,

@@ -22,8 +22,8 @@ absl::Status NoteOvertakenPurges(Fiber& fiber, const machine::StoreView& view,
 absl::StatusOr<bool> WouldEraseLaterWrite(Fiber& fiber, const machine::StoreView& view,
                                           const std::string& key, const Edit& purge);
 
-// Whether the purge's store had no such document, and the hub's is alive and newer than the purge
-// in all its versions. It would also have stayed if it had arrived second. Suspends in the store.
+// Whether the document is alive, and was first inserted after the purge. It would also have stayed
+// if it had arrived second. Suspends in the store.
 absl::StatusOr<bool> PrecedesDocument(Fiber& fiber, const machine::StoreView& view,
                                       const std::string& key, const Edit& purge,
                                       const Heads& heads);

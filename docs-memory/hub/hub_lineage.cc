@@ -63,16 +63,6 @@ absl::StatusOr<HubNode> ReadHubNode(Fiber& fiber, const machine::StoreView& view
   return DecodeHubNode(*row);
 }
 
-// Stores of 0.5.0 do not mark their uploads, and a hub ignores the mark before its upgrade.
-absl::StatusOr<bool> MayBeUpload(Fiber& fiber, const machine::StoreView& view, std::string_view key,
-                                 const HubVersion& version) {
-  if (version.is_upload) return true;
-  const Revision& rev = version.head.rev;
-  ASSIGN_OR_RETURN(const auto newest, view.Get(fiber, Column::kPrimary,
-                                               CopiedKey(ScopeOfKey(key), StoreOf(rev.node))));
-  return newest && (newest->size() != kRevisionBytes || rev <= Revision::FromBytes(*newest));
-}
-
 }  // namespace
 
 absl::Status AnchorLineage(Fiber& fiber, machine::StoreTransaction& store,
@@ -146,10 +136,7 @@ absl::StatusOr<KnownVersions> ReadKnownVersions(Fiber& fiber, const machine::Sto
     revs.insert({version.head.rev, version.base});
     revs.insert(version.resolves.begin(), version.resolves.end());
     kept.insert(version.head.rev);
-    if (uploaded.none()) {
-      ASSIGN_OR_RETURN(const bool may_be_upload, MayBeUpload(fiber, view, key, version));
-      if (may_be_upload) uploaded = version.head.rev;
-    }
+    if (version.is_upload) uploaded = std::max(uploaded, version.head.rev);
     bytes += std::ssize(row->value());
   }
   RETURN_IF_ERROR(row->status());

@@ -218,8 +218,10 @@ class MergePlanner final {
       if (auto sent = ResolvedOfRequest(input_.request, edit_.head, rev)) {
         merge_.seen.push_back(*std::move(sent));
         RETURN_IF_ERROR(See(fiber, rev));
-      } else if (!merge_.is_upload() || heads_.Find(rev) != nullptr) {
-        // An upload also names the ancestors of its base.
+      } else if (heads_.Find(rev) != nullptr ||
+                 (!merge_.is_upload() && rev != RestoredOfRequest(input_.request))) {
+        // An upload also names the ancestors of its base, and a restore the version that it
+        // repeats.
         RETURN_IF_ERROR(AddSeen(fiber, rev));
       }
     }

@@ -266,7 +266,7 @@ absl::Status HubPush::Purge(Fiber& fiber, const PushChange& change, const std::s
     verdict.detail = absl::StrCat(
         is_unsafe ? "this purge may be a repetition, after a restore or by a copied store, and the "
                     "document may have changed since. "
-                  : "the store had no such document, and the hub's was written after this purge. ",
+                  : "the hub's document was inserted after this purge. ",
         "The hub keeps it with its history: purge it again if it must go");
     ResendDocument(store_, key, counts_, document);
     return absl::OkStatus();
@@ -366,14 +366,11 @@ absl::StatusOr<bool> HubPush::HasCopies(Fiber& fiber, const Revision& rev) {
 // An author who has not heard of the erasure may only restore a version that the hub took since.
 absl::StatusOr<bool> HubPush::RestoresErasedVersion(Fiber& fiber, const PushChange& change,
                                                     const HubDocument& document) {
-  const auto restores = change.merge.Find(kRestoresField);
+  const auto rev = RestoredOfRequest(change.merge);
   const Revision& erased = document.heads.erased;
-  if (!merges_ || erased.none() || !restores || !restores->is(Type::kDocument)) return false;
-  if (FindField(*restores, "erased") == Value(erased.ToText()).ref()) return false;
-  const auto text = FindField(*restores, "rev");
-  const auto rev =
-      text && text->is(Type::kString) ? Revision::FromText(text->string()) : std::nullopt;
-  if (!rev || document.heads.Find(*rev) != nullptr) return false;
+  if (!merges_ || erased.none() || !rev || document.heads.Find(*rev) != nullptr) return false;
+  if (FindField(*change.merge.Find(kRestoresField), "erased") == Value(erased.ToText()).ref())
+    return false;
   ASSIGN_OR_RETURN(const auto kept,
                    store_.Get(fiber, Column::kHistory, HubVersionKey(KeyOfDocument(change), *rev)));
   return !kept.has_value();
@@ -418,7 +415,7 @@ absl::Status HubPush::Apply(Fiber& fiber, const PushChange& change, const std::s
   ASSIGN_OR_RETURN(const bool known, IsKnown(fiber, change, key, document, verdict));
   if (known) return absl::OkStatus();
   if (Purges(change.edit)) {
-    ASSIGN_OR_RETURN(const bool may_purge, filters_->AllowsAllVersions(fiber, store_, key));
+    ASSIGN_OR_RETURN(const bool may_purge, filters_->AllowsPurge(fiber, store_, key, change.edit));
     if (may_purge) return Purge(fiber, change, key, document, verdict);
   }
   Edit edit = change.edit;

@@ -1,6 +1,7 @@
 #include "docs-memory/hub/token_filters.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -8,6 +9,7 @@
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/hub/hub_keys.h"
 #include "docs-memory/store/portable.h"
+#include "docs-memory/store/synced_purge.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
@@ -66,20 +68,25 @@ std::optional<std::string> TokenFilters::RefusalOf(const Edit& edit, const Heads
   return std::nullopt;
 }
 
-absl::StatusOr<bool> TokenFilters::AllowsAllVersions(Fiber& fiber, const machine::StoreView& view,
-                                                     std::string_view document_key) const {
+absl::StatusOr<bool> TokenFilters::AllowsPurge(Fiber& fiber, const machine::StoreView& view,
+                                               std::string_view document_key,
+                                               const Edit& purge) const {
   if (ids_.empty()) return true;
   const std::string prefix = HubVersionPrefix(document_key);
   const auto row = view.NewIterator(machine::Column::kHistory);
-  // Deletions alone do not show whose document it was.
+  // Other stores' deletions do not show whose document it was.
   bool has_own_version = false;
+  std::set<uint64_t> stores;
   for (row->Seek(fiber, prefix); row->Valid() && row->key().starts_with(prefix); row->Next(fiber)) {
     ASSIGN_OR_RETURN(const HubVersion version, DecodeHubVersion(row->value()));
     if (!Allows(version.head)) return false;
     has_own_version |= !version.head.deleted;
+    stores.insert(StoreOf(version.head.rev.node));
   }
   RETURN_IF_ERROR(row->status());
-  return has_own_version;
+  // A restored hub may have lost every version. The id is then free for this token anyway.
+  return has_own_version || stores == std::set{StoreOf(purge.head.rev.node)} ||
+         IsPurgeAfterRestore(purge);
 }
 
 void TokenFilters::HideOthers(PullAnswer& answer) const {

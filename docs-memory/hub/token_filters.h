@@ -29,9 +29,10 @@ class TokenFilters final {
   // Why the token may not apply the edit to these heads, or nothing. The new version, the winner
   // and every version that is replaced must each match a filter.
   std::optional<std::string> RefusalOf(const Edit& edit, const Heads& heads) const;
-  // Whether every version in the document's history matches a filter. Suspends in the store.
-  absl::StatusOr<bool> AllowsAllVersions(Fiber& fiber, const machine::StoreView& view,
-                                         std::string_view document_key) const;
+  // Whether the document is the token's own, and every version in its history matches a filter.
+  // Suspends in the store.
+  absl::StatusOr<bool> AllowsPurge(Fiber& fiber, const machine::StoreView& view,
+                                   std::string_view document_key, const Edit& purge) const;
   // Removes the losing versions that match no filter.
   void HideOthers(PullAnswer& answer) const;
 

@@ -58,9 +58,11 @@ absl::StatusOr<Ranking::Node*> Ranking::Insert(Fiber& fiber, Memory memory) {
   }
   bytes_ += memory.stored.document.bytes().size();
   node.moment = memory.moment();
+  // Each agent has its own keys. For LangGraph's items, the agent is the namespace.
+  std::string key(memory.String("key"));
+  if (!key.empty()) key.append(1, '\0').append(memory.String("agent"));
   node.repeat_key = {RepeatSignature(memory.text()), std::string(memory.String("user")),
-                     std::string(memory.String("key")), std::string(memory.String("author")),
-                     OccasionOf(memory)};
+                     std::move(key), std::string(memory.String("author")), OccasionOf(memory)};
   node.is_wanted = rules_.filter.Matches(memory) &&
                    (rules_.tiers.empty() || rules_.tiers.contains(TierOf(memory, rules_.now_ms))) &&
                    (rules_.asked.source != AskedTime::Source::kAsOf || standing.is_valid());

@@ -81,6 +81,13 @@ std::optional<MergeRules> RulesOfRequest(const Document& request) {
   return std::nullopt;
 }
 
+std::optional<Revision> RestoredOfRequest(const Document& request) {
+  const auto restores = request.Find(kRestoresField);
+  if (!restores || !restores->is(Type::kDocument)) return std::nullopt;
+  const auto text = FindField(*restores, "rev");
+  return text && text->is(Type::kString) ? Revision::FromText(text->string()) : std::nullopt;
+}
+
 std::optional<FieldDigest> BaseOfRequest(const Document& request, const Head& edited) {
   return DecodeDigest(request, edited, request.Find("base"));
 }

@@ -38,6 +38,7 @@ absl::StatusOr<Document> ReadMergeRequest(Fiber& fiber, const ReadState& state,
 
 // These return nothing for a part that is missing or malformed.
 std::optional<MergeRules> RulesOfRequest(const Document& request);
+std::optional<Revision> RestoredOfRequest(const Document& request);
 std::optional<FieldDigest> BaseOfRequest(const Document& request, const Head& edited);
 std::optional<FieldDigest> ResolvedOfRequest(const Document& request, const Head& edited,
                                              const Revision& rev);

@@ -97,8 +97,8 @@ class VersionComparison final {
         continue;
       }
       // An upload would have merged it with the hub's later version, or kept it as a conflict.
-      const bool is_unsent = !rules_.may_push && !head.deleted && !MayHaveBeenForgotten(edit) &&
-                             (has_own_loss || IsConcurrentWithHub(head));
+      const bool is_unsent = !rules_.may_push && !MayHaveBeenForgotten(edit) &&
+                             ((has_own_loss && !head.deleted) || IsConcurrentWithHub(head));
       const bool is_loss = expires_early || (is_visible && (is_unsent || WouldGoBack(head)));
       if (!is_loss || rules_.missing == MissingAtHub::kDrop) continue;
       if (IsUseCount(pulled_.collection, pulled_.id)) continue;

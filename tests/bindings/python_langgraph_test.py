@@ -94,6 +94,13 @@ def quiz_on(saver, on_answer=lambda: None, is_nested=False):
     return (StateGraph(State).add_node("quiz", builder.compile()).add_edge(START, "quiz") if is_nested else builder).compile(saver)
 
 
+def in_another_thread(*calls):
+    """A graph that a node invokes in its own thread would be its subgraph."""
+    with ThreadPoolExecutor(1) as pool:
+        for call in calls:
+            pool.submit(call).result()
+
+
 def lost_answers(saver, id="t"):
     return [sorted(fork["configurable"]["answers"]) for fork in saver.forks(thread(id))]
 
@@ -307,6 +314,26 @@ class Saver(StoreCase):
             saver.prune(["t"])
             self.assertEqual(self.store[f"{durability}{is_nested}"].count_documents({"thread": "t", "kind": "answer"}), 0)
 
+    def test_simultaneous_answers_that_end_an_unsaved_subgraph_are_reported(self):
+        saver, meet = LockstepSaver(self.store), threading.Barrier(2).wait
+        inner = StateGraph(State).add_node("ask", lambda _: {"log": [(interrupt("dose"), meet())[0]]}).add_edge(START, "ask")
+        builder = StateGraph(State).add_node("inner", inner.compile()).add_node("other", lambda _: interrupt("other"))
+        graph = builder.add_edge(START, "inner").add_edge(START, "other").compile(saver)
+        id = next(one.id for one in graph.invoke({"log": []}, thread("t"))["__interrupt__"] if one.value == "dose")
+        with ThreadPoolExecutor(2) as pool, warnings.catch_warnings():
+            warnings.simplefilter("ignore", LockstepWarning)
+            list(pool.map(lambda text: graph.invoke(Command(resume={id: text}), thread("t"), durability="exit"), "ab"))
+        self.assertEqual(lost_answers(saver), [[[["log", ["a"]]], [["log", ["b"]]]]])
+
+    def test_an_edit_of_a_running_subgraph_is_a_fork(self):
+        for remembers in None, True:
+            saver = LockstepSaver(self.store, f"remembers{remembers}")
+            graph = form_on(saver, lambda: in_another_thread(lambda: graph.update_state(waiting, {"log": ["edit"]})), remembers)
+            graph.invoke({"log": []}, thread("t"))
+            waiting = graph.get_state(thread("t"), subgraphs=True).tasks[0].state.config
+            graph.invoke(Command(resume="bye"), thread("t"))
+            self.assertEqual(len(saver.forks(thread("t"))), 1, remembers)
+
     def test_an_answer_that_time_travel_replaces_is_not_reported(self):
         saver = LockstepSaver(self.store)
         graph = quiz_on(saver, is_nested=True)
@@ -321,8 +348,7 @@ class Saver(StoreCase):
             saver = LockstepSaver(self.store, durability)
 
             def new_turn():
-                with ThreadPoolExecutor() as pool:
-                    pool.submit(quiz_on(saver).invoke, {"log": []}, thread("t"), durability=durability).result()
+                in_another_thread(lambda: quiz_on(saver).invoke({"log": []}, thread("t"), durability=durability))
             new_turn()
             quiz_on(saver, new_turn).invoke(Command(resume="a"), thread("t"), durability=durability)
             with self.assertWarnsRegex(LockstepWarning, "has forked"):
@@ -524,6 +550,45 @@ class Saver(StoreCase):
         say(saver, "anew")
         self.assertEqual(said(saver), ["anew"])
 
+    def test_a_deleted_run_does_not_hide_the_conversation_that_began_since(self):
+        saver = LockstepSaver(self.store)
+
+        def run(*meanwhile):
+            saver.delete_thread("t")
+            say(saver, "secret")
+            graph = StateGraph(MessagesState).add_node("slow", lambda _: in_another_thread(*meanwhile)).add_edge(START, "slow")
+            graph.compile(saver).invoke({"messages": ["two"]}, thread("t"), durability="sync")
+
+        delete, talk, prune = (lambda: saver.delete_thread("t")), (lambda: say(saver, "anew")), (lambda: saver.prune(["t"]))
+        for meanwhile in [delete, talk], [delete, talk, prune]:
+            with self.assertWarnsRegex(LockstepWarning, "deleted during this run"):
+                run(*meanwhile)
+            self.assertEqual(said(saver), ["anew"])
+        run(talk, prune, talk, prune)
+        self.assertEqual(len(saver.forks(thread("t"))), 1)
+
+    def test_a_deletion_between_any_two_writes_of_a_run_leaves_nothing(self):
+        saver = LockstepSaver(self.store)
+        inner = StateGraph(MessagesState).add_node("reply", lambda _: {"messages": ["x" * 300_000]}).add_edge(START, "reply").compile()
+        graph = StateGraph(MessagesState).add_node("inner", inner).add_edge(START, "inner").compile(saver)
+        write, writes_left = saver._blocks.write, 0
+
+        def delete_then_write(*arguments):
+            nonlocal writes_left
+            writes_left -= 1
+            if writes_left == 0:
+                saver.delete_thread("t")
+            write(*arguments)
+
+        saver._blocks.write = delete_then_write
+        for count in range(1, 11):
+            say(saver, "secret")
+            writes_left = count
+            with warnings.catch_warnings():
+                warnings.simplefilter("ignore", LockstepWarning)
+                graph.invoke({"messages": ["two"]}, thread("t"), durability="sync")
+            self.assertEqual(self.store.checkpoints.count_documents({}), 0, count)
+
     def test_the_adapters_read_on_a_read_only_file_system(self):
         if subprocess.run(["unshare", "-rm", "true"]).returncode:
             self.skipTest("there are no user namespaces")
@@ -718,7 +783,7 @@ class Devices(StoreCase):
             self.assertRegex(str(lost_answers(here)), expected)
 
     def test_an_answer_beside_a_new_turn_is_reported_unless_the_turn_saw_it(self):
-        cases = itertools.product((form_on, quiz_on), ("async", "exit"), ("saw", "missed", "pruned"))
+        cases = itertools.product((form_on, quiz_on), ("async", "exit"), ("saw", "missed", "pruned", "pruned first"))
         for at, (graph, durability, case) in enumerate(cases):
             here, there = (LockstepSaver(store, f"case{at}") for store in (self.laptop, self.phone))
             graph(here).invoke({"log": []}, thread("t"), durability=durability)
@@ -726,6 +791,8 @@ class Devices(StoreCase):
             graph(here).invoke(Command(resume="a"), thread("t"), durability=durability)
             if case == "saw":
                 self.sync(self.laptop, self.phone)
+            if case == "pruned first":
+                here.prune(["t"])
             graph(there).invoke({"log": []}, thread("t"), durability=durability)
             if case == "pruned":
                 there.prune(["t"])
@@ -962,6 +1029,8 @@ class Items(StoreCase):
         self.assertEqual([found(("u",), "Oslo"), found(("v",), "tea")], [[("ann", "titled")], []])
         self.assertEqual(len(items.search(("u", "ann"), query="tea", limit=2000)), 4)
         self.assertEqual(found(("u", "ann"), "Oslo " * 20_000), [("ann", "titled")])
+        items.put(("u", "bob"), "note", {"text": "a note"})
+        self.assertCountEqual(found(("u",), "note"), [("ann", "note"), ("bob", "note")])
 
     def test_items_of_release_0_4_are_ranked(self):
         older, items = released(self, "store").LockstepStore(self.store), LockstepStore(self.store)

@@ -134,9 +134,9 @@ export class Blocks implements Shared {
     }
   }
 
-  /** Writes the records atomically, after moving the data of these entries of theirs into blocks. */
-  async write(thread: string, entries: Document[], replacing: Document[], ifAbsent: Document[], shares: boolean): Promise<void> {
-    if (!entries.length) return this.records.write(replacing, ifAbsent);
+  /** Moves the data of these entries into blocks, and then writes their records as Records.write does. */
+  async write(thread: string, entries: Document[], replacing: Document[], ifAbsent: Document[], shares: boolean, after?: string): Promise<void> {
+    if (!entries.length) return this.records.write(replacing, ifAbsent, [], after);
     await this.withPool(thread, async (pool) => {
       if (!shares) {
         pool.clear();
@@ -147,7 +147,7 @@ export class Blocks implements Shared {
       const blocks = packer.created.map((block) => recordOf(thread, block));
       const anchor = blocks.length ? [anchorOf(thread)] : [];
       while (blocks.length > BLOCKS_PER_COMMAND) await this.records.write(blocks.splice(-BLOCKS_PER_COMMAND), anchor);
-      await this.records.write([...blocks, ...replacing], [...anchor, ...ifAbsent]);
+      await this.records.write([...blocks, ...replacing], [...anchor, ...ifAbsent], [], after);
       for (const block of packer.created) block.id = block.witness = digest(thread, block.key);
       for (const witness of replacing.filter(({ kind }) => kind === "checkpoint").map(({ key }) => digest(thread, key))) {
         for (const block of packer.used) block.witness = witness;

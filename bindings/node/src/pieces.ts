@@ -149,13 +149,6 @@ export class Pieces implements Shared {
     return new Map((await this.records.find({ thread, kind: "piece" }, "key", "base")).map(({ key, base }) => [key, base]));
   }
 
-  /** In a deleted thread, only released pieces may still have chunks. */
-  async deleteStrayChunks(thread: string): Promise<void> {
-    if ((await this.records.find({ thread, kind: "checkpoint" }, "key")).length) return;
-    const pieces = await this.bases(thread);
-    await this.records.delete((await this.records.find({ thread, kind: "chunk" }, "owner")).filter(({ owner }) => !pieces.has(owner)).map(({ _id }) => _id));
-  }
-
   async delete(thread: string, keys: Set<string>): Promise<void> {
     for (const kind of ["piece", "chunk"]) {
       const records = await this.records.find({ thread, kind }, "key", "owner");

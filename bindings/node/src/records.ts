@@ -24,6 +24,9 @@ export function incomplete(thread: string): LockstepError {
 /** A record was deleted, and this store's history lacks its content. */
 export class Pruned extends Error {}
 
+/** A write builds on a checkpoint that was deleted with its thread. */
+export class ThreadDeleted extends Error {}
+
 export function ignorePruned(error: unknown): undefined {
   if (error instanceof Pruned) return undefined;
   throw error;
@@ -140,10 +143,24 @@ export class Records {
     return queued > 0 && lastFailure?.code === "E_QUOTA";
   }
 
+  /** The thread may have begun anew since. After a prune, it instead descends from a checkpoint that is older than the deletion. */
   async wasDeletedWithThread(thread: string, checkpoint: string): Promise<boolean> {
     const [collection, _id] = [await this.collection(), digest(thread, checkpoint)];
-    if ((await collection.countDocuments({ _id })) || !(await collection.history(_id)).length) return false;
-    return !(await collection.findOne({ thread, kind: "checkpoint" }, { projection: { _id: 1 } }));
+    if (await collection.countDocuments({ _id })) return false;
+    const last = (await collection.history(_id)).at(-1);
+    if (!last || last.document) return false; // it is yet to be written, or was written just now
+    const deleted = last.rev;
+    const left = await collection.find({ thread, kind: "checkpoint", ns: "" }, { projection: { parent: 1 }, withMeta: true }).toArray();
+    if (left.some(({ _rev }) => _rev < deleted)) return false;
+    const followed = new Set<string>();
+    let parent = left.sort((a, b) => (a._rev < b._rev ? -1 : 1))[0]?.parent;
+    while (parent && !followed.has(parent)) {
+      followed.add(parent);
+      const put = (await collection.history(digest(thread, digest("checkpoint", "", parent)))).find(({ document }) => document);
+      if (!put || put.rev < deleted) return false;
+      parent = put.document?.parent;
+    }
+    return true;
   }
 
   /** The highest position comes first. A limit of 0 means all. */
@@ -151,16 +168,28 @@ export class Records {
     return (await this.collection()).find(filter, { sort: { position: -1 }, limit, projection }).toArray();
   }
 
-  /** Does all or nothing. `deleting` has filters, which are applied first. */
-  async write(replacing: Document[], ifAbsent: Document[] = [], deleting: Document[] = []): Promise<void> {
+  /**
+   * Does all or nothing. `deleting` has filters, which are applied first.
+   * Throws ThreadDeleted if the checkpoint with the key `after` was deleted with the records' thread.
+   * If they came before that checkpoint, they may be written all the same.
+   */
+  async write(replacing: Document[], ifAbsent: Document[] = [], deleting: Document[] = [], after?: string): Promise<void> {
     await this.collection();
-    await this.store.withTransaction((transaction) => {
+    const thread = (replacing[0] ?? ifAbsent[0])?.thread;
+    let missing: string | undefined;
+    const refuseIfDeleted = async () => {
+      if (missing && (await this.wasDeletedWithThread(thread, missing))) throw new ThreadDeleted();
+    };
+    await this.store.withTransaction(async (transaction) => {
+      missing = after && thread !== undefined && !(await transaction.get(this.name, digest(thread, after))) ? after : undefined;
+      await refuseIfDeleted();
       const upsert = (record: Document, operator: string) =>
         transaction.updateOne(this.name, { _id: digest(record.thread, record.key) }, { [operator]: record }, { upsert: true });
       for (const filter of deleting) transaction.deleteMany(this.name, filter);
       for (const record of replacing) upsert(record, "$set");
       for (const record of ifAbsent) upsert(record, "$setOnInsert");
     });
+    await refuseIfDeleted(); // it may have been written and deleted meanwhile
   }
 
   async delete(ids: unknown[]): Promise<void> {

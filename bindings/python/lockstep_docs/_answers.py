@@ -46,6 +46,11 @@ class Answers:
     def seen(self, thread: str, outermost: str) -> list[str]:
         return self._seen.get((thread, outermost), [])
 
+    def graphs_answered(self, thread: str, outermost: str) -> set[str]:
+        """The namespaces in which this saver has recorded an answer since its last read."""
+        seen = self.seen(thread, outermost)
+        return {one["graph"] for one in self.find(thread, outermost) if one["saver"] == self._saver and _short(one) not in seen}
+
     def new(self, thread: str, outermost: str, ns: str, id: str, asked: list[Any], value: Any) -> list[Document]:
         """The record to write, unless the answer has one. Answers compete if they have the same `asked`."""
         question, (type, data) = digest(ns, id, asked), self._dump(value)

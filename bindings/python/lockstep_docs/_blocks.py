@@ -142,10 +142,11 @@ class Blocks:
                 if pool.size < _CACHE_BYTES:
                     self._fetch(thread, pool, self._reach(thread, pool, entries_of([record]))[0])
 
-    def write(self, thread: str, entries: list[Document], replacing: list[Document], if_absent: list[Document], shares: bool) -> None:
-        """Writes the records atomically, after moving the data of these entries of theirs into blocks."""
+    def write(self, thread: str, entries: list[Document], replacing: list[Document], if_absent: list[Document], shares: bool,
+              after: str | None = None) -> None:
+        """Moves the data of these entries into blocks, and then writes their records as Records.write does."""
         if not entries:
-            return self._records.write(replacing, if_absent)
+            return self._records.write(replacing, if_absent, after)
         with self._pool(thread) as pool:
             if not shares:
                 pool.clear()
@@ -158,7 +159,7 @@ class Blocks:
             while len(blocks) > _BLOCKS_PER_COMMAND:
                 self._records.write(blocks[-_BLOCKS_PER_COMMAND:], anchor)
                 del blocks[-_BLOCKS_PER_COMMAND:]
-            self._records.write(blocks + replacing, anchor + if_absent)
+            self._records.write(blocks + replacing, anchor + if_absent, after)
             for block in packer.new:
                 block.id = block.witness = digest(thread, block.key.hex())
             for witness in [digest(thread, record["key"]) for record in replacing if record["kind"] == "checkpoint"]:

@@ -53,6 +53,10 @@ class Pruned(Exception):
     """A record was deleted, and this store's history lacks its content."""
 
 
+class ThreadDeleted(Exception):
+    """A write builds on a checkpoint that was deleted with its thread."""
+
+
 class Records:
     def __init__(self, store: Store, collection: str) -> None:
         self._store = store
@@ -117,8 +121,23 @@ class Records:
         return bool(status["queued"]) and status.get("lastFailure", {}).get("code") == "E_QUOTA"
 
     def was_deleted_with_thread(self, thread: str, checkpoint: str) -> bool:
-        return (not self.has(thread, checkpoint) and bool(self.collection.history(digest(thread, checkpoint)))
-                and not self.collection.find_one({"thread": thread, "kind": "checkpoint"}, ["_id"]))
+        """The thread may have begun anew since. After a prune, it instead descends from a checkpoint that is older than the deletion."""
+        versions = [] if self.has(thread, checkpoint) else self.collection.history(digest(thread, checkpoint))
+        if not versions or "document" in versions[-1]:  # it is yet to be written, or was written just now
+            return False
+        deleted = versions[-1]["rev"]
+        left = self.collection.find({"thread": thread, "kind": "checkpoint", "ns": ""}, ["parent"], with_meta=True)
+        oldest = min(left, key=lambda one: str(one["_rev"]), default=None)
+        if oldest and oldest["_rev"] < deleted:
+            return False
+        parent, followed = oldest["parent"] if oldest else None, set()
+        while parent and parent not in followed:
+            followed.add(parent)
+            puts = [one for one in self.collection.history(digest(thread, digest("checkpoint", "", parent))) if "document" in one]
+            if not puts or puts[0]["rev"] < deleted:
+                return False
+            parent = puts[0]["document"]["parent"]
+        return True
 
     def has(self, thread: str, key: str) -> bool:
         return self.collection.count_documents({"_id": digest(thread, key)}) > 0
@@ -128,10 +147,27 @@ class Records:
         updates = [{"q": {"_id": digest(one["thread"], one["key"])}, "u": update, "upsert": True} for one, update in pairs]
         return {"update": self.collection.name, "updates": updates}
 
-    def write(self, replacing: list[Document], if_absent: list[Document] | None = None) -> None:
-        """Writes all or none."""
-        if replacing or if_absent:
-            self._connection.run({**self._upserts(replacing, if_absent or []), "atomic": True})
+    def write(self, replacing: list[Document], if_absent: list[Document] | None = None, after: str | None = None) -> None:
+        """Writes all or none. Raises ThreadDeleted if the checkpoint with the key `after` was deleted with the records' thread.
+
+        If they came before that checkpoint, they may be written all the same.
+        """
+        if not (replacing or if_absent):
+            return
+        upserts, thread = self._upserts(replacing, if_absent or []), (replacing or if_absent or [])[0]["thread"]
+        while after and (found := self.collection.find_one({"_id": digest(thread, after)}, ["_id"], with_meta=True)):
+            read = {"collection": self.collection.name, "id": found["_id"], "rev": found["_rev"]}
+            try:
+                self._connection.run({"transaction": 1, "reads": [read], "commands": [upserts]})
+                return
+            except LockstepError as error:
+                if error.code != "E_REV_MISMATCH":
+                    raise
+        if after and self.was_deleted_with_thread(thread, after):
+            raise ThreadDeleted()
+        self._connection.run({**upserts, "atomic": True})
+        if after and self.was_deleted_with_thread(thread, after):  # it was written and deleted meanwhile
+            raise ThreadDeleted()
 
     def delete(self, ids: list[str]) -> None:
         for query in _by_ids(ids):

@@ -391,6 +391,16 @@ test("simultaneous answers to a node that asks again are reported", async (t) =>
   }
 });
 
+test("simultaneous answers that end an unsaved subgraph are reported", async (t) => {
+  const [saver, meet] = [new LockstepSaver(await fresh(t)), meeting()];
+  const ask = async () => ({ log: [(await Promise.all([lg.interrupt("dose"), meet()]))[0]] });
+  const graph = new lg.StateGraph(Log).addNode("inner", new lg.StateGraph(Log).addNode("ask", ask).addEdge(lg.START, "ask").compile())
+    .addNode("other", () => lg.interrupt("other")).addEdge(lg.START, "inner").addEdge(lg.START, "other").compile({ checkpointer: saver });
+  const { id } = (await graph.invoke({ log: [] }, chat)).__interrupt__.find(({ value }) => value === "dose");
+  await Promise.all(["a", "b"].map((text) => graph.invoke(new lg.Command({ resume: { [id]: text } }), { ...chat, durability: "exit" })));
+  assert.deepEqual(await lostAnswers(saver), [[[["log", ["a"]]], [["log", ["b"]]]]]);
+});
+
 test("an answer that a new turn overtakes is reported", async (t) => {
   for (const durability of ["async", "exit"]) {
     const [saver, config, meet] = [new LockstepSaver(await fresh(t)), { ...chat, durability }, meeting()];
@@ -540,6 +550,38 @@ test("a thread that is deleted during a run stays deleted", async (t) => {
   assert.equal(await store.collection("checkpoints").countDocuments(), 0);
   await say(saver, "anew");
   assert.deepEqual(await heard(saver), ["anew"]);
+});
+
+test("a deleted run does not hide the conversation that began since", async (t) => {
+  const [saver, meet] = [new LockstepSaver(await fresh(t)), meeting()];
+  await say(saver, "secret");
+  const graph = new lg.StateGraph(lg.MessagesAnnotation).addNode("slow", () => meet().then(meet).then(() => ({})))
+    .addEdge(lg.START, "slow").compile({ checkpointer: saver });
+  const running = graph.invoke({ messages: ["two"] }, { ...chat, durability: "sync" });
+  await meet();
+  await saver.deleteThread("t");
+  await say(saver, "anew");
+  await Promise.all([meet(), running]);
+  assert.deepEqual(await heard(saver), ["anew"]);
+});
+
+test("a deletion between any two writes of a run leaves nothing", async (t) => {
+  const store = await fresh(t);
+  const saver = new LockstepSaver(store);
+  const inner = new lg.StateGraph(lg.MessagesAnnotation).addNode("reply", () => ({ messages: ["x".repeat(300_000)] })).addEdge(lg.START, "reply");
+  const graph = new lg.StateGraph(lg.MessagesAnnotation).addNode("inner", inner.compile()).addEdge(lg.START, "inner").compile({ checkpointer: saver });
+  const write = saver.blocks.write.bind(saver.blocks);
+  let writesLeft = 0;
+  saver.blocks.write = async (...given) => {
+    if (--writesLeft === 0) await saver.deleteThread("t");
+    return write(...given);
+  };
+  for (let count = 1; count <= 10; count++) {
+    await say(saver, "secret");
+    writesLeft = count;
+    await graph.invoke({ messages: ["two"] }, chat);
+    assert.equal(await store.collection("checkpoints").countDocuments(), 0, `write ${count}`);
+  }
 });
 
 test("a deletion at the quota frees the values of deleted threads", async (t) => {

@@ -39,11 +39,25 @@ uint64_t LastInsertionOf(const DocumentModel& document) {
   return last;
 }
 
-bool IsNewerThanBlindPurge(const DocumentModel& document, const Edit& purge) {
-  return purge.base.none() && !std::ranges::all_of(document.heads.all, &Head::deleted) &&
-         std::ranges::all_of(document.versions, [&](const auto& one) {
-           return one.second.edit.head.deleted || one.first > purge.head.rev;
-         });
+bool IsInsertedAfter(const DocumentModel& document, const Edit& purge) {
+  if (std::ranges::all_of(document.heads.all, &Head::deleted)) return false;
+  const Edit& oldest = std::ranges::find_if(document.versions, [](const auto& one) {
+                         return !one.second.edit.head.deleted;
+                       })->second.edit;
+  return oldest.head.rev > purge.head.rev &&
+         (purge.base.none() || oldest.base.none() || document.versions.contains(oldest.base));
+}
+
+// Whether a filtered token may purge it.
+bool IsProvablyMine(const DocumentModel& document, const Edit& purge) {
+  bool has_content = false;
+  bool is_of_one_store = !document.versions.empty();
+  for (const auto& [rev, version] : document.versions) {
+    if (!IsMine(version.edit.head)) return false;
+    has_content |= !version.edit.head.deleted;
+    is_of_one_store &= StoreOf(rev.node) == StoreOf(purge.head.rev.node);
+  }
+  return has_content || is_of_one_store;
 }
 
 void ForgetPurgesAbove(const Revision& rev, DocumentModel& document) {
@@ -200,16 +214,11 @@ ChangeVerdict SpaceModel::Decide(const HubRules& rules, const Pushed& pushed) {
                ? VerdictOf(Verdict::kDuplicate, known->second.sequence)
                : reject("E_REV_TAKEN");
   }
-  const auto has_content = [](const auto& one) { return !one.second.edit.head.deleted; };
   edit.erases = rules.version >= 5 && IsPurge(edit) &&
-                (!pushed.is_filtered || std::ranges::any_of(document.versions, has_content)) &&
-                std::ranges::all_of(document.versions, [&](const auto& one) {
-                  return !pushed.is_filtered || IsMine(one.second.edit.head);
-                });
+                (!pushed.is_filtered || IsProvablyMine(document, edit));
   if (edit.erases && copied_stores.contains(rev.node) && IsRepeatedPurge(id, rev))
     return VerdictOf(Verdict::kDuplicate, document.heads.sequence);
-  if (edit.erases &&
-      (MayRepeatPurge(rules, pushed, document) || IsNewerThanBlindPurge(document, edit))) {
+  if (edit.erases && (MayRepeatPurge(rules, pushed, document) || IsInsertedAfter(document, edit))) {
     if (!std::ranges::all_of(document.heads.all, &Head::deleted))
       documents.at(id).heads.sequence = ++last;
     return reject("E_FORGOTTEN");
@@ -307,7 +316,7 @@ void SpaceModel::FinishPurges(const HubRules& rules) {
     for (const Head& head : document.heads.all) {
       Edit edit = document.versions[head.rev].edit;
       edit.erases = IsPurge(edit);
-      if (!edit.erases || IsNewerThanBlindPurge(document, edit) ||
+      if (!edit.erases || IsInsertedAfter(document, edit) ||
           LastInsertionOf(document) > document.versions[head.rev].sequence)
         continue;
       ForgetPurgesAbove(head.rev, document);

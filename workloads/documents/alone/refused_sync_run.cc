@@ -186,10 +186,7 @@ class RefusedSync final {
 
   void BringDocumentsOutsideFilter() {
     const Document filter{{"mine", true}};
-    const std::string id =
-        TextAt(hub_.Granted(hub_.Post(token_, "/v1/filters",
-                                      {{"tenant", "t"}, {"ns", "n"}, {"filter", filter}})),
-               "id");
+    const std::string id = RegisterFilter();
     const bool was_synced = turns_.OneIn(3);
     if (was_synced) ExpectSynced();
     device_.sync.hub.token = hub_.MakeToken({{"filters", Value::Array({id})}});
@@ -219,7 +216,8 @@ class RefusedSync final {
     Device other(turns_, wire_, name_ + "other", token_, "n");
     ExpectSynced();
     const bool is_inserted_later = turns_.OneIn(2);
-    if (is_inserted_later) device_.Write(PurgeOp("c", Value(1)));
+    for (int purges = is_inserted_later ? turns_.Pick({1, 2}) : 0; purges > 0; --purges)
+      device_.Write(PurgeOp("c", Value(1)));
     turns_.fiber.SleepFor(Milliseconds(2));
     other.Put(1, is_inserted_later ? texts_[1] = "anew" : "a secret");
     if (!is_inserted_later && turns_.OneIn(2)) other.Delete(1);
@@ -229,6 +227,51 @@ class RefusedSync final {
     ExpectSynced();
     turns_.Same(device_.CountDeadLetters() > 0, is_inserted_later, "presence of a dead letter");
     turns_.Same(RowWith(hub_.Rows(), "secret"), "", "row of a purged document");
+  }
+
+  // The restored hub has no version that shows the document to be this token's.
+  void RepeatPurgeWithFilteredToken() {
+    Device other(turns_, wire_, name_ + "other", token_, "n");
+    device_.sync.hub.token = hub_.MakeToken({{"filters", Value::Array({RegisterFilter()})}});
+    device_.sync.scope.filter = {{"mine", true}};
+    const AllRows backup = hub_.Rows();
+    device_.Put(1, "a secret");
+    if (turns_.OneIn(3)) {
+      device_.Write(PurgeOp("c", Value(1)));
+      return ExpectSynced();
+    }
+    for (Device* const device : {&device_, &other})
+      turns_.Same(device->Sync(), "", "outcome of a sync");
+    device_.Write(PurgeOp("c", Value(1)));
+    ExpectSynced();
+    hub_.Load(backup);
+    hub_.Granted(hub_.Post(LoneHub::kAdmin, "/v1/epoch", {}));
+    ExpectSynced();
+    turns_.Same(other.Sync(), "", "outcome of a sync");
+    for (const AllRows& rows : {hub_.Rows(), other.Rows()})
+      turns_.Same(RowWith(rows, "secret"), "", "row of a purged document");
+  }
+
+  // A restore names the version that it repeats, but decides no conflict with it.
+  void RestoreBesideEdit() {
+    Device other(turns_, wire_, name_ + "other", token_, "n");
+    for (Device* const device : {&device_, &other})
+      device->Write(*SetPolicyOp("c", {.schema = {}, .merge_fields = true}));
+    Put(1, turns_.Pick({1, 3}));
+    const Revision first =
+        turns_.Must(ReadHeads(turns_.fiber, *device_.store().state(), "c", Value(1))).all.at(0).rev;
+    ExpectSynced();
+    device_.Delete(1);
+    device_.Put(1, "xx");
+    for (Device* const device : {&device_, &other})
+      turns_.Same(device->Sync(), "", "outcome of a sync");
+    other.Write(UpdateOp("c", {{"_id", 1}}, Json("{'$inc': {'n': 1}}"), false));
+    turns_.Same(other.Sync(), "", "outcome of a sync");
+    turns_.Must(Collection(device_.store(), "c").Restore(turns_.fiber, Value(1), first));
+    ExpectSynced();
+    const Heads heads =
+        turns_.Must(ReadHeads(turns_.fiber, *device_.store().state(), "c", Value(1)));
+    turns_.Same(heads.all.size(), 1U, "number of versions after a merge");
   }
 
   // An upload does not name the reader's version if the uploader never pulled that. A write at the
@@ -243,8 +286,14 @@ class RefusedSync final {
     };
     put("first");
     turns_.Same(writer.Sync(), "", "outcome of a sync");
+    ExpectOutcome("", texts_);
     const AllRows backup = hub_.Rows();
     put("second");
+    if (turns_.OneIn(3)) {
+      hub_.Granted(
+          hub_.Post(token_, "/v1/delete", Json("{'ns': 'n', 'coll': 'c', 'filter': {'_id': 1}}")));
+      texts_.clear();
+    }
     ExpectOutcome("", texts_);
     const Texts lost = texts_;
     put("third");
@@ -313,6 +362,11 @@ class RefusedSync final {
  private:
   void Put(int id, size_t bytes) { device_.Put(id, texts_[id] = std::string(bytes, 'x')); }
 
+  std::string RegisterFilter() {
+    const Document request = Json("{'tenant': 't', 'ns': 'n', 'filter': {'mine': true}}");
+    return TextAt(hub_.Granted(hub_.Post(token_, "/v1/filters", request)), "id");
+  }
+
   void ExpectOutcome(const char* code, const Texts& at_hub) {
     turns_.Same(device_.Sync(), code, "outcome of a sync");
     turns_.Same(Show(device_.Read()), Show(texts_), "documents after a sync");
@@ -357,6 +411,8 @@ void RunRefusedSyncs(Turns& turns) {
        {"insertion after a purge", 1,
         [&] { RefusedSync(turns, ++number).InsertAfterUnknownPurge(); }},
        {"purge of an unknown id", 1, [&] { RefusedSync(turns, ++number).PurgeUnknownDocument(); }},
+       {"filtered purge", 1, [&] { RefusedSync(turns, ++number).RepeatPurgeWithFilteredToken(); }},
+       {"restored version", 1, [&] { RefusedSync(turns, ++number).RestoreBesideEdit(); }},
        {"erased reader", 1, [&] { RefusedSync(turns, ++number).MeetErasureAsReader(); }},
        {"request size", 1, [&] { RefusedSync(turns, ++number).ExceedRequestSize(); }},
        {"filter", 2, [&] { RefusedSync(turns, ++number).BringDocumentsOutsideFilter(); }},

@@ -41,6 +41,12 @@ export class Answers {
     return this.seen.get(digest(thread, outermost)) ?? [];
   }
 
+  /** The namespaces in which this saver has recorded an answer since its last read. */
+  async graphsAnswered(thread: string, outermost: string): Promise<string[]> {
+    const seen = this.seenAt(thread, outermost);
+    return (await this.find(thread, outermost)).filter((one) => one.saver === this.saver && !seen.includes(short(one))).map(({ graph }) => graph);
+  }
+
   /** The record to write, unless the answer has one. Answers compete if they have the same `asked`. */
   async create(thread: string, outermost: string, ns: string, id: string, asked: unknown[], value: unknown): Promise<Document[]> {
     const [question, seen] = [digest(ns, id, asked), this.seenAt(thread, outermost)];

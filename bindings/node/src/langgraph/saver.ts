@@ -8,7 +8,7 @@ import type * as graph from "@langchain/langgraph-checkpoint";
 import type { Document } from "bson";
 import { ANCHOR_CHANNELS, Blocks } from "../blocks.js";
 import { Pieces } from "../pieces.js";
-import { digest, ignorePruned, ignoreUnreadable, incomplete, Records } from "../records.js";
+import { digest, ignorePruned, ignoreUnreadable, incomplete, Records, ThreadDeleted } from "../records.js";
 import { BLOCKS, PIECES, Releases } from "../releases.js";
 import type { Store } from "../store.js";
 import { Answers } from "./answers.js";
@@ -115,10 +115,8 @@ export class LockstepSaver extends BaseCheckpointSaver {
       put.layout,
     ]);
     // The first checkpoint of a subgraph builds on that of the outermost graph.
-    if (await (parent ? this.isGone(thread, ns, parent) : this.isGone(thread, "", metadata?.parents?.[""]))) {
-      await this.drop(thread, ns, position);
-      return configOf(thread, ns, position);
-    }
+    const outermost = metadata?.parents?.[""];
+    const after = parent ? digest("checkpoint", ns, parent) : outermost && digest("checkpoint", "", outermost);
     // The nulls clear what the same checkpoint had in another layout.
     const content = [
       { values, payload: state, state: null, channels: [], entries: null },
@@ -134,14 +132,18 @@ export class LockstepSaver extends BaseCheckpointSaver {
     const isCopy = metadata?.source === "fork"; // LangGraph's name for a deliberate branch
     if (isAfterLatest && !isCopy) record.afterLatest = true;
     else if (continues) record.left = await this.heads.leftBy(thread, ns, parent, isCopy);
-    if (isShared(ns)) record.caller = callerOf(metadata?.parents?.[""], config.configurable?.__pregel_task_id);
+    if (isShared(ns) && metadata?.source !== "update") record.caller = callerOf(outermost, config.configurable?.__pregel_task_id);
     if (!ns) this.answers.stamp(record, metadata?.source === "loop" && !(await this.isNewTurn(put, metadata.step)));
-    const [outermost, answers] = [metadata?.parents?.[""], [] as Document[]];
+    const answers: Document[] = [];
     if (parent && outermost && this.resumable.has(digest(thread, ns, parent)) && metadata.source !== "input") {
       const isNew = this.heads.isAfterLatest(thread, "", outermost) && !(await this.records.get(thread, key));
       if (isNew) answers.push(this.answers.record(thread, outermost, ns, parent, position));
     }
-    await this.blocks.write(thread, put.large, [...put.records, record], answers, !this.hasExpiry);
+    const isWritten = await this.writeAfter(thread, after, put.large, [...put.records, record], answers);
+    if (!isWritten || [after, digest("checkpoint", "", outermost)].some((one) => this.dropped.has(digest(thread, one)))) {
+      await this.drop(thread, ns, position);
+      return configOf(thread, ns, position);
+    }
     this.heads.wrote(record, position);
     for (const one of [record, ...answers]) await this.heads.check(one);
     return configOf(thread, ns, position);
@@ -153,6 +155,13 @@ export class LockstepSaver extends BaseCheckpointSaver {
     return earlier ? step > (await this.load<Document>(earlier, earlier.entries ? "about" : "metadata")).step + 1 : false;
   }
 
+  /** With the durability "exit", a subgraph that ends saves nothing. Only the result of its task then shows that it was answered. */
+  private async endsUnsavedSubgraph(thread: string, outermost: string, ns: string, id: string, task: string): Promise<boolean> {
+    const wasRead = ns ? this.resumable.has(digest(thread, ns, id)) : this.answers.wasRead(thread, id);
+    if (!wasRead || !(await this.records.get(thread, digest("write", ns, id, task, WRITES_IDX_MAP.__interrupt__)))) return false;
+    return !(await this.answers.graphsAnswered(thread, outermost)).some((graph) => graph.includes(task) || isShared(graph));
+  }
+
   private async newAnswers(config: Config, task: string, writes: Map<number, graph.PendingWrite>): Promise<Document[]> {
     const { thread, ns, id } = placeOf(config);
     const outermost = ns ? config.configurable?.checkpoint_map?.[""] : id;
@@ -162,6 +171,9 @@ export class LockstepSaver extends BaseCheckpointSaver {
       // A Command's update and goto also stay pending while the step waits.
       const update = [...writes].flatMap(([index, write]) => (index >= 0 ? [write] : []));
       return update.length ? this.answers.create(thread, outermost, ns, id, this.answers.seenAt(thread, outermost), update) : [];
+    }
+    if (writes.size && [...writes.keys()].every((index) => index >= 0) && (await this.endsUnsavedSubgraph(thread, outermost, ns, id, task))) {
+      return this.answers.create(thread, outermost, ns, id, [task, "result"], [...writes.values()]);
     }
     const given = writes.get(WRITES_IDX_MAP.__resume__)?.[1]; // the task's answers so far
     // Answers that are given by id are first written with the interrupt's id, which has no dash, as their task.
@@ -175,21 +187,38 @@ export class LockstepSaver extends BaseCheckpointSaver {
     return earlier?.entries ? 3 : layoutOf(this.records, thread, ns, undefined, repeats);
   }
 
-  /** Whether a run that builds on this checkpoint would bring a deleted thread back. */
-  private async isGone(thread: string, ns: string, id: string | undefined): Promise<boolean> {
-    if (!id) return false;
-    const key = digest("checkpoint", ns, id);
-    return this.dropped.has(digest(thread, key)) || this.records.wasDeletedWithThread(thread, key);
+  /** Returns false instead of bringing a deleted thread back. `after` is the key of the checkpoint that the records build on. */
+  private async writeAfter(thread: string, after: string | undefined, large: Document[], replacing: Document[], ifAbsent: Document[]): Promise<boolean> {
+    try {
+      if (after && this.dropped.has(digest(thread, after))) throw new ThreadDeleted();
+      await this.blocks.write(thread, large, replacing, ifAbsent, !this.hasExpiry, after);
+      return true;
+    } catch (error) {
+      if (!(error instanceof ThreadDeleted)) throw error;
+      await this.deleteParts(thread, [...replacing, ...ifAbsent]);
+      return false;
+    }
+  }
+
+  /** The chunks and blocks of large values are written before their records. */
+  private async deleteParts(thread: string, unwritten: Document[]): Promise<void> {
+    await (await this.records.collection()).deleteMany({ thread, kind: "chunk", owner: { $in: unwritten.map(({ key }) => key) } });
+    this.blocks.forget(thread);
+    if (!(await this.records.users(thread, "key")).length) await this.releaseAll(thread);
   }
 
   private async drop(thread: string, ns: string, position: string): Promise<void> {
     if (this.dropped.size >= THREADS_MAX) this.dropped.clear();
     this.dropped.add(digest(thread, digest("checkpoint", ns, position)));
-    // A step's writes can arrive before its checkpoint, and the chunks of its values are written already.
-    const collection = await this.records.collection();
-    const { deletedCount } = await collection.deleteMany({ thread, kind: "write", ns, position });
-    if (deletedCount && !(await this.records.users(thread, "key")).length) await this.releaseAll(thread);
-    await this.pieces.deleteStrayChunks(thread);
+    // A step's writes, and the checkpoints of its subgraphs, can arrive before its own checkpoint.
+    for (const one of ns ? [] : await this.records.newest({ thread, kind: "checkpoint", ns: { $gt: "" } })) {
+      const metadata = await this.load<Document>(one, one.entries ? "about" : "metadata").catch(ignoreUnreadable);
+      if (metadata?.parents?.[""] === position) await this.drop(thread, one.ns, one.id ?? one.position);
+    }
+    const early = await this.records.find({ thread, kind: "write", ns, position }, "key");
+    early.push(...(await this.records.getMany(thread, [digest("checkpoint", ns, position)])));
+    await this.records.delete(early.map(({ _id }) => _id));
+    if (early.length) await this.deleteParts(thread, early);
     process.emitWarning(`the thread "${thread}" was deleted during this run, so the run is not saved`, "LockstepWarning");
   }
 
@@ -251,12 +280,13 @@ export class LockstepSaver extends BaseCheckpointSaver {
       return { thread, kind: "write", ns, position, key, task, path, index, count: byIndex.size, channel, ...content };
     }));
     const [records, answers] = await Promise.all([writing, this.newAnswers(config, task, byIndex)]);
-    if (await this.isGone(thread, ns, position)) return this.pieces.deleteStrayChunks(thread);
     const large = records.flatMap(({ entries }) => entries ?? []);
     if (large.length) await this.maintain();
     // Errors and interrupts have negative indexes and replace earlier ones. Of a task's results, the first stay.
     const ifAbsent = [...records.filter(({ index }) => index >= 0), ...answers];
-    await this.blocks.write(thread, large, records.filter(({ index }) => index < 0), ifAbsent, !this.hasExpiry);
+    const after = digest("checkpoint", ns, position);
+    const isWritten = await this.writeAfter(thread, after, large, records.filter(({ index }) => index < 0), ifAbsent);
+    if (!isWritten || this.dropped.has(digest(thread, after))) return this.drop(thread, ns, position);
     for (const answer of answers) await this.heads.check(answer);
   }
 

@@ -25,7 +25,7 @@ from .._heads import Heads
 from .._layouts import layout_of, repeats_base
 from .._order import id_of
 from .._pieces import Pieces, pieces_of, with_bases
-from .._records import Pruned, Records, blocking, digest, incomplete
+from .._records import Pruned, Records, ThreadDeleted, blocking, digest, incomplete
 from .._reembedding import warn
 from .._releases import BLOCKS, PIECES, Releases
 from ..aio import AsyncStore
@@ -91,19 +91,41 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         self._runs: dict[tuple[str, str], str] = {}  # by thread and namespace: a part of the keys of the current run's values
         self._dropped: set[tuple[str, str]] = set()  # thread and key of the checkpoints that were put after its deletion
 
-    def _is_gone(self, thread: str, ns: str, id: str | None) -> bool:
-        """Whether a run that builds on this checkpoint would bring a deleted thread back."""
-        key = digest("checkpoint", ns, id)
-        return bool(id) and ((thread, key) in self._dropped or self._records.was_deleted_with_thread(thread, key))
+    def _is_gone(self, thread: str, checkpoint: str) -> bool:
+        """Whether a run that builds on the checkpoint with this key would bring a deleted thread back."""
+        return (thread, checkpoint) in self._dropped or self._records.was_deleted_with_thread(thread, checkpoint)
+
+    def _write_after(self, thread: str, after: str | None, large: List[Document], replacing: List[Document],
+                     if_absent: List[Document]) -> bool:
+        """Returns False if the thread was deleted just now. `after` is the key of the checkpoint that the records build on."""
+        try:
+            self._blocks.write(thread, large, replacing, if_absent, not self._has_expiry, after)
+        except ThreadDeleted:
+            self._delete_parts(thread, replacing + if_absent)
+            return False
+        return True
+
+    def _delete_parts(self, thread: str, unwritten: List[Document]) -> None:
+        """The chunks and blocks of large values are written before their records."""
+        self._collection.delete_many({"thread": thread, "kind": "chunk", "owner": {"$in": [one["key"] for one in unwritten]}})
+        self._blocks.forget(thread)
+        if not self._records.users(thread, "key"):
+            self._release_all(thread)
 
     def _drop(self, thread: str, ns: str, id: str) -> None:
         if len(self._dropped) >= _THREADS_MAX:
             self._dropped.clear()
         self._dropped.add((thread, digest("checkpoint", ns, id)))
-        # A step's writes can arrive before its checkpoint.
-        if self._collection.delete_many({"thread": thread, "kind": "write", "ns": ns, "position": id}).deleted_count:
-            if not self._records.users(thread, "key"):
-                self._release_all(thread)
+        # A step's writes, and the checkpoints of its subgraphs, can arrive before its own checkpoint.
+        for one in () if ns else self._collection.find({"thread": thread, "kind": "checkpoint", "ns": {"$gt": ""}}).to_list():
+            with suppress(Pruned, LockstepError):  # another call has just deleted it
+                if (self._metadata(one).get("parents") or {}).get("") == id:
+                    self._drop(thread, one["ns"], id_of(one))
+        early = self._collection.find({"thread": thread, "kind": "write", "ns": ns, "position": id}, ["key"]).to_list()
+        early += self._records.get_many(thread, [digest("checkpoint", ns, id)])
+        if early:
+            self._records.delete([one["_id"] for one in early])
+            self._delete_parts(thread, early)
         warn(f"the thread {thread!r} was deleted during this run, so the run is not saved")
 
     def _begin_run(self, thread: str, ns: str) -> None:
@@ -168,7 +190,9 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         key, metadata = digest("checkpoint", ns, checkpoint["id"]), get_checkpoint_metadata(config, metadata)
         outermost = (metadata.get("parents") or {}).get("")
         # The first checkpoint of a subgraph builds on that of the outermost graph.
-        if self._is_gone(thread, ns, parent) if parent else self._is_gone(thread, "", outermost):
+        after = digest("checkpoint", ns, parent) if parent else digest("checkpoint", "", outermost) if outermost else None
+        needed = {(thread, after or ""), (thread, digest("checkpoint", "", outermost))}
+        if needed & self._dropped or (after and self._is_gone(thread, after)):
             self._drop(thread, ns, checkpoint["id"])
             return _config(thread, ns, checkpoint["id"])
         if time.monotonic() >= self._maintain_at:
@@ -201,9 +225,11 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         is_copy = metadata.get("source") == "fork"  # LangGraph's name for a deliberate branch
         if is_after_latest and not is_copy:
             record["afterLatest"] = True
+            if parent and not earlier:  # another turn has pruned what would show the fork
+                record["writer"] = key
         elif continues:
             record["left"] = self._heads.left_by(thread, ns, parent, is_copy)
-        if is_shared(ns):
+        if is_shared(ns) and metadata.get("source") != "update":
             record["caller"] = caller_of(outermost, config["configurable"].get("__pregel_task_id"))
         if not ns:
             # With the durability "exit", only the new input and the steps that were not saved tell a new turn from a resumed one.
@@ -215,11 +241,19 @@ class LockstepSaver(BaseCheckpointSaver[str]):
             if outermost and self._heads.is_after_latest(thread, "", outermost) and not self._records.has(thread, key):
                 answers.append(self._answers.record(thread, outermost, ns, parent, id))
         large = [entry for entry in record.get("entries", ()) if len(entry.get("data", b"")) > _inline_bytes(checkpoint)]
-        self._blocks.write(thread, large, [*records, record], answers, not self._has_expiry)
+        if not self._write_after(thread, after, large, [*records, record], answers) or needed & self._dropped:
+            self._drop(thread, ns, id)
+            return _config(thread, ns, id)
         self._heads.wrote(record, id)
         for answer in answers:
             self._heads.answered(answer)
         return _config(thread, ns, id)
+
+    def _ends_unsaved_subgraph(self, thread: str, outermost: str, ns: str, id: str, task: str) -> bool:
+        """With the durability "exit", a subgraph that ends saves nothing. Only the result of its task then shows that it was answered."""
+        was_read = (thread, ns, id) in self._resumable if ns else self._answers.was_read(thread, id)
+        return (was_read and self._records.has(thread, digest("write", ns, id, task, WRITES_IDX_MAP["__interrupt__"]))
+                and not any(task in graph or is_shared(graph) for graph in self._answers.graphs_answered(thread, outermost)))
 
     def _new_answers(self, config: RunnableConfig, task: str, writes: dict[int, tuple[str, Any]]) -> List[Document]:
         thread, ns, id = _place(config)
@@ -230,6 +264,8 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         if task == _NO_TASK:  # a Command's update and goto also stay pending while the step waits
             update = [list(write) for index, write in writes.items() if index >= 0]
             return self._answers.new(thread, outermost, ns, id, self._answers.seen(thread, outermost), update) if update else []
+        if writes and min(writes) >= 0 and self._ends_unsaved_subgraph(thread, outermost, ns, id, task):
+            return self._answers.new(thread, outermost, ns, id, [task, "result"], [list(write) for write in writes.values()])
         given = writes.get(WRITES_IDX_MAP["__resume__"], ("", None))[1]  # the task's answers so far
         if not isinstance(given, list) or not given:
             return []
@@ -241,8 +277,9 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         thread, ns, id = _place(config)
         if not id:
             raise ValueError("the config has no checkpoint_id; pass the config that put returned")
-        if self._is_gone(thread, ns, id):
-            return
+        after = digest("checkpoint", ns, id)
+        if self._is_gone(thread, after):
+            return self._drop(thread, ns, id)
         indexed = {WRITES_IDX_MAP.get(write[0], index): write for index, write in enumerate(writes)}
         records: List[Document] = []
         for index, (channel, value) in indexed.items():
@@ -259,7 +296,8 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         replacing, if_absent = [one for one in records if one["index"] < 0], [one for one in records if one["index"] >= 0]
         large = [entry for one in records for entry in one.get("entries", ())]
         answers = self._new_answers(config, task_id, indexed)
-        self._blocks.write(thread, large, replacing, if_absent + answers, not self._has_expiry)
+        if not self._write_after(thread, after, large, replacing, if_absent + answers) or (thread, after) in self._dropped:
+            return self._drop(thread, ns, id)
         for answer in answers:
             self._heads.answered(answer)
 
@@ -431,15 +469,15 @@ class LockstepSaver(BaseCheckpointSaver[str]):
             self._collection.update_one({"_id": record["_id"]}, {"$set": {"order": record["order"]}}, bookkeeping=True)
         for fork in forks:  # a writer of its own keeps it a fork without the checkpoints that showed it
             self._collection.update_one({"_id": fork["_id"]}, {"$set": {"writer": fork["key"]}}, bookkeeping=True)
-        parents = {(one["ns"], one["parent"]) for outline in outlines for one in outline}
+        children = Counter((one["ns"], one["parent"]) for outline in outlines for one in outline)
         for one in answered:  # without its children it would pass for a branch
-            if ("", one["id"]) in parents:
+            if children["", one["id"]]:
                 self._collection.update_one({"_id": one["_id"]}, {"$set": {"dismissed": True, "writer": writer_of(one)}}, bookkeeping=True)
         # The checkpoints that decide about an answer may go, so only those that are lost or still wait stay.
         reported = {one["key"]: one for answers in lost.values() for one in answers}
         self._answers.mark([one for one in reported.values() if not one.get("lost")], "lost")
         self._answers.delete([one for one in self._answers.find(thread) if one["key"] not in reported
-                              and (one.get("dismissed") or parents & {(one["graph"], one["at"]), ("", one["position"])})])
+                              and (one.get("dismissed") or children["", one["position"]] or children[one["graph"], one["at"]] > 1)])
         self._delete_checkpoints(thread, {record["key"] for outline in outlines for record in outline} - kept)
 
     def copy_thread(self, source_thread_id: str, target_thread_id: str) -> None:
