@@ -281,6 +281,7 @@ class RefusedSync final {
     device_.sync.hub.token = hub_.MakeToken({{"perms", Value::Array({"pull"})}});
     const auto put = [this](const char* text) {
       const Document document{{"_id", 1}, {"text", texts_[1] = text}};
+      turns_.fiber.SleepFor(Milliseconds(10));  // each sync sets the hub's clock to this one
       hub_.now_ms += 10;
       hub_.Granted(hub_.Post(token_, "/v1/put", {{"ns", "n"}, {"coll", "c"}, {"doc", document}}));
     };

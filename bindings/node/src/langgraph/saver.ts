@@ -329,18 +329,24 @@ export class LockstepSaver extends BaseCheckpointSaver {
     const thread = idOf("thread_id", threadId);
     await this.releases.deleting(async () => {
       // Checkpoints go first, so that a crash leaves none without its values.
-      await (await this.records.collection()).deleteMany({ thread, kind: "checkpoint" });
-      const pieces = await this.pieces.bases(thread);
-      const others = (await this.records.find({ thread }, "key", "owner")).filter(({ key, owner }) => !pieces.has(owner ?? key));
-      await this.records.delete(others.map(({ _id }) => _id));
+      const collection = await this.records.collection();
+      await collection.deleteMany({ thread, kind: "checkpoint" });
+      // A run may have added checkpoints since. One command takes them together with their writes.
+      await collection.deleteMany({ thread, kind: { $nin: ["piece", "chunk"] } });
+      const records = await this.records.find({ thread }, "key", "owner");
+      const keys = new Set(records.map(({ key }) => key));
+      await this.records.delete(records.filter(({ key, owner }) => !keys.has(owner ?? key)).map(({ _id }) => _id));
       await this.releaseAll(thread);
     });
   }
 
+  /** Spares the values of a thread that has just begun anew. */
   private async releaseAll(thread: string): Promise<void> {
     this.blocks.forget(thread);
-    await this.releases.release(BLOCKS, thread, await this.blocks.keys(thread));
-    await this.releases.release(PIECES, thread, [...(await this.pieces.bases(thread)).keys()]);
+    const blocks = await this.blocks.sortOut(thread, new Set(await this.blocks.keys(thread)), new Set());
+    await this.releases.release(BLOCKS, thread, blocks.unused);
+    const pieces = await this.pieces.sortOut(thread, new Set((await this.pieces.bases(thread)).keys()), new Set());
+    await this.releases.release(PIECES, thread, pieces.unused);
   }
 
   /**

@@ -400,15 +400,18 @@ class LockstepSaver(BaseCheckpointSaver[str]):
     def _delete_thread(self, thread: str) -> None:
         # Checkpoints go first, so that a crash leaves none without its values.
         self._collection.delete_many({"thread": thread, "kind": "checkpoint"})
-        pieces = set(self._pieces.bases(thread))
+        # A run may have added checkpoints since. One command takes them together with their writes.
+        self._collection.delete_many({"thread": thread, "kind": {"$nin": ["piece", "chunk"]}})
         records = self._collection.find({"thread": thread}, ["key", "owner"]).to_list()
-        self._records.delete([record["_id"] for record in records if record.get("owner", record["key"]) not in pieces])
+        keys = {record["key"] for record in records}
+        self._records.delete([record["_id"] for record in records if record.get("owner", record["key"]) not in keys])
         self._release_all(thread)
 
     def _release_all(self, thread: str) -> None:
+        """Spares the values of a thread that has just begun anew."""
         self._blocks.forget(thread)
-        self._releases.release(BLOCKS, thread, self._blocks.keys(thread))
-        self._releases.release(PIECES, thread, set(self._pieces.bases(thread)))
+        self._releases.release(BLOCKS, thread, self._blocks.sort_out(thread, self._blocks.keys(thread), set())[0])
+        self._releases.release(PIECES, thread, self._pieces.sort_out(thread, set(self._pieces.bases(thread)), set())[0])
 
     def _delete_checkpoints(self, thread: str, keys: set[str]) -> None:
         """Also deletes their writes, and those of their values that no other checkpoint uses."""
