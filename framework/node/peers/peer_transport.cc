@@ -432,9 +432,10 @@ void PeerTransport::ServeConnection(Fiber& fiber, runtime::Stream& stream) {
   if (hello->purpose == wire::Purpose::kJoin) return;
   if (hello->purpose == wire::Purpose::kSnapshot) {
     struct Taking {
-      size_t& count;
-      ~Taking() { --count; }
-    } taking{++snapshots_};
+      std::multiset<NodeId>& senders;
+      std::multiset<NodeId>::iterator own;
+      ~Taking() { senders.erase(own); }
+    } taking{snapshot_senders_, snapshot_senders_.insert(hello->node)};
     handler_.TakeSnapshot(fiber, *hello, stream, decoder);
     return;
   }
@@ -483,10 +484,14 @@ absl::StatusOr<wire::Hello> PeerTransport::ReadHello(Fiber& fiber, runtime::Stre
     NoteVersion(hello->node, hello->protocol_version);
   }
   const bool is_snapshot = hello->purpose == wire::Purpose::kSnapshot;
+  // Leaders that were cut off keep their places until their streams time out. They must not keep
+  // out the new leader, whose majority may depend on this node.
   if (is_snapshot && answer.refusal == wire::HelloRefusal::kNone &&
-      snapshots_ >= options_.snapshots_max) {
+      snapshot_senders_.size() >= options_.snapshots_max &&
+      snapshot_senders_.contains(hello->node)) {
     answer = {wire::HelloRefusal::kNotMeant,
-              absl::StrCat("this node takes in ", snapshots_, " snapshots already: come again"),
+              absl::StrCat("this node takes in ", snapshot_senders_.size(),
+                           " snapshots already: come again"),
               {}};
   }
   const bool refused = answer.refusal != wire::HelloRefusal::kNone;

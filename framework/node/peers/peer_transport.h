@@ -12,6 +12,7 @@
 #include <cstddef>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -73,8 +74,8 @@ struct PeerTransportOptions final {
   Duration write_timeout = Seconds(10);
   // The newest protocol to speak: a program can be told to be its predecessor.
   uint32_t protocol_version_max = wire::kProtocolVersion;
-  // That are taken in at a time. Further ones are refused: their connections would be missing for
-  // Raft's messages.
+  // That are taken in at a time. Further ones are refused, except each peer's first: their
+  // connections would be missing for Raft's messages.
   size_t snapshots_max = 16;
   // How often a round trip to each peer is measured; 0: never.
   Duration echo_interval{0};
@@ -158,7 +159,7 @@ class PeerTransport final {
     int connections = 0;
   };
   std::map<NodeId, Heard> heard_;
-  size_t snapshots_ = 0;  // that are being taken in
+  std::multiset<NodeId> snapshot_senders_;  // one for each snapshot that is being received
   bool is_running_ = false;
   uint64_t dropped_ = 0;
 };
