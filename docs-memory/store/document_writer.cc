@@ -245,10 +245,9 @@ absl::Status DocumentWriter::Purge(Fiber& fiber, const Operation& operation, Wri
   // A trim removes the last row of a deleted document, but leaves its versions in the files.
   if (!row && work_.state().history_from == 1 && !is_synced) return absl::OkStatus();
   ASSIGN_OR_RETURN(const Record record, row ? DecodeRecord(*row) : Record());
-  ASSIGN_OR_RETURN(const auto erased,
-                   work_.rows().Get(fiber, Column::kHistory, ErasedKey(info->id, KeyOf(*id))));
-  const bool was_purged = erased && erased->size() == kRevisionBytes &&
-                          Revision::FromBytes(*erased) == record.meta.rev;
+  // The tombstone of a queued purge does not show that there ever was a document.
+  ASSIGN_OR_RETURN(const Revision queued,
+                   ReadLastQueuedPurge(fiber, work_.rows(), info->id, KeyOf(*id)));
   Mutation purge;
   purge.op = MutationOp::kPurge;
   purge.collection = info->id;
@@ -261,7 +260,7 @@ absl::Status DocumentWriter::Purge(Fiber& fiber, const Operation& operation, Wri
     RETURN_IF_ERROR(work_.Apply(fiber, std::move(remove)));
   }
   RETURN_IF_ERROR(work_.Apply(fiber, std::move(purge), result));
-  if (row && !was_purged) ++result.deleted;
+  if (row && record.meta.rev != queued) ++result.deleted;
   return absl::OkStatus();
 }
 

@@ -292,6 +292,21 @@ absl::StatusOr<uint64_t> LastErasedChange(Fiber& fiber, const machine::StoreView
 
 }  // namespace
 
+absl::StatusOr<Revision> ReadLastQueuedPurge(Fiber& fiber, const machine::StoreView& view,
+                                             uint32_t collection, const std::string& id) {
+  Revision last;
+  const std::string prefix = QueuedOfPrefix(collection, id);
+  const auto queue = view.NewIterator(Column::kHistory);
+  for (queue->Seek(fiber, prefix); queue->Valid() && queue->key().starts_with(prefix);
+       queue->Next(fiber)) {
+    ASSIGN_OR_RETURN(const auto queued,
+                     QueuedAt(fiber, view, FromBigEndian(queue->key().substr(prefix.size()))));
+    if (queued && IsPurge(EditOf(*queued))) last = queued->rev;
+  }
+  RETURN_IF_ERROR(queue->status());
+  return last;
+}
+
 absl::Status PurgeSyncRows(Fiber& fiber, const machine::StoreView& view, Change& change) {
   const uint32_t collection = change.mutation.collection;
   const std::string id = KeyOf(change.mutation.id);
@@ -530,9 +545,10 @@ absl::Status Applier::Rebase(Fiber& fiber, const machine::StoreView& view,
         if (IsErasedChange(iterator->value())) continue;
         if (number <= last_erased) {
           const bool was_edit = mutation->op == MutationOp::kPut;
-          // The hub must reject the change. Before its upgrade, it does so only if the change has a
-          // base that it does not know.
-          if (mutation->base.none()) mutation->base = {1, 0, mutation->rev.node};
+          // The hub must reject the change, or it would be lost without a dead letter. Before its
+          // upgrade, the hub takes an insertion that is older than the erasure, and edits of that.
+          // It always rejects an unknown base.
+          if (!KeepsTimeOfBase(*mutation)) mutation->base = {1, 0, mutation->rev.node};
           EraseQueued(number, *mutation, change, NoteOfErasedChange(was_edit));
           continue;
         }
@@ -620,9 +636,14 @@ absl::Status Applier::PrepareReject(Fiber& fiber, const machine::StoreView& view
   const bool was_edit = note == NoteOfErasedChange(/*was_edit=*/true);
   if (was_edit) rejected.mutation.op = MutationOp::kPut;
   if (was_edit || (erased && rejected.why.code == "E_DELETED")) DropBody(rejected);
+  // Nobody misses a change that this store has purged since.
+  ASSIGN_OR_RETURN(const Revision purge, ReadLastQueuedPurge(fiber, view, queued->collection, id));
+  const bool is_purged = rejected.why.code == "E_DELETED" && !was_edit && purge > queued->rev;
   change.sync = state_.sync;
-  change.writes.push_back(
-      {Column::kHistory, RejectedKey(++change.sync->rejected), EncodeRejected(rejected)});
+  if (!is_purged) {
+    change.writes.push_back(
+        {Column::kHistory, RejectedKey(++change.sync->rejected), EncodeRejected(rejected)});
+  }
   const CollectionInfo* const info = catalog_->Find(queued->collection);
   CHECK(info != nullptr);
   ASSIGN_OR_RETURN(const auto base_row,
@@ -633,7 +654,7 @@ absl::Status Applier::PrepareReject(Fiber& fiber, const machine::StoreView& view
   // It may have been made of what was erased.
   change.erases = erased.has_value();
   // The history may by now be that of a new document with this id.
-  if (!erased || rejected.why.code != "E_DELETED" || IsErasedChange(note.value_or("")))
+  if (!erased || is_purged || rejected.why.code != "E_DELETED" || IsErasedChange(note.value_or("")))
     return absl::OkStatus();
   return EraseVersions(fiber, view, info->id, id, change);
 }

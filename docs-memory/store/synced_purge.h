@@ -49,6 +49,10 @@ inline bool IsErasedChange(std::string_view note) {
   return !note.empty() && FindField(note, "was_edit").has_value();
 }
 
+// None if no purge of the document is queued. `id`: as KeyOf gives it. Suspends in the store.
+absl::StatusOr<Revision> ReadLastQueuedPurge(Fiber& fiber, const machine::StoreView& view,
+                                             uint32_t collection, const std::string& id);
+
 // Takes the content of the change's document out of the queue, its base and the dead letters.
 // Suspends in the store.
 absl::Status PurgeSyncRows(Fiber& fiber, const machine::StoreView& view, Change& change);
