@@ -9,8 +9,9 @@ namespace {
 
 class RefusedSync final {
  public:
-  RefusedSync(Turns& turns, int number)
+  RefusedSync(Turns& turns, int number, uint32_t hub_version = 5)
       : turns_(turns),
+        hub_(turns, hub_version),
         name_(absl::StrCat("store", number)),
         device_(turns, wire_, name_, token_, "n") {}
 
@@ -124,6 +125,34 @@ class RefusedSync final {
     ExpectSynced();
     for (const AllRows& rows : {hub_.Rows(), device_.Rows()})
       turns_.Same(RowWith(rows, "secret"), "", "row of a purged document");
+  }
+
+  // Before its upgrade, a hub takes an insertion that is older than an erasure.
+  void EditInsertionThatFollowedErasure() {
+    const Document put = Json("{'ns': 'n', 'coll': 'c', 'doc': {'_id': 1, 'text': 'theirs'}}");
+    ExpectSynced();
+    device_.Put(1, "an insertion");
+    hub_.now_ms += 10;
+    hub_.Granted(hub_.Post(token_, "/v1/put", put));
+    hub_.Granted(
+        hub_.Post(token_, "/v1/erase", Json("{'tenant': 't', 'ns': 'n', 'coll': 'c', 'id': 1}")));
+    device_.sync.hub.token = hub_.MakeToken({{"perms", Value::Array({"push"})}});
+    const absl::Status pushed =
+        Syncer(device_.store(), turns_.environment, turns_.environment.network, device_.sync)
+            .Once(turns_.fiber);
+    turns_.Expect(!pushed.ok() && !RowWith(hub_.Rows(), "an insertion").empty(),
+                  "a sync that cannot pull does not push");
+    // The deletion replaces the insertion too, so a pull does not show that it has arrived.
+    hub_.Granted(hub_.Post(token_, "/v1/put", put));
+    hub_.Granted(
+        hub_.Post(token_, "/v1/delete", Json("{'ns': 'n', 'coll': 'c', 'filter': {'_id': 1}}")));
+    device_.Put(1, "an edit");
+    device_.sync.hub.token = hub_.MakeToken({{"perms", Value::Array({"pull"})}});
+    turns_.Same(device_.Sync(), "E_FORBIDDEN", "outcome of a sync that cannot push");
+    device_.sync.hub.token = token_;
+    turns_.Same(device_.Sync(), "", "outcome of a sync");
+    turns_.Expect(device_.CountDeadLetters() > 0 || !RowWith(hub_.Rows(), "an edit").empty(),
+                  "an edit is lost without a dead letter");
   }
 
   void MeetErasureAsReader() {
@@ -391,7 +420,7 @@ class RefusedSync final {
   }
 
   Turns& turns_;
-  LoneHub hub_{turns_, 5};
+  LoneHub hub_;
   Wire wire_{turns_, hub_};
   const std::string token_ = hub_.MakeToken();
   const std::string name_;
@@ -414,6 +443,8 @@ void RunRefusedSyncs(Turns& turns) {
        {"purge of an unknown id", 1, [&] { RefusedSync(turns, ++number).PurgeUnknownDocument(); }},
        {"filtered purge", 1, [&] { RefusedSync(turns, ++number).RepeatPurgeWithFilteredToken(); }},
        {"restored version", 1, [&] { RefusedSync(turns, ++number).RestoreBesideEdit(); }},
+       {"edit after an erasure", 1,
+        [&] { RefusedSync(turns, ++number, 4).EditInsertionThatFollowedErasure(); }},
        {"erased reader", 1, [&] { RefusedSync(turns, ++number).MeetErasureAsReader(); }},
        {"request size", 1, [&] { RefusedSync(turns, ++number).ExceedRequestSize(); }},
        {"filter", 2, [&] { RefusedSync(turns, ++number).BringDocumentsOutsideFilter(); }},
