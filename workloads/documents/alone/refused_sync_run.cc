@@ -132,7 +132,8 @@ class RefusedSync final {
     const Document put = Json("{'ns': 'n', 'coll': 'c', 'doc': {'_id': 1, 'text': 'theirs'}}");
     ExpectSynced();
     device_.Put(1, "an insertion");
-    hub_.now_ms += 10;
+    turns_.fiber.SleepFor(Milliseconds(10));
+    hub_.now_ms = device_.store().now_ms();
     hub_.Granted(hub_.Post(token_, "/v1/put", put));
     hub_.Granted(
         hub_.Post(token_, "/v1/erase", Json("{'tenant': 't', 'ns': 'n', 'coll': 'c', 'id': 1}")));
@@ -142,10 +143,14 @@ class RefusedSync final {
             .Once(turns_.fiber);
     turns_.Expect(!pushed.ok() && !RowWith(hub_.Rows(), "an insertion").empty(),
                   "a sync that cannot pull does not push");
-    // The deletion replaces the insertion too, so a pull does not show that it has arrived.
-    hub_.Granted(hub_.Post(token_, "/v1/put", put));
-    hub_.Granted(
-        hub_.Post(token_, "/v1/delete", Json("{'ns': 'n', 'coll': 'c', 'filter': {'_id': 1}}")));
+    // Once it is replaced, a pull does not show that the insertion has arrived.
+    Device other(turns_, wire_, name_ + "other", token_, "n");
+    turns_.Same(other.Sync(), "", "outcome of a sync");
+    const Heads heads =
+        turns_.Must(ReadHeads(turns_.fiber, *device_.store().state(), "c", Value(1)));
+    other.Write(
+        InsertOp("c", {{{"_id", 1}, {"text", "anew"}}}, {.resolves = {heads.all.at(0).rev}}));
+    turns_.Same(other.Sync(), "", "outcome of a sync");
     device_.Put(1, "an edit");
     device_.sync.hub.token = hub_.MakeToken({{"perms", Value::Array({"pull"})}});
     turns_.Same(device_.Sync(), "E_FORBIDDEN", "outcome of a sync that cannot push");
