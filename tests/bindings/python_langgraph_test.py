@@ -567,6 +567,33 @@ class Saver(StoreCase):
         run(talk, prune, talk, prune)
         self.assertEqual(len(saver.forks(thread("t"))), 1)
 
+    def test_a_subgraph_that_remembers_saves_nothing_of_a_deleted_run(self):
+        saver = LockstepSaver(self.store)
+        say(saver, "secret")
+        graph = StateGraph(MessagesState).add_sequence([("delete", lambda _: saver.delete_thread("t")), ("inner", chat_on(True))])
+        with self.assertWarnsRegex(LockstepWarning, "deleted during this run"):
+            graph.add_edge(START, "delete").compile(saver).invoke({"messages": ["two"]}, thread("t"), durability="exit")
+        self.assertEqual(self.store.checkpoints.count_documents({}), 0)
+
+    def test_a_run_outlives_the_expiry_of_its_checkpoint(self):
+        saver = LockstepSaver(self.store)
+        say(saver, "one")
+
+        def expire(_):
+            self.store.checkpoints.update_many({}, {"$set": {"late": True}}, expires_at=datetime.now(timezone.utc))
+            while self.store.checkpoints.history(first)[-1]["op"] != "expire":
+                time.sleep(0.05)
+        first = self.store.checkpoints.find_one({"kind": "checkpoint"}, sort={"position": -1})["_id"]
+        graph = StateGraph(MessagesState).add_node(expire).add_edge(START, "expire").compile(saver)
+        graph.invoke({"messages": ["two"]}, thread("t"), durability="exit")
+        self.assertEqual(said(saver), ["one", "two"])
+
+    def test_an_update_in_place_of_a_waiting_node_is_no_fork(self):
+        saver = LockstepSaver(self.store)
+        quiz_on(saver).invoke({"log": []}, thread("t"), durability="exit")
+        quiz_on(saver).update_state(thread("t"), {"log": ["approved"]}, as_node="ask")
+        self.assertEqual(saver.forks(thread("t")), [])
+
     def test_a_deletion_between_any_two_writes_of_a_run_leaves_nothing(self):
         saver = LockstepSaver(self.store)
         inner = StateGraph(MessagesState).add_node("reply", lambda _: {"messages": ["x" * 300_000]}).add_edge(START, "reply").compile()

@@ -148,7 +148,7 @@ export class Records {
     const [collection, _id] = [await this.collection(), digest(thread, checkpoint)];
     if (await collection.countDocuments({ _id })) return false;
     const last = (await collection.history(_id)).at(-1);
-    if (!last || last.document) return false; // it is yet to be written, or was written just now
+    if (!last || last.document || last.op === "expire") return false; // it may have been written just now
     const deleted = last.rev;
     const left = await collection.find({ thread, kind: "checkpoint", ns: "" }, { projection: { parent: 1 }, withMeta: true }).toArray();
     if (left.some(({ _rev }) => _rev < deleted)) return false;

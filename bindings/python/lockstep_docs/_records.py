@@ -123,7 +123,7 @@ class Records:
     def was_deleted_with_thread(self, thread: str, checkpoint: str) -> bool:
         """The thread may have begun anew since. After a prune, it instead descends from a checkpoint that is older than the deletion."""
         versions = [] if self.has(thread, checkpoint) else self.collection.history(digest(thread, checkpoint))
-        if not versions or "document" in versions[-1]:  # it is yet to be written, or was written just now
+        if not versions or "document" in versions[-1] or versions[-1]["op"] == "expire":  # it may have been written just now
             return False
         deleted = versions[-1]["rev"]
         left = self.collection.find({"thread": thread, "kind": "checkpoint", "ns": ""}, ["parent"], with_meta=True)

@@ -565,6 +565,17 @@ test("a deleted run does not hide the conversation that began since", async (t) 
   assert.deepEqual(await heard(saver), ["anew"]);
 });
 
+test("a subgraph that remembers saves nothing of a deleted run", async (t) => {
+  const store = await fresh(t);
+  const saver = new LockstepSaver(store);
+  await say(saver, "secret");
+  const graph = new lg.StateGraph(lg.MessagesAnnotation).addNode("delete", () => saver.deleteThread("t").then(() => ({})))
+    .addNode("inner", chatOn(true)).addEdge(lg.START, "delete").addEdge("delete", "inner").compile({ checkpointer: saver });
+  await graph.invoke({ messages: ["two"] }, { ...chat, durability: "exit" });
+  assert.equal(await store.collection("checkpoints").countDocuments(), 0);
+  assert.deepEqual(chat, { configurable: { thread_id: "t" } });
+});
+
 test("a deletion between any two writes of a run leaves nothing", async (t) => {
   const store = await fresh(t);
   const saver = new LockstepSaver(store);

@@ -42,6 +42,9 @@ interface Put {
 
 const THREADS_MAX = 100_000;
 const NO_TASK = "00000000-0000-0000-0000-000000000000";
+// With the durability "exit", a subgraph names a checkpoint of the outermost graph that is never saved. So getTuple adds the key
+// of the one that the run read to the run's config, which LangGraph passes on to the subgraphs.
+const BEGUN_AT = "__lockstep_begun_at";
 const MAINTENANCE_MS = 1000;
 const INLINE_VALUE_BYTES = 256;
 const INLINE_TOTAL_BYTES = 64 << 10;
@@ -116,7 +119,7 @@ export class LockstepSaver extends BaseCheckpointSaver {
     ]);
     // The first checkpoint of a subgraph builds on that of the outermost graph.
     const outermost = metadata?.parents?.[""];
-    const after = parent ? digest("checkpoint", ns, parent) : outermost && digest("checkpoint", "", outermost);
+    const after = (ns && config.configurable?.[BEGUN_AT]) || (parent ? digest("checkpoint", ns, parent) : outermost && digest("checkpoint", "", outermost));
     // The nulls clear what the same checkpoint had in another layout.
     const content = [
       { values, payload: state, state: null, channels: [], entries: null },
@@ -284,6 +287,8 @@ export class LockstepSaver extends BaseCheckpointSaver {
     if (large.length) await this.maintain();
     // Errors and interrupts have negative indexes and replace earlier ones. Of a task's results, the first stay.
     const ifAbsent = [...records.filter(({ index }) => index >= 0), ...answers];
+    const begunAt = ns && config.configurable?.[BEGUN_AT];
+    if (begunAt && (await this.records.wasDeletedWithThread(thread, begunAt))) return this.deleteParts(thread, records);
     const after = digest("checkpoint", ns, position);
     const isWritten = await this.writeAfter(thread, after, large, records.filter(({ index }) => index < 0), ifAbsent);
     if (!isWritten || this.dropped.has(digest(thread, after))) return this.drop(thread, ns, position);
@@ -295,6 +300,8 @@ export class LockstepSaver extends BaseCheckpointSaver {
     const { thread, ns, id } = placeOf(config);
     const record = await this.heads.read(thread, ns, id);
     await this.beginRun(thread, ns); // every run begins with this call
+    if (record) this.dropped.delete(digest(thread, record.key)); // a copy may have brought it back
+    if (!ns && (config as Document).durability === "exit") config.configurable[BEGUN_AT] = record?.key;
     if (!record) return undefined;
     if (this.resumable.size >= THREADS_MAX) this.resumable.clear();
     if (ns) this.resumable.add(digest(thread, ns, record.id ?? record.position));

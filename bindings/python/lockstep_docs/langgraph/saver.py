@@ -35,6 +35,9 @@ from ..store import Store
 
 _THREADS_MAX = 100_000
 _NO_TASK = "00000000-0000-0000-0000-000000000000"
+# With the durability "exit", a subgraph names a checkpoint of the outermost graph that is never saved. So get_tuple adds the key
+# of the one that the run read to the run's config, which LangGraph passes on to the subgraphs.
+_BEGUN_AT = "__lockstep_begun_at"
 _MAINTENANCE_SECONDS = 1
 _INLINE_VALUE_BYTES = 256
 _INLINE_TOTAL_BYTES = 64 << 10
@@ -56,6 +59,10 @@ def _place(config: RunnableConfig) -> tuple[str, str, str | None]:
     if given.get("thread_id") is None:
         raise ValueError('the config has no thread; pass {"configurable": {"thread_id": ...}}')
     return str(given["thread_id"]), given.get("checkpoint_ns") or "", given.get("checkpoint_id")
+
+
+def _saves_at_exit(config: RunnableConfig) -> bool:
+    return bool(config["configurable"].get("__pregel_durability") == "exit")
 
 
 def _config(thread: str, ns: str, id: str) -> RunnableConfig:
@@ -189,8 +196,11 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         thread, ns, parent = _place(config)
         key, metadata = digest("checkpoint", ns, checkpoint["id"]), get_checkpoint_metadata(config, metadata)
         outermost = (metadata.get("parents") or {}).get("")
+        begun_at = config["configurable"].get(_BEGUN_AT) if ns else None
+        if begun_at and self._is_gone(thread, begun_at):
+            return _config(thread, ns, checkpoint["id"])
         # The first checkpoint of a subgraph builds on that of the outermost graph.
-        after = digest("checkpoint", ns, parent) if parent else digest("checkpoint", "", outermost) if outermost else None
+        after = begun_at or (digest("checkpoint", ns, parent) if parent else digest("checkpoint", "", outermost) if outermost else None)
         needed = {(thread, after or ""), (thread, digest("checkpoint", "", outermost))}
         if needed & self._dropped or (after and self._is_gone(thread, after)):
             self._drop(thread, ns, checkpoint["id"])
@@ -264,7 +274,7 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         if task == _NO_TASK:  # a Command's update and goto also stay pending while the step waits
             update = [list(write) for index, write in writes.items() if index >= 0]
             return self._answers.new(thread, outermost, ns, id, self._answers.seen(thread, outermost), update) if update else []
-        if writes and min(writes) >= 0 and self._ends_unsaved_subgraph(thread, outermost, ns, id, task):
+        if _saves_at_exit(config) and writes and min(writes) >= 0 and self._ends_unsaved_subgraph(thread, outermost, ns, id, task):
             return self._answers.new(thread, outermost, ns, id, [task, "result"], [list(write) for write in writes.values()])
         given = writes.get(WRITES_IDX_MAP["__resume__"], ("", None))[1]  # the task's answers so far
         if not isinstance(given, list) or not given:
@@ -277,6 +287,8 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         thread, ns, id = _place(config)
         if not id:
             raise ValueError("the config has no checkpoint_id; pass the config that put returned")
+        if ns and (begun_at := config["configurable"].get(_BEGUN_AT)) and self._is_gone(thread, begun_at):
+            return
         after = digest("checkpoint", ns, id)
         if self._is_gone(thread, after):
             return self._drop(thread, ns, id)
@@ -332,6 +344,10 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         thread, ns, id = _place(config)
         self._begin_run(thread, ns)  # every run begins with this call
         record = self._heads.read(thread, ns, id)
+        if record:
+            self._dropped.discard((thread, record["key"]))  # a copy may have brought it back
+        if not ns and _saves_at_exit(config):
+            config["configurable"][_BEGUN_AT] = record["key"] if record else None
         if record and ns:
             if len(self._resumable) >= _THREADS_MAX:
                 self._resumable.clear()
