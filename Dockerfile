@@ -1,5 +1,8 @@
 # The image of packaging/image.sh, built from source: docker build -t lockstep:0.6.0 .
 FROM debian:12 AS build
+# `./dev install` uses it to put gcc, CMake and Node into build/toolchain.
+COPY --from=mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/
+ENV PATH=/src/build/toolchain/bin:$PATH
 WORKDIR /src
 COPY dev ./
 COPY ci ci

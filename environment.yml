@@ -4,11 +4,11 @@ channels:
   - conda-forge
   - nodefaults
 dependencies:
-  - gxx_linux-64 =14
+  - gxx_linux-64 =16
   - sysroot_linux-64 =2.28
-  - cmake >=3.25
+  - cmake >=4.4
   - ninja
-  - nodejs >=20
+  - nodejs >=26
   - pkg-config
   - python >=3.10
   # For ci/install_conda_extras.sh

@@ -46,7 +46,7 @@ find_package(SQLite3 REQUIRED)
 find_package(RocksDB CONFIG REQUIRED)
 add_executable(docs_bench docs_bench.cc)
 target_link_libraries(docs_bench PRIVATE
-  lockstep_flags lockstep_docs_blocking lockstep_docs_c lockstep_mutants_off SQLite::SQLite3 RocksDB::rocksdb-shared lmdb)
+  lockstep_flags lockstep_docs_blocking lockstep_docs_c lockstep_mutants_off SQLite3::SQLite3 RocksDB::rocksdb-shared lmdb)
 
 # Places for the values of the key-value store.
 add_executable(value_layouts value_layouts.cc)

@@ -22,7 +22,7 @@ endif()
 
 find_program(LOCKSTEP_NODE node)
 file(REAL_PATH ${LOCKSTEP_NODE} node)
-find_path(LOCKSTEP_NODE_HEADERS node_api.h HINTS ${node}/../../include PATH_SUFFIXES node DOC "Headers of Node 18 or later")
+find_path(LOCKSTEP_NODE_HEADERS node_api.h HINTS ${node}/../../include PATH_SUFFIXES node DOC "Headers of Node 26 or later")
 if(LOCKSTEP_NODE_HEADERS)
   lockstep_binding(lockstep_docs_node lockstep_docs.node ${LOCKSTEP_NODE_HEADERS} node/native/addon.cc node/native/call_pool.cc)
 endif()

@@ -75,8 +75,8 @@ def bundle(module: Path, package: Path, spare: tuple[str, ...] = ()) -> None:
         copy_relinked(needed[name], package / "lib" / private_name, "$ORIGIN", private)
     for name in spare:
         (package / "spare").mkdir(exist_ok=True)
-        shutil.copy(needed[name], package / "spare" / name)
-    copy_licenses([needed[name] for name in (*private, *spare) if not name.startswith("liblockstep")], package / "licenses")
+        run("strip", "--strip-unneeded", "-o", package / "spare" / name, needed[name])
+    copy_licenses([needed[name] for name in private if not name.startswith("liblockstep")], package / "licenses")
 
 
 def copy_relinked(source: Path, target: Path, search_path: str, private: dict[str, str]) -> None:
@@ -91,7 +91,7 @@ def copy_licenses(libraries: list[Path], folder: Path) -> None:
     """Copies the copyright files of the Debian packages whose code is carried, and the licence texts that they refer to."""
     boost = "/usr/include/boost/version.hpp"  # its package has the version in its name
     owners = run("dpkg-query", "--search", boost, *(f"*/{library.parent.name}/{library.name}" for library in libraries))
-    linked_in = ["libbson-dev", "libssl-dev", "libxxhash-dev", "libhnswlib-dev", "libstemmer-dev", "libutf8proc-dev"]
+    linked_in = ["libbson-dev", "libssl-dev", "libxxhash-dev", "libhnswlib-dev", "libstemmer-dev", "libutf8proc-dev", "libstdc++6"]
     folder.mkdir()
     shutil.copy(ROOT / "LICENSE", folder / "lockstep.txt")
     for package in {line.split(":")[0] for line in owners.splitlines()}.union(linked_in):

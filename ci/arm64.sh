@@ -6,7 +6,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 die() { printf 'arm64: %s\n' "$*" >&2; exit 1; }
 [[ $* =~ ^(--fibers)?$ ]] || die "usage: ci/arm64.sh [--fibers]"
 for tool in aarch64-linux-gnu-g++ qemu-aarch64 mmdebstrap protoc; do
-  command -v $tool >/dev/null || die "$tool is missing; run ./dev install and apt-get install g++-aarch64-linux-gnu qemu-user"
+  command -v $tool >/dev/null || die "$tool is missing; run ./dev install, and install qemu-user and a cross compiler of gcc 16"
 done
 build=$PWD/build-arm64
 sysroot=$build/sysroot

@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # ci/audit_packages.sh BUILD: does a bare Debian 12 with the packages of ci/packages.txt have everything that building,
 # running and testing use? Maps every header that was compiled, every CMake file that was read, every library that is
-# linked and every tool that is called to its package, and looks for that in what ci/packages.txt installs.
+# linked and every tool that is called to its package, and looks for that in what ci/packages.txt installs. What ci/toolchain.sh provides is left out.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 build=$1
 command -v dpkg-query >/dev/null && command -v apt-cache >/dev/null || { echo "skipped: no dpkg here"; exit 77; }
-tools=(g++ cc cmake ctest ninja ccache ld.gold objcopy clang++-22 clang-format python3 git capnp capnpc-c++ protoc etcdctl nm ldd setarch
+tools=(ninja ccache ld.gold objcopy clang++-22 clang-format python3 git capnp capnpc-c++ protoc etcdctl nm ldd setarch
   bash sed awk find diff cmp od)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -16,7 +16,7 @@ trap 'rm -rf "$work"' EXIT
   ninja -C "$build" -t query build.ninja | grep -o '/usr/[^ ]*'
   find "$build" -maxdepth 2 -path "*/[bt]*/*" -type f -executable -exec ldd {} + 2>/dev/null | grep -o "/[^ ]*\.so[^ ]*" || true
   for tool in "${tools[@]}"; do PATH=/usr/bin:/bin command -v "$tool" || echo "/missing/$tool"; done
-} | sort -u >"$work/seen"
+} | grep -vE '/(libstdc\+\+|libgcc_s)\.so|/include/node/' | sort -u >"$work/seen"
 if grep '^/missing/' "$work/seen"; then echo "tools that are not there at all"; exit 1; fi
 # As it is named, and as dpkg may know it: links resolved, with and without the /usr that /lib was merged into.
 while read -r path; do

@@ -15,10 +15,12 @@ from collections.abc import Collection, Iterator
 from pathlib import Path
 from typing import Any
 
+from standard_library import library_option
+
 try:
     from clang.cindex import AccessSpecifier, CursorKind, Diagnostic, Index, TranslationUnit
 except ImportError:
-    print("check_api: skipped; apt-get install python3-clang")
+    print("check_api: skipped; apt-get install python3-clang-22")
     sys.exit(77)
 
 Record = dict[tuple[str, str], str]  # from a scope and an entry to their header
@@ -107,7 +109,9 @@ def declarations(root: Path, headers: Collection[str]) -> Record:
     lines = ['#include "%s"' % header for header in sorted(headers)]
     source = "\n".join([line for line in lines if "/command/" not in line] + ["#define Fields CommandFields"] + lines)
     path = str(root / "all.cc")
-    unit = Index.create().parse(path, ["-std=c++20", "-I%s" % root], [(path, source)], TranslationUnit.PARSE_SKIP_FUNCTION_BODIES)
+    # Programs written against earlier releases are C++20.
+    flags = ["-std=c++20", library_option(), "-I%s" % root]
+    unit = Index.create().parse(path, flags, [(path, source)], TranslationUnit.PARSE_SKIP_FUNCTION_BODIES)
     errors = [str(one) for one in unit.diagnostics if one.severity >= Diagnostic.Error]
     if errors:
         sys.exit("the installed headers do not compile:\n" + "\n".join(errors))

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# ci/install_long_tests.sh BUILD: installs what some tests would be skipped without: the packages of long_test_packages.txt, LangGraph in
-# BUILD/langgraph, and Node 22 in BUILD/node if the system's is older. It warns of what it cannot install.
+# ci/install_long_tests.sh BUILD: installs what some tests would be skipped without: the packages of long_test_packages.txt, and LangGraph
+# in BUILD/langgraph. It warns of what it cannot install.
 set -euo pipefail
 build=$(realpath -m "${1:?usage: ci/install_long_tests.sh BUILD}")
 cd "$(dirname "${BASH_SOURCE[0]}")"
@@ -18,14 +18,6 @@ install_packages() {
   "${sudo[@]}" env DEBIAN_FRONTEND=noninteractive apt-get -o DPkg::Lock::Timeout=600 install -y -q --no-install-recommends "${missing[@]}"
 }
 
-# Neither Debian 12 nor 13 has Node 22.
-install_node() {
-  if PATH=$build/node/bin:$PATH node -e 'process.exit(parseInt(process.versions.node) >= 22 ? 0 : 1)'; then return; fi
-  echo "installing Node 22 from conda-forge into $build/node"
-  ./fetch_conda.sh "$build/node" nodejs=22
-}
-
 install_packages || echo "warning: could not install ci/long_test_packages.txt; browser tests are skipped without chromium" >&2
-install_node || echo "warning: docs_mcp_conformance will be skipped; install Node 22, or micromamba so that this script can" >&2
 [ -n "${LOCKSTEP_LANGGRAPH_PYTHON:-}" ] || ./fetch_conda.sh "$build/langgraph" python=3.11 langgraph=1.1 pymongo numpy gunicorn ||
   echo "warning: bindings_python_langgraph will be skipped" >&2

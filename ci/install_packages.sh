@@ -22,13 +22,11 @@ find_missing() {
   for package in $wanted; do
     [ "$(dpkg-query -W -f='${db:Status-Status}' "$package" 2>/dev/null)" = installed ] || missing+=("$package")
   done
-  # Node is often installed from elsewhere, and Debian's npm conflicts with such packages.
-  command -v node >/dev/null && command -v npm >/dev/null || missing+=(nodejs npm)
 }
 
 # Refuses before anything is installed if apt lacks a package, or has only a version that cannot build Lockstep.
 check_offers() {
-  local -A offered oldest=([g++]=12 [cmake]=3.25 [libboost-dev]=1.81 [librocksdb-dev]=7.8)
+  local -A offered oldest=([libboost-dev]=1.81 [librocksdb-dev]=7.8)
   local package version lacking=''
   while read -r package version; do
     offered[${package%:}]=${version#*:}

@@ -8,7 +8,7 @@ import unittest
 from pathlib import Path
 
 DEV = Path(__file__).resolve().parent.parent / "dev"
-REAL_TOOLS = "awk bash dirname dpkg env nproc sed touch tr uname".split()
+REAL_TOOLS = "awk bash cat dirname dpkg c++ cmake env node npm nproc realpath sed sort touch tr uname".split()
 # Packages are unknown until the lists are updated, as on a new system.
 APT_CACHE = """[ -e "$HOME/updated" ] || exit 0
 shift
@@ -20,12 +20,14 @@ APT_GET = 'case "$*" in *" update "*) touch "$HOME/updated" ;; *) echo "$*" >"$H
 NO_BOOST_1_81 = "*1.81*) continue ;;"
 
 
-def install(*options: str, offers: str = "", apt_get: str = APT_GET, command: str = "install", dev: Path = DEV) -> tuple[list[str], str]:
+def install(*options: str, offers: str = "", apt_get: str = APT_GET, command: str = "install", dev: Path = DEV,
+            tools: dict[str, str] | None = None) -> tuple[list[str], str]:
     """Returns the arguments of `apt-get install`, and the error if `./dev` failed. `offers` holds branches for APT_CACHE."""
     with tempfile.TemporaryDirectory() as home:
-        for name in REAL_TOOLS:
+        for name in set(REAL_TOOLS).difference(tools or {}):
             Path(home, name).symlink_to(str(shutil.which(name)))
-        for name, script in {"apt-get": apt_get, "apt-cache": APT_CACHE % offers, "dpkg-query": "exit 1", "id": "echo 0"}.items():
+        scripts = {"apt-get": apt_get, "apt-cache": APT_CACHE % offers, "dpkg-query": "exit 1", "id": "echo 0", **(tools or {})}
+        for name, script in scripts.items():
             if script:
                 Path(home, name).write_text("#!/bin/sh\n" + script)
                 Path(home, name).chmod(0o755)
@@ -47,17 +49,21 @@ class InstallTest(unittest.TestCase):
     def test_up_takes_the_default_boost_and_no_linters(self) -> None:
         installed, error = install("--up", offers=NO_BOOST_1_81 + "clang*) continue ;;")
         self.assertEqual(error, "")
-        self.assertLessEqual({"g++", "libboost-json-dev", "librocksdb-dev", "npm", "tzdata-legacy"}, set(installed))
+        self.assertLessEqual({"libc6-dev", "libboost-json-dev", "librocksdb-dev", "tzdata-legacy"}, set(installed))
         self.assertNotIn("mypy", installed)
 
     def test_a_build_goes_on_without_linters(self) -> None:
         installed, error = install(command="build", offers="clang*) continue ;;")
-        self.assertIn("g++", installed)
+        self.assertIn("libc6-dev", installed)
         self.assertRegex(error, "leaving out tests.*\n.*configuring")
 
     def test_old_and_absent_packages_are_named(self) -> None:
-        self.assert_refused(install("--up", offers="g++) version=4:11.2 ;; libhnswlib-dev) version='(none)' ;;"),
-                            r"g\+\+ 12 or later \(it has 11.2\), libhnswlib-dev")
+        self.assert_refused(install("--up", offers="librocksdb-dev) version=4:6.11 ;; libhnswlib-dev) version='(none)' ;;"),
+                            r"libhnswlib-dev, librocksdb-dev 7.8 or later \(it has 6.11\)")
+
+    def test_an_old_toolchain_without_micromamba_is_named(self) -> None:
+        for tool, version, needed in (("c++", "12", "gcc 16"), ("cmake", "cmake version 4.3.9", "cmake 4.4"), ("node", "v9.1", "node 26")):
+            self.assertRegex(install("--up", tools={tool: "echo " + version})[1], f"needs {needed} or later.*install micromamba")
 
     def test_a_failed_update_is_not_blamed_on_the_system(self) -> None:
         self.assert_refused(install("--up", apt_get="exit 100"), "Check the network")

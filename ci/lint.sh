@@ -74,15 +74,16 @@ if [ ${#scripts[@]} -gt 0 ]; then
 fi
 if [[ ${scripts[*]} == *bindings/node/* ]]; then
   modules=$(ci/npm_install.sh package.json "$build/npm-binding") || exit 1
-  ci/npm_install.sh tests/bindings/frameworks/package.json "$build/npm-frameworks" >/dev/null || exit 1
-  "$modules/.bin/tsc" -p bindings/node/tsconfig.lint.json --noEmit --baseUrl "$modules" --typeRoots "$modules/@types" || failed=1
+  frameworks=$(ci/npm_install.sh tests/bindings/frameworks/package.json "$build/npm-frameworks") || exit 1
+  ci/tsc.sh bindings/node "$modules" "$frameworks" --noEmit || failed=1
 fi
 if [[ ${scripts[*]} == *bindings/client/node/* ]]; then
   modules=$(ci/npm_install.sh package.json "$build/npm-binding") || exit 1
-  "$modules/.bin/tsc" -p bindings/client/node --noEmit --typeRoots "$modules/@types" || failed=1
+  ci/tsc.sh bindings/client/node "$modules" --noEmit || failed=1
 fi
 if [[ ${scripts[*]} == *cli/console/web/* ]]; then
-  modules=$(ci/npm_install.sh cli/console/web/package.json "$build/cli/console/npm") || exit 1
-  "$build/npm-eslint/node_modules/.bin/tsc" -p cli/console/web --baseUrl "$modules" || failed=1
+  modules=$(ci/npm_install.sh package.json "$build/npm-binding") || exit 1
+  console=$(ci/npm_install.sh cli/console/web/package.json "$build/cli/console/npm") || exit 1
+  ci/tsc.sh cli/console/web "$modules" "$console" || failed=1
 fi
 exit $failed

@@ -15,7 +15,7 @@ from runner.selection import ROOT, left_out_of, quick_tests, read_tests, slots
 BUILD = Path(sys.argv.pop(1)).absolute()
 GIB = 1 << 30
 PROJECT = {
-    "CMakeLists.txt": """cmake_minimum_required(VERSION 3.25)
+    "CMakeLists.txt": """cmake_minimum_required(VERSION 4.4)
 project(small C)
 enable_testing()
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY tests)

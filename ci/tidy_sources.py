@@ -20,6 +20,8 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
+from standard_library import library_option
+
 # GoogleTest declares a class of protobuf's in a namespace of its own, which hides nothing. The others are only wrong, or redundant,
 # because sources are put together.
 LEFT_OUT = "-bugprone-forward-declaration-namespace,-bugprone-suspicious-include,-readability-redundant-declaration"
@@ -105,7 +107,7 @@ def batches(build: str, sources: list[str]) -> list[list[Unit]]:
 
 
 def key_of(path: str, flags: list[str], salt: bytes) -> str:
-    text = subprocess.run(["c++", "-std=c++20", "-E", "-P", *flags, path], capture_output=True, check=True).stdout
+    text = subprocess.run(["c++", "-std=c++23", "-E", "-P", *flags, path], capture_output=True, check=True).stdout
     return hashlib.sha256(salt + text).hexdigest()
 
 
@@ -125,7 +127,7 @@ def check(build: str, header_filter: str, batch: list[Unit], salt: bytes) -> str
         return ""
     wanted = "|".join("/%s$" % re.escape(source) for source in sources)
     done = subprocess.run([CLANG_TIDY, "--quiet", "--checks=" + LEFT_OUT, "--header-filter=%s|%s" % (header_filter, wanted), path, "--",
-                           "-std=c++20", *flags], capture_output=True, text=True, check=False, env=os.environ | HUGE_PAGES)
+                           "-std=c++23", library_option(), *flags], capture_output=True, text=True, check=False, env=os.environ | HUGE_PAGES)
     if done.returncode == 0:
         with open(known, "w", encoding="utf-8") as file:
             file.write("\n".join(sources) + "\n")

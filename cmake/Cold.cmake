@@ -5,7 +5,7 @@ if(NOT CMAKE_BUILD_TYPE STREQUAL Optimized OR NOT CMAKE_CXX_COMPILER_ID STREQUAL
 endif()
 set(LOCKSTEP_COLD_FLAGS
   -O1 -fno-inline-functions-called-once --param=max-inline-insns-single=10 --param=early-inlining-insns=2 -fno-tree-pta -fno-ipa-modref
-  -Wno-maybe-uninitialized)  # false alarms about std::optional
+  ${LOCKSTEP_LIKE_O2} -Wno-maybe-uninitialized)  # false alarms about std::optional
 
 # The runs of these workloads are brief, so compiling them takes longer than all their seeds in CI.
 set(model_folders "components|replication|services|cluster/conformance|documents/(alone|language|queries|commands)")

@@ -12,7 +12,7 @@ set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME liblockstep-dev)
 set(LOCKSTEP_INSTALLED
   access arguments backups ciphers diagnostics health telemetry
   base mutants_off mutants_on fiber raft machine runtime wire wire_schema store edge metrics log members replica node recovery encryption net disk
-  checkers sim sim_report sim_shrink sim_cluster sim_campaign sim_interpose flags)
+  checkers sim sim_report sim_shrink sim_cluster sim_campaign sim_interpose flags shims)
 
 foreach(name ${LOCKSTEP_INSTALLED})
   set_target_properties(lockstep_${name} PROPERTIES EXPORT_NAME ${name})
@@ -92,6 +92,8 @@ write_basic_package_version_file(${PROJECT_BINARY_DIR}/lockstep-config-version.c
 install(FILES ${PROJECT_SOURCE_DIR}/cmake/lockstep-config.cmake ${PROJECT_SOURCE_DIR}/cmake/lockstep-products.cmake
   ${PROJECT_BINARY_DIR}/lockstep-config-version.cmake
   DESTINATION lib/cmake/lockstep)
+# The archives need the compiler that made them, which Debian 12 lacks.
+install(PROGRAMS ${PROJECT_SOURCE_DIR}/ci/toolchain.sh ${PROJECT_SOURCE_DIR}/ci/fetch_conda.sh DESTINATION share/lockstep)
 foreach(program lockstep lockstep-sim)
   install(TARGETS ${program} RUNTIME DESTINATION bin COMPONENT ${program})
 endforeach()

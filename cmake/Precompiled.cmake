@@ -52,7 +52,7 @@ function(lockstep_kind_of_flags target result)
     return()
   endif()
   if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_BUILD_TYPE STREQUAL Optimized AND NOT is_pic)
-    list(REMOVE_ITEM options -Og -Wno-maybe-uninitialized)  # the tests' flags, with which gcc takes a header made with -O2
+    list(REMOVE_ITEM options -Og ${LOCKSTEP_LIKE_O2} -Wno-maybe-uninitialized)  # the tests' flags, with which gcc takes a header made with -O2
   endif()
   list(FILTER libraries INCLUDE REGEX "^GTest::gtest$")
   string(SHA1 hash "${options} ${is_pic} ${libraries}")
@@ -83,7 +83,7 @@ endfunction()
 if(CMAKE_CXX_COMPILER_ID STREQUAL GNU)
   # If gcc declines a precompiled header, it reads the text instead.
   target_compile_options(lockstep_flags INTERFACE $<BUILD_INTERFACE:-Wno-error=invalid-pch>)
-  # libstdc++ turns off these false alarms about std::string with pragmas, which gcc 12 does not keep in a precompiled header.
+  # libstdc++ turns off these false alarms about std::string with pragmas, which gcc does not keep in a precompiled header.
   target_compile_options(lockstep_flags INTERFACE "$<BUILD_INTERFACE:-Wno-array-bounds;-Wno-stringop-overflow;-Wno-stringop-overread>")
 else()
   # With the times of its sources in it, a precompiled header from ccache would be refused in a new checkout.

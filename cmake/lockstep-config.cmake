@@ -2,6 +2,12 @@
 # and lockstep::sim_cluster (the simulator), and lockstep_sim_test; lockstep::docs_c (the document store
 # for C), and lockstep::docs (the same for C++) where there is libbson; lockstep::ranges (the client of
 # the partitions) where there is protobuf.
+if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16)
+  set(lockstep_FOUND FALSE)
+  set(lockstep_NOT_FOUND_MESSAGE
+    "Lockstep needs gcc 16 or later, not ${CMAKE_CXX_COMPILER_VERSION}. share/lockstep/toolchain.sh of this package installs it.")
+  return()
+endif()
 include(CMakeFindDependencyMacro)
 find_dependency(Threads)
 find_dependency(absl)

@@ -14,7 +14,7 @@ cd "$stage"
 # Debian packages whose code is linked into our files. Their licences go with it.
 declare -A linked=(
   [lockstep]="libabsl-dev libboost1.81-dev libbson-dev libbz2-dev libcapnp-dev libcli11-dev libcrypt-dev libgflags-dev libhnswlib-dev
-    libjemalloc-dev liblz4-dev libnghttp2-dev libprotobuf-dev libre2-dev librocksdb-dev libsnappy-dev libssl-dev libstdc++-12-dev
+    libjemalloc-dev liblz4-dev libnghttp2-dev libprotobuf-dev libre2-dev librocksdb-dev libsnappy-dev libssl-dev
     libstemmer-dev libutf8proc-dev libxxhash-dev libyaml-cpp-dev libzstd-dev zlib1g-dev"
   [lockstep-sim]="libboost1.81-dev libcli11-dev libxxhash-dev"
   [liblockstep-docs1]="libboost1.81-dev libbson-dev libhnswlib-dev libssl-dev libstemmer-dev libutf8proc-dev libxxhash-dev"
@@ -35,7 +35,8 @@ install_component() {
   cmake --install "$build" --component "$package" --prefix "$usr" --strip >/dev/null
   find "$usr" \( -name '*.a' -o -name '*.o' \) -exec strip --strip-debug {} +
   install -D -m 644 "$root/LICENSE" "$usr/share/doc/$package/copyright"
-  for library in ${linked[$package]}; do
+  # gcc need not be Debian's, but its runtime has the same licence in every version.
+  for library in ${linked[$package]} libstdc++6; do
     install -D -m 644 "/usr/share/doc/$library/copyright" "$usr/share/doc/$package/licenses/${library%-dev}"
   done
 }
@@ -63,7 +64,8 @@ make_deb() {
   sources=$(xargs dpkg-query -W -f="\${source:Package} (= \${source:Version})," <<<"${linked[$package]}")
   echo "lockstep:Built-Using?=$sources" >"$variables"
   mapfile -t binaries < <(find "$tree/usr" -type f \( -path '*/bin/*' -o -name '*.so.*' \))
-  [ ${#binaries[@]} -eq 0 ] || dpkg-shlibdeps --warnings=0 -T"$variables" "${binaries[@]}"
+  # The loader may prefer the libstdc++ of a gcc that belongs to no package.
+  [ ${#binaries[@]} -eq 0 ] || dpkg-shlibdeps --warnings=0 -l"/usr/lib/$(uname -m)-linux-gnu" -T"$variables" "${binaries[@]}"
   dpkg-gencontrol -p"$package" -P"$tree" -T"$variables"
   (cd "$tree" && find . -path ./DEBIAN -prune -o -type f -printf '%P\0' | sort -z | xargs -0 md5sum >DEBIAN/md5sums)
   rm -f "$out/${package}"_*.deb

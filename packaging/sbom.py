@@ -5,6 +5,7 @@ The linker names the archives that it takes code from, the compiler's dependency
 """
 
 import argparse
+import functools
 import json
 import os
 import platform
@@ -74,6 +75,26 @@ def cmake_setting(name: str) -> str:
     return str(re.findall(rf"^{name}:\w+=(.*)", Path("CMakeCache.txt").read_text(encoding="utf-8"), re.M)[0])
 
 
+@functools.cache
+def gcc_prefix() -> Path | None:
+    """The folder that gcc is installed in, unless it is the system's."""
+    libgcc = Path(output(cmake_setting("CMAKE_CXX_COMPILER"), "-print-libgcc-file-name").strip()).resolve()
+    prefix = libgcc.parents[4]  # of lib/gcc/TARGET/VERSION/libgcc.a
+    return None if prefix == Path("/usr") else prefix
+
+
+def is_of_own_gcc(path: str) -> bool:
+    prefix = gcc_prefix()
+    return prefix is not None and Path(path).resolve().is_relative_to(prefix)
+
+
+def gcc_component(linkage: str) -> Component:
+    """libstdc++ and libgcc. Their licence is the same in every version, so Debian's copy of it serves."""
+    version = output(cmake_setting("CMAKE_CXX_COMPILER"), "-dumpfullversion").strip()
+    return Component("gcc", version, f"pkg:generic/gcc@{version}", linkage, "GPL-3.0-or-later WITH GCC-exception-3.1",
+                     Path("/usr/share/doc/libstdc++6/copyright"))
+
+
 def owners(paths: Iterable[str]) -> set[str]:
     """The Debian packages of those files that are not Lockstep's own."""
     own = tuple(os.path.realpath(folder) + "/" for folder in (".", cmake_setting("CMAKE_HOME_DIRECTORY")))
@@ -110,9 +131,14 @@ def npm_components(prefix: str) -> Iterator[Component]:
 def components_of(package: str) -> list[Component]:
     targets = [os.path.relpath(Path(name).resolve(strict=True)) for name in FILES[package]]
     linkage = {"ca-certificates": "bundled"} if package == "image" else {}
+    components = []
     for kind, find in (("headers", included_headers), ("static", linked_archives), ("dynamic", shared_libraries)):
-        linkage.update(dict.fromkeys(owners(path for target in targets for path in find(target)), kind))
-    components = [debian_component(*item) for item in linkage.items()]
+        paths = {path for target in targets for path in find(target)}
+        of_gcc = set(filter(is_of_own_gcc, paths))
+        linkage.update(dict.fromkeys(owners(paths - of_gcc), kind))
+        if of_gcc:
+            components = [gcc_component(kind)]
+    components += [debian_component(*item) for item in linkage.items()]
     console = Path("cli/console/main.js")
     if "bin/lockstep" in targets and console.exists() and console.stat().st_size > 0:
         components += npm_components("cli/console/npm")

@@ -1,6 +1,6 @@
 # Tests spend their time in the libraries, which stay fully optimised. Their own code compiles in less than half the time with
-# -Og, where gcc 12 raises false alarms about std::optional.
-add_compile_options(-Og -Wno-maybe-uninitialized)
+# -Og, where gcc raises false alarms about std::optional.
+add_compile_options(-Og ${LOCKSTEP_LIKE_O2} -Wno-maybe-uninitialized)
 if(LOCKSTEP_SANITIZE)
   add_compile_options(-O0)  # with sanitizers, optimising the tests costs more than it saves
 endif()

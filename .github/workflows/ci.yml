@@ -22,8 +22,8 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container:
-      # Debian 12 with git and Node 20.
-      image: node:20-bookworm
+      # Debian 12 with git and Node 26. `./dev` installs gcc and CMake with micromamba.
+      image: node:26-bookworm
       # Tests mount file systems and create network namespaces.
       options: --privileged --init
     env:

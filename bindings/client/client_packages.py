@@ -32,7 +32,7 @@ def make_tarball(build: Path, out: Path) -> Path:
     """Types are checked by ci/lint.sh, not here."""
     modules = Path(run(ROOT / "ci/npm_install.sh", ROOT / "package.json", build / "npm-binding").strip())
     with tempfile.TemporaryDirectory() as stage:
-        run(modules / ".bin/tsc", "-p", HERE / "node", "--noCheck", "--typeRoots", modules / "@types", "--outDir", Path(stage, "dist"))
+        run(ROOT / "ci/tsc.sh", "bindings/client/node", modules, "--noCheck", "--outDir", Path(stage, "dist"))
         Path(stage, "README.md").write_bytes(MANUAL)
         shutil.copy(ROOT / "LICENSE", stage)
         Path(stage, "package.json").write_text(json.dumps(MANIFEST, indent=2) + "\n", encoding="utf-8")

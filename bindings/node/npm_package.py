@@ -19,13 +19,13 @@ HERE = Path(__file__).resolve().parent
 def fill_dist(build: Path, modules: Path, dist: Path) -> None:
     """`modules`: a node_modules with the dependencies of package.json. Types are checked by ci/lint.sh, not here."""
     bundle(native_module(build, "lockstep_docs_node", "lockstep_docs.node"), dist)
-    run(modules / ".bin/tsc", "-p", HERE, "--noCheck", "--baseUrl", modules, "--typeRoots", modules / "@types", "--outDir", dist)
+    run(ROOT / "ci/tsc.sh", "bindings/node", modules, "--noCheck", "--outDir", dist)
     bundle_mcp(build, dist)
     # src/langgraph/index.ts says why it is built twice.
     esm = shutil.copytree(dist / "langgraph", dist / "langgraph-esm")
     (esm / "package.json").write_text('{"type": "module"}\n', encoding="utf-8")
-    run(modules / ".bin/tsc", *HERE.glob("src/langgraph/*.ts"), "--noCheck", "--noResolve", "--lib", "es5", "--target", "es2022",
-        "--module", "es2022", "--outDir", esm)
+    run(modules / ".bin/tsc", *HERE.glob("src/langgraph/*.ts"), "--ignoreConfig", "--noCheck", "--noResolve", "--lib", "es5",
+        "--target", "es2025", "--module", "esnext", "--outDir", esm)
 
 
 def make_tarball(build: Path, out: Path) -> Path:

@@ -99,7 +99,7 @@ class Programs:
         self.left_out = len(broken)
         self.bugs = [bug for bug in self.bugs if bug not in broken]
         switches = os.path.join(self.directory, "switches.o")
-        self._run([units[0].words[0], "-std=c++20", "-O2", "-c", os.path.join(HERE, "switches.cc"), "-o", switches])
+        self._run([units[0].words[0], "-std=c++23", "-O2", "-c", os.path.join(HERE, "switches.cc"), "-o", switches])
         for program in programs:
             self._link(program, switches)
 

@@ -6,12 +6,14 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from typing import Any
 
+from standard_library import library_option
+
 from .plan import Refusal, real_path
 
 try:
     from clang.cindex import CursorKind, Diagnostic, Index, TranslationUnit
 except ImportError as missing:
-    raise SystemExit("mutate: needs libclang's Python module: apt-get install python3-clang") from missing
+    raise SystemExit("mutate: needs libclang's Python module: apt-get install python3-clang-22") from missing
 
 COMMENT = re.compile(r"//[^\n]*|/\*.*?\*/", re.S)
 COMPARISONS = {"<": "Less", "<=": "AtMost", ">": "Greater", ">=": "AtLeast"}
@@ -179,7 +181,7 @@ class _Finder:
                 previous = span if suspends else None
 
     def operator(self, node: Any, children: list[Any]) -> str:
-        """Of a binary expression. It is read from the text, as libclang 14 does not tell it and C++20 rewrites comparisons."""
+        """Of a binary expression. It is read from the text, because the compiler rewrites comparisons."""
         if len(children) < 2 or not self.is_plain(children[0]) or not self.is_plain(children[-1]):
             return ""
         (start, left_end), (right_start, end) = self.span(children[0]), self.span(children[-1])
@@ -215,12 +217,13 @@ class _Finder:
 
 def find_sites(unit: str, flags: list[str], sources: list[str], ignored: re.Pattern[str]) -> dict[str, list[Site]]:
     """`unit` is what the compiler is given: one of the sources, or a file that includes them. Their paths have no links."""
-    parsed = Index.create().parse(unit, [*flags, "-w", "-ferror-limit=0"], options=TranslationUnit.PARSE_DETAILED_PROCESSING_RECORD)
+    parsed = Index.create().parse(unit, [*flags, library_option(), "-w", "-ferror-limit=0"],
+                                  options=TranslationUnit.PARSE_DETAILED_PROCESSING_RECORD)
     errors = [str(one) for one in parsed.diagnostics if one.severity >= Diagnostic.Fatal]
     if errors:
         raise Refusal(f"libclang cannot read {unit}: {errors[0]}; change that line or take the source out of the plan")
     finders = {source: _Finder(source, ignored) for source in sources}
-    # libclang 14 rejects the views of libstdc++, which the compiler has accepted. It goes on with the next statement.
+    # libclang may reject what the compiler has accepted. It goes on with the next statement.
     rejected = {(real_path(one.location.file.name), one.location.line) for one in parsed.diagnostics if one.location.file}
     for source, line in sorted(rejected):
         if source in finders:

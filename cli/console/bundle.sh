@@ -12,7 +12,7 @@ if [ "$mode" != OFF ]; then
     NODE_PATH=$modules exec "$modules/.bin/esbuild" main.tsx --bundle --minify --format=esm --target=es2022 --log-level=warning \
       --outdir="$out" --banner:js="/* Includes Preact. $(cat "$modules/preact/LICENSE") */"
   fi
-  echo "console: npm could not install the packages of cli/console/web/package.json; it needs Node 18 or later and a network" >&2
+  echo "console: npm could not install the packages of cli/console/web/package.json; it needs Node 26 or later and a network" >&2
   [ "$mode" = AUTO ] || exit 1
   echo "console: building without the pages of 'lockstep ui'; to try again, configure with -DLOCKSTEP_CONSOLE=ON" >&2
 fi

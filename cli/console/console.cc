@@ -160,7 +160,7 @@ absl::StatusOr<std::unique_ptr<edge::TlsNetwork>> OpenTls(Fiber& fiber,
 absl::Status CheckOptions(const Options& options) {
   if (PageScript().empty()) {
     return absl::UnimplementedError(
-        "this program was built without the console: install Node 18 or later and npm, run "
+        "this program was built without the console: install Node 26 or later and npm, run "
         "cmake -DLOCKSTEP_CONSOLE=ON BUILD_DIRECTORY, and build again");
   }
   if (!options.is_shared() && !edge::IsLoopback(options.listen)) {

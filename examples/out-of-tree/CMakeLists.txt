@@ -1,6 +1,8 @@
 # A service of its own, outside of Lockstep's tree: see docs/state-machines.md there.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(tally LANGUAGES C CXX)
+set(CMAKE_CXX_STANDARD 23)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 
 find_package(lockstep REQUIRED)
 

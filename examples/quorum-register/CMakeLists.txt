@@ -1,6 +1,8 @@
 # A protocol without Raft, tested in the simulator: see docs/simulate-your-service.md.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(quorum_register LANGUAGES C CXX)
+set(CMAKE_CXX_STANDARD 23)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 
 find_package(lockstep REQUIRED)
 

@@ -1,6 +1,8 @@
 # Programs of their own that keep documents: see docs/documents.md of Lockstep.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(remember LANGUAGES C CXX)
+set(CMAKE_CXX_STANDARD 23)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 
 find_package(lockstep REQUIRED)
 

@@ -6,5 +6,3 @@ lockstep_library(calls
   LIBS absl::status absl::statusor absl::strings protobuf::libprotobuf CapnProto::capnp)
 # lockstep/row_cursor.h needs it.
 target_link_libraries(lockstep_calls PUBLIC lockstep_machine)
-# With gcc too, because clang-tidy takes gcc's options.
-target_compile_options(lockstep_calls PRIVATE --include=${PROJECT_SOURCE_DIR}/framework/wire/kj_comparisons.h)

@@ -79,7 +79,11 @@ bool MemoryBudget::Acquire(Fiber& fiber, size_t bytes, MonoTime deadline) {
     Charge(bytes);
     return true;
   }
+// gcc does not see that the waiter's destructor takes it off the list.
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdangling-pointer"
   return Waiter(*this, bytes).Wait(fiber, deadline);
+#pragma GCC diagnostic pop
 }
 
 void MemoryBudget::Release(size_t bytes) {

@@ -117,7 +117,11 @@ class Resizer final {
       if (!target) return {};
       set.push_back(*target);
     }
+// Abseil moves the unused part of an InlinedVector too.
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wmaybe-uninitialized"
     return set;
+#pragma GCC diagnostic pop
   }
 
   void Split(Part& part, Step::Kind kind, std::string reason) {

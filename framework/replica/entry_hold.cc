@@ -146,7 +146,7 @@ const CrashRecord* EntryHold::UndecidedCrashAt(const EntryToken& entry) const {
   return &*crash;
 }
 
-HeldEntry EntryHold::Describe(const EntryToken& entry) const {
+HeldEntry EntryHold::AsHeldEntry(const EntryToken& entry) const {
   const CrashRecord* const crash = UndecidedCrashAt(entry);
   if (crash == nullptr) return {entry};
   // DescribeCommand may crash as Apply did.
@@ -180,7 +180,7 @@ void EntryHold::Update() {
   if (is_same || (!held_ && !first)) return;
 
   fetches_from_.reset();
-  held_ = first ? std::optional(Describe(*first)) : std::nullopt;
+  held_ = first ? std::optional(AsHeldEntry(*first)) : std::nullopt;
   replica_.applier_->Enqueue({});
   replica_.waiters_.role.WakeAll();
   replica_.SetPriority();

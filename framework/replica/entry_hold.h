@@ -96,7 +96,7 @@ class EntryHold final : public CrashWitness, public MessageSink {
   const CrashRecord* UndecidedCrashAt(const EntryToken& entry) const;
   void Note(const raft::Entry& entry);
   void Update();
-  HeldEntry Describe(const EntryToken& entry) const;
+  HeldEntry AsHeldEntry(const EntryToken& entry) const;
 
   Replica& replica_;
   SkippedEntries& skips_;

@@ -15,16 +15,10 @@ add_custom_command(
 # Generated code is not held to our warnings, nor is what includes it on its account.
 add_library(lockstep_wire_schema STATIC ${LOCKSTEP_WIRE_GENERATED}/raft.capnp.c++)
 target_include_directories(lockstep_wire_schema SYSTEM PUBLIC $<BUILD_INTERFACE:${PROJECT_BINARY_DIR}/generated>)
-target_link_libraries(lockstep_wire_schema PUBLIC CapnProto::capnp)
+target_link_libraries(lockstep_wire_schema PUBLIC CapnProto::capnp lockstep_shims)
 
 lockstep_library(wire
   SOURCES codec_decode.cc codec_encode.cc frame_decoder.cc
   HEADERS body_codec.h codec.h frames.h frame_format.h log_record.h
   DEPS lockstep_base lockstep_raft
   LIBS absl::status absl::statusor absl::strings absl::span lockstep_wire_schema)
-
-if(CMAKE_CXX_COMPILER_ID STREQUAL Clang AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 16)
-  foreach(target lockstep_wire_schema lockstep_wire)
-    target_compile_options(${target} PRIVATE --include=${CMAKE_CURRENT_SOURCE_DIR}/kj_comparisons.h)
-  endforeach()
-endif()

@@ -140,7 +140,7 @@ def node(tools, directory):
     run_example(tools, directory, "node", "memory.mjs")
     run_manual("node", ROOT / "bindings/node/README.md", "js", Path(directory, "manual.mjs"))
     modules = output(ROOT, "ci/npm_install.sh", "package.json", Path(tools.build, "npm-binding")).strip()
-    output(directory, modules + "/.bin/tsc", "--strict", "--noEmit", "--module", "node16", "--lib", "es2022", "--skipDefaultLibCheck",
+    output(directory, modules + "/.bin/tsc", "--strict", "--noEmit", "--module", "nodenext", "--lib", "es2025", "--skipDefaultLibCheck",
            shutil.copy(HERE / "node_types.mts", directory))
     run_mcp(directory, "node_modules/.bin/lockstep-docs-mcp")
     run_node_frameworks(tools, directory)

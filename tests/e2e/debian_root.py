@@ -1,6 +1,7 @@
 """Empty Debian 12 roots, to install packages into. They need root, mmdebstrap and a mirror; without these a test is skipped."""
 
 import os
+import shlex
 import shutil
 import sys
 
@@ -36,11 +37,18 @@ class Root:
 
     def __init__(self, base, directory):
         self.path = os.path.join(directory, "root")
+        self._prologue = ""
         check(run(["cp", "-a", "--reflink=auto", base, self.path], timeout=300).returncode == 0, "cannot copy " + base)
         shutil.copy("/etc/hosts", self.path + "/etc")
 
     def install(self, packages):
         self._run([], "", "DEBIAN_FRONTEND=noninteractive apt-get install -qq --no-install-recommends " + packages)
+
+    def add_toolchain(self, folder):
+        """Puts the commands of a folder that ci/toolchain.sh has filled on the PATH. They work only under the same path."""
+        os.makedirs(os.path.dirname(self.path + folder), exist_ok=True)
+        check(run(["cp", "-al", folder, self.path + folder], timeout=300).returncode == 0, "cannot copy " + folder)
+        self._prologue = "PATH=%s/bin:$PATH\n" % shlex.quote(folder)
 
     def shell(self, script):
         """Runs a script in /tmp and returns its output. It has a loopback of its own and no other network."""
@@ -48,6 +56,6 @@ class Root:
 
     def _run(self, namespaces, setup, script):
         done = run(["unshare", "--mount", "--pid", "--kill-child", *namespaces, "sh", "-ec", setup + ENTER, "enter", self.path,
-                    "bash", "-euo", "pipefail", "-c", "cd /tmp\n" + script], timeout=900)
+                    "bash", "-euo", "pipefail", "-c", "cd /tmp\n" + self._prologue + script], timeout=900)
         check(done.returncode == 0, "%s\nexit code %d:\n%s\n%s" % (script, done.returncode, done.stdout[-3000:], done.stderr[-3000:]))
         return done.stdout

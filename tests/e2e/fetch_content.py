@@ -29,7 +29,7 @@ def configure(directory):
         lines = re.search(r"```cmake\n(include\(FetchContent\).*?)```", page.read(), re.S).group(1)
     lines = lines.replace("URL", "file://" + SOURCE).replace("COMMIT", printed("git", "-C", SOURCE, "rev-parse", "HEAD").strip())
     with open(directory + "/CMakeLists.txt", "w") as project:
-        project.write("cmake_minimum_required(VERSION 3.25)\nproject(user LANGUAGES C CXX)\n" + lines)
+        project.write("cmake_minimum_required(VERSION 4.4)\nproject(user LANGUAGES C CXX)\n" + lines)
         project.writelines("add_subdirectory(%s/examples/%s %s)\n" % (SOURCE, name, name) for name in ("out-of-tree", "remember"))
     printed("cmake", "-S", directory, "-B", directory + "/build", "-G", "Ninja", "-DCMAKE_EXPORT_COMPILE_COMMANDS=ON")
     return directory + "/build"

@@ -10,9 +10,10 @@ from support import check, main, run
 MUTATE = os.path.join(os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))), "ci", "mutate")
 
 FILES = {
-    "CMakeLists.txt": """cmake_minimum_required(VERSION 3.25)
+    "CMakeLists.txt": """cmake_minimum_required(VERSION 4.4)
 project(purse CXX)
-set(CMAKE_CXX_STANDARD 20)
+set(CMAKE_CXX_STANDARD 23)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 find_package(GTest REQUIRED)
 add_library(purse STATIC purse.cc)
 add_executable(purse_test purse_test.cc)

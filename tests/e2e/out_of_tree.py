@@ -79,7 +79,7 @@ def the_key_cache_links(directory):
     os.mkdir(source)
     shutil.copy(SOURCE + "/tests/e2e/key_cache_main.cc", source)
     with open(source + "/CMakeLists.txt", "w") as file:
-        file.write("cmake_minimum_required(VERSION 3.25)\nproject(cache C CXX)\nfind_package(lockstep REQUIRED)\n"
+        file.write("cmake_minimum_required(VERSION 4.4)\nproject(cache C CXX)\nfind_package(lockstep REQUIRED)\n"
                    "add_executable(cache key_cache_main.cc)\ntarget_link_libraries(cache lockstep::key_cache)\n")
     for words in (["-S", source, "-B", source + "/build", "-G", "Ninja", "-DCMAKE_PREFIX_PATH=" + directory + "/lockstep"],
                   ["--build", source + "/build"]):

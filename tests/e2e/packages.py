@@ -7,7 +7,7 @@ import os
 import shutil
 import tempfile
 
-from debian_root import Root, bootstrap
+from debian_root import Root, bootstrap, skip
 from support import check, main, run
 
 SOURCE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -34,6 +34,22 @@ def base_root(build):
 
 def empty_root(tools, directory):
     return Root(base_root(tools.build).name + "/debian", directory)
+
+
+@functools.cache
+def toolchain(build):
+    """gcc, CMake and Node, as the development package installs them for a system that has only Debian 12's."""
+    base = base_root(build).name
+    micromamba = shutil.which("micromamba")
+    if micromamba is None:
+        skip("gcc 16 for an empty root needs micromamba")
+    os.mkdir(base + "/bin")
+    os.symlink(micromamba, base + "/bin/micromamba")
+    package, = glob.glob(base + "/debian/packages/liblockstep-dev_*.deb")
+    for command in (["dpkg-deb", "--extract", package, base + "/dev"], [base + "/dev/usr/share/lockstep/toolchain.sh", base + "/toolchain"]):
+        done = run(["env", "PATH=%s/bin:/usr/bin" % base, *command], timeout=900)
+        check(done.returncode == 0, done.stderr)
+    return base + "/toolchain"
 
 
 def the_tarball_needs_nothing(tools, directory):
@@ -76,7 +92,8 @@ def the_simulator_runs_the_same_universe(tools, directory):
 
 def find_package_builds_the_examples(tools, directory):
     root = empty_root(tools, directory)
-    root.install("/packages/liblockstep-*.deb g++ cmake make")
+    root.install("/packages/liblockstep-*.deb libc6-dev make")
+    root.add_toolchain(toolchain(tools.build))
     shutil.copytree(SOURCE + "/examples", root.path + "/tmp/examples")
     printed = root.shell("""
         for name in out-of-tree remember; do cmake -S examples/$name -B $name; cmake --build $name; done
@@ -98,8 +115,7 @@ def python_remembers(tools, directory):
 
 def node_remembers(tools, directory):
     root = empty_root(tools, directory)
-    root.install("nodejs")
-    # This machine's npm unpacks it, because Debian's is 400 packages.
+    root.add_toolchain(toolchain(tools.build))
     done = run(["npm", "install", "--offline", "--no-audit", "--prefix", root.path + "/tmp",
                 *(one for one in glob.glob(root.path + "/packages/*.tgz") if "lockstep-chart-" not in os.path.basename(one))])
     check(done.returncode == 0, done.stderr)

@@ -1,7 +1,6 @@
 find_package(Boost 1.81 REQUIRED COMPONENTS json)
 include(${PROJECT_SOURCE_DIR}/cmake/lockstep-schema.cmake)
 lockstep_schema(simulated_samples_schema samples.proto tree.capnp)
-target_compile_options(simulated_samples_schema PRIVATE --include=${PROJECT_SOURCE_DIR}/framework/wire/kj_comparisons.h)
 # A target of its own, because two outputs of protoc cannot be compiled together.
 lockstep_schema(simulated_defaults_schema defaults.proto)
 lockstep_library(service_formats_sim

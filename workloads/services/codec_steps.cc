@@ -9,7 +9,6 @@
 #include "framework/calls/call_format.h"
 #include "framework/calls/type_changes.h"
 #include "framework/service/value_json.h"
-#include "framework/wire/kj_comparisons.h"
 #include "lockstep/capnp.h"
 #include "lockstep/method.h"
 #include "samples.pb.h"

@@ -3,7 +3,7 @@ import type { Document } from "bson";
 
 const DAY_MS = 86_400_000;
 
-/** Local time minus UTC. Intl knows offsets as zones only from Node 22 on. */
+/** Local time minus UTC. */
 function offsetMs(zone: string, ms: number): number {
   const text = /^([+-]|Z$)/.test(zone) ? zone : new Intl.DateTimeFormat("en-US", { timeZone: zone, timeZoneName: "longOffset" }).format(ms);
   const [, sign, hours = 0, minutes = 0, seconds = 0] = /([+-])(\d\d):?(\d\d)?:?(\d\d)?$/.exec(text) ?? [];

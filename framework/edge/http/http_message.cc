@@ -1,8 +1,13 @@
 #include "framework/edge/http/http_message.h"
 
-#include <algorithm>
+// gcc takes the copy of an empty boost::optional for a read of its value.
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wmaybe-uninitialized"
 #include <boost/beast/http/parser.hpp>
 #include <boost/beast/http/string_body.hpp>
+#pragma GCC diagnostic pop
+
+#include <algorithm>
 #include <utility>
 #include <vector>
 

@@ -69,8 +69,9 @@ void NodeHealth::AddTo(edge::HttpRegistry& pages) {
     return Health(fiber, request);
   });
   const Check own{"serializable_read", std::bind_front(&NodeHealth::ReadsItsState, this)};
-  AddChecks(pages, "/livez", {own});
-  AddChecks(pages, "/livez/" + own.name, {own});
+  const std::vector<Check> live_checks{own};
+  AddChecks(pages, "/livez", live_checks);
+  AddChecks(pages, "/livez/" + own.name, live_checks);
   pages.AddGet("/readyz", [this](Fiber& fiber, const edge::HttpRequest& request) {
     return Answer(fiber, request, ready_checks_);
   });

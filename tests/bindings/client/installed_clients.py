@@ -78,7 +78,7 @@ def node(tools, directory):
     output(directory, "npm", "install", "--offline", "--no-audit", packages(tools.build)[1])
     run_on_nodes(tools, directory, "node", "js", "node_client_test.mjs")
     modules = Path(tools.build, "npm-binding/node_modules")
-    output(directory, modules / ".bin/tsc", "--strict", "--noEmit", "--module", "node16", "--lib", "es2022", "--skipDefaultLibCheck",
+    output(directory, modules / ".bin/tsc", "--strict", "--noEmit", "--module", "nodenext", "--lib", "es2025", "--skipDefaultLibCheck",
            "--typeRoots", modules / "@types", shutil.copy(directory + "/manual.mjs", directory + "/typed.mts"))
 
 

@@ -2,7 +2,7 @@
 # Filters, updates and pipelines against npm's mingo: mingo_test.sh CORPUS_PROGRAM CACHE_DIRECTORY PIPELINE_PROGRAM
 # Exit status 77 (skipped) without node, or if mingo cannot be had.
 set -euo pipefail
-corpus=$1 cache=$2 pipelines=$3 version=7.2.6
+corpus=$1 cache=$2 pipelines=$3 version=7.2.8
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 command -v node >/dev/null || { echo "skipped: there is no node"; exit 77; }
 if [ ! -d "$cache/node_modules/mingo" ]; then

@@ -1,5 +1,5 @@
 // Uses every page of the console, and checks the effects with the command line. The tests share one page and run in order.
-/* global document, getComputedStyle, localStorage */
+/* global document, getComputedStyle */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";

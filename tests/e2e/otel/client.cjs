@@ -3,10 +3,10 @@ const assert = require("node:assert");
 const grpc = require("@grpc/grpc-js");
 const { ROOT_CONTEXT, trace } = require("@opentelemetry/api");
 const { W3CTraceContextPropagator } = require("@opentelemetry/core");
-const { BasicTracerProvider } = require("@opentelemetry/sdk-trace-base");
+const { TracerProvider } = require("@opentelemetry/sdk-trace");
 
 const [endpoint, method, request] = process.argv.slice(2);
-const span = new BasicTracerProvider().getTracer("test").startSpan("call");
+const span = new TracerProvider().getTracer("test").startSpan("call");
 const metadata = new grpc.Metadata();
 new W3CTraceContextPropagator().inject(trace.setSpan(ROOT_CONTEXT, span), metadata, { set: (to, key, value) => to.set(key, value) });
 const client = new grpc.Client(endpoint, grpc.credentials.createInsecure(), { "grpc.enable_http_proxy": 0 });

@@ -6,6 +6,4 @@ lockstep_test(typed_service_test
     callers_test.cc connection_test.cc event_waits_test.cc limits_test.cc receivers_test.cc
     request_generator_test.cc slot_upgrade_test.cc stored_schema_test.cc type_changes_test.cc
   DEPS lockstep_service lockstep_client lockstep_sim_scenario lockstep_sim_interpose typed_test_schema MUTANTS)
-# With gcc too, because clang-tidy takes gcc's options.
-target_compile_options(typed_test_schema PUBLIC --include=${PROJECT_SOURCE_DIR}/framework/wire/kj_comparisons.h)
 lockstep_test(manifest_file_test SOURCES manifest_file_test.cc DEPS lockstep_service lockstep_top_proto typed_test_schema)

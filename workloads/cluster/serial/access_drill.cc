@@ -57,7 +57,8 @@ void TryRequests(Stage stage, const ranges::Span& readable, const ranges::Span& 
 
   v1::CommitRequest commit;
   commit.set_transaction_id(stage.data.Begin().transaction_id());
-  const v1::Write& write = *commit.add_writes() = rig.random.Write(stage.data.keys());
+  const v1::Write write = rig.random.Write(stage.data.keys());
+  *commit.add_writes() = write;
   const ranges::Span written = write.op() == v1::Write::DELETE_RANGE
                                    ? ranges::Span{write.key(), write.value()}
                                    : system::OnlyKey(write.key());

@@ -12,18 +12,24 @@ jobs:
     container: debian:12
     steps:
       - name: Install git, so that the checkout has a history
-        run: apt-get update && apt-get install -y ca-certificates git
+        run: apt-get update && apt-get install -y bzip2 ca-certificates git
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0
-      - name: Install Lockstep
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - name: Install Lockstep, gcc and CMake
         env:
           PACKAGES: ${{ vars.LOCKSTEP_PACKAGES }}
         run: |
           : "${PACKAGES:?set the repository variable LOCKSTEP_PACKAGES}"
-          apt-get install -y cmake curl g++ libgtest-dev ninja-build
+          apt-get install -y curl libc6-dev libgtest-dev ninja-build
           curl -fsSL "$PACKAGES" -o /tmp/packages.tar && tar -xf /tmp/packages.tar -C /tmp
           apt-get install -y /tmp/liblockstep-dev_*.deb /tmp/liblockstep-docs1_*.deb
+          /usr/share/lockstep/toolchain.sh /opt/toolchain
+          echo /opt/toolchain/bin >>"$GITHUB_PATH"
       - name: Build, and run the fixed seeds
         run: cmake -B build -G Ninja && cmake --build build && ctest --test-dir build --output-on-failure
       - name: Check that this build can take over the data of the one before
