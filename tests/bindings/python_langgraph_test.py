@@ -35,7 +35,7 @@ from langgraph.types import Command, Send, interrupt
 
 import lockstep_docs
 from graph_shapes import shapes, single
-from lockstep_docs import LockstepWarning, Store
+from lockstep_docs import LockstepError, LockstepWarning, Store
 from lockstep_docs.langgraph import LockstepSaver, LockstepStore
 from python_agents_test import topics, wider
 from python_test import StoreCase
@@ -587,6 +587,39 @@ class Saver(StoreCase):
         graph = StateGraph(MessagesState).add_node(expire).add_edge(START, "expire").compile(saver)
         graph.invoke({"messages": ["two"]}, thread("t"), durability="exit")
         self.assertEqual(said(saver), ["one", "two"])
+
+    def test_a_read_of_an_older_checkpoint_hides_no_fork(self):
+        saver = LockstepSaver(self.store)
+        say(saver, "first")
+        first = chat_on(saver).get_state(thread("t")).config
+
+        def meanwhile(_):
+            in_another_thread(lambda: say(saver, "fast"), lambda: chat_on(saver).get_state(first))
+        graph = StateGraph(MessagesState).add_node(meanwhile).add_edge(START, "meanwhile").compile(saver)
+        graph.invoke({"messages": ["slow"]}, thread("t"), durability="exit")
+        self.assertEqual([said(saver, fork) for fork in saver.forks(thread("t"))], [["first", "fast"]])
+
+    def test_a_subgraph_that_saves_only_when_it_waits_shares_the_history_of_its_caller(self):
+        inner = StateGraph(MessagesState).add_node("ask", lambda _: {"messages": [interrupt("?")]}).add_edge(START, "ask").compile()
+        graph = StateGraph(MessagesState).add_node("inner", inner).add_edge(START, "inner").compile(LockstepSaver(self.store))
+        for _ in range(40):
+            graph.invoke({"messages": [os.urandom(2000).hex()]}, thread("t"), durability="exit")
+            graph.invoke(Command(resume="yes"), thread("t"), durability="exit")
+        self.assertEqual(len(graph.get_state(thread("t")).values["messages"]), 80)
+        self.assertLess(stored_bytes(self.store), 6 * 40 * 4000)
+
+    def test_a_delta_channel_is_refused_where_it_would_lose_its_beginning(self):
+        saver = LockstepSaver(self.store)
+        say(saver, "one")
+        latest = saver.get_tuple(thread("t"))
+        metadata = {**latest.metadata, "counters_since_delta_snapshot": {"messages": [1, 1]}}
+        saver.put(latest.parent_config, latest.checkpoint, metadata, {})
+        self.store.checkpoints.delete_many({"kind": "checkpoint", "position": latest.parent_config["configurable"]["checkpoint_id"]})
+        with self.assertRaisesRegex(LockstepError, "E_INCOMPLETE"):
+            saver.get_tuple(thread("t"))
+        self.store.command({"setPolicy": "brief", "policy": {"expire_after_ms": 60_000}})
+        with self.assertRaisesRegex(ValueError, "expiry policy"):
+            LockstepSaver(self.store, "brief").put(thread("t"), latest.checkpoint, metadata, {})
 
     def test_an_update_in_place_of_a_waiting_node_is_no_fork(self):
         saver = LockstepSaver(self.store)

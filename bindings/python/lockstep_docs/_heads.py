@@ -48,7 +48,8 @@ class Heads:
         self._lock = threading.Lock()  # parallel tasks update one head
         self._heads: dict[tuple[str, str], _Head] = {}  # by thread and namespace
         # By thread, namespace and id: the latest checkpoint when this one was read or put. To continue another one is time travel.
-        self._latest_then: dict[tuple[str, str, str | None], str | None] = {}
+        # The last part of a key is `in_run`: a look at an older checkpoint must not turn a running turn into time travel.
+        self._latest_then: dict[tuple[str, str, str | None, bool], str | None] = {}
 
     def outline(self, thread: str, ns: str) -> list[Document]:
         """The checkpoints of a subgraph, or for "" those of the whole thread. The newest comes first."""
@@ -132,17 +133,19 @@ class Heads:
         if head and outermost:
             self._take(thread, "", outermost, head.id)
 
-    def _take(self, thread: str, ns: str, id: str | None, latest: str | None) -> None:
+    def _take(self, thread: str, ns: str, id: str | None, latest: str | None, affects_runs: bool = True) -> None:
         with self._lock:
-            if len(self._latest_then) >= _REMEMBERED_MAX:
-                self._latest_then = dict(list(self._latest_then.items())[_REMEMBERED_MAX // 2:])
-            self._latest_then[thread, ns, id] = latest
+            if len(self._latest_then) >= 2 * _REMEMBERED_MAX:
+                self._latest_then = dict(list(self._latest_then.items())[_REMEMBERED_MAX:])
+            self._latest_then[thread, ns, id, False] = latest
+            if affects_runs:
+                self._latest_then[thread, ns, id, True] = latest
 
-    def read(self, thread: str, ns: str, id: str | None) -> Document | None:
+    def read(self, thread: str, ns: str, id: str | None, in_run: bool) -> Document | None:
         """The checkpoint with this id, or else the latest."""
         head = self._head(thread, ns, by_id=bool(id))
         latest = head.id if head else None
-        self._take(thread, ns, id or latest, latest)
+        self._take(thread, ns, id or latest, latest, in_run or not id or id == latest)
         if latest and not ns:
             self._answers.read(thread, latest)
         if not id and head and head.forks:
@@ -150,22 +153,22 @@ class Heads:
             warn(f"the thread {thread!r} has forked: its current state lacks turns or answers up to the checkpoint "
                  f"{', '.join(head.forks)}; see LockstepSaver.forks")
         record = self._records.get(thread, digest("checkpoint", ns, id or latest))
-        return record if record or id or not head else self.read(thread, ns, None)  # it was pruned just now
+        return record if record or id or not head else self.read(thread, ns, None, in_run)  # it was pruned just now
 
     def replays(self, thread: str, ns: str, id: str | None) -> None:
         """A subgraph that is replayed finds its checkpoint by listing, and starts anew if there is none."""
         head = self._head(thread, ns)
         self._take(thread, ns, id, head.id if head else None)
 
-    def is_after_latest(self, thread: str, ns: str, parent: str | None) -> bool:
-        return self._latest_then.get((thread, ns, parent), "") == parent
+    def is_after_latest(self, thread: str, ns: str, parent: str | None, in_run: bool) -> bool:
+        return self._latest_then.get((thread, ns, parent, in_run), "") == parent
 
-    def left_by(self, thread: str, ns: str, parent: str | None, is_copy: bool) -> str | None:
+    def left_by(self, thread: str, ns: str, parent: str | None, is_copy: bool, in_run: bool) -> str | None:
         """The latest checkpoint when a time travel to `parent` began. The run knows of no later one.
 
         A copy gets the parent of the checkpoint that was read, so what is remembered for that parent is from an earlier run.
         """
-        latest = self._latest_then.get((thread, ns, parent), parent)
+        latest = self._latest_then.get((thread, ns, parent, in_run), parent)
         if latest != parent and not is_copy:
             return latest
         head = self._heads.get((thread, ns)) or self._head(thread, ns)

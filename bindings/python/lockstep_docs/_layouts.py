@@ -8,11 +8,12 @@ A synced thread waits while it has a checkpoint of an older package, whose devic
 from contextlib import suppress
 
 from ._blocks import ANCHOR
-from ._pieces import common_range
+from ._pieces import Pieces, common_range
 from ._records import Pruned, Records
 from .errors import LockstepError
 
 _COMPARED_BYTES_MIN = 4096
+_CALLER_BYTES_MIN = 16384
 _RECENT_WRITES = 32
 _SAMPLES = 8
 _SAMPLE_BYTES = 64
@@ -30,6 +31,20 @@ def repeats_base(base: bytes, data: bytes) -> bool:
     start, end, shift = common_range(base, data)
     left, added = base[:start] + base[end:], data[:start + shift] + data[end + shift:]
     return min(len(left), len(added)) >= _COMPARED_BYTES_MIN and _has_half(left, added)
+
+
+def repeats_caller(records: Records, pieces: Pieces, thread: str, values: list[bytes]) -> bool:
+    """Whether a value of a subgraph's first checkpoint is largely one of the outermost graph, with which layout 2 cannot share it."""
+    large = [data for data in values if len(data) >= _CALLER_BYTES_MIN]
+    query = {"thread": thread, "kind": "checkpoint", "ns": ""}
+    caller = records.collection.find_one(query, ["key", "channels"], sort={"position": -1}) if large else None
+    if not caller:
+        return False
+    for entry in caller.get("channels", ()):
+        with suppress(Pruned, LockstepError):
+            if "size" in entry and any(_has_half(pieces.cached(thread, caller["key"], entry).data, data) for data in large):
+                return True
+    return False
 
 
 def _repeats_writes(records: Records, thread: str, ns: str, data: bytes) -> bool:

@@ -687,6 +687,55 @@ test("a session behaves as MemorySession does", async (t) => {
   assert.deepEqual([await session().popItem(), await store.collection("agent_sessions").countDocuments()], [undefined, 1]);
 });
 
+const oneNode = (state, node, options) => new lg.StateGraph(state).addNode("node", node).addEdge(lg.START, "node").compile(options);
+const DELTA_STATE = new lg.StateSchema({ messages: lg.MessagesDeltaValue });
+
+test("a read of an older checkpoint hides no fork", async (t) => {
+  const saver = new LockstepSaver(await fresh(t));
+  for (const [thread_id, state] of Object.entries({ plain: lg.MessagesAnnotation, delta: DELTA_STATE })) {
+    const [began, gate, config] = [Promise.withResolvers(), Promise.withResolvers(), { configurable: { thread_id } }];
+    const graph = oneNode(state, async ({ messages }) => {
+      if (messages.at(-1).content !== "slow") return {};
+      began.resolve();
+      return gate.promise;
+    }, { checkpointer: saver });
+    const say = (text) => graph.invoke({ messages: [said(text)] }, { ...config, durability: "exit" });
+    await say("first");
+    const first = await graph.getState({ configurable: Object.freeze({ thread_id }), durability: "exit" });
+    const slow = say("slow");
+    await began.promise;
+    await say("fast");
+    await graph.getState(first.config);
+    gate.resolve({});
+    await slow;
+    assert.equal((await saver.forks(config)).length, 1);
+  }
+});
+
+test("a delta channel is refused where it would lose its beginning", async (t) => {
+  const [store, config] = [await fresh(t), { configurable: { thread_id: "t" } }];
+  const graph = oneNode(DELTA_STATE, () => ({}), { checkpointer: new LockstepSaver(store) });
+  for (const text of ["one", "two"]) await graph.invoke({ messages: [said(text)] }, config);
+  await store.collection("checkpoints").deleteMany({ kind: "checkpoint", parent: null });
+  await assert.rejects(graph.getState(config), { code: "E_INCOMPLETE" });
+  await store.command({ setPolicy: "brief", policy: { expire_after_ms: 60_000 } });
+  const brief = oneNode(DELTA_STATE, () => ({}), { checkpointer: new LockstepSaver(store, { collection: "brief" }) });
+  await assert.rejects(brief.invoke({ messages: [said("one")] }, config), /expiry policy/);
+});
+
+test("a subgraph that saves only when it waits shares the history of its caller", async (t) => {
+  const [store, config] = [await fresh(t), { configurable: { thread_id: "t" }, durability: "exit" }];
+  const inner = oneNode(lg.MessagesAnnotation, () => ({ messages: [said(lg.interrupt("?"))] }));
+  const graph = oneNode(lg.MessagesAnnotation, inner, { checkpointer: new LockstepSaver(store) });
+  for (let turn = 0; turn < 10; turn++) {
+    await graph.invoke({ messages: [said(randomBytes(2000).toString("hex"))] }, config);
+    await graph.invoke(new lg.Command({ resume: "yes" }), config);
+  }
+  assert.equal((await graph.getState(config)).values.messages.length, 20);
+  const latest = await store.collection("checkpoints").findOne({ kind: "checkpoint", ns: { $gt: "" } }, { sort: { position: -1 } });
+  assert(latest.entries.some((entry) => entry.extents));
+});
+
 test("concurrent compactions and replacements duplicate nothing in a session", async (t) => {
   const stores = [await fresh(t), await fresh(t)];
   const exchange = async () => {

@@ -32,7 +32,10 @@ const scopeOf = (thread: string, ns: string): Document => ({ thread, kind: "chec
 export class Heads {
   /** By thread and namespace. */
   private readonly heads = new Map<string, Head>();
-  /** By thread, namespace and id: the latest checkpoint when this one was read or put. To continue another one is time travel. */
+  /**
+   * By thread, namespace, id and `inRun`: the latest checkpoint when this one was read or put. To continue another one is time travel.
+   * Runs have entries of their own, so that a look at an older checkpoint does not turn a running turn into time travel.
+   */
   private latestThen = new Map<string, string | null>();
 
   constructor(
@@ -117,16 +120,17 @@ export class Heads {
     if (head && outermost) this.take(thread, "", outermost, head.id);
   }
 
-  private take(thread: string, ns: string, id: string | null, latest: string | null): void {
-    if (this.latestThen.size >= REMEMBERED_MAX) this.latestThen = new Map([...this.latestThen].slice(REMEMBERED_MAX / 2));
-    this.latestThen.set(digest(thread, ns, id), latest);
+  private take(thread: string, ns: string, id: string | null, latest: string | null, affectsRuns = true): void {
+    if (this.latestThen.size >= 2 * REMEMBERED_MAX) this.latestThen = new Map([...this.latestThen].slice(REMEMBERED_MAX));
+    this.latestThen.set(digest(thread, ns, id, false), latest);
+    if (affectsRuns) this.latestThen.set(digest(thread, ns, id, true), latest);
   }
 
   /** The checkpoint with this id, or else the latest. */
-  async read(thread: string, ns: string, id: string | null): Promise<Document | null> {
+  async read(thread: string, ns: string, id: string | null, inRun: boolean): Promise<Document | null> {
     const head = await this.head(thread, ns, Boolean(id));
     const latest = head?.id ?? null;
-    this.take(thread, ns, id ?? latest, latest);
+    this.take(thread, ns, id ?? latest, latest, inRun || !id || id === latest);
     if (latest && !ns) await this.answers.read(thread, latest);
     if (!id && head?.forks.length) {
       const ids = head.forks.splice(0).join(", ");
@@ -134,7 +138,7 @@ export class Heads {
       process.emitWarning(message, "LockstepWarning");
     }
     const record = await this.records.get(thread, digest("checkpoint", ns, id ?? latest));
-    return record || id || !head ? record : this.read(thread, ns, null); // it was pruned just now
+    return record || id || !head ? record : this.read(thread, ns, null, inRun); // it was pruned just now
   }
 
   /** A subgraph that is replayed finds its checkpoint by listing, and starts anew if there is none. */
@@ -142,16 +146,16 @@ export class Heads {
     this.take(thread, ns, id, (await this.head(thread, ns))?.id ?? null);
   }
 
-  isAfterLatest(thread: string, ns: string, parent: string | null): boolean {
-    return this.latestThen.get(digest(thread, ns, parent)) === parent;
+  isAfterLatest(thread: string, ns: string, parent: string | null, inRun: boolean): boolean {
+    return this.latestThen.get(digest(thread, ns, parent, inRun)) === parent;
   }
 
   /**
    * The latest checkpoint when a time travel to `parent` began. The run knows of no later one.
    * A copy gets the parent of the checkpoint that was read, so what is remembered for that parent is from an earlier run.
    */
-  async leftBy(thread: string, ns: string, parent: string | null, isCopy: boolean): Promise<string | null> {
-    const latest = this.latestThen.get(digest(thread, ns, parent));
+  async leftBy(thread: string, ns: string, parent: string | null, isCopy: boolean, inRun: boolean): Promise<string | null> {
+    const latest = this.latestThen.get(digest(thread, ns, parent, inRun));
     if (latest !== undefined && latest !== parent && !isCopy) return latest;
     return (this.heads.get(digest(thread, ns)) ?? (await this.head(thread, ns)))?.id ?? null;
   }

@@ -1,9 +1,10 @@
 // Chooses the layout of a thread's checkpoints. python/lockstep_docs/_layouts.py does the same, and says why.
 import { ANCHOR_CHANNELS } from "../blocks.js";
-import { commonRange } from "../pieces.js";
+import { commonRange, type Pieces } from "../pieces.js";
 import { ignoreUnreadable, type Records } from "../records.js";
 
 const COMPARED_BYTES_MIN = 4096;
+const CALLER_BYTES_MIN = 16384;
 const RECENT_WRITES = 32;
 const SAMPLES = 8;
 const SAMPLE_BYTES = 64;
@@ -20,6 +21,17 @@ export function repeatsBase(base: Buffer, data: Uint8Array): boolean {
   const left = Buffer.concat([base.subarray(0, start), base.subarray(end)]);
   const added = Buffer.concat([data.subarray(0, start + shift), data.subarray(end + shift)]);
   return Math.min(left.length, added.length) >= COMPARED_BYTES_MIN && hasHalf(left, added);
+}
+
+/** Whether a value of a subgraph's first checkpoint is largely one of the outermost graph, with which layout 2 cannot share it. */
+export async function repeatsCaller(records: Records, pieces: Pieces, thread: string, values: Uint8Array[]): Promise<boolean> {
+  const large = values.filter((data) => data.length >= CALLER_BYTES_MIN);
+  const [caller] = large.length ? await records.newest({ thread, kind: "checkpoint", ns: "" }, 1, { key: 1, channels: 1 }) : [];
+  for (const entry of caller?.channels ?? []) {
+    const earlier = entry.size && (await pieces.cached(thread, caller.key, entry).catch(ignoreUnreadable));
+    if (earlier && large.some((data) => hasHalf(earlier.data, data))) return true;
+  }
+  return false;
 }
 
 /** Whether two recent writes each have half of the data. */

@@ -14,7 +14,7 @@ import type { Store } from "../store.js";
 import { Answers } from "./answers.js";
 import { callerOf, isShared, writerOf } from "./forks.js";
 import { Heads } from "./heads.js";
-import { layoutOf, repeatsBase } from "./layouts.js";
+import { layoutOf, repeatsBase, repeatsCaller } from "./layouts.js";
 
 type Config = graph.CheckpointTuple["config"];
 
@@ -64,6 +64,12 @@ function placeOf({ configurable: given = {} }: Config): { thread: string; ns: st
   return { thread: idOf("thread_id", given.thread_id), ns: idOf("checkpoint_ns", given.checkpoint_ns ?? ""), id };
 }
 
+/** Whether a running graph passed this config, and not getState or updateState. A run has its own copy of the caller's config. */
+const isOfRun = (config: Config): boolean => "interrupt" in config;
+
+/** A delta channel has no value in such a checkpoint. LangGraph rebuilds it from the writes of the ancestors. */
+const needsAncestors = (metadata?: Document): boolean => Object.keys(metadata?.counters_since_delta_snapshot ?? {}).length > 0;
+
 function configOf(thread_id: string, checkpoint_ns: string, checkpoint_id: string): Config {
   return { configurable: { thread_id, checkpoint_ns, checkpoint_id } };
 }
@@ -109,14 +115,16 @@ export class LockstepSaver extends BaseCheckpointSaver {
     const position = checkpoint.id;
     const key = digest("checkpoint", ns, position);
     const put: Put = { thread, ns, parent, checkpoint, newVersions, records: [], large: [], layout: this.layout ?? this.layoutAfter(thread, ns, parent) };
-    const isAfterLatest = this.heads.isAfterLatest(thread, ns, parent);
+    const inRun = isOfRun(config);
+    const isAfterLatest = this.heads.isAfterLatest(thread, ns, parent, inRun);
     // Serializing starts before the first await, because the next step may already be running.
-    const [state, about, values, layout] = await Promise.all([
+    const [state, about, values] = await Promise.all([
       this.dump(thread, key, { ...checkpoint, channel_values: {} }),
       this.dump(thread, key, metadata),
       this.layout === 1 ? this.wholeValues(put) : this.channels(put),
-      put.layout,
     ]);
+    const layout = await put.layout;
+    if (needsAncestors(metadata)) await this.refuseExpiry();
     // The first checkpoint of a subgraph builds on that of the outermost graph.
     const outermost = metadata?.parents?.[""];
     const after = (ns && config.configurable?.[BEGUN_AT]) || (parent ? digest("checkpoint", ns, parent) : outermost && digest("checkpoint", "", outermost));
@@ -134,12 +142,12 @@ export class LockstepSaver extends BaseCheckpointSaver {
     if (order !== position) Object.assign(record, layout === 3 ? { position: order, id: position } : { order });
     const isCopy = metadata?.source === "fork"; // LangGraph's name for a deliberate branch
     if (isAfterLatest && !isCopy) record.afterLatest = true;
-    else if (continues) record.left = await this.heads.leftBy(thread, ns, parent, isCopy);
+    else if (continues) record.left = await this.heads.leftBy(thread, ns, parent, isCopy, inRun);
     if (isShared(ns) && metadata?.source !== "update") record.caller = callerOf(outermost, config.configurable?.__pregel_task_id);
     if (!ns) this.answers.stamp(record, metadata?.source === "loop" && !(await this.isNewTurn(put, metadata.step)));
     const answers: Document[] = [];
     if (parent && outermost && this.resumable.has(digest(thread, ns, parent)) && metadata.source !== "input") {
-      const isNew = this.heads.isAfterLatest(thread, "", outermost) && !(await this.records.get(thread, key));
+      const isNew = this.heads.isAfterLatest(thread, "", outermost, inRun) && !(await this.records.get(thread, key));
       if (isNew) answers.push(this.answers.record(thread, outermost, ns, parent, position));
     }
     const isWritten = await this.writeAfter(thread, after, put.large, [...put.records, record], answers);
@@ -168,8 +176,9 @@ export class LockstepSaver extends BaseCheckpointSaver {
   private async newAnswers(config: Config, task: string, writes: Map<number, graph.PendingWrite>): Promise<Document[]> {
     const { thread, ns, id } = placeOf(config);
     const outermost = ns ? config.configurable?.checkpoint_map?.[""] : id;
+    const inRun = isOfRun(config);
     // Time travel answers again on purpose.
-    if (!(id && outermost && this.heads.isAfterLatest(thread, ns, id) && this.heads.isAfterLatest(thread, "", outermost))) return [];
+    if (!(id && outermost && this.heads.isAfterLatest(thread, ns, id, inRun) && this.heads.isAfterLatest(thread, "", outermost, inRun))) return [];
     if (task === NO_TASK) {
       // A Command's update and goto also stay pending while the step waits.
       const update = [...writes].flatMap(([index, write]) => (index >= 0 ? [write] : []));
@@ -182,6 +191,13 @@ export class LockstepSaver extends BaseCheckpointSaver {
     // Answers that are given by id are first written with the interrupt's id, which has no dash, as their task.
     if (!task.includes("-") || !Array.isArray(given) || !given.length) return [];
     return this.answers.create(thread, outermost, ns, id, [task, given.length], given.at(-1));
+  }
+
+  private async refuseExpiry(): Promise<void> {
+    await this.maintain();
+    if (!this.hasExpiry) return;
+    throw new TypeError("a DeltaChannel is rebuilt from older checkpoints, which this collection's expiry policy would delete; "
+      + "use an ordinary channel, or a collection without that policy");
   }
 
   private async layoutAfter(thread: string, ns: string, parent: string | null): Promise<number> {
@@ -241,16 +257,22 @@ export class LockstepSaver extends BaseCheckpointSaver {
   }
 
   /** An entry for each channel. They build on the entries and pieces of the parent. */
-  private async channels({ thread, ns, parent, checkpoint, newVersions, records, large, layout: chosen }: Put): Promise<Document[]> {
+  private async channels(put: Put): Promise<Document[]> {
+    const { thread, ns, parent, checkpoint, newVersions, records, large } = put;
     const parentKey = digest("checkpoint", ns, parent);
     const values = Object.entries(checkpoint.channel_values);
     const isNew = (name: string) => !newVersions || Object.hasOwn(newVersions, name);
-    const [layout, parentRecord, ...changed] = await Promise.all([
-      chosen,
+    const [chosen, parentRecord, ...changed] = await Promise.all([
+      put.layout,
       // With an expiry, an older record would expire before this checkpoint does.
       this.maintain().then(() => (this.hasExpiry ? null : this.records.get(thread, parentKey))),
       ...values.map(([name, value]) => (isNew(name) ? this.serde.dumpsTyped(value) : undefined)),
     ]);
+    const beginsSubgraph = chosen === 2 && !this.layout && ns && !parentRecord && !this.hasExpiry;
+    if (beginsSubgraph && (await repeatsCaller(this.records, this.pieces, thread, changed.flatMap((one) => (one ? [one[1]] : []))))) {
+      put.layout = layoutOf(this.records, thread, ns, undefined, true);
+    }
+    const layout = await put.layout;
     const earlier = new Map<string, Document>(parentRecord?.[layout === 2 ? "channels" : "entries"]?.map((entry: Document) => [entry.name, entry]));
     const entries = await Promise.all(values.map(async ([name, value], at) => {
       const [entry, version] = [earlier.get(name), digest(checkpoint.channel_versions[name] ?? checkpoint.id).slice(0, 16)];
@@ -298,15 +320,24 @@ export class LockstepSaver extends BaseCheckpointSaver {
   async getTuple(config: Config): Promise<graph.CheckpointTuple | undefined> {
     if (config.configurable?.thread_id === undefined) return undefined;
     const { thread, ns, id } = placeOf(config);
-    const record = await this.heads.read(thread, ns, id);
+    const record = await this.heads.read(thread, ns, id, isOfRun(config));
     await this.beginRun(thread, ns); // every run begins with this call
     if (record) this.dropped.delete(digest(thread, record.key)); // a copy may have brought it back
-    if (!ns && (config as Document).durability === "exit") config.configurable[BEGUN_AT] = record?.key;
+    if (!ns && isOfRun(config) && (config as Document).durability === "exit") config.configurable[BEGUN_AT] = record?.key;
     if (!record) return undefined;
     if (this.resumable.size >= THREADS_MAX) this.resumable.clear();
     if (ns) this.resumable.add(digest(thread, ns, record.id ?? record.position));
     const tuple = await this.tupleOf(record).catch(ignorePruned);
+    // LangGraph would stop at the gap, and take the channel's newest items for all.
+    if (needsAncestors(tuple?.metadata) && record.parent && !(await this.records.get(thread, digest("checkpoint", ns, record.parent)))) {
+      throw incomplete(thread);
+    }
     return tuple || id ? tuple : (await this.list(configOf(thread, ns, "")).next()).value;
+  }
+
+  /** LangGraph passes the run's config, with which the reads of this walk would count as the start of a time travel. */
+  override getDeltaChannelHistory({ config, channels }: { config: Config; channels: string[] }): Promise<Record<string, graph.DeltaChannelHistory>> {
+    return super.getDeltaChannelHistory({ config: { configurable: config.configurable }, channels });
   }
 
   async *list(config: Config, { before, filter = {}, limit = Infinity }: graph.CheckpointListOptions = {}): AsyncGenerator<graph.CheckpointTuple> {

@@ -22,7 +22,7 @@ from .._blocks import ANCHOR_CHANNELS, Blocks
 from .._connection import Document
 from .._forks import caller_of, forks_among, is_shared, writer_of
 from .._heads import Heads
-from .._layouts import layout_of, repeats_base
+from .._layouts import layout_of, repeats_base, repeats_caller
 from .._order import id_of
 from .._pieces import Pieces, pieces_of, with_bases
 from .._records import Pruned, Records, ThreadDeleted, blocking, digest, incomplete
@@ -59,6 +59,16 @@ def _place(config: RunnableConfig) -> tuple[str, str, str | None]:
     if given.get("thread_id") is None:
         raise ValueError('the config has no thread; pass {"configurable": {"thread_id": ...}}')
     return str(given["thread_id"]), given.get("checkpoint_ns") or "", given.get("checkpoint_id")
+
+
+def _is_of_run(config: RunnableConfig) -> bool:
+    """Whether a running graph passed this config, and not get_state or update_state."""
+    return "__pregel_runtime" in config["configurable"]
+
+
+def _needs_ancestors(metadata: Any) -> bool:
+    """A delta channel has no value in such a checkpoint. LangGraph rebuilds it from the writes of the ancestors."""
+    return bool(metadata.get("counters_since_delta_snapshot"))
 
 
 def _saves_at_exit(config: RunnableConfig) -> bool:
@@ -209,11 +219,15 @@ class LockstepSaver(BaseCheckpointSaver[str]):
             self._maintain_at = time.monotonic() + _MAINTENANCE_SECONDS
             self._has_expiry = self._records.has_expiry()
             self._releases.collect()
+        if self._has_expiry and _needs_ancestors(metadata):
+            raise ValueError("a DeltaChannel is rebuilt from older checkpoints, which this collection's expiry policy would delete; "
+                             "use an ordinary channel, or a collection without that policy")
         records: List[Document] = []
         id, earlier = checkpoint["id"], self._records.get(thread, digest("checkpoint", ns, parent)) or {}
         if ns and metadata.get("source") == "update":
             self._heads.refresh(thread, outermost)
-        is_after_latest = self._heads.is_after_latest(thread, ns, parent)
+        in_run = _is_of_run(config)
+        is_after_latest = self._heads.is_after_latest(thread, ns, parent, in_run)
         continues = bool(earlier or (is_after_latest if parent else metadata.get("parents")))
         order = self._heads.next_order(thread, ns, id, continues)
         state, about = self._dump(thread, key, {**checkpoint, "channel_values": {}}), self._dump(thread, key, metadata)
@@ -221,6 +235,10 @@ class LockstepSaver(BaseCheckpointSaver[str]):
                             "run": str(metadata["run_id"]) if metadata.get("run_id") else None, "metadata": about, "reads": 3}
         repeats = any("repeats" in entry for entry in earlier.get("channels", ()))
         layout = self._layout or (3 if earlier.get("body") else layout_of(self._records, thread, ns, repeats=repeats))
+        if layout == 2 and not self._layout and ns and not earlier and not self._has_expiry:
+            values = [self._serialize(value)[1] for value in checkpoint["channel_values"].values()]
+            if repeats_caller(self._records, self._pieces, thread, values):
+                layout = layout_of(self._records, thread, ns, repeats=True)
         if layout == 1:
             record.update(values=self._whole_values(thread, ns, checkpoint, new_versions, records), payload=state)
         else:
@@ -238,7 +256,7 @@ class LockstepSaver(BaseCheckpointSaver[str]):
             if parent and not earlier:  # another turn has pruned what would show the fork
                 record["writer"] = key
         elif continues:
-            record["left"] = self._heads.left_by(thread, ns, parent, is_copy)
+            record["left"] = self._heads.left_by(thread, ns, parent, is_copy, in_run)
         if is_shared(ns) and metadata.get("source") != "update":
             record["caller"] = caller_of(outermost, config["configurable"].get("__pregel_task_id"))
         if not ns:
@@ -248,7 +266,7 @@ class LockstepSaver(BaseCheckpointSaver[str]):
             self._answers.stamp(record, metadata.get("source") == "loop" and not is_new_turn)
         answers = []
         if parent and (thread, ns, parent) in self._resumable and metadata.get("source") != "input":
-            if outermost and self._heads.is_after_latest(thread, "", outermost) and not self._records.has(thread, key):
+            if outermost and self._heads.is_after_latest(thread, "", outermost, in_run) and not self._records.has(thread, key):
                 answers.append(self._answers.record(thread, outermost, ns, parent, id))
         large = [entry for entry in record.get("entries", ()) if len(entry.get("data", b"")) > _inline_bytes(checkpoint)]
         if not self._write_after(thread, after, large, [*records, record], answers) or needed & self._dropped:
@@ -269,7 +287,9 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         thread, ns, id = _place(config)
         addressed = config["configurable"].get("checkpoint_map") or {}
         outermost = addressed.get("") if ns else id
-        if not (id and outermost and self._heads.is_after_latest(thread, ns, id) and self._heads.is_after_latest(thread, "", outermost)):
+        in_run = _is_of_run(config)
+        if not (id and outermost and self._heads.is_after_latest(thread, ns, id, in_run)
+                and self._heads.is_after_latest(thread, "", outermost, in_run)):
             return []  # time travel answers again on purpose
         if task == _NO_TASK:  # a Command's update and goto also stay pending while the step waits
             update = [list(write) for index, write in writes.items() if index >= 0]
@@ -343,7 +363,7 @@ class LockstepSaver(BaseCheckpointSaver[str]):
     def get_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
         thread, ns, id = _place(config)
         self._begin_run(thread, ns)  # every run begins with this call
-        record = self._heads.read(thread, ns, id)
+        record = self._heads.read(thread, ns, id, _is_of_run(config))
         if record:
             self._dropped.discard((thread, record["key"]))  # a copy may have brought it back
         if not ns and _saves_at_exit(config):
@@ -353,9 +373,13 @@ class LockstepSaver(BaseCheckpointSaver[str]):
                 self._resumable.clear()
             self._resumable.add((thread, ns, id_of(record)))
         try:
-            return self._tuple(record) if record else None
+            found = self._tuple(record) if record else None
         except Pruned:
             return None if id else next(self.list(_config(thread, ns, "")), None)
+        parent = record and record["parent"]
+        if found and parent and _needs_ancestors(found.metadata) and not self._records.has(thread, digest("checkpoint", ns, parent)):
+            raise incomplete(thread)  # LangGraph would stop at the gap, and take the channel's newest items for all
+        return found
 
     def forks(self, config: RunnableConfig) -> List[RunnableConfig]:
         """The branches that lost because two runs continued the thread at once, the newest first. Pass one to graph.get_state.
@@ -481,7 +505,7 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         lost = self._lost_answers(thread)
         answered = [one for outline in outlines for one in outline if not one["ns"] and one["id"] in lost]
         kept = {record["key"] for record in forks + answered + [outline[0] for outline in outlines]}
-        if any(self._metadata(self._records.require(thread, key)).get("counters_since_delta_snapshot") for key in kept):
+        if any(_needs_ancestors(self._metadata(self._records.require(thread, key))) for key in kept):
             raise ValueError(f"cannot prune the thread {thread!r}: its DeltaChannel is rebuilt from older checkpoints")
         for record in (one for outline in outlines for one in outline if one["key"] in kept and one["order"] != one["position"]):
             # Its order may follow from the checkpoints that go.
