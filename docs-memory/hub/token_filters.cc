@@ -84,9 +84,9 @@ absl::StatusOr<bool> TokenFilters::AllowsPurge(Fiber& fiber, const machine::Stor
     stores.insert(StoreOf(version.head.rev.node));
   }
   RETURN_IF_ERROR(row->status());
-  // A restored hub may have lost every version. The id is then free for this token anyway.
+  // A restored hub may have lost every version, so it trusts the decision of the lost one.
   return has_own_version || stores == std::set{StoreOf(purge.head.rev.node)} ||
-         IsPurgeAfterRestore(purge);
+         RepeatsErasure(purge);
 }
 
 void TokenFilters::HideOthers(PullAnswer& answer) const {

@@ -10,6 +10,7 @@
 #include "docs-memory/store/mutants.h"
 #include "docs-memory/store/pick.h"
 #include "docs-memory/store/retention.h"
+#include "docs-memory/store/sync_state.h"
 #include "docs-memory/store/synced_purge.h"
 #include "docs-memory/store/write_checks.h"
 #include "framework/base/status_macros.h"
@@ -245,9 +246,13 @@ absl::Status DocumentWriter::Purge(Fiber& fiber, const Operation& operation, Wri
   // A trim removes the last row of a deleted document, but leaves its versions in the files.
   if (!row && work_.state().history_from == 1 && !is_synced) return absl::OkStatus();
   ASSIGN_OR_RETURN(const Record record, row ? DecodeRecord(*row) : Record());
-  // The tombstone of a queued purge does not show that there ever was a document.
+  // The tombstone of a purge, queued or done, does not show that there ever was a document.
   ASSIGN_OR_RETURN(const Revision queued,
                    ReadLastQueuedPurge(fiber, work_.rows(), info->id, KeyOf(*id)));
+  ASSIGN_OR_RETURN(const auto erased,
+                   work_.rows().Get(fiber, Column::kHistory, ErasedKey(info->id, KeyOf(*id))));
+  std::string rev;
+  record.meta.rev.AppendTo(rev);
   Mutation purge;
   purge.op = MutationOp::kPurge;
   purge.collection = info->id;
@@ -260,7 +265,7 @@ absl::Status DocumentWriter::Purge(Fiber& fiber, const Operation& operation, Wri
     RETURN_IF_ERROR(work_.Apply(fiber, std::move(remove)));
   }
   RETURN_IF_ERROR(work_.Apply(fiber, std::move(purge), result));
-  if (row && record.meta.rev != queued) ++result.deleted;
+  if (row && record.meta.rev != queued && erased != rev) ++result.deleted;
   return absl::OkStatus();
 }
 

@@ -28,11 +28,15 @@ inline Revision MarkOfErasure(const Revision& erased) {
 
 // Stores of 0.5.0 upload a purge's tombstone without kPurgeMark. The hub's own erasures, of node 0,
 // are for the administrator to repeat.
-inline bool IsPurgeAfterRestore(const Edit& edit) {
+inline bool RepeatsErasure(const Edit& edit) {
   return edit.head.deleted && edit.head.rev.node != 0 &&
-         std::ranges::any_of(edit.resolves, [&](const Revision& rev) {
-           return rev == kRepeatMark || rev == MarkOfErasure(edit.head.rev);
-         });
+         std::ranges::count(edit.resolves, MarkOfErasure(edit.head.rev)) > 0;
+}
+
+// Also of a purge that was still queued, which no hub may ever have allowed.
+inline bool IsPurgeAfterRestore(const Edit& edit) {
+  return RepeatsErasure(edit) || (edit.head.deleted && edit.head.rev.node != 0 &&
+                                  std::ranges::count(edit.resolves, kRepeatMark) > 0);
 }
 
 inline bool IsPurge(const Edit& edit) {

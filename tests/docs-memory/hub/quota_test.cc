@@ -119,6 +119,17 @@ TEST_F(HubQuotaTest, ACopyDoesNotRepeatAPurgeThatWasOnlyADeletion) {
   });
 }
 
+TEST_F(HubQuotaTest, ARestoredHubTakesOnlyThoseFilteredPurgesThatAHubHasAllowed) {
+  hub_.Run([&] {
+    const HubReply filter =
+        hub_.Apply("filter", {{"tenant", "t"}, {"ns", "n"}, {"filter", Document{{"_id", 1}}}});
+    SetClaims({"t", {"n"}, kMayPush, 0, 0, 0, {*FromHex("id", filter.body.Find("id")->string())}});
+    EXPECT_EQ(Send(Delete(1, 600, {kPurgeMark, kRepeatMark})).detail, "");
+    EXPECT_EQ(Send(Delete(2, 700, {kPurgeMark, MarkOfErasure({700, 0, kAuthor})})).detail,
+              kPurgedDetail);
+  });
+}
+
 TEST_F(HubQuotaTest, ACopyDoesNotRepeatAPurgeWhoseTombstoneWasDropped) {
   hub_.version = 4;
   hub_.Run([&] {
@@ -139,12 +150,26 @@ TEST_F(HubQuotaTest, ACopyDoesNotRepeatAPurgeThatTheUpgradeDropped) {
   hub_.Run([&] {
     Send(Delete(1, 600, {kPurgeMark}));
     Send(Write(1, 650, 600));
+    PushChange deletion = Delete(1, 700);
+    deletion.edit.base = {650, 0, kAuthor};
+    Send(deletion);
     Send(Delete(1, 500, {kPurgeMark}));
     hub_.Upgrade();
     Send(Write(1, 550, 500));
     const ChangeVerdict verdict = Send(Delete(1, 600, {kPurgeMark}), kCopy);
     EXPECT_EQ(verdict.code, "E_FORGOTTEN");
     EXPECT_EQ(verdict.winner.ms, 550U);
+  });
+}
+
+TEST_F(HubQuotaTest, TheUpgradeKeepsADocumentThatWasInsertedAfterItsPurges) {
+  hub_.version = 4;
+  hub_.Run([&] {
+    Send(Delete(1, 600, {kPurgeMark}));
+    Send(Write(1, 650, 600));
+    Send(Delete(1, 500, {kPurgeMark}));
+    hub_.Upgrade();
+    EXPECT_EQ(Send(Delete(1, 600, {kPurgeMark}), kCopy).winner.ms, 650U);
   });
 }
 

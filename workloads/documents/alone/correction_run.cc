@@ -83,8 +83,10 @@ class CorrectionRun final {
     const Value now = Value::Date(device.store().now_ms());
     Document fields{{"text", value}, {"mine", true}};
     if (is_memory_) fields = With(With(fields, "at", now), "clockAt", now);
-    if (texts_.try_emplace(id, value).second)
-      return device.Write(ReplaceOp("c", {{"_id", id}}, fields, {.upsert = true}));
+    if (texts_.try_emplace(id, value).second) {
+      device.Write(ReplaceOp("c", {{"_id", id}}, fields, {.upsert = true}));
+      return;
+    }
     const bool corrects = device.Read()[id] == texts_[id] && turns_.OneIn(2);
     if (corrects) texts_[id] = value;
     if (!corrects) fields = Document{{absl::StrCat("note", index), value}};

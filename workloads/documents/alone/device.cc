@@ -77,14 +77,16 @@ absl::Status Device::Insist(absl::FunctionRef<absl::Status()> attempt) {
   }
 }
 
-void Device::Write(const Operation& operation) {
+WriteResult Device::Write(const Operation& operation) {
   const Texts before = Read();
+  absl::StatusOr<WriteResult> result;
   turns_.Ok(Insist([&] {
-    absl::Status status = store_->Write(turns_.fiber, operation).status();
-    if (status == FaultyRows::Fault())
+    result = store_->Write(turns_.fiber, operation);
+    if (result.status() == FaultyRows::Fault())
       turns_.Same(Show(Read()), Show(before), "documents after a failed write");
-    return status;
+    return result.status();
   }));
+  return std::move(result).value_or(WriteResult());
 }
 
 void Device::Put(int id, const std::string& text, bool is_mine) {

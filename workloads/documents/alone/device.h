@@ -52,7 +52,7 @@ class Device final {
   // Each attempt meets a later failing read, until one meets none or succeeds. Returns its result.
   absl::Status Insist(absl::FunctionRef<absl::Status()> attempt);
   // A failed attempt must change no document.
-  void Write(const Operation& operation);
+  WriteResult Write(const Operation& operation);
   void Put(int id, const std::string& text, bool is_mine = true);
   void Delete(int id) { Write(DeleteOp("c", {{"_id", id}}, false)); }
   // The code of the failure, or "".

@@ -134,8 +134,10 @@ class DeviceRun final {
          {{{"mine", 1}}, {.name = "mine"}},
          {{{"text", 1}}, {.name = "text", .unique = true}}});
     const CollectionInfo* const info = device.store().state()->catalog->Find("c");
-    if (info == nullptr || info->Index(options.name) == nullptr)
-      return device.Write(*CreateIndexOp("c", fields, options));
+    if (info == nullptr || info->Index(options.name) == nullptr) {
+      device.Write(*CreateIndexOp("c", fields, options));
+      return;
+    }
     device.Write(IndexOp(turns_.Pick({Operation::Kind::kDropIndex, Operation::Kind::kRebuildIndex}),
                          "c", options.name));
   }

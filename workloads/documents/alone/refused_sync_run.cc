@@ -31,7 +31,8 @@ class RefusedSync final {
     ExpectRefused("E_QUOTA", full);
     const int gone = turns_.Pick({1, 4});
     for (int edits = gone == 1 ? turns_.Below(3) : 0; edits > 0; --edits) Put(4, 600 + edits);
-    turns_.OneIn(3) ? device_.Write(PurgeOp("c", Value(gone))) : device_.Delete(gone);
+    device_.Write(turns_.OneIn(3) ? PurgeOp("c", Value(gone))
+                                  : DeleteOp("c", {{"_id", gone}}, false));
     texts_.erase(gone);
     ExpectSynced();
   }
@@ -261,6 +262,28 @@ class RefusedSync final {
     ExpectSynced();
     turns_.Same(device_.CountDeadLetters() > 0, is_inserted_later, "presence of a dead letter");
     turns_.Same(RowWith(hub_.Rows(), "secret"), "", "row of a purged document");
+    if (is_inserted_later) return;
+    turns_.Expect(device_.Write(PurgeOp("c", Value(1))).deleted == 0,
+                  "a repeated purge counts a document");
+  }
+
+  // The hub would refuse this purge, but a restore has taken the versions that show why.
+  void PurgeOthersDocumentAtRestoredHub() {
+    Device other(turns_, wire_, name_ + "other", token_, "n");
+    device_.sync.hub.token = hub_.MakeToken({{"filters", Value::Array({RegisterFilter()})}});
+    device_.sync.scope.filter = {{"mine", true}};
+    const AllRows backup = hub_.Rows();
+    other.Put(1, "another's work", /*is_mine=*/false);
+    for (Device* const device : {&other, &device_})
+      turns_.Same(device->Sync(), "", "outcome of a sync");
+    turns_.fiber.SleepFor(Milliseconds(2));
+    device_.Write(PurgeOp("c", Value(1)));
+    hub_.Load(backup);
+    hub_.Granted(hub_.Post(LoneHub::kAdmin, "/v1/epoch", {}));
+    device_.Sync();
+    turns_.Same(other.Sync(), "", "outcome of a sync");
+    turns_.Expect(!RowWith(other.Rows(), "another's work").empty(),
+                  "a filtered token erases another's document");
   }
 
   // The restored hub has no version that shows the document to be this token's.
@@ -447,6 +470,8 @@ void RunRefusedSyncs(Turns& turns) {
         [&] { RefusedSync(turns, ++number).InsertAfterUnknownPurge(); }},
        {"purge of an unknown id", 1, [&] { RefusedSync(turns, ++number).PurgeUnknownDocument(); }},
        {"filtered purge", 1, [&] { RefusedSync(turns, ++number).RepeatPurgeWithFilteredToken(); }},
+       {"purge of another's document", 1,
+        [&] { RefusedSync(turns, ++number).PurgeOthersDocumentAtRestoredHub(); }},
        {"restored version", 1, [&] { RefusedSync(turns, ++number).RestoreBesideEdit(); }},
        {"edit after an erasure", 1,
         [&] { RefusedSync(turns, ++number, 4).EditInsertionThatFollowedErasure(); }},
