@@ -68,6 +68,8 @@ endif()
 if(LOCKSTEP_STATIC AND NOT LOCKSTEP_SANITIZE)
   # One file that needs libc and libm alone, and less memory than with fifty shared libraries.
   target_link_options(lockstep PRIVATE -static-libstdc++ -static-libgcc)
+  # gold would export the ids of the locale's facets. A preloaded library's own libstdc++ would then number them, and crash ours.
+  target_link_options(lockstep PRIVATE LINKER:--exclude-libs,libstdc++.a)
   target_sources(lockstep PRIVATE older_glibc.cc)
   target_link_options(lockstep PRIVATE LINKER:--wrap=arc4random,--wrap=arc4random_buf,--wrap=_dl_find_object)
   set_target_properties(lockstep PROPERTIES
