@@ -5,7 +5,7 @@ const assert = require("node:assert");
 const fs = require("node:fs");
 const https = require("node:https");
 const grpc = require("@grpc/grpc-js");
-// The versions after 0.217 can only encode, so package.json keeps that one.
+// The versions after 0.216 can only encode, so package.json keeps that one.
 const { v1 } = require("@opentelemetry/otlp-transformer/build/src/generated/root").opentelemetry.proto.collector.trace;
 
 const [port, mode, certificate, key] = process.argv.slice(2);
