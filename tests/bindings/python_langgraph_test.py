@@ -608,18 +608,28 @@ class Saver(StoreCase):
         self.assertEqual(len(graph.get_state(thread("t")).values["messages"]), 80)
         self.assertLess(stored_bytes(self.store), 6 * 40 * 4000)
 
-    def test_a_delta_channel_is_refused_where_it_would_lose_its_beginning(self):
+    def test_a_delta_channel_is_due_for_a_snapshot_and_refused_without_its_ancestors(self):
         saver = LockstepSaver(self.store)
         say(saver, "one")
         latest = saver.get_tuple(thread("t"))
-        metadata = {**latest.metadata, "counters_since_delta_snapshot": {"messages": [1, 1]}}
-        saver.put(latest.parent_config, latest.checkpoint, metadata, {})
+        del latest.checkpoint["channel_values"]["messages"]
+        saver.put(latest.parent_config, latest.checkpoint, {**latest.metadata, "counters_since_delta_snapshot": {"messages": [1, 1]}}, {})
+        self.assertGreater(saver.get_tuple(thread("t")).metadata["counters_since_delta_snapshot"]["messages"][0], 10 ** 9)
         self.store.checkpoints.delete_many({"kind": "checkpoint", "position": latest.parent_config["configurable"]["checkpoint_id"]})
         with self.assertRaisesRegex(LockstepError, "E_INCOMPLETE"):
             saver.get_tuple(thread("t"))
-        self.store.command({"setPolicy": "brief", "policy": {"expire_after_ms": 60_000}})
-        with self.assertRaisesRegex(ValueError, "expiry policy"):
-            LockstepSaver(self.store, "brief").put(thread("t"), latest.checkpoint, metadata, {})
+
+    def test_a_read_of_an_older_checkpoint_hides_no_fork_of_an_update(self):
+        saver = LockstepSaver(self.store)
+        say(saver, "first")
+        first = chat_on(saver).get_state(thread("t")).config
+
+        def meanwhile(_):
+            in_another_thread(lambda: say(saver, "turn"), lambda: chat_on(saver).get_state(first))
+            return END
+        builder = StateGraph(MessagesState).add_node("node", lambda _: {}).add_edge(START, "node").add_conditional_edges("node", meanwhile)
+        builder.compile(saver).update_state(thread("t"), {"messages": ["edit"]}, as_node="node")
+        self.assertEqual(len(saver.forks(thread("t"))), 1)
 
     def test_an_update_in_place_of_a_waiting_node_is_no_fork(self):
         saver = LockstepSaver(self.store)

@@ -50,6 +50,7 @@ class Heads:
         # By thread, namespace and id: the latest checkpoint when this one was read or put. To continue another one is time travel.
         # The last part of a key is `in_run`: a look at an older checkpoint must not turn a running turn into time travel.
         self._latest_then: dict[tuple[str, str, str | None, bool], str | None] = {}
+        self._read_as_latest: dict[int, object] = {}  # by id, which no other object can get while it is kept here
 
     def outline(self, thread: str, ns: str) -> list[Document]:
         """The checkpoints of a subgraph, or for "" those of the whole thread. The newest comes first."""
@@ -159,6 +160,17 @@ class Heads:
         """A subgraph that is replayed finds its checkpoint by listing, and starts anew if there is none."""
         head = self._head(thread, ns)
         self._take(thread, ns, id, head.id if head else None)
+
+    def note_read_as_latest(self, parents: object) -> None:
+        """Takes the field "parents" of the metadata that was read. update_state passes that very object to put, whatever is read since."""
+        with self._lock:
+            if len(self._read_as_latest) >= _REMEMBERED_MAX:
+                self._read_as_latest = dict(list(self._read_as_latest.items())[_REMEMBERED_MAX // 2:])
+            if parents is not None:
+                self._read_as_latest[id(parents)] = parents
+
+    def was_read_as_latest(self, parents: object) -> bool:
+        return id(parents) in self._read_as_latest
 
     def is_after_latest(self, thread: str, ns: str, parent: str | None, in_run: bool) -> bool:
         return self._latest_then.get((thread, ns, parent, in_run), "") == parent

@@ -8,12 +8,13 @@ A synced thread waits while it has a checkpoint of an older package, whose devic
 from contextlib import suppress
 
 from ._blocks import ANCHOR
-from ._pieces import Pieces, common_range
+from ._pieces import common_range
 from ._records import Pruned, Records
 from .errors import LockstepError
 
 _COMPARED_BYTES_MIN = 4096
-_CALLER_BYTES_MIN = 16384
+_WHOLE_BYTES_MIN = 16384
+_RECENT_PIECES = 32
 _RECENT_WRITES = 32
 _SAMPLES = 8
 _SAMPLE_BYTES = 64
@@ -33,18 +34,18 @@ def repeats_base(base: bytes, data: bytes) -> bool:
     return min(len(left), len(added)) >= _COMPARED_BYTES_MIN and _has_half(left, added)
 
 
-def repeats_caller(records: Records, pieces: Pieces, thread: str, values: list[bytes]) -> bool:
-    """Whether a value of a subgraph's first checkpoint is largely one of the outermost graph, with which layout 2 cannot share it."""
-    large = [data for data in values if len(data) >= _CALLER_BYTES_MIN]
-    query = {"thread": thread, "kind": "checkpoint", "ns": ""}
-    caller = records.collection.find_one(query, ["key", "channels"], sort={"position": -1}) if large else None
-    if not caller:
+def repeats_pieces(records: Records, thread: str, values: list[bytes]) -> bool:
+    """Whether values that have no base repeat two recent ones that had none either, as in each run of a subgraph, a Send or a snapshot."""
+    large = [data for data in values if len(data) >= _WHOLE_BYTES_MIN]
+    if not large:
         return False
-    for entry in caller.get("channels", ()):
+    whole = records.collection.find({"thread": thread, "kind": "piece", "position": 0}, ["key"], with_meta=True).to_list()
+    recent, copies = sorted(whole, key=lambda piece: str(piece["_rev"]))[-_RECENT_PIECES:], 0
+    for piece in records.get_many(thread, [one["key"] for one in recent]):
         with suppress(Pruned, LockstepError):
-            if "size" in entry and any(_has_half(pieces.cached(thread, caller["key"], entry).data, data) for data in large):
-                return True
-    return False
+            earlier = records.unpack(thread, piece["payload"])[1]
+            copies += len(earlier) >= _COMPARED_BYTES_MIN and any(_has_half(data, earlier) for data in large)
+    return copies >= 2
 
 
 def _repeats_writes(records: Records, thread: str, ns: str, data: bytes) -> bool:

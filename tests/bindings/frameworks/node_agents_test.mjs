@@ -712,15 +712,32 @@ test("a read of an older checkpoint hides no fork", async (t) => {
   }
 });
 
-test("a delta channel is refused where it would lose its beginning", async (t) => {
+test("a delta channel needs only its last turn, and is refused without that", async (t) => {
   const [store, config] = [await fresh(t), { configurable: { thread_id: "t" } }];
-  const graph = oneNode(DELTA_STATE, () => ({}), { checkpointer: new LockstepSaver(store) });
-  for (const text of ["one", "two"]) await graph.invoke({ messages: [said(text)] }, config);
-  await store.collection("checkpoints").deleteMany({ kind: "checkpoint", parent: null });
+  const [checkpoints, graph] = [store.collection("checkpoints"), oneNode(DELTA_STATE, () => ({}), { checkpointer: new LockstepSaver(store) })];
+  await graph.invoke({ messages: [said("one")] }, config);
+  const firstTurn = await checkpoints.distinct("_id", { kind: { $in: ["checkpoint", "write"] } });
+  await graph.invoke({ messages: [said("two")] }, config);
+  await checkpoints.deleteMany({ _id: { $in: firstTurn } });
+  const { values, parentConfig } = await graph.getState(config);
+  assert.deepEqual(values.messages.map(({ content }) => content), ["one", "two"]);
+  await checkpoints.deleteMany({ kind: "checkpoint", position: parentConfig.configurable.checkpoint_id });
   await assert.rejects(graph.getState(config), { code: "E_INCOMPLETE" });
-  await store.command({ setPolicy: "brief", policy: { expire_after_ms: 60_000 } });
-  const brief = oneNode(DELTA_STATE, () => ({}), { checkpointer: new LockstepSaver(store, { collection: "brief" }) });
-  await assert.rejects(brief.invoke({ messages: [said("one")] }, config), /expiry policy/);
+});
+
+test("the branches of a delta channel stay apart", async (t) => {
+  const stores = [await fresh(t), await fresh(t)];
+  const savers = stores.map((store) => new LockstepSaver(store));
+  const graphs = savers.map((checkpointer) => oneNode(DELTA_STATE, () => ({ messages: [said(lg.interrupt("?"))] }), { checkpointer }));
+  for (const durability of ["async", "exit"]) {
+    const config = { configurable: { thread_id: durability }, durability };
+    await graphs[0].invoke({ messages: [said("pay?")] }, config);
+    for (const store of stores) await sync(store, "delta");
+    for (const [at, resume] of ["yes", "no"].entries()) await graphs[at].invoke(new lg.Command({ resume }), config);
+    for (const store of [...stores, stores[0]]) await sync(store, "delta");
+    const branches = await Promise.all([config, ...(await savers[0].forks(config))].map((one) => graphs[0].getState(one)));
+    assert.deepEqual(branches.map(({ values }) => values.messages.map(({ content }) => content).join()).sort(), ["pay?,no", "pay?,yes"]);
+  }
 });
 
 test("a subgraph that saves only when it waits shares the history of its caller", async (t) => {

@@ -1,11 +1,12 @@
 // Chooses the layout of a thread's checkpoints. python/lockstep_docs/_layouts.py does the same, and says why.
 import { ANCHOR_CHANNELS } from "../blocks.js";
-import { commonRange, type Pieces } from "../pieces.js";
+import { commonRange } from "../pieces.js";
 import { ignoreUnreadable, type Records } from "../records.js";
 
 const COMPARED_BYTES_MIN = 4096;
-const CALLER_BYTES_MIN = 16384;
+const WHOLE_BYTES_MIN = 16384;
 const RECENT_WRITES = 32;
+const RECENT_PIECES = 32;
 const SAMPLES = 8;
 const SAMPLE_BYTES = 64;
 
@@ -23,15 +24,18 @@ export function repeatsBase(base: Buffer, data: Uint8Array): boolean {
   return Math.min(left.length, added.length) >= COMPARED_BYTES_MIN && hasHalf(left, added);
 }
 
-/** Whether a value of a subgraph's first checkpoint is largely one of the outermost graph, with which layout 2 cannot share it. */
-export async function repeatsCaller(records: Records, pieces: Pieces, thread: string, values: Uint8Array[]): Promise<boolean> {
-  const large = values.filter((data) => data.length >= CALLER_BYTES_MIN);
-  const [caller] = large.length ? await records.newest({ thread, kind: "checkpoint", ns: "" }, 1, { key: 1, channels: 1 }) : [];
-  for (const entry of caller?.channels ?? []) {
-    const earlier = entry.size && (await pieces.cached(thread, caller.key, entry).catch(ignoreUnreadable));
-    if (earlier && large.some((data) => hasHalf(earlier.data, data))) return true;
+/** Whether values that have no base repeat two recent ones that had none either, as in each run of a subgraph, a Send or a snapshot. */
+export async function repeatsPieces(records: Records, thread: string, values: Uint8Array[]): Promise<boolean> {
+  const large = values.filter((data) => data.length >= WHOLE_BYTES_MIN).map((data) => Buffer.from(data));
+  if (!large.length) return false;
+  const whole = await (await records.collection()).find({ thread, kind: "piece", position: 0 }, { projection: { key: 1 }, withMeta: true }).toArray();
+  const recent = whole.sort((a, b) => (a._rev < b._rev ? 1 : -1)).slice(0, RECENT_PIECES);
+  let copies = 0;
+  for (const { payload } of await records.getMany(thread, recent.map(({ key }) => key))) {
+    const earlier = await records.unpack(thread, payload).then(([, bytes]) => bytes, ignoreUnreadable);
+    if (earlier && earlier.length >= COMPARED_BYTES_MIN && large.some((data) => hasHalf(data, earlier))) copies++;
   }
-  return false;
+  return copies >= 2;
 }
 
 /** Whether two recent writes each have half of the data. */

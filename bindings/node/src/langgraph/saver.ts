@@ -12,9 +12,10 @@ import { digest, ignorePruned, ignoreUnreadable, incomplete, Records, ThreadDele
 import { BLOCKS, PIECES, Releases } from "../releases.js";
 import type { Store } from "../store.js";
 import { Answers } from "./answers.js";
+import { demandSnapshot, needsAncestors } from "./delta_channels.js";
 import { callerOf, isShared, writerOf } from "./forks.js";
 import { Heads } from "./heads.js";
-import { layoutOf, repeatsBase, repeatsCaller } from "./layouts.js";
+import { layoutOf, repeatsBase, repeatsPieces } from "./layouts.js";
 
 type Config = graph.CheckpointTuple["config"];
 
@@ -67,9 +68,6 @@ function placeOf({ configurable: given = {} }: Config): { thread: string; ns: st
 /** Whether a running graph passed this config, and not getState or updateState. A run has its own copy of the caller's config. */
 const isOfRun = (config: Config): boolean => "interrupt" in config;
 
-/** A delta channel has no value in such a checkpoint. LangGraph rebuilds it from the writes of the ancestors. */
-const needsAncestors = (metadata?: Document): boolean => Object.keys(metadata?.counters_since_delta_snapshot ?? {}).length > 0;
-
 function configOf(thread_id: string, checkpoint_ns: string, checkpoint_id: string): Config {
   return { configurable: { thread_id, checkpoint_ns, checkpoint_id } };
 }
@@ -90,6 +88,8 @@ export class LockstepSaver extends BaseCheckpointSaver {
   private readonly heads: Heads;
   /** By thread, namespace and id: the checkpoints that were read in subgraphs. */
   private readonly resumable = new Set<string>();
+  /** The field `parents` of the checkpoints that were the latest when they were read. updateState passes that very object to put. */
+  private readonly readAsLatest = new WeakSet<object>();
   private readonly layout?: number;
 
   constructor(store: Store, { collection = "checkpoints", serde, offlineGraceMs = 30 * 86_400_000, layout }: LockstepSaverOptions = {}) {
@@ -116,7 +116,7 @@ export class LockstepSaver extends BaseCheckpointSaver {
     const key = digest("checkpoint", ns, position);
     const put: Put = { thread, ns, parent, checkpoint, newVersions, records: [], large: [], layout: this.layout ?? this.layoutAfter(thread, ns, parent) };
     const inRun = isOfRun(config);
-    const isAfterLatest = this.heads.isAfterLatest(thread, ns, parent, inRun);
+    const isAfterLatest = this.heads.isAfterLatest(thread, ns, parent, inRun) || this.readAsLatest.has(metadata?.parents);
     // Serializing starts before the first await, because the next step may already be running.
     const [state, about, values] = await Promise.all([
       this.dump(thread, key, { ...checkpoint, channel_values: {} }),
@@ -124,7 +124,6 @@ export class LockstepSaver extends BaseCheckpointSaver {
       this.layout === 1 ? this.wholeValues(put) : this.channels(put),
     ]);
     const layout = await put.layout;
-    if (needsAncestors(metadata)) await this.refuseExpiry();
     // The first checkpoint of a subgraph builds on that of the outermost graph.
     const outermost = metadata?.parents?.[""];
     const after = (ns && config.configurable?.[BEGUN_AT]) || (parent ? digest("checkpoint", ns, parent) : outermost && digest("checkpoint", "", outermost));
@@ -191,13 +190,6 @@ export class LockstepSaver extends BaseCheckpointSaver {
     // Answers that are given by id are first written with the interrupt's id, which has no dash, as their task.
     if (!task.includes("-") || !Array.isArray(given) || !given.length) return [];
     return this.answers.create(thread, outermost, ns, id, [task, given.length], given.at(-1));
-  }
-
-  private async refuseExpiry(): Promise<void> {
-    await this.maintain();
-    if (!this.hasExpiry) return;
-    throw new TypeError("a DeltaChannel is rebuilt from older checkpoints, which this collection's expiry policy would delete; "
-      + "use an ordinary channel, or a collection without that policy");
   }
 
   private async layoutAfter(thread: string, ns: string, parent: string | null): Promise<number> {
@@ -268,9 +260,10 @@ export class LockstepSaver extends BaseCheckpointSaver {
       this.maintain().then(() => (this.hasExpiry ? null : this.records.get(thread, parentKey))),
       ...values.map(([name, value]) => (isNew(name) ? this.serde.dumpsTyped(value) : undefined)),
     ]);
-    const beginsSubgraph = chosen === 2 && !this.layout && ns && !parentRecord && !this.hasExpiry;
-    if (beginsSubgraph && (await repeatsCaller(this.records, this.pieces, thread, changed.flatMap((one) => (one ? [one[1]] : []))))) {
-      put.layout = layoutOf(this.records, thread, ns, undefined, true);
+    if (chosen === 2 && !this.layout && !this.hasExpiry) {
+      const hasBase = (name: string) => parentRecord?.channels?.some((entry: Document) => entry.name === name && entry.piece);
+      const whole = changed.flatMap((typed, at) => (typed && !hasBase(values[at][0]) ? [typed[1]] : []));
+      if (await repeatsPieces(this.records, thread, whole)) put.layout = layoutOf(this.records, thread, ns, undefined, true);
     }
     const layout = await put.layout;
     const earlier = new Map<string, Document>(parentRecord?.[layout === 2 ? "channels" : "entries"]?.map((entry: Document) => [entry.name, entry]));
@@ -321,6 +314,7 @@ export class LockstepSaver extends BaseCheckpointSaver {
     if (config.configurable?.thread_id === undefined) return undefined;
     const { thread, ns, id } = placeOf(config);
     const record = await this.heads.read(thread, ns, id, isOfRun(config));
+    const isLatest = !id || this.heads.isAfterLatest(thread, ns, id, isOfRun(config));
     await this.beginRun(thread, ns); // every run begins with this call
     if (record) this.dropped.delete(digest(thread, record.key)); // a copy may have brought it back
     if (!ns && isOfRun(config) && (config as Document).durability === "exit") config.configurable[BEGUN_AT] = record?.key;
@@ -328,11 +322,12 @@ export class LockstepSaver extends BaseCheckpointSaver {
     if (this.resumable.size >= THREADS_MAX) this.resumable.clear();
     if (ns) this.resumable.add(digest(thread, ns, record.id ?? record.position));
     const tuple = await this.tupleOf(record).catch(ignorePruned);
+    if (!tuple) return id ? undefined : (await this.list(configOf(thread, ns, "")).next()).value;
     // LangGraph would stop at the gap, and take the channel's newest items for all.
-    if (needsAncestors(tuple?.metadata) && record.parent && !(await this.records.get(thread, digest("checkpoint", ns, record.parent)))) {
-      throw incomplete(thread);
-    }
-    return tuple || id ? tuple : (await this.list(configOf(thread, ns, "")).next()).value;
+    if (record.parent && needsAncestors(tuple) && !(await this.records.get(thread, digest("checkpoint", ns, record.parent)))) throw incomplete(thread);
+    demandSnapshot(tuple);
+    if (isLatest && tuple.metadata?.parents instanceof Object) this.readAsLatest.add(tuple.metadata.parents);
+    return tuple;
   }
 
   /** LangGraph passes the run's config, with which the reads of this walk would count as the start of a time travel. */

@@ -20,9 +20,10 @@ from langgraph.checkpoint.serde.base import SerializerProtocol
 from .._answers import Answers
 from .._blocks import ANCHOR_CHANNELS, Blocks
 from .._connection import Document
+from .._delta_channels import COUNTERS, demand_snapshot, needs_ancestors
 from .._forks import caller_of, forks_among, is_shared, writer_of
 from .._heads import Heads
-from .._layouts import layout_of, repeats_base, repeats_caller
+from .._layouts import layout_of, repeats_base, repeats_pieces
 from .._order import id_of
 from .._pieces import Pieces, pieces_of, with_bases
 from .._records import Pruned, Records, ThreadDeleted, blocking, digest, incomplete
@@ -64,11 +65,6 @@ def _place(config: RunnableConfig) -> tuple[str, str, str | None]:
 def _is_of_run(config: RunnableConfig) -> bool:
     """Whether a running graph passed this config, and not get_state or update_state."""
     return "__pregel_runtime" in config["configurable"]
-
-
-def _needs_ancestors(metadata: Any) -> bool:
-    """A delta channel has no value in such a checkpoint. LangGraph rebuilds it from the writes of the ancestors."""
-    return bool(metadata.get("counters_since_delta_snapshot"))
 
 
 def _saves_at_exit(config: RunnableConfig) -> bool:
@@ -180,15 +176,15 @@ class LockstepSaver(BaseCheckpointSaver[str]):
                                 "payload": self._dump(thread, key, value)})
         return keys
 
-    def _entries(self, thread: str, parent: Document, checkpoint: Checkpoint, new_versions: ChannelVersions,
+    def _entries(self, thread: str, parent: Document, checkpoint: Checkpoint, changed: dict[str, tuple[str, bytes]],
                  records: List[Document], layout: int) -> List[Document]:
-        """An entry for each channel. They build on those of the record `parent`, which may be empty."""
+        """An entry for each channel. They build on those of the record `parent`, which may be empty. `changed` has the new values."""
         earlier = {entry["name"]: entry for entry in parent.get("channels" if layout == 2 else "entries") or ()}
         entries = []
         for name, value in checkpoint["channel_values"].items():
             entry, version = earlier.get(name, {}), digest(checkpoint["channel_versions"].get(name, checkpoint["id"]))[:16]
-            if name in new_versions or entry.get("version") != version:
-                type, data = self.serde.dumps_typed(value)
+            if name in changed or entry.get("version") != version:
+                type, data = changed.get(name) or self.serde.dumps_typed(value)
                 if layout == 3 or len(data) <= _inline_bytes(checkpoint):
                     entry = {"type": type, "data": bytes(data)}
                 else:
@@ -219,15 +215,12 @@ class LockstepSaver(BaseCheckpointSaver[str]):
             self._maintain_at = time.monotonic() + _MAINTENANCE_SECONDS
             self._has_expiry = self._records.has_expiry()
             self._releases.collect()
-        if self._has_expiry and _needs_ancestors(metadata):
-            raise ValueError("a DeltaChannel is rebuilt from older checkpoints, which this collection's expiry policy would delete; "
-                             "use an ordinary channel, or a collection without that policy")
         records: List[Document] = []
         id, earlier = checkpoint["id"], self._records.get(thread, digest("checkpoint", ns, parent)) or {}
         if ns and metadata.get("source") == "update":
             self._heads.refresh(thread, outermost)
         in_run = _is_of_run(config)
-        is_after_latest = self._heads.is_after_latest(thread, ns, parent, in_run)
+        is_after_latest = self._heads.is_after_latest(thread, ns, parent, in_run) or self._heads.was_read_as_latest(metadata.get("parents"))
         continues = bool(earlier or (is_after_latest if parent else metadata.get("parents")))
         order = self._heads.next_order(thread, ns, id, continues)
         state, about = self._dump(thread, key, {**checkpoint, "channel_values": {}}), self._dump(thread, key, metadata)
@@ -235,15 +228,17 @@ class LockstepSaver(BaseCheckpointSaver[str]):
                             "run": str(metadata["run_id"]) if metadata.get("run_id") else None, "metadata": about, "reads": 3}
         repeats = any("repeats" in entry for entry in earlier.get("channels", ()))
         layout = self._layout or (3 if earlier.get("body") else layout_of(self._records, thread, ns, repeats=repeats))
-        if layout == 2 and not self._layout and ns and not earlier and not self._has_expiry:
-            values = [self._serialize(value)[1] for value in checkpoint["channel_values"].values()]
-            if repeats_caller(self._records, self._pieces, thread, values):
+        values = checkpoint["channel_values"] if layout > 1 else {}
+        typed = {name: self._serialize(value) for name, value in values.items() if name in new_versions}
+        if layout == 2 and not self._layout and not self._has_expiry:
+            with_base = {entry["name"] for entry in earlier.get("channels", ()) if "piece" in entry}
+            if repeats_pieces(self._records, thread, [data for name, (_, data) in typed.items() if name not in with_base]):
                 layout = layout_of(self._records, thread, ns, repeats=True)
         if layout == 1:
             record.update(values=self._whole_values(thread, ns, checkpoint, new_versions, records), payload=state)
         else:
             # With an expiry, an older record would expire before this checkpoint does.
-            entries = self._entries(thread, {} if self._has_expiry else earlier, checkpoint, new_versions, records, layout)
+            entries = self._entries(thread, {} if self._has_expiry else earlier, checkpoint, typed, records, layout)
             if layout == 2:
                 record.update(payload=_refusal(2), state=state, channels=entries)
             else:
@@ -364,6 +359,7 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         thread, ns, id = _place(config)
         self._begin_run(thread, ns)  # every run begins with this call
         record = self._heads.read(thread, ns, id, _is_of_run(config))
+        is_latest = not id or self._heads.is_after_latest(thread, ns, id, _is_of_run(config))
         if record:
             self._dropped.discard((thread, record["key"]))  # a copy may have brought it back
         if not ns and _saves_at_exit(config):
@@ -376,9 +372,14 @@ class LockstepSaver(BaseCheckpointSaver[str]):
             found = self._tuple(record) if record else None
         except Pruned:
             return None if id else next(self.list(_config(thread, ns, "")), None)
-        parent = record and record["parent"]
-        if found and parent and _needs_ancestors(found.metadata) and not self._records.has(thread, digest("checkpoint", ns, parent)):
+        if not (record and found):
+            return None
+        needs_parent = record["parent"] and needs_ancestors(found.checkpoint, found.metadata)
+        if needs_parent and not self._records.has(thread, digest("checkpoint", ns, record["parent"])):
             raise incomplete(thread)  # LangGraph would stop at the gap, and take the channel's newest items for all
+        demand_snapshot(found.checkpoint, found.metadata)
+        if is_latest and not _is_of_run(config):
+            self._heads.note_read_as_latest(found.metadata.get("parents"))
         return found
 
     def forks(self, config: RunnableConfig) -> List[RunnableConfig]:
@@ -505,7 +506,7 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         lost = self._lost_answers(thread)
         answered = [one for outline in outlines for one in outline if not one["ns"] and one["id"] in lost]
         kept = {record["key"] for record in forks + answered + [outline[0] for outline in outlines]}
-        if any(_needs_ancestors(self._metadata(self._records.require(thread, key))) for key in kept):
+        if any(self._metadata(self._records.require(thread, key)).get(COUNTERS) for key in kept):
             raise ValueError(f"cannot prune the thread {thread!r}: its DeltaChannel is rebuilt from older checkpoints")
         for record in (one for outline in outlines for one in outline if one["key"] in kept and one["order"] != one["position"]):
             # Its order may follow from the checkpoints that go.
