@@ -44,6 +44,8 @@ target_include_directories(lockstep_flags INTERFACE
   $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}> $<BUILD_INTERFACE:${PROJECT_BINARY_DIR}/generated>)
 # Programs written against earlier releases are C++20, so the installed headers must be valid in it too.
 target_compile_features(lockstep_flags INTERFACE cxx_std_20)
+# Members tell their builds apart by this id. Debian's gcc adds one by itself, but others do not.
+target_link_options(lockstep_flags INTERFACE LINKER:--build-id)
 # Our warnings and our linker are not forced on a project that includes this one.
 if(PROJECT_IS_TOP_LEVEL)
   if(LOCKSTEP_DEVELOPER)
