@@ -24,6 +24,8 @@ const padded = (number: number) => String(number).padStart(10, "0");
 /** "!" sorts before a UUID. So this is before every turn, and what another store appends meanwhile follows a summary. */
 const START = `${padded(0)} !`;
 
+const isSummary = (record: Document, item: AgentInputItem): boolean => item.type === "compaction" && record.position.startsWith(START);
+
 /** For each item, the record that already has it, if any. The records keep their order. */
 function matches(items: Buffer[], history: [Document, Buffer][]): (Document | undefined)[] {
   const [found, texts] = [[] as (Document | undefined)[], history.map(([, json]) => json.toString())];
@@ -41,6 +43,11 @@ export class LockstepSession implements Session {
   private readonly thread: string;
   private readonly filter: Document;
   private previous: Promise<unknown> = Promise.resolve();
+  /** Makes the SDK pass an object that identifies the run. */
+  readonly acceptsRunContext = true;
+  /** By run: the keys of the items that it began with or added. Its summary covers no others. */
+  private readonly known = new WeakMap<object, Set<string>>();
+  private hasWarned = false;
 
   constructor(store: Store, options: { sessionId?: string; collection?: string } = {}) {
     if (typeof options !== "object") throw new TypeError("LockstepSession takes a store and an object: {sessionId, collection}");
@@ -56,17 +63,29 @@ export class LockstepSession implements Session {
   }
 
   /** The newest `limit` items, oldest first. */
-  getItems(limit = Infinity): Promise<AgentInputItem[]> {
+  getItems(limit = Infinity, run?: object): Promise<AgentInputItem[]> {
     return this.inOrder(async () => {
-      const records = limit > 0 ? await this.records.newest(this.filter, limit === Infinity ? 0 : limit) : [];
-      return Promise.all(records.reverse().map((record) => this.itemOf(record)));
+      const beginsRun = run && !this.known.has(run);
+      // The items beyond the limit are listed first, so that none counts as known that arrives after the read.
+      const older = beginsRun && limit !== Infinity ? await this.records.find(this.filter, "key") : [];
+      const records = (limit > 0 ? await this.records.newest(this.filter, limit === Infinity ? 0 : limit) : []).reverse();
+      const items = await Promise.all(records.map((record) => this.itemOf(record)));
+      // The SDK shows the model nothing before the last summary.
+      const hidden = records.filter((record, at) => isSummary(record, items[at])).slice(0, -1).map(({ key }) => key);
+      if (hidden.length) this.warnOfSummaries();
+      if (beginsRun) this.known.set(run, new Set([...older, ...records].map(({ key }) => key)).difference(new Set(hidden)));
+      return items;
     });
   }
 
   /** Adds all items or none. */
-  async addItems(items: AgentInputItem[]): Promise<void> {
+  async addItems(items: AgentInputItem[], run?: object): Promise<void> {
     const serialized = items.map(serialize);
-    await this.inOrder(async () => this.records.write(await this.nextRecords(serialized)));
+    await this.inOrder(async () => {
+      const records = await this.nextRecords(serialized);
+      await this.records.write(records);
+      for (const { key } of records) this.knownTo(run)?.add(key);
+    });
   }
 
   popItem(): Promise<AgentInputItem | undefined> {
@@ -87,14 +106,20 @@ export class LockstepSession implements Session {
   /**
    * One atomic write, so that a crash cannot leave the session empty.
    * Items that stay keep their records, so that a compaction in another store does not duplicate them.
+   * With `run`, it replaces only what that run's model was shown.
    */
-  async replaceHistoryWithCompaction(items: AgentInputItem[]): Promise<void> {
+  async replaceHistoryWithCompaction(items: AgentInputItem[], run?: object): Promise<void> {
     const serialized = items.map(serialize);
     await this.inOrder(async () => {
-      const old = (await this.records.newest(this.filter)).reverse();
+      const [stored, known] = [(await this.records.newest(this.filter)).reverse(), this.knownTo(run)];
+      const { old = [], unknown = [] } = Object.groupBy(stored, ({ key }) => (!known || known.has(key) ? "old" : "unknown"));
       const history = await Promise.all(old.map(async (record): Promise<[Document, Buffer]> => [record, await this.jsonOf(record)]));
+      // The new summary follows those that stay, or the model would not see it.
+      let start = START;
+      for (const record of unknown) if (isSummary(record, await this.itemOf(record))) start = record.position;
       // If a new item has no place between those that stay, all are written again.
-      if (!(await this.compact(old, serialized, matches(serialized, history)))) await this.compact(old, serialized, []);
+      const added = (await this.compact(old, serialized, matches(serialized, history), start)) ?? (await this.compact(old, serialized, [], start));
+      for (const { key } of added ?? []) known?.add(key);
     });
   }
 
@@ -123,22 +148,34 @@ export class LockstepSession implements Session {
     return { thread: this.thread, kind: "chunk", owner: record.key };
   }
 
-  private async compact(old: Document[], items: Buffer[], kept: (Document | undefined)[]): Promise<boolean> {
+  private knownTo(run?: object): Set<string> | undefined {
+    return run && this.known.get(run);
+  }
+
+  private warnOfSummaries(): void {
+    if (this.hasWarned) return;
+    this.hasWarned = true;
+    process.emitWarning(`the session "${this.thread}" has summaries of simultaneous compactions, and the model sees only the last one. `
+      + "getItems returns all: pass a history that covers them to replaceHistoryWithCompaction", "LockstepWarning");
+  }
+
+  /** Returns the new records, or nothing if `items` cannot be placed around those that are kept. */
+  private async compact(old: Document[], items: Buffer[], kept: (Document | undefined)[], start: string): Promise<Document[] | undefined> {
     const [call, stays] = [randomUUID(), new Set(kept)];
     const removed = old.filter((record) => !stays.has(record));
     // The first new item is the summary. Stores that summarize the same items write one document, and sync keeps one version.
     const summary = removed.length ? items.findIndex((_, at) => !kept[at]) : -1;
     const key = digest("summary", removed.map((record) => record.key));
-    let previous = START;
+    let previous = start;
     const positions = items.map((_, at) => {
       const record = kept[at];
       if (record) return (previous = record.position);
       return at === summary ? `${previous} !${key}` : `${previous} ${call} ${padded(at)}`;
     });
-    if (positions.some((position, at) => at > 0 && position <= positions[at - 1])) return false;
-    const added = items.flatMap((json, at) => (kept[at] ? [] : [this.recordOf(positions[at], json, at === summary ? key : undefined)]));
-    await this.replace(removed, await Promise.all(added));
-    return true;
+    if (positions.some((position, at) => at > 0 && position <= positions[at - 1])) return undefined;
+    const added = await Promise.all(items.flatMap((json, at) => (kept[at] ? [] : [this.recordOf(positions[at], json, at === summary ? key : undefined)])));
+    await this.replace(removed, added);
+    return added;
   }
 
   private replace(old: Document[], records: Document[]): Promise<void> {

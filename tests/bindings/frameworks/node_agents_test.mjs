@@ -778,6 +778,38 @@ test("concurrent compactions and replacements duplicate nothing in a session", a
   }
 });
 
+test("a run's compaction keeps what its model has not seen", async (t) => {
+  const store = await fresh(t);
+  const session = () => new LockstepSession(store, { sessionId: "s" });
+  const facts = (value) => [...new Set(JSON.stringify(value).match(/fact\d/g))].sort().join();
+  function turn(text, compacts, meanwhile) {
+    async function getResponse({ input }) {
+      await meanwhile?.();
+      const summary = compacts ? [{ type: "compaction", id: text, encrypted_content: facts(input) }] : [];
+      const reply = { type: "message", role: "assistant", status: "completed", content: [{ type: "output_text", text: facts(input).toUpperCase() }] };
+      return { usage: new Usage(), output: [...summary, reply] };
+    }
+    return new Runner({ tracingDisabled: true }).run(new Agent({ name: "fake", model: { getResponse } }), text, { session: session() });
+  }
+  await turn("fact1", true, () => turn("fact2", false));
+  assert.equal((await turn("fact3", false)).finalOutput, "FACT1,FACT2,FACT3");
+  await turn("fact4", true, () => turn("fact5", true));
+  const warned = once(process, "warning");
+  assert.equal((await turn("fact6", true)).finalOutput, "FACT1,FACT2,FACT3,FACT4,FACT6");
+  assert.match((await warned)[0].message, /simultaneous compactions/);
+  assert.match(facts(await session().getItems()), /fact5/);
+  await session().replaceHistoryWithCompaction([said("all")]);
+  assert.deepEqual(await session().getItems(), [said("all")]);
+});
+
+test("an item with a JSON Schema reads back as it was put", async (t) => {
+  const items = new LockstepStore(await fresh(t));
+  const value = { schemas: [{ $id: "a", $ref: "b.json", title: "c" }, { $id: "d", $ref: "#/e" }] };
+  await items.put(["n"], "k", value);
+  assert.deepEqual((await items.get(["n"], "k")).value, value);
+  await assert.rejects(items.put(["n"], "k", { link: { $ref: "a", $id: 1, $db: "b" } }), /rename one/);
+});
+
 test("any compaction of a session reads back", async (t) => {
   const session = new LockstepSession(await fresh(t));
   let [items, seed] = [[], 1];

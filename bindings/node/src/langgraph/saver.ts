@@ -346,16 +346,32 @@ export class LockstepSaver extends BaseCheckpointSaver {
     // The keys are read at once, because the caller may take longer than a cursor lives.
     const found = await this.heads.history(query, given.checkpoint_id, before?.configurable?.checkpoint_id, count);
     if (before && limit === 1 && query.ns && "thread" in query) await this.heads.replays(query.thread, query.ns, found[0]?.id ?? null);
+    const [hasExpiry, whole] = [await this.records.hasExpiry(), new Set<string>()];
     for (const { thread, key } of found) {
       const record = await this.records.get(thread, key);
       if (!record) continue;
       const metadata = wanted.length ? await this.load<Document>(record, record.entries ? "about" : "metadata") : {};
       if (!wanted.every(([name, value]) => isDeepStrictEqual(metadata[name], value))) continue;
       const tuple = await this.tupleOf(record).catch(ignorePruned);
-      if (!tuple) continue;
+      // The checkpoints of a turn expire one by one, and the later ones are of no use without the first.
+      if (!tuple || (hasExpiry && needsAncestors(tuple) && !(await this.hasAncestors(record, whole)))) continue;
       yield tuple;
       if (--limit <= 0) return;
     }
+  }
+
+  /** Whether all checkpoints back to the last snapshot are there. `whole` collects the ids of the records for which that holds. */
+  private async hasAncestors(last: Document, whole: Set<string>): Promise<boolean> {
+    const line: string[] = [];
+    for (let record: Document | null = last; !whole.has(record._id); ) {
+      line.push(record._id);
+      const tuple: graph.CheckpointTuple | undefined = await this.tupleOf(record).catch(ignoreUnreadable);
+      if (tuple && !(record.parent && needsAncestors(tuple))) break;
+      record = tuple ? await this.records.get(record.thread, digest("checkpoint", record.ns, record.parent)) : null;
+      if (!record) return false;
+    }
+    for (const id of line) whole.add(id);
+    return true;
   }
 
   async deleteThread(threadId: string): Promise<void> {

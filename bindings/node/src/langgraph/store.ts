@@ -1,7 +1,7 @@
 // LangGraph's store. An item is one document with its vectors, in the same layout as in the Python package.
 import { BaseStore } from "@langchain/langgraph-checkpoint";
 import type * as graph from "@langchain/langgraph-checkpoint";
-import { calculateObjectSize, type Document } from "bson";
+import { calculateObjectSize, type DBRef, type Document } from "bson";
 import type { Collection } from "../collection.js";
 import { Embedder } from "../embedder.js";
 import { hasCode } from "../errors.js";
@@ -52,8 +52,23 @@ function memoryFields(path: string, value: unknown, texts: string[], at: Date): 
 
 const labelsOf = (path: string) => path.split(".").slice(0, -1);
 
+/** bson reads an object with "$ref" and "$id", as in a JSON Schema, as a DBRef. It also splits "$ref" at a single dot. */
+function withoutDbRefs(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(withoutDbRefs);
+  if (!(value instanceof Object)) return value;
+  if (Object.getPrototypeOf(value) === Object.prototype) return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, withoutDbRefs(part)]));
+  // As an ES module, this file has another copy of bson's classes than the one that decodes.
+  const { _bsontype, db, collection, oid, fields } = value as DBRef;
+  return _bsontype === "DBRef" ? withoutDbRefs({ $ref: db == null ? collection : `${db}.${collection}`, $id: oid, ...fields }) : value;
+}
+
+function refuseDbRef(name: string, value: Document): unknown {
+  if (typeof value?.$ref !== "string" || typeof value.$db !== "string" || value.$id == null) return value;
+  throw new TypeError(`the object in "${name}" has $ref, $id and $db, and would not read back as it is; rename one of these fields`);
+}
+
 function itemOf({ path, key, value, createdAt, updatedAt, _score }: Document): graph.SearchItem {
-  return { namespace: labelsOf(path), key, value, createdAt, updatedAt, ...(_score !== undefined && { score: _score / SCORE_UNIT }) };
+  return { namespace: labelsOf(path), key, value: withoutDbRefs(value) as Document, createdAt, updatedAt, ...(_score !== undefined && { score: _score / SCORE_UNIT }) };
 }
 
 function fits(namespace: string[], { matchType, path }: graph.MatchCondition): boolean {
@@ -86,7 +101,7 @@ export class LockstepStore extends BaseStore {
       const id = digest(pathOf(op.namespace), op.key);
       if (!("value" in op)) return items.get(id).then((document) => document && itemOf(document));
       if (op.value === undefined) throw new TypeError(`the value for the key "${op.key}" is undefined; use delete to remove an item`);
-      puts.set(id, { ...op, value: JSON.parse(JSON.stringify(op.value)) });
+      puts.set(id, { ...op, value: JSON.parse(JSON.stringify(op.value), refuseDbRef) });
       return null;
     }));
     await this.write([...puts]);

@@ -424,6 +424,8 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         if bound and limit == 1 and given.get("checkpoint_ns") and "thread" in query:
             self._heads.replays(str(given["thread_id"]), str(given["checkpoint_ns"]), found[0]["id"] if found else None)
         left = len(found) if limit is None else limit
+        has_expiry = self._records.has_expiry()
+        whole: set[str] = set()
         for one in found:
             if left <= 0:
                 return
@@ -431,8 +433,27 @@ class LockstepSaver(BaseCheckpointSaver[str]):
                 metadata = self._metadata(record) if filter else {}
                 if all(metadata.get(name) == value for name, value in (filter or {}).items()):
                     with suppress(Pruned):
-                        yield self._tuple(record)
+                        saved = self._tuple(record)
+                        # The checkpoints of a turn expire one by one, and the later ones are of no use without the first.
+                        if has_expiry and needs_ancestors(saved.checkpoint, saved.metadata) and not self._has_ancestors(record, whole):
+                            continue
+                        yield saved
                         left -= 1
+
+    def _has_ancestors(self, record: Document, whole: set[str]) -> bool:
+        """Whether all checkpoints back to the last snapshot are there. `whole` collects the ids of the records for which that holds."""
+        line = []
+        while record["_id"] not in whole:
+            line.append(record["_id"])
+            saved = self._tuple(record)
+            if not (record["parent"] and needs_ancestors(saved.checkpoint, saved.metadata)):
+                break
+            parent = self._records.get(record["thread"], digest("checkpoint", record["ns"], record["parent"]))
+            if not parent:
+                return False
+            record = parent
+        whole.update(line)
+        return True
 
     def delete_thread(self, thread_id: str) -> None:
         with self._releases.deleting():
