@@ -47,6 +47,11 @@ export class LockstepSession implements Session {
   readonly acceptsRunContext = true;
   /** By run: the keys of the items that it began with or added. Its summary covers no others. */
   private readonly known = new WeakMap<object, Set<string>>();
+  /**
+   * By run: the keys of a read that no other call has followed yet. The SDK also reads just before it replaces the history, and
+   * the model has not seen that. Any other read may begin a run, because a caller can pass one context to many.
+   */
+  private readonly lastRead = new WeakMap<object, Set<string>>();
   private hasWarned = false;
 
   constructor(store: Store, options: { sessionId?: string; collection?: string } = {}) {
@@ -65,15 +70,16 @@ export class LockstepSession implements Session {
   /** The newest `limit` items, oldest first. */
   getItems(limit = Infinity, run?: object): Promise<AgentInputItem[]> {
     return this.inOrder(async () => {
-      const beginsRun = run && !this.known.has(run);
+      this.countLastRead(run);
       // The items beyond the limit are listed first, so that none counts as known that arrives after the read.
-      const older = beginsRun && limit !== Infinity ? await this.records.find(this.filter, "key") : [];
+      const older = run && limit !== Infinity ? await this.records.find(this.filter, "key") : [];
       const records = (limit > 0 ? await this.records.newest(this.filter, limit === Infinity ? 0 : limit) : []).reverse();
       const items = await Promise.all(records.map((record) => this.itemOf(record)));
       // The SDK shows the model nothing before the last summary.
       const hidden = records.filter((record, at) => isSummary(record, items[at])).slice(0, -1).map(({ key }) => key);
       if (hidden.length) this.warnOfSummaries();
-      if (beginsRun) this.known.set(run, new Set([...older, ...records].map(({ key }) => key)).difference(new Set(hidden)));
+      const shown = new Set([...older, ...records].map(({ key }) => key)).difference(new Set(hidden));
+      if (run) (this.known.has(run) ? this.lastRead : this.known).set(run, shown);
       return items;
     });
   }
@@ -82,6 +88,7 @@ export class LockstepSession implements Session {
   async addItems(items: AgentInputItem[], run?: object): Promise<void> {
     const serialized = items.map(serialize);
     await this.inOrder(async () => {
+      this.countLastRead(run);
       const records = await this.nextRecords(serialized);
       await this.records.write(records);
       for (const { key } of records) this.knownTo(run)?.add(key);
@@ -111,6 +118,7 @@ export class LockstepSession implements Session {
   async replaceHistoryWithCompaction(items: AgentInputItem[], run?: object): Promise<void> {
     const serialized = items.map(serialize);
     await this.inOrder(async () => {
+      if (run) this.lastRead.delete(run);
       const [stored, known] = [(await this.records.newest(this.filter)).reverse(), this.knownTo(run)];
       const { old = [], unknown = [] } = Object.groupBy(stored, ({ key }) => (!known || known.has(key) ? "old" : "unknown"));
       const history = await Promise.all(old.map(async (record): Promise<[Document, Buffer]> => [record, await this.jsonOf(record)]));
@@ -148,6 +156,13 @@ export class LockstepSession implements Session {
     return { thread: this.thread, kind: "chunk", owner: record.key };
   }
 
+  private countLastRead(run?: object): void {
+    const keys = run && this.lastRead.get(run);
+    if (!keys) return;
+    this.known.set(run, keys);
+    this.lastRead.delete(run);
+  }
+
   private knownTo(run?: object): Set<string> | undefined {
     return run && this.known.get(run);
   }
@@ -165,7 +180,9 @@ export class LockstepSession implements Session {
     const removed = old.filter((record) => !stays.has(record));
     // The first new item is the summary. Stores that summarize the same items write one document, and sync keeps one version.
     const summary = removed.length ? items.findIndex((_, at) => !kept[at]) : -1;
-    const key = digest("summary", removed.map((record) => record.key));
+    // A model's summary also covers the input of its run, which was never stored, so different ones must both stay.
+    const text = summary >= 0 && parse(items[summary]).type === "compaction" ? [items[summary].toString()] : [];
+    const key = digest("summary", removed.map((record) => record.key), ...text);
     let previous = start;
     const positions = items.map((_, at) => {
       const record = kept[at];

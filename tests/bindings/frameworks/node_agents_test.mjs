@@ -802,9 +802,21 @@ test("a run's compaction keeps what its model has not seen", async (t) => {
   assert.deepEqual(await session().getItems(), [said("all")]);
 });
 
+test("runs that share a context compact what was added between them", async (t) => {
+  const [session, context] = [new LockstepSession(await fresh(t)), {}];
+  await session.getItems(undefined, context);
+  await session.addItems([said("first run")], context);
+  await session.addItems([said("between")]);
+  await session.getItems(undefined, context);
+  await session.addItems([said("during")]);
+  await session.getItems(undefined, context);
+  await session.replaceHistoryWithCompaction([said("summary")], context);
+  assert.deepEqual(await session.getItems(), [said("summary"), said("during")]);
+});
+
 test("an item with a JSON Schema reads back as it was put", async (t) => {
   const items = new LockstepStore(await fresh(t));
-  const value = { schemas: [{ $id: "a", $ref: "b.json", title: "c" }, { $id: "d", $ref: "#/e" }] };
+  const value = { schemas: [{ $id: "a", $ref: "b.json", title: "c" }, { $id: "d", $ref: "#/e" }], _bsontype: "f" };
   await items.put(["n"], "k", value);
   assert.deepEqual((await items.get(["n"], "k")).value, value);
   await assert.rejects(items.put(["n"], "k", { link: { $ref: "a", $id: 1, $db: "b" } }), /rename one/);

@@ -1,7 +1,8 @@
 // LangGraph's store. An item is one document with its vectors, in the same layout as in the Python package.
 import { BaseStore } from "@langchain/langgraph-checkpoint";
 import type * as graph from "@langchain/langgraph-checkpoint";
-import { calculateObjectSize, type DBRef, type Document } from "bson";
+import type { DBRef, Document } from "bson";
+import { encode } from "../codec.js";
 import type { Collection } from "../collection.js";
 import { Embedder } from "../embedder.js";
 import { hasCode } from "../errors.js";
@@ -47,7 +48,7 @@ function cut(text: string): string {
 /** Makes an item a memory that recall ranks. Its namespace is its scope, so that equal keys of two namespaces are unrelated. */
 function memoryFields(path: string, value: unknown, texts: string[], at: Date): Document {
   const text = cut(texts.join("\n"));
-  return { text: text && calculateObjectSize({ value }) <= RANKED_VALUE_BYTES ? text : null, agent: digest(path), at, putAt: null };
+  return { text: text && encode({ value }).length <= RANKED_VALUE_BYTES ? text : null, agent: digest(path), at, putAt: null };
 }
 
 const labelsOf = (path: string) => path.split(".").slice(0, -1);
