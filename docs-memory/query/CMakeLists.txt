@@ -25,7 +25,7 @@ find_file(TZDATA tzdata.zi PATHS /usr/share/zoneinfo DOC "From the package tzdat
 file(STRINGS ${TZDATA} zones REGEX "^[ZL] ")
 list(TRANSFORM zones REPLACE "^(Z|L [^ ]+) ([^ ]+).*" "\\2")
 add_executable(time_zone_generator time_zone_generator.cc)
-target_link_libraries(time_zone_generator PRIVATE absl::strings absl::time)
+target_link_libraries(time_zone_generator PRIVATE lockstep_shims absl::strings absl::time)
 set_target_properties(time_zone_generator PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
 cmake_path(GET TZDATA PARENT_PATH zone_directory)
 add_custom_command(OUTPUT time_zones.inc COMMAND export TZDIR=${zone_directory} COMMAND time_zone_generator ${zones} > time_zones.inc DEPENDS time_zone_generator ${TZDATA})

@@ -92,7 +92,7 @@ def the_simulator_runs_the_same_universe(tools, directory):
 
 def find_package_builds_the_examples(tools, directory):
     root = empty_root(tools, directory)
-    root.install("/packages/liblockstep-*.deb libc6-dev make")
+    root.install("/packages/liblockstep-*.deb make")
     root.add_toolchain(toolchain(tools.build))
     shutil.copytree(SOURCE + "/examples", root.path + "/tmp/examples")
     printed = root.shell("""

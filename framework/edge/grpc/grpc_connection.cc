@@ -67,7 +67,9 @@ class GrpcConnection::CallRun final : public ServerCallAttachment, public Stream
     CallRun* run = nullptr;
   };
 
-  CallRun(GrpcConnection& c, ServerCall& s) : connection(c), call(s) { wants_room.run = this; }
+  // These need OpenStream to be complete.
+  CallRun(GrpcConnection& c, ServerCall& s);
+  ~CallRun() override;
 
   void OnTurn() override { connection.SpawnRun(*this); }
   void OnTooLate() override { connection.Refuse(*this); }
@@ -225,6 +227,12 @@ class GrpcConnection::ServerStream final : public GrpcServerStream {
   CallRun& run_;
   const Room& room_;
 };
+
+GrpcConnection::CallRun::CallRun(GrpcConnection& c, ServerCall& s) : connection(c), call(s) {
+  wants_room.run = this;
+}
+
+GrpcConnection::CallRun::~CallRun() = default;
 
 GrpcConnection::GrpcConnection(fiber::Scheduler& scheduler, const GrpcRegistry& registry,
                                const GrpcServerOptions& options, GrpcBudget& budget,

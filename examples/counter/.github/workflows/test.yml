@@ -25,7 +25,7 @@ jobs:
           PACKAGES: ${{ vars.LOCKSTEP_PACKAGES }}
         run: |
           : "${PACKAGES:?set the repository variable LOCKSTEP_PACKAGES}"
-          apt-get install -y curl libc6-dev libgtest-dev ninja-build
+          apt-get install -y curl libgtest-dev ninja-build
           curl -fsSL "$PACKAGES" -o /tmp/packages.tar && tar -xf /tmp/packages.tar -C /tmp
           apt-get install -y /tmp/liblockstep-dev_*.deb /tmp/liblockstep-docs1_*.deb
           /usr/share/lockstep/toolchain.sh /opt/toolchain
