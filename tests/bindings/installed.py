@@ -40,7 +40,7 @@ def git_url(directory):
     repository = Path(directory, "lockstep.git")
     output(directory, "git", "init", "--bare", repository)
     git = ["git", f"--git-dir={repository}", f"--work-tree={ROOT}", "-c", "user.name=test", "-c", "user.email=test@example.invalid"]
-    output(ROOT, *git, "add", "bindings", "package.json", "pyproject.toml", "CMakeLists.txt", "LICENSE", ".gitignore")
+    output(ROOT, *git, "add", "bindings", "ci/tsc.sh", "package.json", "pyproject.toml", "CMakeLists.txt", "LICENSE", ".gitignore")
     output(ROOT, *git, "commit", "--no-verify", "--no-gpg-sign", "-m", "The working tree")
     return "git+" + repository.as_uri()
 

@@ -1,3 +1,5 @@
+// Since version 6, TypeScript loads the types of Node only if they are named.
+/// <reference types="node" preserve="true" />
 export { Client, type ClientOptions, type ReadOptions } from "./client";
 export * from "./errors";
 export type { Change, ChangeOptions, ChangePage, Hold } from "./feed";
