@@ -24,6 +24,9 @@ const padded = (number: number) => String(number).padStart(10, "0");
 /** "!" sorts before a UUID. So this is before every turn, and what another store appends meanwhile follows a summary. */
 const START = `${padded(0)} !`;
 
+/** What the positions of the items that were written together have in common. */
+const callOf = (record: Document): string => record.position.slice(0, record.position.lastIndexOf(" "));
+
 const isSummary = (record: Document, item: AgentInputItem): boolean => item.type === "compaction" && record.position.startsWith(START);
 
 /** For each item, the record that already has it, if any. The records keep their order. */
@@ -87,7 +90,9 @@ export class LockstepSession implements Session {
   /** Adds all items or none. */
   async addItems(items: AgentInputItem[], run?: object): Promise<void> {
     const serialized = items.map(serialize);
+    const answered = items[0] && "callId" in items[0] ? items[0].callId : undefined;
     await this.inOrder(async () => {
+      if (run && answered) await this.resume(run, answered);
       this.countLastRead(run);
       const records = await this.nextRecords(serialized);
       await this.records.write(records);
@@ -154,6 +159,20 @@ export class LockstepSession implements Session {
 
   private chunksOf(record: Document): Document {
     return { thread: this.thread, kind: "chunk", owner: record.key };
+  }
+
+  /** A run that goes on after a tool call has read only to check its write. Its model knows nothing that others added since the call. */
+  private async resume(run: object, callId: string): Promise<void> {
+    this.lastRead.delete(run);
+    const [known, newer] = [this.known.get(run), [] as Document[]];
+    for (const record of known ? await this.records.newest(this.filter) : []) {
+      const item = await this.itemOf(record);
+      if ("callId" in item && item.callId === callId) {
+        for (const other of newer) if (callOf(other) !== callOf(record)) known?.delete(other.key);
+        return;
+      }
+      newer.push(record);
+    }
   }
 
   private countLastRead(run?: object): void {

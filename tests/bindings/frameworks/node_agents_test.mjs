@@ -814,6 +814,22 @@ test("runs that share a context compact what was added between them", async (t) 
   assert.deepEqual(await session.getItems(), [said("summary"), said("during")]);
 });
 
+test("a resumed run's compaction keeps the turn that came while it waited", async (t) => {
+  const store = await fresh(t);
+  for (const isSaved of [false, true]) {
+    const [session, first] = [new LockstepSession(store), {}];
+    await session.getItems(undefined, first);
+    await session.addItems([said("pay"), { type: "function_call", callId: "1", name: "pay", arguments: "{}" }], first);
+    await session.addItems([said("meanwhile")]);
+    const resumed = isSaved ? {} : first;
+    await session.getItems(undefined, resumed);
+    await session.addItems([{ type: "function_call_result", callId: "1", name: "pay", status: "completed", output: "done" }], resumed);
+    await session.getItems(undefined, resumed);
+    await session.replaceHistoryWithCompaction([said("summary")], resumed);
+    assert.deepEqual(await session.getItems(), [said("summary"), said("meanwhile")]);
+  }
+});
+
 test("an item with a JSON Schema reads back as it was put", async (t) => {
   const items = new LockstepStore(await fresh(t));
   const value = { schemas: [{ $id: "a", $ref: "b.json", title: "c" }, { $id: "d", $ref: "#/e" }], _bsontype: "f" };
