@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # ci/audit_packages.sh BUILD: does a bare Debian 12 with the packages of ci/packages.txt have everything that building,
 # running and testing use? Maps every header that was compiled, every CMake file that was read, every library that is
-# linked and every tool that is called to its package, and looks for that in what ci/packages.txt installs. What ci/toolchain.sh provides is left out.
+# linked and every tool that is called to its package, and looks for that in what ci/packages.txt installs.
+# What ci/toolchain.sh provides is left out.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 build=$1

@@ -127,7 +127,8 @@ def check(build: str, header_filter: str, batch: list[Unit], salt: bytes) -> str
         return ""
     wanted = "|".join("/%s$" % re.escape(source) for source in sources)
     done = subprocess.run([CLANG_TIDY, "--quiet", "--checks=" + LEFT_OUT, "--header-filter=%s|%s" % (header_filter, wanted), path, "--",
-                           "-std=c++23", library_option(), *flags], capture_output=True, text=True, check=False, env=os.environ | HUGE_PAGES)
+                           "-std=c++23", library_option(), *flags],
+                          capture_output=True, text=True, check=False, env=os.environ | HUGE_PAGES)
     if done.returncode == 0:
         with open(known, "w", encoding="utf-8") as file:
             file.write("\n".join(sources) + "\n")

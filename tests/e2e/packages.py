@@ -46,7 +46,8 @@ def toolchain(build):
     os.mkdir(base + "/bin")
     os.symlink(micromamba, base + "/bin/micromamba")
     package, = glob.glob(base + "/debian/packages/liblockstep-dev_*.deb")
-    for command in (["dpkg-deb", "--extract", package, base + "/dev"], [base + "/dev/usr/share/lockstep/toolchain.sh", base + "/toolchain"]):
+    script = base + "/dev/usr/share/lockstep/toolchain.sh"
+    for command in (["dpkg-deb", "--extract", package, base + "/dev"], [script, base + "/toolchain"]):
         done = run(["env", "PATH=%s/bin:/usr/bin" % base, *command], timeout=900)
         check(done.returncode == 0, done.stderr)
     return base + "/toolchain"

@@ -361,7 +361,7 @@ TEST_F(TimelineTest, FactsOfAKeyAreOrderedInTheNamedZone) {
   EXPECT_EQ(At(Do("searchMemories", tokyo), "results.1.supersededBy"), "\"b\"");
 
   Import({{"_id", "c"}, {"text", "2 mg"}, {"user", "l"}, {"key", "k"}, {"at", local(-9)}});
-  const Value earlier = Value::Date(store_->now_ms() - 5 * 3'600'000);
+  const Value earlier = Value::Date(store_->now_ms() - int64_t{5} * 3'600'000);
   Put("d", "5 mg", {{"user", "l"}, {"key", "k"}, {"at", earlier}});
   EXPECT_EQ(Ids({{"user", "l"}, {"timeZone", "-08:00"}, {"asOf", InDays(30)}}), "c");
   EXPECT_EQ(Ids({{"user", "l"}, {"asOf", InDays(30)}}), "d");
@@ -399,7 +399,7 @@ TEST_F(TimelineTest, ADateThatIsWrittenInANamedZoneIsAnInstant) {
 }
 
 TEST_F(TimelineTest, ANewTextDropsAnEndThatHasPassedInTheNamedZone) {
-  const Value until = Value::Date(store_->now_ms() + 7 * 3'600'000);
+  const Value until = Value::Date(store_->now_ms() + int64_t{7} * 3'600'000);
   Put("a", "Ann is away", {{"at", InDays(-2)}, {"validUntil", until}, {"localUntil", until}});
   Do("revise", {{"id", "a"}, {"text", "Ann is back"}, {"timeZone", "+09:00"}});
   EXPECT_EQ(FieldOf("a", "validUntil"), "none");
