@@ -346,7 +346,7 @@ export class LockstepSaver extends BaseCheckpointSaver {
     // The keys are read at once, because the caller may take longer than a cursor lives.
     const found = await this.heads.history(query, given.checkpoint_id, before?.configurable?.checkpoint_id, count);
     if (before && limit === 1 && query.ns && "thread" in query) await this.heads.replays(query.thread, query.ns, found[0]?.id ?? null);
-    const [hasExpiry, whole] = [await this.records.hasExpiry(), new Set<string>()];
+    const whole = new Set<string>();
     for (const { thread, key } of found) {
       const record = await this.records.get(thread, key);
       if (!record) continue;
@@ -354,7 +354,7 @@ export class LockstepSaver extends BaseCheckpointSaver {
       if (!wanted.every(([name, value]) => isDeepStrictEqual(metadata[name], value))) continue;
       const tuple = await this.tupleOf(record).catch(ignorePruned);
       // The checkpoints of a turn expire one by one, and the later ones are of no use without the first.
-      if (!tuple || (hasExpiry && needsAncestors(tuple) && !(await this.hasAncestors(record, whole)))) continue;
+      if (!tuple || (needsAncestors(tuple) && (await this.records.hasExpiry()) && !(await this.hasAncestors(record, whole)))) continue;
       yield tuple;
       if (--limit <= 0) return;
     }

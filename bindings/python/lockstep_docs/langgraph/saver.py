@@ -424,7 +424,6 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         if bound and limit == 1 and given.get("checkpoint_ns") and "thread" in query:
             self._heads.replays(str(given["thread_id"]), str(given["checkpoint_ns"]), found[0]["id"] if found else None)
         left = len(found) if limit is None else limit
-        has_expiry = self._records.has_expiry()
         whole: set[str] = set()
         for one in found:
             if left <= 0:
@@ -435,7 +434,8 @@ class LockstepSaver(BaseCheckpointSaver[str]):
                     with suppress(Pruned):
                         saved = self._tuple(record)
                         # The checkpoints of a turn expire one by one, and the later ones are of no use without the first.
-                        if has_expiry and needs_ancestors(saved.checkpoint, saved.metadata) and not self._has_ancestors(record, whole):
+                        if (needs_ancestors(saved.checkpoint, saved.metadata) and self._records.has_expiry()
+                                and not self._has_ancestors(record, whole)):
                             continue
                         yield saved
                         left -= 1
