@@ -27,7 +27,7 @@ from unittest import mock
 from urllib.parse import urlsplit
 
 from langchain_core.messages import RemoveMessage
-from langgraph.checkpoint.base import empty_checkpoint
+from langgraph.checkpoint.base import BaseCheckpointSaver, empty_checkpoint
 from langgraph.checkpoint.memory import InMemorySaver
 from langgraph.graph import END, START, MessagesState, StateGraph
 from langgraph.store.memory import InMemoryStore
@@ -618,6 +618,35 @@ class Saver(StoreCase):
         self.store.checkpoints.delete_many({"kind": "checkpoint", "position": latest.parent_config["configurable"]["checkpoint_id"]})
         with self.assertRaisesRegex(LockstepError, "E_INCOMPLETE"):
             saver.get_tuple(thread("t"))
+
+    def test_a_call_that_joins_a_running_step_adds_no_delta_to_that_runs_branch(self):
+        """This LangGraph has no DeltaChannel. So the test adds its counters to real runs, and stands in for its walk."""
+        class Counting(LockstepSaver):
+            def put(self, config, checkpoint, metadata, new_versions):
+                return super().put(config, checkpoint, {**metadata, "counters_since_delta_snapshot": {"log": [1, 1]}}, new_versions)
+
+        def last_step(saver, *, config, channels):
+            parent = saver.get_tuple(saver.get_tuple(config).parent_config)
+            return [value for _, channel, value in parent.pending_writes if channel in channels]
+
+        saver = Counting(self.store)
+        second = StateGraph(State).add_node("node", lambda _: {"log": ["second"]}).add_edge(START, "node").compile(saver)
+        visits = {"continues": lambda config: second.invoke(None, config),
+                  "commands": lambda config: second.invoke(Command(update={"log": ["also"]}), config),
+                  "updates": lambda config: second.update_state(config, {"log": ["edit"]}, as_node="node")}
+        for name, visit in visits.items():
+            with self.subTest(name), mock.patch.object(BaseCheckpointSaver, "get_delta_channel_history", last_step, create=True):
+                def slow(_):
+                    in_another_thread(lambda: visit(thread(name)))
+                    return {"log": ["first"]}
+
+                first = StateGraph(State).add_node("node", slow).add_edge(START, "node").compile(saver)
+                first.invoke({"log": []}, thread(name), durability="sync")
+                ends = {found.checkpoint["channel_values"]["log"][-1]: found.config for found in saver.list(thread(name))
+                        if found.checkpoint["channel_values"].get("log")}
+                self.assertEqual(len(ends), 2)
+                self.assertEqual(saver.get_delta_channel_history(config=ends["first"], channels=["log"]), [["first"]])
+                self.assertEqual(asyncio.run(saver.aget_delta_channel_history(config=ends["first"], channels=["log"])), [["first"]])
 
     def test_a_read_of_an_older_checkpoint_hides_no_fork_of_an_update(self):
         saver = LockstepSaver(self.store)

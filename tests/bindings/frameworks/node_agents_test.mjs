@@ -740,6 +740,41 @@ test("the branches of a delta channel stay apart", async (t) => {
   }
 });
 
+test("a call that joins a running step changes nothing in that run's branch of a delta channel", async (t) => {
+  const visits = {
+    continues: [(graph, config) => graph.invoke(null, config), "ask,begun,second"],
+    commands: [(graph, config) => graph.invoke(new lg.Command({ update: { messages: [said("also")] } }), config), "ask,begun,also,second"],
+    asks: [(graph, config) => graph.invoke({ messages: [said("more")] }, config), "ask,begun,more,begun,second"],
+    updates: [(graph, config) => graph.updateState(config, { messages: [said("edit")] }, "slow"), "ask,begun,edit"],
+  };
+  const texts = ({ messages }) => messages.map(({ content }) => content).join();
+  for (const isSynced of [false, true]) {
+    const stores = isSynced ? [await fresh(t), await fresh(t)] : [await fresh(t)];
+    const exchange = async () => {
+      for (const store of isSynced ? [...stores, stores[0]] : []) await sync(store, "visits");
+    };
+    const savers = stores.map((store) => new LockstepSaver(store));
+    for (const [thread_id, [visit, expected]] of Object.entries(visits)) {
+      await t.test(`${thread_id}, in ${stores.length} stores`, async () => {
+        const config = { configurable: { thread_id }, durability: "sync" };
+        const graphWith = (checkpointer, slow) => new lg.StateGraph(DELTA_STATE).addNode("begin", () => ({ messages: [said("begun")] }))
+          .addNode("slow", slow).addEdge(lg.START, "begin").addEdge("begin", "slow").compile({ checkpointer });
+        const [began, gate] = [Promise.withResolvers(), Promise.withResolvers()];
+        const first = graphWith(savers[0], () => (began.resolve(), gate.promise));
+        const running = first.invoke({ messages: [said("ask")] }, config);
+        await began.promise;
+        await exchange();
+        await visit(graphWith(savers.at(-1), () => ({ messages: [said("second")] })), config);
+        gate.resolve({ messages: [said("first")] });
+        assert.equal(texts(await running), "ask,begun,first");
+        await exchange();
+        const branches = await Promise.all([config, ...(await savers[0].forks(config))].map((one) => first.getState(one)));
+        assert.deepEqual(branches.filter(({ next }) => !next.length).map(({ values }) => texts(values)).sort(), ["ask,begun,first", expected].sort());
+      });
+    }
+  }
+});
+
 test("a subgraph that saves only when it waits shares the history of its caller", async (t) => {
   const [store, config] = [await fresh(t), { configurable: { thread_id: "t" }, durability: "exit" }];
   const inner = oneNode(lg.MessagesAnnotation, () => ({ messages: [said(lg.interrupt("?"))] }));

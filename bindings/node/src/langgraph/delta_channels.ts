@@ -15,9 +15,19 @@ export function needsAncestors({ checkpoint, metadata }: Saved): boolean {
   return names.some((name) => Object.hasOwn(checkpoint.channel_versions, name) && !Object.hasOwn(checkpoint.channel_values, name));
 }
 
-/** Makes whoever continues this checkpoint store the delta channels' values in the next one. */
-export function demandSnapshot({ checkpoint, metadata }: Saved): void {
+export function deltaChannelsOf({ checkpoint, metadata }: Saved): string[] {
   const snapshots = Object.entries(checkpoint.channel_values).flatMap(([name, value]) => (value?.lg_name === "DeltaSnapshot" ? [name] : []));
-  const names = [...Object.keys(metadata?.[COUNTERS] ?? {}), ...snapshots];
-  if (metadata && names.length) metadata[COUNTERS] = Object.fromEntries(names.map((name) => [name, [BEYOND_ANY_FREQUENCY, 0]]));
+  return [...Object.keys(metadata?.[COUNTERS] ?? {}), ...snapshots];
+}
+
+/** Makes whoever continues this checkpoint store the delta channels' values in the next one. */
+export function demandSnapshot(saved: Saved): void {
+  const names = deltaChannelsOf(saved);
+  if (saved.metadata && names.length) saved.metadata[COUNTERS] = Object.fromEntries(names.map((name) => [name, [BEYOND_ANY_FREQUENCY, 0]]));
+}
+
+/** The write records of one checkpoint that count. A visitor's result stands in only for a task that the writer has not finished. */
+export function chosenWrites(writes: Document[]): Document[] {
+  const finished = new Set(writes.flatMap(({ task, index, visitor }) => (index >= 0 && !visitor ? [task] : [])));
+  return writes.filter(({ task, visitor }) => !(visitor && finished.has(task)));
 }

@@ -12,7 +12,7 @@ import { digest, ignorePruned, ignoreUnreadable, incomplete, Records, ThreadDele
 import { BLOCKS, PIECES, Releases } from "../releases.js";
 import type { Store } from "../store.js";
 import { Answers } from "./answers.js";
-import { demandSnapshot, needsAncestors } from "./delta_channels.js";
+import { chosenWrites, deltaChannelsOf, demandSnapshot, needsAncestors } from "./delta_channels.js";
 import { callerOf, isShared, writerOf } from "./forks.js";
 import { Heads } from "./heads.js";
 import { layoutOf, repeatsBase, repeatsPieces } from "./layouts.js";
@@ -46,6 +46,8 @@ const NO_TASK = "00000000-0000-0000-0000-000000000000";
 // With the durability "exit", a subgraph names a checkpoint of the outermost graph that is never saved. So getTuple adds the key
 // of the one that the run read to the run's config, which LangGraph passes on to the subgraphs.
 const BEGUN_AT = "__lockstep_begun_at";
+// In the same way it adds the key of the checkpoint that the run visits, if that has delta channels.
+const VISITS = "__lockstep_visits";
 const MAINTENANCE_MS = 1000;
 const INLINE_VALUE_BYTES = 256;
 const INLINE_TOTAL_BYTES = 64 << 10;
@@ -144,6 +146,9 @@ export class LockstepSaver extends BaseCheckpointSaver {
     else if (continues) record.left = await this.heads.leftBy(thread, ns, parent, isCopy, inRun);
     if (isShared(ns) && metadata?.source !== "update") record.caller = callerOf(outermost, config.configurable?.__pregel_task_id);
     if (!ns) this.answers.stamp(record, metadata?.source === "loop" && !(await this.isNewTurn(put, metadata.step)));
+    if (deltaChannelsOf({ checkpoint, metadata }).length) {
+      record.deltasFrom = inRun && config.configurable?.[VISITS] !== digest("checkpoint", ns, parent) ? "writer" : "all";
+    }
     const answers: Document[] = [];
     if (parent && outermost && this.resumable.has(digest(thread, ns, parent)) && metadata.source !== "input") {
       const isNew = this.heads.isAfterLatest(thread, "", outermost, inRun) && !(await this.records.get(thread, key));
@@ -285,26 +290,32 @@ export class LockstepSaver extends BaseCheckpointSaver {
     return entries.flat();
   }
 
+  /** Whether the caller has only read the checkpoint with this key, and that has delta channels. */
+  private async isVisitor(config: Config, thread: string, key: string): Promise<boolean> {
+    return isOfRun(config) ? config.configurable?.[VISITS] === key : Boolean((await this.records.get(thread, key))?.deltasFrom);
+  }
+
   async putWrites(config: Config, writes: graph.PendingWrite[], task: string, path = ""): Promise<void> {
     const { thread, ns, id } = placeOf(config);
     const position = idOf("checkpoint_id", id);
     const byIndex = new Map(writes.map((write, at) => [Object.hasOwn(WRITES_IDX_MAP, write[0]) ? WRITES_IDX_MAP[write[0]] : at, write]));
+    const after = digest("checkpoint", ns, position);
+    const visiting = this.isVisitor(config, thread, after);
     const writing = Promise.all([...byIndex].map(async ([index, [channel, value]]) => {
-      const key = digest("write", ns, position, task, index);
-      const [type, data] = await this.serde.dumpsTyped(value);
+      const [[type, data], visitor] = await Promise.all([this.serde.dumpsTyped(value), index >= 0 && visiting]);
+      const key = digest(visitor ? "visitor's write" : "write", ns, position, task, index);
       const content = data.length > INLINE_WRITE_BYTES && (this.layout ?? (await layoutOf(this.records, thread, ns, data))) === 3
         ? { payload: refusal(3), channels: ANCHOR_CHANNELS, entries: [{ type, data: Buffer.from(data) }] }
         : { payload: await this.records.pack(thread, key, [type, data]), entries: null };
-      return { thread, kind: "write", ns, position, key, task, path, index, count: byIndex.size, channel, ...content };
+      return { thread, kind: "write", ns, position, key, task, path, index, count: byIndex.size, channel, ...content, ...(visitor && { visitor }) };
     }));
-    const [records, answers] = await Promise.all([writing, this.newAnswers(config, task, byIndex)]);
+    const [records, answers] = await Promise.all([writing, this.newAnswers(config, task, byIndex), visiting]);
     const large = records.flatMap(({ entries }) => entries ?? []);
     if (large.length) await this.maintain();
     // Errors and interrupts have negative indexes and replace earlier ones. Of a task's results, the first stay.
     const ifAbsent = [...records.filter(({ index }) => index >= 0), ...answers];
     const begunAt = ns && config.configurable?.[BEGUN_AT];
     if (begunAt && (await this.records.wasDeletedWithThread(thread, begunAt))) return this.deleteParts(thread, records);
-    const after = digest("checkpoint", ns, position);
     const isWritten = await this.writeAfter(thread, after, large, records.filter(({ index }) => index < 0), ifAbsent);
     if (!isWritten || this.dropped.has(digest(thread, after))) return this.drop(thread, ns, position);
     for (const answer of answers) await this.heads.check(answer);
@@ -326,13 +337,24 @@ export class LockstepSaver extends BaseCheckpointSaver {
     // LangGraph would stop at the gap, and take the channel's newest items for all.
     if (record.parent && needsAncestors(tuple) && !(await this.records.get(thread, digest("checkpoint", ns, record.parent)))) throw incomplete(thread);
     demandSnapshot(tuple);
+    if (isOfRun(config) && deltaChannelsOf(tuple).length) config.configurable[VISITS] = record.key;
     if (isLatest && tuple.metadata?.parents instanceof Object) this.readAsLatest.add(tuple.metadata.parents);
     return tuple;
   }
 
-  /** LangGraph passes the run's config, with which the reads of this walk would count as the start of a time travel. */
+  /** LangGraph's walk from a checkpoint to its ancestors, with only those writes of each that went into its child. */
   override getDeltaChannelHistory({ config, channels }: { config: Config; channels: string[] }): Promise<Record<string, graph.DeltaChannelHistory>> {
-    return super.getDeltaChannelHistory({ config: { configurable: config.configurable }, channels });
+    let child: Document | null = null;
+    const getTuple = async ({ configurable }: Config) => {
+      // With the run's whole config, these reads would count as the start of a time travel.
+      const tuple = await this.getTuple({ configurable });
+      if (!tuple) return undefined;
+      const { thread, ns } = placeOf(tuple.config);
+      if (child?.deltasFrom === "writer") tuple.pendingWrites = await this.writesOf(thread, ns, tuple.checkpoint.id, false);
+      child = await this.records.get(thread, digest("checkpoint", ns, tuple.checkpoint.id));
+      return tuple;
+    };
+    return super.getDeltaChannelHistory.call({ getTuple }, { config, channels });
   }
 
   async *list(config: Config, { before, filter = {}, limit = Infinity }: graph.CheckpointListOptions = {}): AsyncGenerator<graph.CheckpointTuple> {
@@ -457,14 +479,14 @@ export class LockstepSaver extends BaseCheckpointSaver {
     return this.serde.loadsTyped(type, new Uint8Array(data));
   }
 
-  private async writesOf(thread: string, ns: string, position: string): Promise<graph.CheckpointPendingWrite[]> {
+  private async writesOf(thread: string, ns: string, position: string, withVisitors = true): Promise<graph.CheckpointPendingWrite[]> {
     const collection = await this.records.collection();
-    const writes = await collection.find({ thread, kind: "write", ns, position }, { sort: { path: 1, task: 1, index: 1 } }).toArray();
-    const counts = new Map();
+    const stored = await collection.find({ thread, kind: "write", ns, position }, { sort: { path: 1, task: 1, index: 1 } }).toArray();
+    const [writes, counts] = [chosenWrites(stored), new Map()];
     for (const { task } of writes) counts.set(task, (counts.get(task) ?? 0) + 1);
     if (writes.some(({ task, count }) => counts.get(task) < count)) throw incomplete(thread);
     const valueOf = (write: Document) => (write.payload.type === refusal(3).type ? this.channelValue(write, write.entries[0]) : this.load(write));
-    return Promise.all(writes.map(async (write) => [write.task, write.channel, await valueOf(write)]));
+    return Promise.all(writes.filter(({ visitor }) => withVisitors || !visitor).map(async (write) => [write.task, write.channel, await valueOf(write)]));
   }
 
   private async tupleOf(record: Document): Promise<graph.CheckpointTuple> {

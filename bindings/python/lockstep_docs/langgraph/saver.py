@@ -10,6 +10,7 @@ from collections import Counter
 from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import suppress
 from datetime import timedelta
+from types import SimpleNamespace
 from typing import Any, List
 
 from langchain_core.runnables import RunnableConfig
@@ -20,7 +21,7 @@ from langgraph.checkpoint.serde.base import SerializerProtocol
 from .._answers import Answers
 from .._blocks import ANCHOR_CHANNELS, Blocks
 from .._connection import Document
-from .._delta_channels import COUNTERS, demand_snapshot, needs_ancestors
+from .._delta_channels import COUNTERS, chosen_writes, delta_channels_of, demand_snapshot, needs_ancestors
 from .._forks import caller_of, forks_among, is_shared, writer_of
 from .._heads import Heads
 from .._layouts import layout_of, repeats_base, repeats_pieces
@@ -39,6 +40,8 @@ _NO_TASK = "00000000-0000-0000-0000-000000000000"
 # With the durability "exit", a subgraph names a checkpoint of the outermost graph that is never saved. So get_tuple adds the key
 # of the one that the run read to the run's config, which LangGraph passes on to the subgraphs.
 _BEGUN_AT = "__lockstep_begun_at"
+# In the same way it adds the key of the checkpoint that the run visits, if that has delta channels.
+_VISITS = "__lockstep_visits"
 _MAINTENANCE_SECONDS = 1
 _INLINE_VALUE_BYTES = 256
 _INLINE_TOTAL_BYTES = 64 << 10
@@ -259,6 +262,9 @@ class LockstepSaver(BaseCheckpointSaver[str]):
             has_input = earlier and "__start__" in new_versions and self._answers.was_read(thread, parent)
             is_new_turn = has_input and metadata.get("step", 0) > self._metadata(earlier).get("step", 0) + 1
             self._answers.stamp(record, metadata.get("source") == "loop" and not is_new_turn)
+        if delta_channels_of(checkpoint, metadata):
+            wrote_parent = in_run and config["configurable"].get(_VISITS) != digest("checkpoint", ns, parent)
+            record["deltasFrom"] = "writer" if wrote_parent else "all"
         answers = []
         if parent and (thread, ns, parent) in self._resumable and metadata.get("source") != "input":
             if outermost and self._heads.is_after_latest(thread, "", outermost, in_run) and not self._records.has(thread, key):
@@ -298,6 +304,12 @@ class LockstepSaver(BaseCheckpointSaver[str]):
             self._answers.withdraw(thread, outermost, ns, id)
         return self._answers.new(thread, outermost, ns, id, [task, len(given)], given[-1])
 
+    def _is_visitor(self, config: RunnableConfig, thread: str, key: str) -> bool:
+        """Whether the caller has only read the checkpoint with this key, and that has delta channels."""
+        if _is_of_run(config):
+            return bool(config["configurable"].get(_VISITS) == key)
+        return "deltasFrom" in (self._records.get(thread, key) or {})
+
     def put_writes(self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = "") -> None:
         thread, ns, id = _place(config)
         if not id:
@@ -309,8 +321,10 @@ class LockstepSaver(BaseCheckpointSaver[str]):
             return self._drop(thread, ns, id)
         indexed = {WRITES_IDX_MAP.get(write[0], index): write for index, write in enumerate(writes)}
         records: List[Document] = []
+        is_visitor = self._is_visitor(config, thread, after)
         for index, (channel, value) in indexed.items():
-            key = digest("write", ns, id, task_id, index)
+            mark = {"visitor": True} if is_visitor and index >= 0 else {}
+            key = digest("visitor's write" if mark else "write", ns, id, task_id, index)
             type, data = self.serde.dumps_typed(value)
             content: Document
             if len(data) > _INLINE_WRITE_BYTES and (self._layout or layout_of(self._records, thread, ns, data)) == 3:
@@ -318,7 +332,7 @@ class LockstepSaver(BaseCheckpointSaver[str]):
             else:
                 content = {"payload": self._records.pack(thread, key, (type, data))}
             records.append({"thread": thread, "kind": "write", "ns": ns, "position": id, "key": key, "task": task_id, "path": task_path,
-                            "index": index, "count": len(indexed), "channel": channel, **content})
+                            "index": index, "count": len(indexed), "channel": channel, **content, **mark})
         # Errors and interrupts have negative indexes and replace earlier ones. Of a task's results, the first stay.
         replacing, if_absent = [one for one in records if one["index"] < 0], [one for one in records if one["index"] >= 0]
         large = [entry for one in records for entry in one.get("entries", ())]
@@ -339,21 +353,25 @@ class LockstepSaver(BaseCheckpointSaver[str]):
     def _written_value(self, write: Document) -> Any:
         return self._channel_value(write, write["entries"][0]) if write.get("entries") else self._load(write)
 
-    def _tuple(self, record: Document) -> CheckpointTuple:
-        thread, ns, id = record["thread"], record["ns"], id_of(record)
-        values = [self._records.require(thread, key) for key in record["values"]]
-        writes = sorted(self._collection.find({"thread": thread, "kind": "write", "ns": ns, "position": id}),
-                        key=lambda write: (write["path"], write["task"], write["index"]))
+    def _writes(self, thread: str, ns: str, id: str, with_visitors: bool = True) -> List[tuple[str, str, Any]]:
+        writes = chosen_writes(self._collection.find({"thread": thread, "kind": "write", "ns": ns, "position": id}).to_list())
+        writes.sort(key=lambda write: (write["path"], write["task"], write["index"]))
         counts = Counter(write["task"] for write in writes)
         if any(counts[write["task"]] < write["count"] for write in writes):
             raise incomplete(thread)
+        return [(write["task"], write["channel"], self._written_value(write))
+                for write in writes if with_visitors or "visitor" not in write]
+
+    def _tuple(self, record: Document) -> CheckpointTuple:
+        thread, ns, id = record["thread"], record["ns"], id_of(record)
+        values = [self._records.require(thread, key) for key in record["values"]]
+        writes = self._writes(thread, ns, id)
         checkpoint = self._load(record, next(field for field in ("body", "state", "payload") if record.get(field)))
         entries = record.get("entries" if record.get("body") else "channels", ())
         checkpoint["channel_values"] = {**{value["channel"]: self._load(value) for value in values},
                                         **{entry["name"]: self._channel_value(record, entry) for entry in entries}}
         return CheckpointTuple(_config(thread, ns, id), checkpoint, self._metadata(record),
-                               _config(thread, ns, record["parent"]) if record["parent"] else None,
-                               [(write["task"], write["channel"], self._written_value(write)) for write in writes])
+                               _config(thread, ns, record["parent"]) if record["parent"] else None, writes)
 
     def get_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
         thread, ns, id = _place(config)
@@ -378,9 +396,27 @@ class LockstepSaver(BaseCheckpointSaver[str]):
         if needs_parent and not self._records.has(thread, digest("checkpoint", ns, record["parent"])):
             raise incomplete(thread)  # LangGraph would stop at the gap, and take the channel's newest items for all
         demand_snapshot(found.checkpoint, found.metadata)
+        if _is_of_run(config) and delta_channels_of(found.checkpoint, found.metadata):
+            config["configurable"][_VISITS] = record["key"]
         if is_latest and not _is_of_run(config):
             self._heads.note_read_as_latest(found.metadata.get("parents"))
         return found
+
+    def get_delta_channel_history(self, *, config: RunnableConfig, channels: Sequence[str]) -> Any:
+        """LangGraph's walk from a checkpoint to its ancestors, with only those writes of each that went into its child."""
+        child: Document = {}
+
+        def get_tuple(at: RunnableConfig) -> CheckpointTuple | None:
+            nonlocal child
+            if not (found := self.get_tuple(at)):
+                return None
+            (thread, ns, _), id = _place(found.config), found.checkpoint["id"]
+            if child.get("deltasFrom") == "writer":
+                found = found._replace(pending_writes=self._writes(thread, ns, id, with_visitors=False))
+            child = self._records.get(thread, digest("checkpoint", ns, id)) or {}
+            return found
+
+        return BaseCheckpointSaver.get_delta_channel_history(SimpleNamespace(get_tuple=get_tuple), config=config, channels=channels)
 
     def forks(self, config: RunnableConfig) -> List[RunnableConfig]:
         """The branches that lost because two runs continued the thread at once, the newest first. Pass one to graph.get_state.
@@ -570,6 +606,9 @@ class LockstepSaver(BaseCheckpointSaver[str]):
 
     async def aget_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
         return await in_thread(self.get_tuple, config)
+
+    async def aget_delta_channel_history(self, *, config: RunnableConfig, channels: Sequence[str]) -> Any:
+        return await in_thread(lambda: self.get_delta_channel_history(config=config, channels=channels))
 
     async def alist(self, config: RunnableConfig | None, *, filter: dict[str, Any] | None = None, before: RunnableConfig | None = None,
                     limit: int | None = None) -> AsyncIterator[CheckpointTuple]:
