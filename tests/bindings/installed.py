@@ -13,6 +13,7 @@ import re
 import shutil
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 
 from docs_sync import Hub
@@ -96,6 +97,8 @@ def run_node_frameworks(tools, project):
     check(f"all {report['numPassedTests']} tests" in FRAMEWORKS_MANUAL.read_text() and not report["numPendingTests"],
           f"{report['numPassedTests']} of {report['numTotalTests']} validation tests passed; the manual has another number")
     run_langgraph(tools, directory, "node", "resume.mjs", "node_agents_test.mjs")
+    with hub_settings(tools, tempfile.mkdtemp(dir=directory)) as settings:
+        output(directory, "node", "openai_runs_test.mjs", **settings)
     run_manual("node", FRAMEWORKS_MANUAL, "js", Path(directory, "manual.mjs"))
 
 

@@ -1,4 +1,8 @@
 // lockstep-docs/openai-agents: a Session for the OpenAI Agents SDK. docs/agent-frameworks.md of Lockstep is the manual.
+//
+// The SDK stores a run's summary with replaceHistoryWithCompaction, which does not say whose it is: runs may share a RunContext.
+// So that call only adds. runCompaction follows with the receipt of the run's own reads and writes, and deletes what that proves.
+// If the second call never comes, the history is longer than it needs to be, but whole.
 import { randomUUID } from "node:crypto";
 import type { AgentInputItem, Session, SessionHistoryRewriteArgs } from "@openai/agents-core";
 import type { Document } from "bson";
@@ -24,10 +28,42 @@ const padded = (number: number) => String(number).padStart(10, "0");
 /** "!" sorts before a UUID. So this is before every turn, and what another store appends meanwhile follows a summary. */
 const START = `${padded(0)} !`;
 
-/** What the positions of the items that were written together have in common. */
-const callOf = (record: Document): string => record.position.slice(0, record.position.lastIndexOf(" "));
+/** The summaries of runs come first, because the SDK shows the model nothing before the last one. A space sorts before "!". */
+const SUMMARIES = `${START}  `;
 
-const isSummary = (record: Document, item: AgentInputItem): boolean => item.type === "compaction" && record.position.startsWith(START);
+const isSummary = (item: AgentInputItem) => item.type === "compaction";
+const summaryKey = (summary: Document): string => digest("summary", summary.encrypted_content);
+
+/** What one run has read or written. The SDK keeps it until the run ends, unless the run's state is serialized. */
+class Receipt {
+  /** By key: the number of the session's call that gave the run this record. */
+  readonly since = new Map<string, number>();
+
+  /** `began` is the summaryKey of the summary that the run read. */
+  constructor(readonly began?: string) {}
+
+  add(keys: string[], call: number): void {
+    for (const key of keys) this.since.set(key, call);
+  }
+
+  before(call: number): string[] {
+    return [...this.since].flatMap(([key, since]) => (since < call ? [key] : []));
+  }
+}
+
+/** The indexes of the items that the SDK gives to a model. It leaves out a call that waits for its result, and that call's reasoning. */
+function shownOf(items: AgentInputItem[]): number[] {
+  const [answered, shown] = [new Set<unknown>(), [] as number[]];
+  let waits = false;
+  for (let at = items.length - 1; at >= 0; at--) {
+    const { type = "message", callId }: Document = items[at];
+    if (/_(result|output)$/.test(type)) answered.add(callId);
+    if (type !== "reasoning") waits = Boolean(callId) && !answered.has(callId);
+    if (!waits) shown.push(at);
+    if (isSummary(items[at])) break;
+  }
+  return shown;
+}
 
 /** For each item, the record that already has it, if any. The records keep their order. */
 function matches(items: Buffer[], history: [Document, Buffer][]): (Document | undefined)[] {
@@ -46,15 +82,11 @@ export class LockstepSession implements Session {
   private readonly thread: string;
   private readonly filter: Document;
   private previous: Promise<unknown> = Promise.resolve();
-  /** Makes the SDK pass an object that identifies the run. */
+  private calls = 0;
+  /** Makes the SDK pass a RunContext, which tells its compactions from the caller's own. */
   readonly acceptsRunContext = true;
-  /** By run: the keys of the items that it began with or added. Its summary covers no others. */
-  private readonly known = new WeakMap<object, Set<string>>();
-  /**
-   * By run: the keys of a read that no other call has followed yet. The SDK also reads just before it replaces the history, and
-   * the model has not seen that. Any other read may begin a run, because a caller can pass one context to many.
-   */
-  private readonly lastRead = new WeakMap<object, Set<string>>();
+  /** By summaryKey: the call that stored a run's summary, and the keys that it wrote, until runCompaction takes them. */
+  private readonly unsettled = new Map<string, { call: number; keys: string[] }>();
   private hasWarned = false;
 
   constructor(store: Store, options: { sessionId?: string; collection?: string } = {}) {
@@ -71,32 +103,33 @@ export class LockstepSession implements Session {
   }
 
   /** The newest `limit` items, oldest first. */
-  getItems(limit = Infinity, run?: object): Promise<AgentInputItem[]> {
+  getItems(limit = Infinity): Promise<AgentInputItem[]> {
+    return this.inOrder(async () => (await this.read(limit)).items);
+  }
+
+  /** The SDK begins each run with this call. */
+  getItemsWithCompactionOwnership(): Promise<{ items: AgentInputItem[]; ownership: object }> {
     return this.inOrder(async () => {
-      this.countLastRead(run);
-      // The items beyond the limit are listed first, so that none counts as known that arrives after the read.
-      const older = run && limit !== Infinity ? await this.records.find(this.filter, "key") : [];
-      const records = (limit > 0 ? await this.records.newest(this.filter, limit === Infinity ? 0 : limit) : []).reverse();
-      const items = await Promise.all(records.map((record) => this.itemOf(record)));
-      // The SDK shows the model nothing before the last summary.
-      const hidden = records.filter((record, at) => isSummary(record, items[at])).slice(0, -1).map(({ key }) => key);
-      if (hidden.length) this.warnOfSummaries();
-      const shown = new Set([...older, ...records].map(({ key }) => key)).difference(new Set(hidden));
-      if (run) (this.known.has(run) ? this.lastRead : this.known).set(run, shown);
-      return items;
+      const { records, items } = await this.read();
+      const summary = items.findLast(isSummary);
+      const ownership = new Receipt(summary && summaryKey(summary));
+      ownership.add(shownOf(items).map((at) => records[at].key), this.calls);
+      return { items, ownership };
     });
   }
 
   /** Adds all items or none. */
-  async addItems(items: AgentInputItem[], run?: object): Promise<void> {
+  addItems(items: AgentInputItem[]): Promise<void> {
+    return this.addItemsWithCompactionOwnership(items, null);
+  }
+
+  /** The SDK adds a run's items with this call. */
+  async addItemsWithCompactionOwnership(items: AgentInputItem[], ownership: object | null): Promise<void> {
     const serialized = items.map(serialize);
-    const answered = items[0] && "callId" in items[0] ? items[0].callId : undefined;
     await this.inOrder(async () => {
-      if (run && answered) await this.resume(run, answered);
-      this.countLastRead(run);
       const records = await this.nextRecords(serialized);
       await this.records.write(records);
-      for (const { key } of records) this.knownTo(run)?.add(key);
+      if (ownership instanceof Receipt) ownership.add(records.map(({ key }) => key), this.calls);
     });
   }
 
@@ -118,22 +151,41 @@ export class LockstepSession implements Session {
   /**
    * One atomic write, so that a crash cannot leave the session empty.
    * Items that stay keep their records, so that a compaction in another store does not duplicate them.
-   * With `run`, it replaces only what that run's model was shown.
+   * With `runContext`, which the SDK passes, it only adds the summary and the items after it.
    */
-  async replaceHistoryWithCompaction(items: AgentInputItem[], run?: object): Promise<void> {
+  async replaceHistoryWithCompaction(items: AgentInputItem[], runContext?: object): Promise<void> {
     const serialized = items.map(serialize);
+    const summary = runContext && items.length && isSummary(items[0]) && summaryKey(items[0]);
     await this.inOrder(async () => {
-      if (run) this.lastRead.delete(run);
-      const [stored, known] = [(await this.records.newest(this.filter)).reverse(), this.knownTo(run)];
-      const { old = [], unknown = [] } = Object.groupBy(stored, ({ key }) => (!known || known.has(key) ? "old" : "unknown"));
+      if (summary) return this.addSummary(summary, serialized);
+      const old = (await this.records.newest(this.filter)).reverse();
       const history = await Promise.all(old.map(async (record): Promise<[Document, Buffer]> => [record, await this.jsonOf(record)]));
-      // The new summary follows those that stay, or the model would not see it.
-      let start = START;
-      for (const record of unknown) if (isSummary(record, await this.itemOf(record))) start = record.position;
       // If a new item has no place between those that stay, all are written again.
-      const added = (await this.compact(old, serialized, matches(serialized, history), start)) ?? (await this.compact(old, serialized, [], start));
-      for (const { key } of added ?? []) known?.add(key);
+      if (!(await this.compact(old, serialized, matches(serialized, history)))) await this.compact(old, serialized, []);
     });
+  }
+
+  /**
+   * The SDK calls this after it has stored a run's items. If they had a summary, this deletes what the summary covers.
+   * `exchange` has the input and output of the run's last model call.
+   */
+  async runCompaction(_args?: unknown, _runContext?: object, ownership?: object | null, exchange?: { items: AgentInputItem[] }): Promise<null> {
+    if (ownership === undefined && this.unsettled.size) {
+      this.warnOnce("keeps the items that a summary replaces, because this SDK does not say which they are; upgrade @openai/agents-core");
+    }
+    const summaries = exchange?.items.filter(isSummary).map(summaryKey) ?? [];
+    const [last = "", receipt] = [summaries.pop(), ownership instanceof Receipt ? ownership : undefined];
+    const stored = this.unsettled.get(last);
+    // The run may have merely read the summary, which is then another run's.
+    if (!stored || (receipt ? receipt.began === last : !summaries.length)) return null;
+    this.unsettled.delete(last);
+    await this.inOrder(async () => {
+      // Without a receipt, only earlier summaries are certain. Other items may have the same text as those that the model saw.
+      const covered = receipt ? await this.records.getMany(this.thread, receipt.before(stored.call)) : await this.summariesAmong(summaries);
+      await this.replace(covered.filter(({ key }) => key !== last), []);
+      receipt?.add(stored.keys, stored.call);
+    });
+    return null;
   }
 
   applyHistoryMutations({ mutations }: SessionHistoryRewriteArgs): Promise<void> {
@@ -152,7 +204,11 @@ export class LockstepSession implements Session {
   }
 
   private inOrder<R>(call: () => Promise<R>): Promise<R> {
-    const result = this.previous.then(call, call);
+    const counted = () => {
+      this.calls++;
+      return call();
+    };
+    const result = this.previous.then(counted, counted);
     this.previous = result;
     return result;
   }
@@ -161,57 +217,62 @@ export class LockstepSession implements Session {
     return { thread: this.thread, kind: "chunk", owner: record.key };
   }
 
-  /** A run that goes on after a tool call has read only to check its write. Its model knows nothing that others added since the call. */
-  private async resume(run: object, callId: string): Promise<void> {
-    this.lastRead.delete(run);
-    const [known, newer] = [this.known.get(run), [] as Document[]];
-    for (const record of known ? await this.records.newest(this.filter) : []) {
-      const item = await this.itemOf(record);
-      if ("callId" in item && item.callId === callId) {
-        for (const other of newer) if (callOf(other) !== callOf(record)) known?.delete(other.key);
-        return;
-      }
-      newer.push(record);
+  private async read(limit = Infinity): Promise<{ records: Document[]; items: AgentInputItem[] }> {
+    const records = (limit > 0 ? await this.records.newest(this.filter, limit === Infinity ? 0 : limit) : []).reverse();
+    const items = await Promise.all(records.map((record) => this.itemOf(record)));
+    // runCompaction is about to delete what an unsettled summary hides.
+    const summaries = records.filter(({ key, position }, at) => isSummary(items[at]) && position.startsWith(START) && !this.unsettled.has(key));
+    if (summaries.length > 1) {
+      this.warnOnce("has several summaries, as after simultaneous compactions, and the model sees only the last one. "
+        + "getItems returns all: pass a history that covers them to replaceHistoryWithCompaction");
     }
+    return { records, items };
   }
 
-  private countLastRead(run?: object): void {
-    const keys = run && this.lastRead.get(run);
-    if (!keys) return;
-    this.known.set(run, keys);
-    this.lastRead.delete(run);
+  private async summariesAmong(keys: string[]): Promise<Document[]> {
+    const found = [];
+    for (const record of await this.records.newest(this.filter)) {
+      const item = await this.itemOf(record);
+      if (isSummary(item) && keys.includes(summaryKey(item))) found.push(record);
+    }
+    return found;
   }
 
-  private knownTo(run?: object): Set<string> | undefined {
-    return run && this.known.get(run);
-  }
-
-  private warnOfSummaries(): void {
-    if (this.hasWarned) return;
+  private warnOnce(problem: string): void {
+    if (!this.hasWarned) process.emitWarning(`the session "${this.thread}" ${problem}`, "LockstepWarning");
     this.hasWarned = true;
-    process.emitWarning(`the session "${this.thread}" has summaries of simultaneous compactions, and the model sees only the last one. `
-      + "getItems returns all: pass a history that covers them to replaceHistoryWithCompaction", "LockstepWarning");
   }
 
-  /** Returns the new records, or nothing if `items` cannot be placed around those that are kept. */
-  private async compact(old: Document[], items: Buffer[], kept: (Document | undefined)[], start: string): Promise<Document[] | undefined> {
+  /** The summary follows those of other runs, and the items after it are an ordinary turn. */
+  private async addSummary(key: string, [summary, ...after]: Buffer[]): Promise<void> {
+    const [last] = await this.records.newest({ ...this.filter, position: { $gte: SUMMARIES, $lt: `${START} !` } }, 1, { position: 1 });
+    const number = last ? parseInt(last.position.slice(SUMMARIES.length), 10) + 1 : 0;
+    const records = [await this.recordOf(`${SUMMARIES}${padded(number)} ${key}`, summary, key), ...(await this.nextRecords(after))];
+    await this.records.write(records);
+    // If two runs store one summary, nothing says which of them wrote what.
+    const twin = this.unsettled.get(key);
+    this.unsettled.set(key, twin ? { ...twin, keys: [] } : { call: this.calls, keys: records.map((record) => record.key) });
+  }
+
+  /** Returns false if `items` cannot be placed around those that are kept. */
+  private async compact(old: Document[], items: Buffer[], kept: (Document | undefined)[]): Promise<boolean> {
     const [call, stays] = [randomUUID(), new Set(kept)];
     const removed = old.filter((record) => !stays.has(record));
     // The first new item is the summary. Stores that summarize the same items write one document, and sync keeps one version.
     const summary = removed.length ? items.findIndex((_, at) => !kept[at]) : -1;
-    // A model's summary also covers the input of its run, which was never stored, so different ones must both stay.
+    // A model's summary may also cover input that was never stored, so different ones must both stay.
     const text = summary >= 0 && parse(items[summary]).type === "compaction" ? [items[summary].toString()] : [];
     const key = digest("summary", removed.map((record) => record.key), ...text);
-    let previous = start;
+    let previous = START;
     const positions = items.map((_, at) => {
       const record = kept[at];
       if (record) return (previous = record.position);
       return at === summary ? `${previous} !${key}` : `${previous} ${call} ${padded(at)}`;
     });
-    if (positions.some((position, at) => at > 0 && position <= positions[at - 1])) return undefined;
+    if (positions.some((position, at) => at > 0 && position <= positions[at - 1])) return false;
     const added = await Promise.all(items.flatMap((json, at) => (kept[at] ? [] : [this.recordOf(positions[at], json, at === summary ? key : undefined)])));
     await this.replace(removed, added);
-    return added;
+    return true;
   }
 
   private replace(old: Document[], records: Document[]): Promise<void> {

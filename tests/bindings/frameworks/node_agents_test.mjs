@@ -813,58 +813,6 @@ test("concurrent compactions and replacements duplicate nothing in a session", a
   }
 });
 
-test("a run's compaction keeps what its model has not seen", async (t) => {
-  const store = await fresh(t);
-  const session = () => new LockstepSession(store, { sessionId: "s" });
-  const facts = (value) => [...new Set(JSON.stringify(value).match(/fact\d/g))].sort().join();
-  function turn(text, compacts, meanwhile) {
-    async function getResponse({ input }) {
-      await meanwhile?.();
-      const summary = compacts ? [{ type: "compaction", id: text, encrypted_content: facts(input) }] : [];
-      const reply = { type: "message", role: "assistant", status: "completed", content: [{ type: "output_text", text: facts(input).toUpperCase() }] };
-      return { usage: new Usage(), output: [...summary, reply] };
-    }
-    return new Runner({ tracingDisabled: true }).run(new Agent({ name: "fake", model: { getResponse } }), text, { session: session() });
-  }
-  await turn("fact1", true, () => turn("fact2", false));
-  assert.equal((await turn("fact3", false)).finalOutput, "FACT1,FACT2,FACT3");
-  await turn("fact4", true, () => turn("fact5", true));
-  const warned = once(process, "warning");
-  assert.equal((await turn("fact6", true)).finalOutput, "FACT1,FACT2,FACT3,FACT4,FACT6");
-  assert.match((await warned)[0].message, /simultaneous compactions/);
-  assert.match(facts(await session().getItems()), /fact5/);
-  await session().replaceHistoryWithCompaction([said("all")]);
-  assert.deepEqual(await session().getItems(), [said("all")]);
-});
-
-test("runs that share a context compact what was added between them", async (t) => {
-  const [session, context] = [new LockstepSession(await fresh(t)), {}];
-  await session.getItems(undefined, context);
-  await session.addItems([said("first run")], context);
-  await session.addItems([said("between")]);
-  await session.getItems(undefined, context);
-  await session.addItems([said("during")]);
-  await session.getItems(undefined, context);
-  await session.replaceHistoryWithCompaction([said("summary")], context);
-  assert.deepEqual(await session.getItems(), [said("summary"), said("during")]);
-});
-
-test("a resumed run's compaction keeps the turn that came while it waited", async (t) => {
-  const store = await fresh(t);
-  for (const isSaved of [false, true]) {
-    const [session, first] = [new LockstepSession(store), {}];
-    await session.getItems(undefined, first);
-    await session.addItems([said("pay"), { type: "function_call", callId: "1", name: "pay", arguments: "{}" }], first);
-    await session.addItems([said("meanwhile")]);
-    const resumed = isSaved ? {} : first;
-    await session.getItems(undefined, resumed);
-    await session.addItems([{ type: "function_call_result", callId: "1", name: "pay", status: "completed", output: "done" }], resumed);
-    await session.getItems(undefined, resumed);
-    await session.replaceHistoryWithCompaction([said("summary")], resumed);
-    assert.deepEqual(await session.getItems(), [said("summary"), said("meanwhile")]);
-  }
-});
-
 test("an item with a JSON Schema reads back as it was put", async (t) => {
   const items = new LockstepStore(await fresh(t));
   const value = { schemas: [{ $id: "a", $ref: "b.json", title: "c" }, { $id: "d", $ref: "#/e" }], _bsontype: "f" };

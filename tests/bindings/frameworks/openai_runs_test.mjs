@@ -1,0 +1,231 @@
+// Runs of the OpenAI Agents SDK that compact one session at the same time. The model is a fake whose summary lists the facts that it saw.
+// LOCKSTEP_SEEDS=FIRST-LAST chooses the seeds of the random interleavings.
+import assert from "node:assert/strict";
+import { createHash, randomUUID } from "node:crypto";
+import { once } from "node:events";
+import { mkdtempSync } from "node:fs";
+import { test } from "node:test";
+import { Agent, RunContext, Runner, RunState, setTracingDisabled, tool, Usage } from "@openai/agents-core";
+import { open } from "lockstep-docs";
+import { LockstepSession } from "lockstep-docs/openai-agents";
+
+setTracingDisabled(true);
+const runner = new Runner({ tracingDisabled: true });
+
+async function fresh(context) {
+  const store = await open(mkdtempSync("runs-"));
+  context.after(() => store.close());
+  return store;
+}
+
+const factsIn = (value) => [...new Set(JSON.stringify(value).match(/fact-\w+/g))].sort();
+const isSummary = ({ type }) => type === "compaction";
+const visible = (items) => items.slice(Math.max(0, items.findLastIndex(isSummary)));
+const outline = (items) => items.map((item) => (isSummary(item) ? `(${factsIn(item)})` : factsIn(item).join()).replaceAll("fact-", "")).join(" ");
+
+/**
+ * Each step is one model call. It may first wait for `meanwhile` and add a summary, and then calls the tool `calls` or replies.
+ * Every item has a fact of its own: the input NAME, the calls NAMEc0, their results NAMEr0, and the reply NAMEa.
+ */
+function agentOf(name, steps) {
+  let next = 0;
+  async function getResponse({ input }) {
+    const at = next++;
+    const { meanwhile, compacts, calls } = steps[at];
+    await meanwhile?.();
+    const summary = { type: "compaction", encrypted_content: `${name} ${at} ${factsIn(input)}` };
+    const call = { type: "function_call", callId: `${name}${at}`, name: calls, arguments: JSON.stringify({ at, note: `fact-${name}c${at}` }) };
+    const reply = { type: "message", role: "assistant", status: "completed", content: [{ type: "output_text", text: `fact-${name}a` }] };
+    return { usage: new Usage(), output: [...(compacts ? [summary] : []), calls ? call : reply] };
+  }
+  async function* getStreamedResponse(request) {
+    yield { type: "response_done", response: { id: randomUUID(), ...(await getResponse(request)) } };
+  }
+  const parameters = { type: "object", properties: {}, required: [], additionalProperties: true };
+  const tools = ["look", "pay"].map((called) =>
+    tool({ name: called, description: called, parameters, strict: false, needsApproval: called === "pay", execute: ({ at }) => `fact-${name}r${at}` }));
+  return new Agent({ name, tools, model: { getResponse, getStreamedResponse } });
+}
+
+/** Runs to the end. `waiting` is called before each approval, and with `restores` the run's state then goes through a string. */
+async function turn(session, name, steps, { waiting, restores, ...options } = {}) {
+  const agent = agentOf(name, steps);
+  for (let input = `fact-${name}`; ; ) {
+    const result = await runner.run(agent, input, { session, ...options });
+    await result.completed;
+    if (!result.interruptions.length) return;
+    await waiting?.();
+    input = restores ? await RunState.fromString(agent, result.state.toString()) : result.state;
+    for (const asked of input.getInterruptions()) input.approve(asked);
+  }
+}
+
+const [REPLY, COMPACT] = [[{}], [{ compacts: true }]];
+
+test("a summary replaces all that its run had, and nothing that came after it", async (t) => {
+  const store = await fresh(t);
+  const cases = [
+    [COMPACT, "(1,1a,2) 2a"],
+    [[{ compacts: true, calls: "look" }, {}], "(1,1a,2) 2c0 2r0 2a"],
+    [[{ calls: "look" }, { compacts: true }], "(1,1a,2,2c0,2r0) 2a"],
+    [[{ compacts: true, calls: "pay" }, {}], "(1,1a,2) 2c0 2r0 2a"],
+    [[{ calls: "pay" }, { compacts: true }], "(1,1a,2,2c0,2r0) 2a"],
+    [[{ compacts: true, calls: "pay" }, { compacts: true }], "(1,1a,2,2c0,2r0) 2a"],
+  ];
+  for (const stream of [false, true]) {
+    for (const [steps, expected] of cases) {
+      const session = new LockstepSession(store);
+      await turn(session, "1", COMPACT);
+      await turn(session, "2", steps, { stream });
+      assert.equal(outline(await session.getItems()), expected);
+    }
+  }
+});
+
+test("a turn that comes during a compacting run follows the summary, also if both share a context", async (t) => {
+  const [session, context] = [new LockstepSession(await fresh(t)), new RunContext({})];
+  await turn(session, "1", REPLY, { context });
+  await turn(session, "2", [{ compacts: true, meanwhile: () => turn(session, "3", REPLY, { context }) }], { context });
+  assert.equal(outline(await session.getItems()), "(1,1a,2) 3 3a 2a");
+  await turn(session, "4", COMPACT, { context });
+  assert.equal(outline(await session.getItems()), "(1,1a,2,2a,3,3a,4) 4a");
+});
+
+test("a compaction keeps a call that waits for its approval", async (t) => {
+  const session = new LockstepSession(await fresh(t));
+  await turn(session, "1", [{ calls: "pay" }, {}], { waiting: () => turn(session, "2", COMPACT) });
+  assert.equal(outline(await session.getItems()), "(1,2) 1c0 2a 1r0 1a");
+});
+
+test("a restored run replaces only the summary that it saw, and leaves the rest to the next compaction", async (t) => {
+  const session = new LockstepSession(await fresh(t));
+  await turn(session, "1", COMPACT);
+  await turn(session, "2", [{ calls: "pay", meanwhile: () => turn(session, "3", REPLY) }, { compacts: true }], { restores: true });
+  assert.equal(outline(await session.getItems()), "(1,1a,2,2c0,2r0) 1a 3 3a 2 2c0 2r0 2a");
+  await turn(session, "4", COMPACT);
+  assert.equal(outline(await session.getItems()), "(1,1a,2,2a,2c0,2r0,3,3a,4) 4a");
+});
+
+test("a run that reads another's summary before that has replaced anything deletes nothing", async (t) => {
+  const session = new LockstepSession(await fresh(t));
+  await turn(session, "1", REPLY);
+  session.runCompaction = async (...given) => {
+    delete session.runCompaction;
+    await turn(session, "3", REPLY);
+    return session.runCompaction(...given);
+  };
+  await turn(session, "2", COMPACT);
+  assert.equal(outline(await session.getItems()), "(1,1a,2) 2a 3 3a");
+});
+
+test("simultaneous summaries stay and are reported until the caller merges them", async (t) => {
+  const session = new LockstepSession(await fresh(t), { sessionId: "twice" });
+  const warned = once(process, "warning");
+  await turn(session, "1", [{ compacts: true, meanwhile: () => turn(session, "2", COMPACT) }]);
+  await turn(session, "3", COMPACT);
+  assert.equal(outline(await session.getItems()), "(2) (1,1a,2a,3) 3a");
+  assert.match((await warned)[0].message, /"twice" has several summaries/);
+  await session.replaceHistoryWithCompaction([{ role: "user", content: "fact-all" }]);
+  assert.equal(outline(await session.getItems()), "all");
+});
+
+test("an SDK that gives no receipt loses nothing and is reported", async (t) => {
+  const session = new LockstepSession(await fresh(t));
+  session.getItemsWithCompactionOwnership = undefined;
+  await turn(session, "1", REPLY);
+  const warned = once(process, "warning");
+  await turn(session, "2", COMPACT);
+  assert.equal(outline(await session.getItems()), "(1,1a,2) 1 1a 2a");
+  assert.match((await warned)[0].message, /upgrade @openai\/agents-core/);
+});
+
+/** Lets one task at a time go on to its next pause, so that a seed fixes the order of all calls. */
+class Scheduler {
+  #paused = [];
+  #yielded;
+  #draws = 0;
+
+  constructor(seed) {
+    this.seed = seed;
+  }
+
+  draw = (count) => createHash("sha256").update(`${this.seed} ${this.#draws++}`).digest().readUInt32LE() % count;
+
+  pause = () => new Promise((resume) => {
+    this.#paused.push(resume);
+    this.#yielded?.resolve();
+  });
+
+  async run(tasks) {
+    for (const task of tasks) this.pause().then(task).then(() => this.#yielded.resolve(), (error) => this.#yielded.reject(error));
+    while (this.#paused.length) {
+      this.#yielded = Promise.withResolvers();
+      this.#paused.splice(this.draw(this.#paused.length), 1)[0]();
+      await this.#yielded.promise;
+    }
+  }
+}
+
+/** The session, with a pause before each call that reads or writes. */
+function pausing(session, pause) {
+  return new Proxy(session, {
+    get(_, name) {
+      if (typeof session[name] !== "function") return session[name];
+      return async (...given) => {
+        if (name !== "getSessionId") await pause();
+        return session[name](...given);
+      };
+    },
+  });
+}
+
+async function interleave(seed, allStores) {
+  const scheduler = new Scheduler(seed);
+  const { draw, pause } = scheduler;
+  const stores = allStores.slice(0, draw(4) ? 1 : 2);
+  const sessions = [stores[0], stores.at(-1)].map((store) => new LockstepSession(store, { sessionId: `${seed}` }));
+  const sync = (store) => store.sync(process.env.LOCKSTEP_HUB, { token: process.env.LOCKSTEP_TOKEN, tenant: "acme", ns: "runs" });
+  const [shared, acknowledged, failure] = [new RunContext({}), [], new Error("the model is down")];
+  async function randomTurn(name) {
+    const steps = [...Array.from({ length: draw(3) }, () => ({ calls: draw(2) ? "pay" : "look" })), {}];
+    for (const step of steps) Object.assign(step, { compacts: !draw(3), meanwhile: pause });
+    if (!draw(10)) steps.at(-1).meanwhile = () => Promise.reject(failure);
+    const options = { context: draw(3) ? shared : {}, stream: !draw(3), restores: !draw(3), waiting: pause };
+    try {
+      await turn(pausing(sessions[draw(3) ? 0 : 1], pause), name, steps, options);
+      acknowledged.push(name, `${name}a`, ...steps.flatMap(({ calls }, at) => (calls ? [`${name}c${at}`, `${name}r${at}`] : [])));
+    } catch (error) {
+      if (error !== failure) throw error;
+    }
+  }
+  const user = (letter) => async () => {
+    for (const number of [1, 2, 3]) await randomTurn(letter + number);
+  };
+  const syncs = stores.length > 1 ? stores.map((store) => async () => {
+    for (let count = 0; count < 3; count++) {
+      for (let wait = draw(20); wait > 0; wait--) await pause();
+      await sync(store);
+    }
+  }) : [];
+  await scheduler.run([...[..."xyz"].slice(draw(2)).map(user), ...syncs]);
+  for (const store of syncs.length ? [...stores, stores[0]] : []) await sync(store);
+
+  const items = await sessions[0].getItems();
+  assert.deepEqual(await sessions[1].getItems(), items, `seed ${seed}`);
+  const kept = new Set(factsIn(items));
+  assert.deepEqual(acknowledged.filter((fact) => !kept.has(`fact-${fact}`)), [], `seed ${seed} lost facts: ${outline(items)}`);
+  const ordinary = items.filter((item) => !isSummary(item));
+  assert.equal(visible(items).filter((item) => !isSummary(item)).length, ordinary.length, `seed ${seed} hid an item: ${outline(items)}`);
+  assert.equal(factsIn(ordinary).length, ordinary.length, `seed ${seed} doubled an item: ${outline(items)}`);
+  // To keep everything would pass so far. A run that has the session to itself must leave only summaries and unanswered calls.
+  await turn(sessions[0], "last", COMPACT);
+  const left = (await sessions[0].getItems()).filter((item) => !isSummary(item) && item.type !== "function_call");
+  assert.equal(outline(left), "lasta", `seed ${seed}`);
+}
+
+test("every acknowledged item is in the session or in one of its summaries, in any interleaving", async (t) => {
+  t.mock.method(process, "emitWarning", () => {});
+  const stores = [await fresh(t), await fresh(t)];
+  const [first, last] = (process.env.LOCKSTEP_SEEDS ?? "1-40").split("-").map(Number);
+  for (let seed = first; seed <= (last ?? first); seed++) await interleave(seed, stores);
+});
