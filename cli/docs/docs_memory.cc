@@ -10,8 +10,8 @@
 #include "cli/printed_text.h"
 #include "docs-memory/bson/document_builder.h"
 #include "docs-memory/command/command_runner.h"
-#include "docs-memory/mcp/date_argument.h"
 #include "docs-memory/mcp/json_rpc.h"
+#include "docs-memory/query/time_zone.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::cli {
@@ -25,7 +25,7 @@ struct MemoryCall final {
   std::vector<std::string> tiers;
   ExpiryFlags expiry;
   bool touch = false;
-  absl::Status parsed;  // of the flags that take JSON or a date
+  absl::Status parsed;  // of the flags that take JSON
 };
 
 CLI::Option* AddStringField(CLI::App& app, MemoryCall& call, const char* flag, const char* field,
@@ -47,13 +47,7 @@ void AddJsonField(CLI::App& app, MemoryCall& call, const std::string& flag, cons
 
 void AddDateField(CLI::App& app, MemoryCall& call, const char* flag, const char* field,
                   const char* about) {
-  const auto add = [&call, flag, field](const std::string& text) {
-    const auto date = docs::mcp::DateArgument(flag, text, call.memory.time_zone);
-    if (date.ok())
-      call.fields.AddAll(docs::mcp::DateFields(field, *date, text, call.memory.time_zone));
-    call.parsed.Update(date.status());
-  };
-  app.add_option_function<std::string>(flag, add, about)->type_name("DATE");
+  AddStringField(app, call, flag, field, about)->type_name("DATE");
 }
 
 absl::StatusOr<docs::Document> RunMemoryCall(const char* name, MemoryCall& call,

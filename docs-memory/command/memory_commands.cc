@@ -8,6 +8,7 @@
 #include "docs-memory/bson/error.h"
 #include "docs-memory/command/machine_zone.h"
 #include "docs-memory/memory/browse.h"
+#include "docs-memory/memory/dates.h"
 #include "docs-memory/memory/index_reader.h"
 #include "docs-memory/memory/index_saver.h"
 #include "docs-memory/memory/indexes.h"
@@ -20,6 +21,7 @@ namespace {
 
 using memory::MemoryView;
 using memory::MemoryWriter;
+using memory::TextDate;
 using Reply = absl::StatusOr<Document>;
 
 constexpr int64_t kRelatedCharsShown = 500;
@@ -52,6 +54,34 @@ absl::StatusOr<std::shared_ptr<const TimeZone>> NamedZoneOf(const Fields& fields
   if (!fields.Has("timeZone")) return std::shared_ptr<const TimeZone>();
   ASSIGN_OR_RETURN(const auto calendar, CalendarOf(fields, 0));
   return calendar.LocalZone();
+}
+
+std::optional<TextDate> TextDateOf(const Fields& fields, std::string_view name) {
+  const ValueRef value = fields.Get(name).value_or(ValueRef());
+  return value.is(Type::kString) ? TextDate::Parse(value.string()) : std::nullopt;
+}
+
+// Callers leave days and local times as text, because their rules of a zone may differ from those
+// with which recall reads the date. `zone` is null for UTC.
+absl::StatusOr<std::optional<int64_t>> InstantOf(const Fields& fields, std::string_view name,
+                                                 const TimeZone* zone) {
+  const auto value = fields.Get(name);
+  if (!value || value->is(Type::kDate)) return fields.DateMs(name);
+  const auto date = TextDateOf(fields, name);
+  if (date && (date->form != TextDate::Form::kLocalTime || fields.Has("timeZone")))
+    return std::optional(date->InstantIn(zone));
+  return Error(ErrorCode::kCommand, name, ToText(*value),
+               "must be a time with an offset, such as 2026-03-01T08:00:00Z, or a day, such as "
+               "2026-03-01. A time without an offset needs a named time zone");
+}
+
+// Without a named zone, a day that stands for the present begins in UTC. On a machine west of UTC,
+// that instant is in the day before.
+absl::StatusOr<memory::Calendar> QuestionCalendarOf(const Fields& fields, int64_t now_ms) {
+  const auto present = TextDateOf(fields, fields.Has("now") ? "now" : "asOf");
+  if (!fields.Has("timeZone") && present && present->form == TextDate::Form::kDay)
+    return memory::Calendar{.has_utc_dates = true};
+  return CalendarOf(fields, now_ms);
 }
 
 absl::Status OnStoreThread(CommandContext& context,
@@ -142,15 +172,34 @@ Value IdsInAllForms(const std::vector<std::string>& texts) {
   return BuildArray(ids);
 }
 
-memory::Draft DraftOf(const Fields& fields) {
-  DocumentBuilder content;
-  for (const char* name : {"text", "importance", "trust", "at", "timedAt", "localAt", "validUntil",
-                           "timedUntil", "localUntil", "key", "source", "tier", "metadata",
-                           "thread", "author", "vector", "vectorModel"}) {
-    if (const auto value = fields.Get(name)) content.Add(name, *value);
+absl::Status AddDate(const Fields& fields, const memory::DateNames& names,
+                     DocumentBuilder& content) {
+  ASSIGN_OR_RETURN(const auto zone, NamedZoneOf(fields));
+  ASSIGN_OR_RETURN(const auto ms, InstantOf(fields, names.date, zone.get()));
+  if (ms) content.Add(names.date, Value::Date(*ms));
+  const auto text = TextDateOf(fields, names.date);
+  if (const auto timed = fields.Get(names.timed)) {
+    content.Add(names.timed, *timed);
+  } else if (ms && *ms % memory::kDayMs == 0 && text && text->names_time_of_day) {
+    content.Add(names.timed, Value::Date(*ms));  // or it would count as a bare day
   }
+  if (const auto local = fields.Get(names.local)) content.Add(names.local, *local);
+  return absl::OkStatus();
+}
+
+absl::StatusOr<memory::Draft> DraftOf(const Fields& fields) {
+  DocumentBuilder content;
+  const auto copy = [&](std::initializer_list<const char*> names) {
+    for (const char* name : names) {
+      if (const auto value = fields.Get(name)) content.Add(name, *value);
+    }
+  };
+  copy({"text", "importance", "trust"});
+  RETURN_IF_ERROR(AddDate(fields, memory::kBeginNames, content));
+  RETURN_IF_ERROR(AddDate(fields, memory::kEndNames, content));
+  copy({"key", "source", "tier", "metadata", "thread", "author", "vector", "vectorModel"});
   if (fields.Has("tags")) content.Add("tags", BuildArray(fields.Strings("tags")));
-  return {content.Build(), fields.DateMs("expiresAt"), fields.Bool("detect", true)};
+  return memory::Draft{content.Build(), fields.DateMs("expiresAt"), fields.Bool("detect", true)};
 }
 
 Reply DescribeWritten(const absl::StatusOr<memory::Written>& written) {
@@ -201,8 +250,10 @@ absl::StatusOr<memory::RecallRequest> RecallRequestOf(const Fields& fields) {
                                 .vector = fields.Get("vector"),
                                 .filter = FilterOf(fields),
                                 .budget = BudgetOf(fields),
-                                .now_ms = fields.DateMs("now"),
                                 .vector_model = fields.String("vectorModel")};
+  // `now` chooses the days of the question, so `utcDates` does not apply to it.
+  const auto zone = TimeZone::Find(fields.String("timeZone", "UTC")).value_or(TimeZone());
+  ASSIGN_OR_RETURN(request.now_ms, InstantOf(fields, "now", &zone));
   for (const std::string& name : fields.Strings("tiers")) {
     const auto tier = memory::TierNamed(name);
     if (!tier)
@@ -223,18 +274,19 @@ absl::StatusOr<memory::RecallRequest> RecallRequestOf(const Fields& fields) {
 absl::Status Remember(CommandContext& context, const CommandCall& call, Writer& reply) {
   std::optional<std::string> id;
   if (call.fields.Has("id")) id = call.fields.String("id");
+  ASSIGN_OR_RETURN(const memory::Draft draft, DraftOf(call.fields));
   RETURN_IF_ERROR(PrepareDetection(context, call, reply));
   return WithWriter(context, call, reply, [&](Fiber& fiber, MemoryWriter& writer) {
-    return DescribeWritten(writer.Remember(fiber, DraftOf(call.fields), id));
+    return DescribeWritten(writer.Remember(fiber, draft, id));
   });
 }
 
 absl::Status Revise(CommandContext& context, const CommandCall& call, Writer& reply) {
+  ASSIGN_OR_RETURN(const memory::Draft draft, DraftOf(call.fields));
   if (call.fields.Has("text")) RETURN_IF_ERROR(PrepareDetection(context, call, reply));
   return WithWriter(context, call, reply, [&](Fiber& fiber, MemoryWriter& writer) -> Reply {
     ASSIGN_OR_RETURN(const Value id, MemoryIdOf(fiber, writer.View(), call));
-    return DescribeWritten(
-        writer.Revise(fiber, id, DraftOf(call.fields), call.fields.Revision("expectRev")));
+    return DescribeWritten(writer.Revise(fiber, id, draft, call.fields.Revision("expectRev")));
   });
 }
 
@@ -245,9 +297,10 @@ absl::Status Recall(CommandContext& context, const CommandCall& call, Writer& re
   memory::Recalled recalled;
   const auto read = [&](Fiber& fiber, const MemoryView& view) -> Reply {
     ASSIGN_OR_RETURN(const auto calendar,
-                     CalendarOf(call.fields, request.now_ms.value_or(view.now_ms)));
-    ASSIGN_OR_RETURN(recalled, memory::RecallAsOf(fiber, view, request, call.fields.DateMs("asOf"),
-                                                  calendar, threshold));
+                     QuestionCalendarOf(call.fields, request.now_ms.value_or(view.now_ms)));
+    ASSIGN_OR_RETURN(const auto as_of_ms, InstantOf(call.fields, "asOf", view.zone.get()));
+    ASSIGN_OR_RETURN(recalled,
+                     memory::RecallAsOf(fiber, view, request, as_of_ms, calendar, threshold));
     return std::move(recalled.reply);
   };
   RETURN_IF_ERROR(WithView(context, call, reply, read));

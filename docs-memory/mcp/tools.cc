@@ -11,8 +11,8 @@
 #include "docs-memory/bson/json.h"
 #include "docs-memory/bson/number.h"
 #include "docs-memory/mcp/answer_budget.h"
-#include "docs-memory/mcp/date_argument.h"
 #include "docs-memory/mcp/json_rpc.h"
+#include "docs-memory/query/time_zone.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs::mcp {
@@ -212,10 +212,6 @@ absl::StatusOr<Document> Tools::FieldOf(const Element& argument) const {
     ASSIGN_OR_RETURN(const int64_t seconds,
                      PositiveUpTo(argument, max == 0 ? kExpirySecondsMax : max));
     return ExpiryIn(seconds);
-  }
-  if (name == "at" || name == "validUntil" || name == "asOf") {
-    ASSIGN_OR_RETURN(const Value date, DateArgument(name, text, options_.time_zone));
-    return DateFields(name, date, text, options_.time_zone);
   }
   if (name == "maxChars") RETURN_IF_ERROR(PositiveUpTo(argument, INT64_MAX).status());
   if (name == "limit") RETURN_IF_ERROR(PositiveUpTo(argument, kLimitMax).status());

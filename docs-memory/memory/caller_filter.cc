@@ -5,12 +5,62 @@
 #include <utility>
 
 #include "docs-memory/bson/document_builder.h"
+#include "docs-memory/bson/error.h"
+#include "docs-memory/bson/json.h"
 #include "docs-memory/bson/number.h"
 #include "docs-memory/memory/dates.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs::memory {
 namespace {
+
+using ChangeElement = absl::FunctionRef<absl::StatusOr<Value>(const Element&)>;
+
+// A copy of a document or an array, with other values. Any other value stays as it is.
+absl::StatusOr<Value> WithChangedElements(ValueRef container, ChangeElement change) {
+  if (!container.is_container()) return Value(container);
+  DocumentBuilder changed;
+  ElementReader reader(container);
+  for (Element element; reader.Next(&element);) {
+    ASSIGN_OR_RETURN(const Value value, change(element));
+    changed.Add(element.name, value);
+  }
+  return Value::Of(container.type, changed.Build().bytes());
+}
+
+// Replaces the text in the conditions on a field with the dates that it spells.
+struct OperandDates final {
+  absl::StatusOr<Value> InFilter(ValueRef filter) const {
+    return WithChangedElements(filter, [&](const Element& one) -> absl::StatusOr<Value> {
+      if (filter.is(Type::kArray) || one.name == "$and" || one.name == "$or" || one.name == "$nor")
+        return InFilter(one.value);
+      return one.name == field ? InCondition(one.value) : Value(one.value);
+    });
+  }
+
+  absl::StatusOr<Value> InCondition(ValueRef condition) const {
+    const auto marked =
+        condition.is(Type::kDocument) ? FindField(condition, "$localDate") : std::nullopt;
+    const ValueRef text = marked.value_or(condition);
+    if (text.is(Type::kString) && (marked || reads_plain_text)) {
+      if (const auto date = TextDate::Parse(text.string()); date)
+        return Value::Date(date->InstantIn(zone));
+    }
+    if (marked) {
+      return Error(ErrorCode::kQuery, field, ToText(text),
+                   "$localDate needs text such as 2026-03-01 or 2026-03-01T08:00");
+    }
+    return WithChangedElements(condition, [&](const Element& one) -> absl::StatusOr<Value> {
+      const bool has_operands =
+          condition.is(Type::kArray) || (one.name.starts_with('$') && one.name != "$regex");
+      return has_operands ? InCondition(one.value) : Value(one.value);
+    });
+  }
+
+  std::string_view field;
+  const TimeZone* zone = nullptr;
+  bool reads_plain_text = true;
+};
 
 // The dates with which the conditions compare the field, clamped.
 std::vector<int64_t> DatesComparedWith(const std::vector<FilterNode>& nodes,
@@ -39,6 +89,24 @@ bool TestsStoredForm(const std::vector<FilterNode>& nodes, std::string_view fiel
              !node.regexes.empty() || node.op == FilterOp::kType)) ||
            TestsStoredForm(node.children, field);
   });
+}
+
+// Where a field is also compared with other text, a number or a pattern, all its plain text is
+// meant for the stored form.
+absl::StatusOr<Document> WithOperandDates(const MemoryView& view, Document filter) {
+  for (const std::string_view field : {kBeginNames.date, kEndNames.date}) {
+    OperandDates dates{field, view.zone.get()};
+    ASSIGN_OR_RETURN(Value dated, dates.InFilter(filter.ref()));
+    if (dated.ref().bytes == filter.view()) continue;
+    const Document all_dated = Document::FromBytes(std::string(dated.ref().bytes));
+    ASSIGN_OR_RETURN(const Filter parsed, view.ParseFilter(all_dated, ""));
+    if (TestsStoredForm(parsed.conjuncts(), field)) {
+      dates.reads_plain_text = false;
+      ASSIGN_OR_RETURN(dated, dates.InFilter(filter.ref()));
+    }
+    filter = Document::FromBytes(std::string(dated.ref().bytes));
+  }
+  return filter;
 }
 
 std::vector<std::string_view> ComparedDateFields(const Filter& filter) {
@@ -79,15 +147,16 @@ absl::Status AddWidened(ValueRef filter, bool has_zone, std::vector<Document>& c
 absl::StatusOr<CallerFilter> CallerFilter::Parse(const MemoryView& view, const Document& filter,
                                                  const std::string& search) {
   CallerFilter result;
-  ASSIGN_OR_RETURN(result.parsed_, view.ParseFilter(filter, search));
-  result.superset_ = filter;
+  ASSIGN_OR_RETURN(const Document dated, WithOperandDates(view, filter));
+  ASSIGN_OR_RETURN(result.parsed_, view.ParseFilter(dated, search));
+  result.superset_ = dated;
   result.date_fields_ = ComparedDateFields(result.parsed_);
   std::erase_if(result.date_fields_, [&](std::string_view field) {
     return TestsStoredForm(result.parsed_.conjuncts(), field);
   });
   if (result.date_fields_.empty()) return result;
   std::vector<Document> conditions;
-  RETURN_IF_ERROR(AddWidened(filter.ref(), view.zone != nullptr, conditions));
+  RETURN_IF_ERROR(AddWidened(dated.ref(), view.zone != nullptr, conditions));
   result.superset_ = {{"$and", BuildArray(conditions)}};
   return result;
 }

@@ -1,5 +1,7 @@
 // CallerFilter: the filter of a command. Where it compares `at` or `validUntil` only with dates, it
 // reads imported text and Unix times as dates, and in the user's zone, like the rest of recall.
+// An operand there may be ISO 8601 text, too. {$localDate: TEXT} is a date even beside a condition
+// on the stored text.
 #ifndef LOCKSTEP_DOCS_MEMORY_MEMORY_CALLER_FILTER_H_
 #define LOCKSTEP_DOCS_MEMORY_MEMORY_CALLER_FILTER_H_
 

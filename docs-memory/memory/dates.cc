@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdlib>
 #include <string>
+#include <utility>
 
 #include "absl/strings/numbers.h"
 #include "docs-memory/bson/date_text.h"
@@ -66,20 +67,31 @@ std::optional<int64_t> DateMsOf(ValueRef value) {
   }
   if (!value.is(Type::kString)) return std::nullopt;
   // Taking UTC for a missing offset is wrong by hours at most; the time of the import by years.
-  for (const char* missing : {"", "Z", "T00:00Z"}) {
-    const auto date = ParseDate(std::string(value.string()) + missing);
-    if (date.ok()) return date->ms;
+  const auto date = TextDate::Parse(value.string());
+  return date ? std::optional(date->ms) : std::nullopt;
+}
+
+bool IsAlwaysOrNever(int64_t ms) { return ms < kYear2Ms || ms >= kYear9999Ms; }
+
+}  // namespace
+
+std::optional<TextDate> TextDate::Parse(std::string_view text) {
+  constexpr size_t kTimeAt = std::string_view("2001-01-01T").size();
+  constexpr std::pair<Form, const char*> kMissingParts[] = {
+      {Form::kInstant, ""}, {Form::kLocalTime, "Z"}, {Form::kDay, "T00:00Z"}};
+  for (const auto& [form, missing] : kMissingParts) {
+    const auto date = ParseDate(std::string(text) + missing);
+    if (!date.ok()) continue;
+    return TextDate{date->ms, form,
+                    form != Form::kDay && !text.substr(kTimeAt).starts_with("00:00")};
   }
   return std::nullopt;
 }
 
-// Whether a date in ISO 8601 has a time other than midnight, in its own zone.
-bool NamesTimeOfDay(std::string_view date) {
-  constexpr size_t kTimeAt = std::string_view("2001-01-01T").size();
-  return date.size() > kTimeAt && !date.substr(kTimeAt).starts_with("00:00");
+int64_t TextDate::InstantIn(const TimeZone* zone) const {
+  if (zone == nullptr || IsAlwaysOrNever(ms)) return ms;
+  return Calendar{*zone}.InstantOf(ms, form != Form::kInstant);
 }
-
-}  // namespace
 
 std::optional<int64_t> DateField(const Memory& memory, std::string_view field) {
   const auto ms = DateMsOf(memory.stored.document.Find(field).value_or(ValueRef()));
@@ -91,12 +103,12 @@ bool IsLocalDate(const Memory& memory, const DateNames& names) {
   if (IsNumber(value.type)) return DaySpelledBy(value).has_value();
   if (const auto number = NumberSpelledBy(value)) return DaySpelledBy(*number).has_value();
   const auto ms = DateField(memory, names.date);
-  if (!ms || *ms < kYear2Ms || *ms >= kYear9999Ms) return false;
-  const std::string_view text = memory.String(names.date);
-  if (!text.empty() && !ParseDate(text).ok()) return true;
+  if (!ms || IsAlwaysOrNever(*ms)) return false;
+  const auto text = value.is(Type::kString) ? TextDate::Parse(value.string()) : std::nullopt;
+  if (text && text->form != TextDate::Form::kInstant) return true;
   return DateField(memory, names.local) == ms ||
          (*ms % kDayMs == 0 && DateField(memory, names.timed) != ms &&
-          DateField(memory, kClockAt) != ms && !NamesTimeOfDay(text));
+          DateField(memory, kClockAt) != ms && !(text && text->names_time_of_day));
 }
 
 std::optional<int64_t> DateInZone(const Memory& memory, const DateNames& names) {

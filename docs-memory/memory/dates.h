@@ -25,6 +25,19 @@ struct DateNames final {
 inline constexpr DateNames kBeginNames{"at", "timedAt", "localAt"};
 inline constexpr DateNames kEndNames{kValidUntil, "timedUntil", "localUntil"};
 
+// A date in ISO 8601.
+struct TextDate final {
+  enum class Form : uint8_t { kDay, kLocalTime, kInstant };
+
+  static std::optional<TextDate> Parse(std::string_view text);
+  // Reads a day or a local time in `zone`, or in UTC if that is null.
+  int64_t InstantIn(const TimeZone* zone) const;
+
+  int64_t ms = 0;  // with UTC for a missing offset
+  Form form = Form::kInstant;
+  bool names_time_of_day = false;  // other than midnight, in its own zone
+};
+
 // A BSON date, ISO 8601 text, a Unix time or a number such as 20260310, clamped. Nothing for any
 // other value. It ignores the memory's zone, so use InstantField to compare with other times.
 std::optional<int64_t> DateField(const Memory& memory, std::string_view field);

@@ -64,6 +64,14 @@ storeTest("with a time zone, a date that is passed back keeps its day", async (i
   assert.deepEqual([...(await memory.history("d")).map(({ at }) => at), (await memory.summary()).oldest], [day, day, day]);
 });
 
+// Node's rules of a zone may be newer or older than the library's, as those of Vancouver are since 2026.
+storeTest("a day is the same day when it is written and when it is asked for", async (_, store) => {
+  const memory = store.memory({ timeZone: "America/Vancouver" });
+  for (const id of ["05", "06", "07"]) await memory.remember("swam", { id, at: `2026-12-${id}` });
+  assert.equal((await memory.recall("swam on 6 December 2026"))[0].id, "06");
+  assert.equal((await memory.recall("swam yesterday", { now: "2026-12-07" }))[0].id, "06");
+});
+
 storeTest("a filter takes days", async (items, store) => {
   const memory = store.memory({ collection: "items", timeZone: "America/Los_Angeles" });
   await memory.remember("tea", { id: "9", at: new Date("2026-03-09T23:00-07:00") });

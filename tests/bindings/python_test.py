@@ -10,17 +10,20 @@ import resource
 import shutil
 import signal
 import socket
+import struct
 import subprocess
 import sys
 import tempfile
 import unittest
 import uuid
+import zoneinfo
 from collections import OrderedDict
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import date, datetime, timedelta, timezone, tzinfo
 from decimal import Decimal
 from http.server import BaseHTTPRequestHandler, HTTPServer
+from pathlib import Path
 from unittest import mock
 from zoneinfo import ZoneInfo
 
@@ -346,6 +349,51 @@ class Collections(StoreCase):
         for option in "now", "as_of":
             self.assertEqual(memory.recall("Who called yesterday?", **{option: now})[0]["text"], "Bob called")
         self.assertRaises(docs.LockstepError, memory.recall, "called", now=now, time_zone="Mars/Olympus")
+
+    def chicago_with_other_rules(self):
+        """Python now finds a file of that zone with UTC-3 all year."""
+        folder = Path(self.directory + "-zones", "America")
+        folder.mkdir(parents=True)
+        self.addCleanup(shutil.rmtree, folder.parent)
+        (folder / "Chicago").write_bytes(struct.pack(">4s16x6llbb4s", b"TZif", 0, 0, 0, 0, 1, 4, -3 * 3600, 0, 0, b"-03"))
+        self.addCleanup(ZoneInfo.clear_cache)
+        self.addCleanup(zoneinfo.reset_tzpath)
+        zoneinfo.reset_tzpath([folder.parent])
+        ZoneInfo.clear_cache()
+        return ZoneInfo("America/Chicago")
+
+    def test_dates_without_a_zone_follow_the_rules_of_the_library(self):
+        zone = self.chicago_with_other_rules()
+        for form in date, datetime, lambda *day: str(date(*day)):
+            memory = self.store.memory(user=str(form), time_zone=zone)
+            for day, name in enumerate(["Ann", "Bob", "Eve"], 1):
+                memory.remember(name + " called", at=form(2024, 6, day))
+            self.assertEqual(memory.summary()["oldest"], datetime(2024, 6, 1, 5, tzinfo=timezone.utc))
+            for found in (memory.recall("Who called on 2 June 2024?"), memory.recall("Who called yesterday?", now=form(2024, 6, 3)),
+                          memory.recall(as_of=form(2024, 6, 2)), memory.search(filter={"at": form(2024, 6, 2)})):
+                self.assertEqual(found[0]["text"], "Bob called", form)
+
+    def test_an_aware_date_keeps_its_instant_under_other_rules(self):
+        zone = self.chicago_with_other_rules()
+        memory, now = self.store.memory(), datetime(2024, 6, 3, 0, 30, tzinfo=zone)
+        for day, name in enumerate(["Ann", "Bob", "Eve"], 1):
+            memory.remember(name + " called", at=now.replace(day=day, hour=12))
+        self.assertEqual(memory.recall("Who called yesterday?", now=now)[0]["text"], "Bob called")
+        named = self.store.memory("named", time_zone=zone)
+        with self.assertWarnsRegex(docs.LockstepWarning, "-0300 in Python and -0500 in Lockstep"):
+            named.remember("Tom called", at=now)
+        self.assertEqual(named.search()[0]["at"], now)
+
+    def test_memory_takes_days_without_a_named_zone(self):
+        memory = self.store.memory()
+        for day, name in enumerate(["Ann", "Bob", "Eve"], 1):
+            memory.remember(name + " called", at=date(2024, 6, day))
+        for bound in "2024-06-02", date(2024, 6, 2), datetime(2024, 6, 2):
+            self.assertEqual([one["text"] for one in memory.search(filter={"at": {"$gte": bound}})], ["Eve called", "Bob called"])
+        self.assertEqual(len(memory.search(filter={"at": {"$type": "date", "$lt": date(2024, 6, 2)}})), 1)
+        with mock.patch.dict("os.environ", TZ="America/Chicago"):
+            for option in "now", "as_of":
+                self.assertEqual(memory.recall("Who called yesterday?", **{option: date(2024, 6, 3)})[0]["text"], "Bob called")
 
     def test_a_correction_follows_a_fact_without_a_zone(self):
         zone = ZoneInfo("Asia/Tokyo")

@@ -3,7 +3,6 @@ import type { Document } from "bson";
 import { Collection } from "./collection";
 import { withOptions } from "./commands";
 import type { Connection } from "./connection";
-import { resolveDays } from "./days";
 import { Embedder } from "./embedder";
 import { LockstepError } from "./errors";
 import { localEmbedder } from "./local_embedder";
@@ -134,7 +133,7 @@ export class Memory {
   }
 
   /** The memories that fit best, each with its score and the reason. */
-  async recall(query?: string, options?: WithDays<RecallOptions, "asOf">): Promise<Recalled[]> {
+  async recall(query?: string, options?: WithDays<RecallOptions, "asOf" | "now">): Promise<Recalled[]> {
     return (await this.runEmbedded("recall", query, { query }, options)).results;
   }
 
@@ -211,6 +210,6 @@ export class Memory {
   private async run<R = Document>(name: string, fields: Document, options?: Document): Promise<R> {
     const command = withOptions(withOptions({ [name]: this.collection, ...this.scope }, fields), options);
     if (this.timeZone !== undefined && name !== "forget" && name !== "link") command.timeZone ??= this.timeZone;
-    return (await this.connection.run(resolveDays(command, command.timeZone))) as R;
+    return (await this.connection.run(command)) as R;
   }
 }

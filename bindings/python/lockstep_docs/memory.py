@@ -2,9 +2,8 @@
 
 import os
 from collections.abc import Iterable, Mapping, Sequence
-from datetime import datetime, time, timedelta, timezone, tzinfo
+from datetime import date, datetime, time, timedelta, timezone, tzinfo
 from typing import Any
-from zoneinfo import ZoneInfo
 
 from ._commands import fields
 from ._connection import Connection, Document
@@ -12,53 +11,54 @@ from ._reembedding import Reembedding, recheck_soon, warn
 from .embedder import Embedder, EmbedderOrPath, EmbeddingError, local_embedder
 from .errors import LockstepError
 
+Date = datetime | date | str
 
-def _zone_name(zone: str | tzinfo | None, now: object) -> str | None:
-    """Without a zone, that of `now`. A zone that has no IANA name counts with its offset at that time."""
-    if zone is None and isinstance(now, datetime):
-        zone = now.tzinfo or "UTC"
+
+def _iana_name(zone: tzinfo | None) -> str | None:
+    return getattr(zone, "key", None) or getattr(zone, "zone", None)  # of zoneinfo, of pytz
+
+
+def _offset(moment: datetime) -> str:
+    return moment.strftime("%z")[:5]
+
+
+def _zone_name(zone: str | tzinfo, now: object) -> str:
+    """A zone that has no IANA name counts with its offset at that time."""
     if not isinstance(zone, tzinfo):
         return zone
-    name = getattr(zone, "key", None) or getattr(zone, "zone", None)  # of zoneinfo, of pytz
-    return name or (now if isinstance(now, datetime) else datetime.now()).astimezone(zone).strftime("%z")[:5]
+    moment = now if isinstance(now, datetime) else datetime.now(timezone.utc)
+    return _iana_name(zone) or _offset(moment.astimezone(zone) if moment.tzinfo else moment.replace(tzinfo=zone))
 
 
-def _is_local(date: datetime) -> bool:
+def _is_local(value: date) -> bool:
     """Whether it has no zone, and does not come from datetime.utcnow()."""
-    return not date.tzinfo and abs(date.replace(tzinfo=timezone.utc) - datetime.now(timezone.utc)) > timedelta(minutes=1)
+    if not isinstance(value, datetime):
+        return True
+    return not value.tzinfo and abs(value.replace(tzinfo=timezone.utc) - datetime.now(timezone.utc)) > timedelta(minutes=1)
 
 
-def _in_zone(date: object, zone: str | tzinfo | None) -> object:
-    """A date without a zone is in the named one."""
-    if not zone or not isinstance(date, datetime) or not _is_local(date):
-        return date
-    if date.year in (datetime.min.year, datetime.max.year):  # an offset could move it out of datetime's range
-        return date
-    name = str(_zone_name(zone, date.replace(tzinfo=timezone.utc)))
-    try:
-        local = datetime.strptime(name.ljust(5, "0"), "%z").tzinfo if name[0] in "+-" else ZoneInfo(name)
-    except (KeyError, ValueError):
-        raise ValueError(f"Python does not know the time zone {name!r}; correct it, or install the package tzdata") from None
-    return date.replace(tzinfo=local)
-
-
-def _date_marks(date: object, timed: str, local: str) -> Document:
+def _date_marks(value: object, timed: str, local: str) -> Document:
     """The field that tells a reader with a named zone whether the date had a zone."""
-    if not isinstance(date, datetime):
+    if not isinstance(value, datetime):
         return {}
-    if date.utcoffset() and date.timestamp() % 86400 == 0:
-        return {timed: date}  # or this midnight of UTC would count as a bare day
-    return {local: date} if _is_local(date) and date.time() != time() else {}
+    if value.utcoffset() and value.timestamp() % 86400 == 0:
+        return {timed: value}  # or this midnight of UTC would count as a bare day
+    return {local: value} if _is_local(value) and value.time() != time() else {}
 
 
-def _filter_in_zone(part: object, zone: str | tzinfo | None, is_date: bool = False) -> object:
-    """A copy of a filter in which the dates under `at` and `validUntil` are in the zone."""
+def _with_local_dates(part: object, is_operand: bool = False) -> object:
+    """A copy of a filter that leaves the dates without a zone under `at` and `validUntil` to the library."""
     if isinstance(part, Mapping):
-        return {name: _filter_in_zone(value, zone, is_date or name in ("at", "validUntil"))
-                if name in ("at", "validUntil") or str(name).startswith("$") else value for name, value in part.items()}
+        changed = dict(part.items())
+        for name, value in part.items():
+            if str(name).startswith("$") if is_operand else name in ("at", "validUntil"):
+                changed[name] = _with_local_dates(value, is_operand=True)
+            elif name in ("$and", "$or", "$nor"):
+                changed[name] = _with_local_dates(value)
+        return changed
     if isinstance(part, (list, tuple)):
-        return [_filter_in_zone(item, zone, is_date) for item in part]
-    return _in_zone(part, zone) if is_date else part
+        return [_with_local_dates(item, is_operand) for item in part]
+    return {"$localDate": part.isoformat()} if is_operand and isinstance(part, date) and _is_local(part) else part
 
 
 class Memory:
@@ -81,36 +81,58 @@ class Memory:
         # Options often come from a model, which must not leave the scope.
         if fixed := named.keys() & {name, *self._scope}:
             raise TypeError(f"store.memory() has set {', '.join(sorted(fixed))}; call it again for another scope")
-        zone = named.get("timeZone") or self._time_zone
-        at, until = named.get("at"), named.get("validUntil")
-        if isinstance(at, datetime) and isinstance(until, datetime) and not (at.tzinfo or until.tzinfo or _is_local(at)):
-            named["validUntil"] = until.replace(tzinfo=timezone.utc)  # both come from datetime.utcnow()
-        for field in named.keys() & {"at", "validUntil", "asOf", "now"}:
-            named[field] = _in_zone(named[field], zone)
-        if zone and "filter" in named:
-            named["filter"] = _filter_in_zone(named["filter"], zone)
-        if name not in ("forget", "link") and (zone_name := _zone_name(zone, named.get("now") or named.get("asOf"))):
-            named["timeZone"] = zone_name
-            if not zone:
-                named["utcDates"] = True  # the zone of `now` does not say what the stored dates mean
-        if not zone:
-            named.update(_date_marks(named.get("at"), "timedAt", "localAt"))
-            named.update(_date_marks(named.get("validUntil"), "timedUntil", "localUntil"))
+        if "filter" in named:
+            named["filter"] = _with_local_dates(named["filter"])
+        if name not in ("forget", "link"):
+            self._prepare_dates(named)
         return {name: self._collection, **named, **self._scope}
+
+    def _prepare_dates(self, command: Document) -> None:
+        """Dates without a zone go as text, because the library must convert them with the rules by which it reads them."""
+        zone = command.get("timeZone") or self._time_zone
+        now, at, until = command.get("now") or command.get("asOf"), command.get("at"), command.get("validUntil")
+        if isinstance(at, datetime) and isinstance(until, datetime) and not (at.tzinfo or until.tzinfo or _is_local(at)):
+            command["validUntil"] = until = until.replace(tzinfo=timezone.utc)  # both come from datetime.utcnow()
+        if zone:
+            command["timeZone"] = _zone_name(zone, now)
+        else:
+            command.update(_date_marks(at, "timedAt", "localAt"), **_date_marks(until, "timedUntil", "localUntil"))
+            if isinstance(now, datetime):
+                # The zone of `now` does not say what the stored dates mean.
+                command.update(timeZone=self._zone_of(now), utcDates=True)
+        for field in "at", "validUntil", "asOf", "now":
+            value = command.get(field)
+            if isinstance(value, date) and _is_local(value) and (zone or not isinstance(value, datetime)):
+                command[field] = value.isoformat()
+            elif zone and isinstance(value, datetime) and _iana_name(value.tzinfo) == command["timeZone"]:
+                self._warn_of_other_rules(value, command["timeZone"])
+
+    def _library_offset(self, moment: datetime, zone: str) -> str | None:
+        """The offset of a zone by the library's rules. None if it does not know the zone."""
+        offset = {"$dateToString": {"date": moment, "format": "%z", "timezone": zone}}
+        one_empty_document = [{"$match": {"_id": {"$in": []}}}, {"$facet": {"none": []}}]
+        try:
+            reply = self._connection.run({"aggregate": self._collection, "pipeline": [*one_empty_document, {"$set": {"offset": offset}}]})
+        except LockstepError as error:
+            if error.code not in ("E_QUERY", "E_TYPE"):
+                raise
+            return None
+        return str(reply["cursor"]["firstBatch"][0]["offset"])
+
+    def _zone_of(self, now: datetime) -> str:
+        """Its zone's name if the library has the same time there, and else its offset."""
+        name = _iana_name(now.tzinfo)
+        return name if name and self._library_offset(now, name) == _offset(now) else _offset(now) or "UTC"
+
+    def _warn_of_other_rules(self, moment: datetime, zone: str) -> None:
+        """The instant must stay, because it may come from a clock. Only its day can differ."""
+        offset = self._library_offset(moment, zone)
+        if offset not in (None, _offset(moment)):
+            warn(f"{zone} has the offset {_offset(moment)} in Python and {offset} in Lockstep, so a time near midnight may count for "
+                 "another day; pass dates without tzinfo, or update tzdata and install Lockstep again")
 
     def _run(self, name: str, /, **options: Any) -> Document:
         return self._connection.run(self._command(name, **options))
-
-    def _send(self, command: Document) -> Document:
-        """A zone that only comes with `now` or `as_of` counts with its offset if the library does not know its name."""
-        try:
-            return self._connection.run(command)
-        except LockstepError as error:
-            date = command.get("now") or command.get("asOf")
-            is_inferred = command.get("utcDates") and command.get("timeZone") == _zone_name(None, date)
-            if error.field != "timeZone" or not is_inferred or not isinstance(date, datetime):
-                raise
-            return self._connection.run({**command, "timeZone": date.strftime("%z")[:5]})
 
     def _reembedding(self, embedder: Embedder) -> Reembedding:
         scope = {name: {"$eq": value} for name, value in self._scope.items()}
@@ -124,17 +146,17 @@ class Memory:
         if embedder and "vector" in command:
             command.setdefault("vectorModel", embedder.model)
         if not embedder or "vector" in command or not isinstance(text, str) or not text.strip():
-            return self._send(command)
+            return self._connection.run(command)
         try:
             vector = embedder.query(text) if is_recall else embedder.documents([text])[0]
             if is_recall:
                 self._reembedding(embedder).catch_up()
-            return self._send({**command, "vector": vector, "vectorModel": embedder.model})
+            return self._connection.run({**command, "vector": vector, "vectorModel": embedder.model})
         except LockstepError as error:
             if not isinstance(error, EmbeddingError) and error.field != "vector":
                 raise
             warning = f"{'recall ranked without vectors' if is_recall else 'the memory was stored without a vector'}: {error}"
-        reply = self._send(command)
+        reply = self._connection.run(command)
         recheck_soon(self._connection)
         warn(warning)
         return {**reply, "warning": warning}
@@ -147,7 +169,7 @@ class Memory:
 
     def remember(self, /, text: str, *, importance: float | None = None, trust: float | None = None, key: str | None = None,
                  tags: Sequence[str] | None = None, vector: Iterable[float] | None = None, expires_at: datetime | timedelta | None = None,
-                 thread: str | None = None, author: str | None = None, at: datetime | None = None, valid_until: datetime | None = None,
+                 thread: str | None = None, author: str | None = None, at: Date | None = None, valid_until: Date | None = None,
                  **options: Any) -> Document:
         """Stores a text. Returns its id and rev, and in "related" the memories that it repeats or contradicts.
 
@@ -157,7 +179,7 @@ class Memory:
                                   expires_at=expires_at, thread=thread, author=author, at=at, valid_until=valid_until, **options)
 
     def recall(self, /, query: str | None = None, *, vector: Iterable[float] | None = None, limit: int | None = None,
-               max_chars: int | None = None, as_of: datetime | None = None, time_zone: str | tzinfo | None = None,
+               max_chars: int | None = None, as_of: Date | None = None, time_zone: str | tzinfo | None = None,
                **options: Any) -> list[Document]:
         """The memories that fit best, each with id, text, score and why. With `as_of`, only those that hold at that time.
 

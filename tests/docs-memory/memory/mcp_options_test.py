@@ -116,6 +116,12 @@ class Options(unittest.TestCase):
             found = [self.call("recall", query=f"Did it snow on {day} January 2024?")["results"][0]["at"] for day in (5, 6)]
         self.assertEqual(found, ["2024-01-05T20:30:00-03:30", "2024-01-06T00:00:00-03:30"])
 
+    def test_a_day_begins_at_the_first_of_two_midnights(self):
+        with self.serve("--time-zone", "America/Havana"):
+            self.call("remember", text="It rained", at="2024-11-03", validUntil="2024-11-03T12:00")
+            found = self.call("search")["results"][0]
+        self.assertEqual([found["at"], found["validUntil"]], ["2024-11-03T00:00:00-04:00", "2024-11-03T12:00:00-05:00"])
+
     def test_a_bare_day_begins_in_the_named_zone(self):
         with self.serve():
             id = self.call("remember", text="Ann is awy", at="2024-01-06", validUntil="2024-01-07")["id"]
@@ -146,7 +152,7 @@ class Options(unittest.TestCase):
             answers = [docs("recall", store, "Ann", *flags).stdout.partition("\n")[0][-4:]
                        for flags in [[], *(["--as-of", f"{year}-01-01"] for year in (2002, 2003, 2190))]]
             self.assertEqual(answers, ["Bern", "Oslo", "", "Rome"])
-        self.assertIn("--as-of must be a time", docs("recall", first, "--as-of", "soon").stderr)
+        self.assertRegex(docs("recall", first, "--as-of", "soon").stderr, "asOf.*must be a time")
 
     def test_the_store_keeps_its_language(self):
         with self.serve():

@@ -76,7 +76,7 @@ TEST_F(McpTest, TakesPeriodsAndRecallsAsOfADay) {
               testing::HasSubstr("2004-01-01T00:00:00Z"));
   EXPECT_THAT(Text(tools, "recall", {{"asOf", "2004-01-01"}}),
               testing::Not(testing::HasSubstr("Oslo")));
-  EXPECT_THAT(Text(tools, "recall", {{"asOf", "2004"}}), testing::HasSubstr("asOf must be a time"));
+  EXPECT_THAT(Text(tools, "recall", {{"asOf", "2004"}}), testing::HasSubstr("must be a time"));
 }
 
 TEST_F(McpTest, LimitsTheRate) {

@@ -398,6 +398,37 @@ TEST_F(TimelineTest, ADateThatIsWrittenInANamedZoneIsAnInstant) {
   EXPECT_EQ(At(Do("recall", zone), "results.0.validUntil"), ToText(Day("2001-03-11")));
 }
 
+TEST_F(TimelineTest, ACommandTakesDatesAsText) {
+  const Document zone{{"timeZone", "-08:00"}};
+  Do("remember", {{"id", "a"}, {"text", "Swam"}, {"at", "2001-03-10"}}, zone);
+  Do("revise", {{"id", "a"}, {"validUntil", "2001-03-10T16:00"}}, zone);
+  EXPECT_EQ(FieldOf("a", "at"), ToText(Time("2001-03-10T08:00Z")));
+  EXPECT_EQ(FieldOf("a", "validUntil"), ToText(Time("2001-03-11T00:00Z")));
+  EXPECT_EQ(Ids({{"asOf", "2001-03-10T15:59"}, {"timeZone", "-08:00"}}), "a");
+  EXPECT_EQ(Ids({{"asOf", "2001-03-10T16:00"}, {"timeZone", "-08:00"}}), "");
+  EXPECT_EQ(Ids({{"asOf", "2001-03-10T15:59"}, {"timeZone", "-08:00"}, {"utcDates", true}}), "a");
+  EXPECT_EQ(Ids({{"asOf", "2001-03-10T07:59"}, {"timeZone", "-08:00"}, {"utcDates", true}}), "");
+  for (const Value& no_date : {Value("2001-02-30"), Value("2001-03-10T16:00"), Value(20010310)}) {
+    for (const char* field : {"at", "validUntil"})
+      EXPECT_EQ(Code("revise", {{"id", "a"}, {field, no_date}}), "E_COMMAND") << field;
+    for (const char* field : {"asOf", "now"})
+      EXPECT_EQ(Code("recall", {{field, no_date}}), "E_COMMAND") << field;
+  }
+}
+
+TEST_F(TimelineTest, AFilterTakesDatesAsTextUnlessItTestsTheStoredForm) {
+  Put("a", "Swam", {{"at", Time("2001-03-10T09:00Z")}});
+  Import({{"_id", "b"}, {"text", "Ran"}, {"at", "2001-03-10T02:00"}});
+  const auto ids = [&](const Document& condition) {
+    return Ids({{"filter", Document{{"at", condition}}}, {"timeZone", "-08:00"}}, "searchMemories");
+  };
+  EXPECT_EQ(ids({{"$gte", "2001-03-10"}}), "ba");
+  EXPECT_EQ(ids({{"$lt", "2001-03-10T02:00"}}), "a");
+  EXPECT_EQ(ids({{"$gte", "2001-03-10"}, {"$lt", "2001-04"}}), "b");
+  EXPECT_EQ(ids({{"$regex", "2001-03-10"}}), "b");
+  EXPECT_EQ(ids({{"$eq", Document{{"$localDate", "2001-03-10T01:00"}}}, {"$type", "date"}}), "a");
+}
+
 TEST_F(TimelineTest, ANewTextDropsAnEndThatHasPassedInTheNamedZone) {
   const Value until = Value::Date(store_->now_ms() + int64_t{7} * 3'600'000);
   Put("a", "Ann is away", {{"at", InDays(-2)}, {"validUntil", until}, {"localUntil", until}});

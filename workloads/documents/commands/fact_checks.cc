@@ -4,6 +4,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "docs-memory/bson/date_text.h"
 #include "workloads/documents/commands/checks.h"
 #include "workloads/documents/commands/session.h"
@@ -63,11 +64,11 @@ class Diary final {
   Term Write(const char* command, const Term& fields) {
     return session_.Write(Merge(Document{{command, "f"}, {"user", user_}}, fields));
   }
+  Term Read(const char* command, const Term& fields) {
+    return session_.Read(Merge(Document{{command, "f"}, {"user", user_}}, fields));
+  }
   Term Best(const char* question) {
-    return session_.Read(Document{{"recall", "f"},
-                                  {"user", user_},
-                                  {"timeZone", "UTC"},
-                                  {"query", question}})["results"]["0"];
+    return Read("recall", Document{{"timeZone", "UTC"}, {"query", question}})["results"]["0"];
   }
   std::string IdOf(const char* name) const { return absl::StrCat(user_, name); }
 
@@ -115,11 +116,95 @@ void CheckEvents(Trial& trial, Diary& diary) {
     trial.Same(question, diary.Best(question)["id"], diary.IdOf("name"));
 }
 
+struct SpelledDate final {
+  const char* zone;  // null if none is named
+  const char* text;
+  const char* instant;
+};
+
+// Havana skips the midnight of 10 March 2024, and repeats that of 3 November.
+constexpr SpelledDate kSpelledDates[] = {
+    {nullptr, "2024-03-10", "2024-03-10T00:00Z"},
+    {nullptr, "2024-03-10T19:00-05:00", "2024-03-11T00:00Z"},
+    {nullptr, "2024-03-10T00:00+02:00", "2024-03-09T22:00Z"},
+    {"Pacific/Auckland", "2024-03-10", "2024-03-09T11:00Z"},
+    {"America/Havana", "2024-03-10", "2024-03-10T05:00Z"},
+    {"America/Havana", "2024-11-03", "2024-11-03T04:00Z"},
+    {"America/Chicago", "2024-07-01T19:00", "2024-07-02T00:00Z"},
+    {"America/Chicago", "2024-07-01T08:30:00.25+02:00", "2024-07-01T06:30:00.25Z"},
+    {"-03:30", "2024-01-05T23:59:59", "2024-01-06T03:29:59Z"},
+    {"+09:00", "0001-01-01", "0001-01-01T00:00Z"}};
+
+// Text means the same instant in each field that takes a date.
+void CheckDatesAsText(Trial& trial, Diary& diary) {
+  const auto [zone_name, spelled, instant] = trial.Pick(kSpelledDates);
+  const Term zone = Term::Object({{"timeZone", zone_name == nullptr ? Term() : Term(zone_name)}});
+  const Term text = spelled;
+  const int64_t ms = ParseDate(instant)->ms;
+  const std::string id = diary.IdOf("on");
+  const auto write = [&](const char* command, const Members& fields) {
+    return diary.Write(command, Merge(zone, Term::Object(fields)));
+  };
+  // Each memory is named by its text.
+  const auto found = [&](const char* command, const Members& fields) {
+    const Term reply = diary.Read(command, Merge(zone, Term::Object(fields)));
+    return Concatenated(
+        Sorted(Mapped(reply["results"].items(), [](const Term& one) { return one["text"]; })));
+  };
+  write("remember", {{"text", "a"}, {"at", Value::Date(ms - 1)}, {"validUntil", text}});
+  write("remember", {{"id", id}, {"text", "b"}});
+  write("revise", {{"id", id}, {"at", text}});
+  write("remember", {{"text", "c"}, {"at", Value::Date(ms + 1)}});
+  const Term reader = Document{{"ids", id}, {"timeZone", "-08:00"}};
+  const bool is_bare_day = zone_name == nullptr && !absl::StrContains(spelled, 'T');
+  trial.Same("date from text", diary.Read("searchMemories", reader)["results"]["0"]["at"],
+             Value::Date(ms + (is_bare_day ? 8 * 3'600'000 : 0)));
+
+  // Without a named zone, recall would read the machine's.
+  if (zone_name != nullptr || is_bare_day)
+    trial.Same("memories as of a text", found("recall", {{"asOf", text}}), "b");
+  const auto filtered = [&](const std::string& pattern) {
+    const std::string json = absl::StrReplaceAll(pattern, {{"TEXT", spelled}});
+    return found("searchMemories", {{"filter", trial.Draw(json)}});
+  };
+  constexpr Example kFilters[] = {
+      {"{'at': 'TEXT'}", "b"},
+      {"{'at': {'$gte': 'TEXT', '$exists': 1}}", "bc"},
+      {"{'at': {'$not': {'$in': ['TEXT', null]}}}", "ac"},
+      {"{'$or': [{'validUntil': 'TEXT'}, {'at': {'$gt': 'TEXT'}}]}", "ac"},
+      {"{'$nor': [{'at': {'$lt': {'$localDate': 'TEXT'}}}]}", "bc"},
+      {"{'at': {'$lte': {'$localDate': 'TEXT'}, '$type': 'date'}}", "ab"},
+      {"{'at': {'$in': ['TEXT', 'soon']}}", ""},
+      {"{'$nor': [{'source': 'TEXT'}], 'at': {'$ne': 'TEXT'}}", "ac"}};
+  for (const auto& [filter, texts] : kFilters) trial.Same(filter, filtered(filter), texts);
+}
+
+void CheckYesterday(Trial& trial, Diary& diary) {
+  const Term zone = trial.Draw("{} | {'timeZone': 'America/Vancouver'} | {'timeZone': '+13:00'}");
+  for (const char* day : {"2026-12-05", "2026-12-06", "2026-12-07"}) {
+    diary.Write("remember",
+                Merge(zone, Document{{"id", diary.IdOf(day)}, {"text", "I swam"}, {"at", day}}));
+  }
+  const Term present = trial.Draw("{'now': '2026-12-07'} | {'asOf': '2026-12-07'}");
+  const Term question = Merge(zone, present).With("query", "Did I swim yesterday?");
+  trial.Same("yesterday", diary.Read("recall", question)["results"]["0"]["id"],
+             diary.IdOf("2026-12-06"));
+  const Term no_date = trial.Draw("'soon' | '2026-02-30' | '2026-12-07T08:00' | 20261207 | null");
+  const std::string field = trial.OneIn(2) ? "at" : "validUntil";
+  trial.Same("no date", diary.Write("remember", Term::Object({{"text", "x"}, {field, no_date}})),
+             Term::Refusal("E_COMMAND"));
+  const Term filter = trial.Draw("{'filter': {'at': {'$lt': {'$localDate': 'soon'}}}}");
+  trial.Same("no date in a filter", diary.Read("searchMemories", filter), Term::Refusal("E_QUERY"));
+}
+
 }  // namespace
 
 void CheckTimes(Session& session) {
   Diary diary(session);
   session.trial.OneIn(3) ? CheckEvents(session.trial, diary) : CheckMoves(session.trial, diary);
+  Diary other(session);
+  session.trial.OneIn(3) ? CheckYesterday(session.trial, other)
+                         : CheckDatesAsText(session.trial, other);
 }
 
 }  // namespace lockstep::docs::queries

@@ -129,16 +129,7 @@ class ToolCall final {
     if (name == "text" && std::ssize(value.text()) > options_.text_bytes_max) return {};
     if (name == "expiresInSeconds")
       return Document{{"expiresAt", Value::Date(session_.core.now_ms() + value.whole() * 1000)}};
-    if (!Contains({"at", "asOf", "validUntil"}, name)) return Term::Object({{name, value}});
-    if (value == "x") return {};
-    const Term date =
-        Value::Date(ModelDate(value).whole() -
-                    (absl::StrContains(value.text(), 'T') ? 0 : zone_minutes_ * 60'000));
-    const bool is_timed_midnight =
-        absl::StrContains(value.text(), 'T') && date.whole() % 86'400'000 == 0;
-    return Term::Object({{name, date},
-                         {name == "at" ? "timedAt" : "timedUntil",
-                          name != "asOf" && is_timed_midnight ? date : Term()}});
+    return Term::Object({{name, value}});
   }
 
   Term ExpectedCommand(const Term& arguments) const {
