@@ -44,7 +44,9 @@ std::optional<Value> EmbeddingIn(ValueRef item) {
     return std::abs(number) <= std::numeric_limits<float>::max();
   };
   if (!std::ranges::all_of(found[0], fits)) return std::nullopt;
-  return VectorOf({found[0].begin(), found[0].end()});
+  const std::vector<float> numbers(found[0].begin(), found[0].end());
+  if (std::ranges::all_of(numbers, [](float number) { return number == 0; })) return std::nullopt;
+  return VectorOf(numbers);
 }
 
 // llama.cpp and Ollama refuse a long text with status 500.
@@ -83,7 +85,8 @@ absl::StatusOr<std::vector<Value>> ParseEmbeddings(std::string_view body, size_t
   size_t position = 0;
   for (Element item; reader.Next(&item); ++position) {
     auto vector = item.value.is(Type::kDocument) ? EmbeddingIn(item.value) : std::nullopt;
-    if (!vector) return malformed("has an `embedding` that is not 1 to 65536 finite numbers");
+    if (!vector)
+      return malformed("has an `embedding` that is all zeros, or not 1 to 65536 finite numbers");
     const auto index = FindField(item.value, "index");
     const size_t place = index && IsNumber(index->type)
                              ? static_cast<size_t>(ToInteger(*index).value_or(-1))

@@ -1,5 +1,6 @@
 #include "docs-memory/memory/centred_query.h"
 
+#include <algorithm>
 #include <cmath>
 #include <functional>
 #include <numeric>
@@ -33,6 +34,12 @@ VectorComponents Direction(const VectorComponents& from, VectorComponents to) {
 }
 
 }  // namespace
+
+bool HasZeroVector(const Document& fields) {
+  const std::vector<VectorComponents> vectors = VectorsAt(fields.view(), {"vector"});
+  return vectors.size() == 1 &&
+         std::ranges::all_of(vectors[0], [](double component) { return component == 0; });
+}
 
 CentredQuery::CentredQuery(const NearSearch& near, std::span<const Memory* const> neighbours)
     : near_(near), centre_(near.length()) {

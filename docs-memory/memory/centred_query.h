@@ -14,6 +14,9 @@ namespace lockstep::docs::memory {
 // the origin.
 inline constexpr int64_t kNeighboursAtOrigin = 2;
 
+// Whether the field `vector` is all zeros. That has no direction, so it counts as no vector.
+bool HasZeroVector(const Document& fields);
+
 // Borrows the search.
 class CentredQuery final {
  public:

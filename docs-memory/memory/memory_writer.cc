@@ -10,6 +10,7 @@
 #include "docs-memory/bson/error.h"
 #include "docs-memory/memory/browse.h"
 #include "docs-memory/memory/caller_filter.h"
+#include "docs-memory/memory/centred_query.h"
 #include "docs-memory/memory/conflicts.h"
 #include "docs-memory/memory/dates.h"
 #include "docs-memory/memory/indexes.h"
@@ -25,6 +26,7 @@ namespace {
 
 // How often Revise reads again when another write came between its read and its write.
 constexpr int kReviseAttempts = 100;
+constexpr char kZeroVectorWarning[] = "the vector is all zeros, so the memory has no vector";
 
 // `base` with the fields of `changes`. A null in `changes` removes the field.
 Document Overlay(const Document& base, const Document& changes) {
@@ -139,7 +141,11 @@ absl::StatusOr<Memory> ApplyDraft(Fiber& fiber, const MemoryView& view, Memory m
     document = Overlay(document, {{"vectorModel", Value()}});
   document = Overlay(document, draft.content);
   if (view.zone != nullptr) MarkInstants(draft, document);
-  if (const auto vector = draft.content.Find("vector")) {
+  if (HasZeroVector(draft.content)) {
+    // With a model's name, an embedder would never give the memory a vector.
+    document = Overlay(document,
+                       {{"vector", Value()}, {"vectorLength", Value()}, {"vectorModel", Value()}});
+  } else if (const auto vector = draft.content.Find("vector")) {
     ASSIGN_OR_RETURN(const NearSearch near,
                      view.CheckVectorOf(fiber, memory.String("vectorModel"), *vector));
     document = Overlay(document, {{"vectorLength", static_cast<int32_t>(near.length())}});
@@ -175,6 +181,10 @@ absl::StatusOr<std::string> WarnOfRevival(Fiber& fiber, const MemoryView& view,
       "it, set its `at` to ",
       InstantText(before.at_ms()),
       had_ended ? " and `validUntil` to " + InstantText(*InstantField(before, kValidUntil)) : "");
+}
+
+void AddWarning(Written& written, const std::string& warning) {
+  absl::StrAppend(&written.warning, written.warning.empty() ? "" : ". ", warning);
 }
 
 bool SetsOnlyVector(const Draft& draft) {
@@ -245,9 +255,12 @@ absl::StatusOr<Written> MemoryWriter::Remember(Fiber& fiber, const Draft& draft,
                                   scope_.ToDocument());
   const MemoryView view = View();
   ASSIGN_OR_RETURN(const Memory memory, ApplyDraft(fiber, view, std::move(blank), draft));
-  return Save(fiber, view, memory, draft.detect, !draft.content.Find("at"), {},
-              InsertOp(collection_, {memory.stored.document},
-                       {.expires_at_ms = draft.expires_at_ms.value_or(0)}));
+  ASSIGN_OR_RETURN(Written written,
+                   Save(fiber, view, memory, draft.detect, !draft.content.Find("at"), {},
+                        InsertOp(collection_, {memory.stored.document},
+                                 {.expires_at_ms = draft.expires_at_ms.value_or(0)})));
+  if (HasZeroVector(draft.content)) AddWarning(written, kZeroVectorWarning);
+  return written;
 }
 
 absl::StatusOr<Written> MemoryWriter::Revise(Fiber& fiber, ValueRef id, const Draft& draft,
@@ -299,10 +312,12 @@ absl::StatusOr<Written> MemoryWriter::TryRevise(Fiber& fiber, ValueRef id, const
   if (options.resolves.empty() && before.stored.document == after.stored.document &&
       before.stored.meta.expires_ms == after.stored.meta.expires_ms)
     written.rev = before.stored.meta.rev;
-  if (before.stored.document.Find("vector") && !after.stored.document.Find("vector"))
-    written.warning = "the vector of the old text was removed; give a vector for the new text";
-  if (!revival.empty())
-    absl::StrAppend(&written.warning, written.warning.empty() ? "" : ". ", revival);
+  if (HasZeroVector(draft.content)) {
+    AddWarning(written, kZeroVectorWarning);
+  } else if (before.stored.document.Find("vector") && !after.stored.document.Find("vector")) {
+    AddWarning(written, "the vector of the old text was removed; give a vector for the new text");
+  }
+  if (!revival.empty()) AddWarning(written, revival);
   return written;
 }
 

@@ -7,6 +7,7 @@
 
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/bson/error.h"
+#include "docs-memory/memory/centred_query.h"
 #include "docs-memory/memory/explanation.h"
 #include "docs-memory/memory/fusion.h"
 #include "docs-memory/memory/index_reader.h"
@@ -63,7 +64,7 @@ class Recaller final {
 
   absl::StatusOr<Recalled> Run(Fiber& fiber) {
     ASSIGN_OR_RETURN(filter_, CallerFilter::Parse(view_, request_.filter));
-    if (request_.vector) {
+    if (request_.vector && !HasZeroVector({{"vector", *request_.vector}})) {
       ASSIGN_OR_RETURN(near_, view_.CheckVectorOf(fiber, request_.vector_model, *request_.vector));
     }
     if (question_.asks_for_overview) near_.reset();
@@ -149,15 +150,19 @@ class Recaller final {
                                 .limit = static_cast<int64_t>(count)};
       std::vector<std::string> ids;
       size_t seen = 0;
+      size_t passed = 0;
       read_.clear();
       RETURN_IF_ERROR(view_.ForEach(fiber, filter, "", options, [&](Memory memory) {
         ++seen;
-        if (ids.size() == width || !filter_.Matches(memory)) return absl::OkStatus();
+        if (passed == width || !filter_.Matches(memory)) return absl::OkStatus();
+        // A zero vector uses up a place, because only dissimilar vectors can follow it.
+        ++passed;
+        if (HasZeroVector(memory.stored.document)) return absl::OkStatus();
         ids.push_back(KeyOf(memory.id()));
         read_.emplace(ids.back(), std::move(memory));
         return absl::OkStatus();
       }));
-      if (ids.size() == width || seen < count) return ids;
+      if (passed == width || seen < count) return ids;
     }
   }
 
@@ -250,7 +255,9 @@ class Recaller final {
 
   bool HasVector(const Memory& memory) const {
     return near_ && near_->LengthIn(memory.stored.document.view()) == near_->length() &&
-           (request_.vector_model.empty() || memory.String("vectorModel") == request_.vector_model);
+           (request_.vector_model.empty() ||
+            memory.String("vectorModel") == request_.vector_model) &&
+           !HasZeroVector(memory.stored.document);
   }
 
   // The index knows no cosine, so every candidate is read.

@@ -282,6 +282,21 @@ TEST_F(MemoryTest, ConcurrentRevisionsKeepEachOthersFields) {
   EXPECT_EQ(FieldOf("a", "source") + FieldOf("a", "key"), "\"9\"\"9\"");
 }
 
+TEST_F(MemoryTest, AVectorOfZerosCountsAsNone) {
+  const Value zeros = Value::Array({0, 0});
+  const Value east = Value::Array({1, 0});
+  // Its length binds no later vector.
+  EXPECT_THAT(At(Put("a", "tea", {{"vector", Value::Array({0, 0, 0})}}), "warning"),
+              testing::HasSubstr("all zeros"));
+  Put("b", "rain", {{"vector", east}});
+  ASSERT_TRUE(c().InsertOne({{"_id", "c"}, {"text", "snow"}, {"vector", zeros}}).ok());
+  EXPECT_EQ(Ids({{"vector", east}}), "b");
+  EXPECT_EQ(Ids({{"query", "tea"}, {"vector", zeros}}), "a");
+  Do("revise", {{"id", "b"}, {"vector", zeros}, {"vectorModel", "m"}});
+  EXPECT_EQ(FieldOf("b", "vectorModel"), "none");
+  EXPECT_EQ(Ids({{"query", "tea"}, {"vector", east}}), "a");
+}
+
 TEST_F(MemoryTest, ImportedVectorsSetTheLength) {
   ASSERT_TRUE(
       c().InsertOne({{"_id", "a"}, {"text", "tea"}, {"vector", Value::Array({1, 2})}}).ok());

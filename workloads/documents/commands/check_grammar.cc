@@ -64,7 +64,7 @@ graph-record: !{'type': 'entity', 'name': 'Ann', 'entityType': 'person', 'observ
 version: '2026-07-28' | '2025-06-18' | '2024-11-05'
 http-change: {} | {'Host': 'other'} | {'Origin': 'http://other'} | {'Origin': 'http://listed'} | {'Origin': 'http://localhost'} | {'Authorization': 'Bearer u'} | {'path': '/'}
 http-change: {'method': 'GET'} | {'Content-Type': 'text/plain'} | {'Mcp-Method': 'x'} | {'Mcp-Name': '`=?base64?``!``?=`'} | {'Mcp-Name': '=?base64?c3VtbWFyeQ==?='} | {'MCP-Protocol-Version': 'x'}
-second-embedding: {'embedding': [2]`, 'index': 1`} | !1 | !{'embedding': [`1e39`]} | !{'embedding': [2], 'index': 0} | !{'embedding': [2], 'index': `-`2}
+second-embedding: {'embedding': [2]`, 'index': 1`} | !1 | !{'embedding': [`1e39`]} | !{'embedding': [0]} | !{'embedding': [2], 'index': 0} | !{'embedding': [2], 'index': `-`2}
 embeddings: {'data': [{'embedding': [1]}, <second-embedding>]} | {'data': [{'embedding': [2], 'index': 1}, {'embedding': [1], 'index': 0}]} | !1 | !{`'data': 1`} | !{'data': []}
 )~";
 

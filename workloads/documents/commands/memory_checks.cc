@@ -87,6 +87,40 @@ Term NewestVersion(Session& session, const Term& id) {
   return history["versions"].items().size() == 1 ? history["versions"]["0"] : history;
 }
 
+// A vector of zeros ranks as if it were missing, in a write, in a stored document and in a query.
+void CheckZeroVectors(Session& session) {
+  Trial& trial = session.trial;
+  const Term zeros = trial.Draw("[0, 0] | [0.0, -0.0]");
+  const Term recall = trial.Draw("{'recall': 'z', 'timeZone': 'UTC'`, 'query': 'tea'`}");
+  const auto scores = [&](const Term& vector) {
+    const Terms results = session.Read(recall.With("vector", vector))["results"].items();
+    return Term::Array(Joined(Column(results, "id"), Column(results, "why")));
+  };
+  session.Ask(Document{{"drop", "z"}});
+  session.Ask(trial.Draw(
+      "{'insert': 'z', 'documents': [{'_id': 'a', 'text': 'green tea', 'vector': [2, 1], 'at': 1}, "
+      "{'_id': 'b', 'text': 'rain', 'vector': [1, 3], 'at': 2}, "
+      "{'_id': 'c', 'text': 'tea', 'at': 3}]}"));
+  const Term query = trial.Draw("[1, <digit>]");
+  const Term expected = scores(query);
+  trial.Same("recall with a zero vector", scores(zeros), scores({}));
+
+  const Term update =
+      Term::Object({{"q", Document{{"_id", "c"}}},
+                    {"u", Term::Object({{"$set", Term::Object({{"vector", zeros}})}})}});
+  session.Ask(Term::Object({{"update", "z"}, {"updates", Term::Array({update})}}));
+  trial.Same("recall of a stored zero vector", scores(query), expected);
+
+  const Term write =
+      trial.Draw("{'remember': 'z', 'id': 'd', 'text': 'snow'} | {'revise': 'z', 'id': 'a'}");
+  const Term reply = session.Write(write.With("vector", zeros).With("vectorModel", "m"));
+  const Term stored = session.Read(
+      Term::Object({{"find", "z"}, {"filter", Term::Object({{"_id", write["id"]}})}}))["0"];
+  trial.Expect(absl::StrContains(reply["warning"].text(), "all zeros") && stored.exists() &&
+                   stored == Without(stored, "vector vectorLength vectorModel"),
+               "a zero vector is stored, or dropped without a warning");
+}
+
 }  // namespace
 
 void CheckRemember(Session& session) {
@@ -260,6 +294,7 @@ void CheckInsertedMemories(Session& session) {
     session.Ask(Document{{"remember", "i"}, {"text", "pill"}, {"at", Value::Date(at_ms)}});
   trial.Expect(session.Ask(Document{{"recall", "i"}, {"query", "pill"}})["results"]["1"].exists(),
                "an event that was dated as it happened is hidden as a repeat");
+  CheckZeroVectors(session);
 }
 
 void CheckSummary(Session& session) {
