@@ -110,9 +110,9 @@ class Memory:
     def _library_offset(self, moment: datetime, zone: str) -> str | None:
         """The offset of a zone by the library's rules. None if it does not know the zone."""
         offset = {"$dateToString": {"date": moment, "format": "%z", "timezone": zone}}
-        one_empty_document = [{"$match": {"_id": {"$in": []}}}, {"$facet": {"none": []}}]
+        one_document = [{"$match": {"_id": None}}, {"$facet": {"found": [{"$count": "n"}]}}]  # without a scan
         try:
-            reply = self._connection.run({"aggregate": self._collection, "pipeline": [*one_empty_document, {"$set": {"offset": offset}}]})
+            reply = self._connection.run({"aggregate": self._collection, "pipeline": [*one_document, {"$set": {"offset": offset}}]})
         except LockstepError as error:
             if error.code not in ("E_QUERY", "E_TYPE"):
                 raise
