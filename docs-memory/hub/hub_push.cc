@@ -470,6 +470,7 @@ absl::Status HubPush::Apply(Fiber& fiber, const PushChange& change, const std::s
     return absl::OkStatus();
   }
   verdict.verdict = Verdict::kApplied;
+  if (Purges(change.edit)) verdict.detail = kOnlyDeletedDetail;
   verdict.sequence = ++counts_.last;
   const bool is_upload = merges_ && change.merge.Find("upload").has_value();
   RETURN_IF_ERROR(changes_.Apply(fiber, scope_, key, edit, counts_.last, document, is_upload));

@@ -353,6 +353,7 @@ absl::Status Applier::PrepareCatalog(Fiber& fiber, const machine::StoreView& vie
   if (mutation.op == MutationOp::kCreateCollection) {
     info->id = catalog.next_id++;
     info->name = FindField(mutation.document, "name")->string();
+    info->policy.is_dropped = FindField(mutation.document, "dropped").has_value();
     SetCollection(std::move(info), change, std::move(catalog));
     return absl::OkStatus();
   }

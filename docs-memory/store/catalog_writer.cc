@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "docs-memory/bson/error.h"
+#include "docs-memory/store/synced_purge.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
@@ -38,17 +39,29 @@ absl::Status CheckRoomFor(const IndexDefinition& wanted, const CollectionInfo& i
   return Error(ErrorCode::kIndex, "", wanted.options.name, "more than 64 indexes");
 }
 
+absl::StatusOr<const CollectionInfo*> CreateCollection(Fiber& fiber, UnitOfWork& work,
+                                                       const std::string& name,
+                                                       const Document& description) {
+  RETURN_IF_ERROR(CheckCollectionName(name));
+  Mutation create;
+  create.op = MutationOp::kCreateCollection;
+  create.document = description.bytes();
+  RETURN_IF_ERROR(work.Apply(fiber, std::move(create)));
+  return work.catalog()->Find(name);
+}
+
 }  // namespace
 
 absl::StatusOr<const CollectionInfo*> CollectionFor(Fiber& fiber, UnitOfWork& work,
                                                     const std::string& name) {
   if (const CollectionInfo* const info = work.catalog()->Find(name)) return info;
-  RETURN_IF_ERROR(CheckCollectionName(name));
-  Mutation create;
-  create.op = MutationOp::kCreateCollection;
-  create.document = NameOnly(name).bytes();
-  RETURN_IF_ERROR(work.Apply(fiber, std::move(create)));
-  return work.catalog()->Find(name);
+  return CreateCollection(fiber, work, name, NameOnly(name));
+}
+
+absl::StatusOr<const CollectionInfo*> CollectionForPurge(Fiber& fiber, UnitOfWork& work,
+                                                         const std::string& name) {
+  if (const CollectionInfo* const info = work.catalog()->Find(name)) return info;
+  return CreateCollection(fiber, work, name, Document{{"name", Value(name)}, {"dropped", true}});
 }
 
 absl::Status ReviveCollection(Fiber& fiber, UnitOfWork& work, const std::string& name) {

@@ -240,7 +240,7 @@ absl::Status DocumentWriter::Purge(Fiber& fiber, const Operation& operation, Wri
   const bool is_synced = work_.state().sync.Covers(operation.collection);
   if (!is_synced && work_.catalog()->Find(operation.collection) == nullptr) return absl::OkStatus();
   ASSIGN_OR_RETURN(const CollectionInfo* const info,
-                   CollectionFor(fiber, work_, operation.collection));
+                   CollectionForPurge(fiber, work_, operation.collection));
   const std::string key = DocumentKey(info->id, KeyOf(*id));
   ASSIGN_OR_RETURN(const auto row, work_.rows().Get(fiber, Column::kPrimary, key));
   // A trim removes the last row of a deleted document, but leaves its versions in the files.

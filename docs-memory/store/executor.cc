@@ -13,6 +13,7 @@
 #include "docs-memory/store/mutants.h"
 #include "docs-memory/store/pick.h"
 #include "docs-memory/store/sync_writer.h"
+#include "docs-memory/store/synced_purge.h"
 
 namespace lockstep::docs {
 namespace {
@@ -150,6 +151,8 @@ absl::Status Executor::Dispatch(Fiber& fiber, const Operation& operation, WriteR
     case Kind::kSyncEnqueue:
       return SyncWriter(work_).Enqueue(fiber, result);
     case Kind::kSyncApply:
+      if (const auto from = operation.update.Find(kPurgesFirstField))
+        return ReorderForPurges(fiber, work_, from->int64(), result);
       // A lost version needs the pull that follows it, and a page needs its checkpoint.
       return UndoOnFailure(
           work_, [&] { return SyncWriter(work_).Take(fiber, *operation.sync_input, result); });

@@ -1,6 +1,7 @@
 // What sync changes in the rows of a store.
 #include <algorithm>
 #include <map>
+#include <set>
 #include <utility>
 
 #include "docs-memory/bson/compare.h"
@@ -23,6 +24,8 @@ using machine::Column;
 
 // Documents that one kSyncEnqueue takes in.
 constexpr limits::Tunable<size_t> kEnqueueChunk{"sync.enqueue_chunk", 500, 1, 4};
+// A live sync reads its whole queue after each refusal for a limit.
+constexpr size_t kChangesPerYield = 1000;
 
 absl::StatusOr<std::optional<Mutation>> QueuedAt(Fiber& fiber, const machine::StoreView& view,
                                                  uint64_t number) {
@@ -160,6 +163,48 @@ absl::Status MarkQueuedPurges(Fiber& fiber, const machine::StoreView& view, Chan
     one.mutation.resolves.push_back(kRepeatMark);
     RETURN_IF_ERROR(PutQueuedAs(fiber, view, one.number, one, change));
   }
+  return absl::OkStatus();
+}
+
+// The numbers of a purge and of its document's changes from `from` up to it. None if one of them is
+// an upload to a restored hub, which a limit would block wherever it is.
+absl::StatusOr<std::vector<uint64_t>> ReadDeletionsUpTo(Fiber& fiber,
+                                                        const machine::StoreView& view,
+                                                        const Mutation& purge, uint64_t from) {
+  std::vector<uint64_t> numbers;
+  const std::string id = KeyOf(purge.id);
+  const std::string prefix = QueuedOfPrefix(purge.collection, id);
+  const auto queue = view.NewIterator(Column::kHistory);
+  for (queue->Seek(fiber, QueuedOfKey(purge.collection, id, from));
+       queue->Valid() && queue->key().starts_with(prefix); queue->Next(fiber)) {
+    numbers.push_back(FromBigEndian(queue->key().substr(prefix.size())));
+    ASSIGN_OR_RETURN(const auto queued, QueuedAt(fiber, view, numbers.back()));
+    if (!queued) return absl::DataLossError("documents: a queued change is missing");
+    if (queued->op == MutationOp::kPut) return std::vector<uint64_t>();
+    if (queued->rev == purge.rev) break;
+  }
+  RETURN_IF_ERROR(queue->status());
+  return numbers;
+}
+
+// Each document's changes keep their order, and the queue keeps its set of numbers.
+absl::Status PutPurgesFirst(Fiber& fiber, const machine::StoreView& view, uint64_t from,
+                            Change& change) {
+  ASSIGN_OR_RETURN(const std::set<uint64_t> purges, FindWaitingPurges(fiber, view, from));
+  if (purges.empty()) return absl::OkStatus();
+  ASSIGN_OR_RETURN(std::vector<QueuedChange> moved, AllQueued(fiber, view));
+  std::erase_if(moved, [&](const QueuedChange& one) {
+    return one.number < from || one.number > *purges.rbegin();
+  });
+  std::vector<uint64_t> numbers;
+  for (const QueuedChange& one : moved) {
+    numbers.push_back(one.number);
+    DropQueued(one.number, one.mutation, change);
+  }
+  std::ranges::stable_partition(
+      moved, [&](const QueuedChange& one) { return purges.contains(one.number); });
+  for (size_t i = 0; i < moved.size(); ++i)
+    RETURN_IF_ERROR(PutQueuedAs(fiber, view, numbers[i], moved[i], change));
   return absl::OkStatus();
 }
 
@@ -307,6 +352,27 @@ absl::StatusOr<Revision> ReadLastQueuedPurge(Fiber& fiber, const machine::StoreV
   return last;
 }
 
+absl::StatusOr<std::set<uint64_t>> FindWaitingPurges(Fiber& fiber, const machine::StoreView& view,
+                                                     uint64_t from) {
+  std::set<uint64_t> purges;
+  size_t met = 0;
+  bool waits = false;
+  const auto queue = view.NewIterator(Column::kHistory);
+  for (queue->Seek(fiber, QueueKey(from)); queue->Valid() && queue->key().starts_with(kQueuePrefix);
+       queue->Next(fiber)) {
+    if (++met % kChangesPerYield == 0) fiber.Yield();
+    ASSIGN_OR_RETURN(const Mutation queued, DecodeMutation(queue->value()));
+    if (queued.op == MutationOp::kPut || !IsPurge(EditOf(queued))) continue;
+    ASSIGN_OR_RETURN(const auto numbers, ReadDeletionsUpTo(fiber, view, queued, from));
+    if (numbers.empty()) continue;
+    purges.insert(numbers.begin(), numbers.end());
+    waits = purges.size() < met;
+  }
+  RETURN_IF_ERROR(queue->status());
+  if (!waits) purges.clear();
+  return purges;
+}
+
 absl::Status PurgeSyncRows(Fiber& fiber, const machine::StoreView& view, Change& change) {
   const uint32_t collection = change.mutation.collection;
   const std::string id = KeyOf(change.mutation.id);
@@ -377,6 +443,8 @@ absl::Status Applier::PrepareProgress(Fiber& fiber, const machine::StoreView& vi
     change.writes.push_back(
         {Column::kHistory, std::string(kSharedCatalogKey), std::string(catalog->bytes)});
   }
+  if (const auto from = FindField(document, kPurgesFirstField))
+    return PutPurgesFirst(fiber, view, static_cast<uint64_t>(from->int64()), change);
   if (!FindField(document, "restarts")->boolean()) return absl::OkStatus();
   if (change.sync->lineage.is_broken) RETURN_IF_ERROR(MarkQueuedPurges(fiber, view, change));
   const auto iterator = view.NewIterator(Column::kHistory);

@@ -6,11 +6,13 @@
 
 #include "absl/strings/str_cat.h"
 #include "docs-memory/bson/compare.h"
+#include "docs-memory/bson/document_builder.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/store/catalog_writer.h"
 #include "docs-memory/store/mutants.h"
 #include "docs-memory/store/portable.h"
 #include "docs-memory/store/scope_change.h"
+#include "docs-memory/store/synced_purge.h"
 #include "docs-memory/store/write_checks.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
@@ -100,6 +102,19 @@ absl::StatusOr<std::vector<PulledDocument>> ReadAdded(Fiber& fiber, UnitOfWork& 
 
 }  // namespace
 
+absl::Status ReorderForPurges(Fiber& fiber, UnitOfWork& work, int64_t from, WriteResult& result) {
+  const SyncState& sync = work.state().sync;
+  if (sync.queued == 0) return absl::OkStatus();
+  DocumentBuilder described;
+  described.AddAll(
+      Describe(SyncProgress{sync.epoch, sync.checkpoint, sync.reconciling, sync.clock_offset_ms}));
+  described.Add(kPurgesFirstField, Value(from));
+  Mutation progress;
+  progress.op = MutationOp::kSyncProgress;
+  progress.document = described.Build().bytes();
+  return work.Apply(fiber, std::move(progress), result);
+}
+
 absl::Status SyncWriter::CheckIsSynced() const {
   if (work_.state().sync.scope != nullptr) return absl::OkStatus();
   return Error(ErrorCode::kSynced, "", "",
@@ -181,10 +196,12 @@ absl::Status SyncWriter::Take(Fiber& fiber, const SyncInput& input, WriteResult&
 }
 
 absl::Status SyncWriter::Pull(Fiber& fiber, const PulledDocument& pulled, WriteResult& result) {
-  ASSIGN_OR_RETURN(const CollectionInfo* const info,
-                   CollectionFor(fiber, work_, pulled.collection));
-  // Planted bug M254: the schema here is for everybody.
   const Head* const winner = pulled.heads.winner();
+  const bool is_purged = winner != nullptr && winner->rev == pulled.heads.erased;
+  ASSIGN_OR_RETURN(const CollectionInfo* const info,
+                   is_purged ? CollectionForPurge(fiber, work_, pulled.collection)
+                             : CollectionFor(fiber, work_, pulled.collection));
+  // Planted bug M254: the schema here is for everybody.
   if (mutant::Enabled(mutant::kM254BrokenNotPulled) && info->schema != nullptr &&
       winner != nullptr && !winner->deleted && !info->schema->Check(winner->document).ok())
     return absl::OkStatus();

@@ -1,15 +1,17 @@
-// The purge of a synced document is a deletion that also resolves kPurgeMark. So it keeps its place
-// in the queue and is applied once, and older programs take it for a plain deletion.
+// The purge of a synced document is a deletion that also resolves kPurgeMark. So it has a number in
+// the queue and is applied once, and older programs take it for a plain deletion.
 #ifndef LOCKSTEP_DOCS_MEMORY_STORE_SYNCED_PURGE_H_
 #define LOCKSTEP_DOCS_MEMORY_STORE_SYNCED_PURGE_H_
 
 #include <algorithm>
 #include <cstdint>
+#include <set>
 #include <string>
 #include <string_view>
 
 #include "docs-memory/store/applier.h"
 #include "docs-memory/store/heads.h"
+#include "docs-memory/store/unit_of_work.h"
 
 namespace lockstep::docs {
 
@@ -20,6 +22,11 @@ inline constexpr Revision kPurgeMark{1, 0, UINT64_MAX};
 inline constexpr Revision kRepeatMark{2, 0, UINT64_MAX};
 // The detail of the hub's verdict, if it has done more than delete.
 inline constexpr std::string_view kPurgedDetail = "purged";
+// The detail if it has only deleted, because the token's filters allow no more.
+inline constexpr std::string_view kOnlyDeletedDetail = "only deleted";
+// In the `update` of a kSyncApply, which then has no input: a number of the queue. The changes from
+// there on exchange their numbers, so that those of FindWaitingPurges come first.
+inline constexpr char kPurgesFirstField[] = "purges_first";
 
 // An upload to a restored hub names the last erasure that its store knows in this way.
 inline Revision MarkOfErasure(const Revision& erased) {
@@ -56,6 +63,18 @@ inline bool IsErasedChange(std::string_view note) {
 // None if no purge of the document is queued. `id`: as KeyOf gives it. Suspends in the store.
 absl::StatusOr<Revision> ReadLastQueuedPurge(Fiber& fiber, const machine::StoreView& view,
                                              uint32_t collection, const std::string& id);
+
+// The numbers of the queued purges from `from` on, and of their documents' earlier changes. None
+// if no other change is before any of them. Suspends.
+absl::StatusOr<std::set<uint64_t>> FindWaitingPurges(Fiber& fiber, const machine::StoreView& view,
+                                                     uint64_t from);
+// See kPurgesFirstField. Suspends in the store.
+absl::Status ReorderForPurges(Fiber& fiber, UnitOfWork& work, int64_t from, WriteResult& result);
+
+// As CollectionFor, for the tombstone of a purge. That is no reason to list a collection, whose
+// name may be mistyped, so a new one counts as dropped.
+absl::StatusOr<const CollectionInfo*> CollectionForPurge(Fiber& fiber, UnitOfWork& work,
+                                                         const std::string& name);
 
 // Takes the content of the change's document out of the queue, its base and the dead letters.
 // Suspends in the store.

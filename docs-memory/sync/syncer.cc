@@ -106,17 +106,27 @@ absl::Status CheckPurgesDone(const PushRequest& request, const PushAnswer& answe
   for (size_t i = 0; i < std::min(request.changes.size(), answer.verdicts.size()); ++i) {
     const PushChange& change = request.changes[i];
     const ChangeVerdict& verdict = answer.verdicts[i];
-    if (!IsPurge(change.edit) || verdict.verdict != Verdict::kApplied ||
-        verdict.detail == kPurgedDetail)
+    if (!IsPurge(change.edit) || verdict.verdict != Verdict::kApplied || !verdict.detail.empty())
       continue;
     return absl::FailedPreconditionError(absl::StrCat(
         "E_UPGRADE: the hub has deleted ", ToText(change.id), " in ", change.collection,
         ", but has not purged it. It does so when its upgrade is finished, unless a version is "
-        "outside this token's filters or later than the purge. Its administrator can also POST "
-        "/v1/erase. Sync again to "
-        "continue"));
+        "later than the purge. Its administrator can also POST /v1/erase. Sync again to continue"));
   }
   return absl::OkStatus();
+}
+
+// A purge that has only deleted must leave a dead letter, which outlasts a lost answer and a crash.
+// The verdict keeps its sequence, so the deletion stays queued until the store has pulled it.
+ChangeVerdict RejectUnfinishedPurge(ChangeVerdict verdict) {
+  if (verdict.verdict != Verdict::kApplied || verdict.detail != kOnlyDeletedDetail) return verdict;
+  verdict.verdict = Verdict::kRejected;
+  verdict.code = "E_FORBIDDEN";
+  verdict.detail =
+      "the hub has deleted the document, but not purged it: it keeps a version outside this "
+      "token's filters, or none that matches them. Old versions may remain there and in other "
+      "stores. Purge it with a token without filters, or have the administrator POST /v1/erase";
+  return verdict;
 }
 
 // The hub ignores a missing optional field, so nothing else would report a lost one.
@@ -497,7 +507,42 @@ absl::Status Syncer::OnPushRefused(Fiber& fiber, uint64_t life, const WireError&
   // backup, or the store was, or there are two of it.
   if (refusal.code == "E_GAP" || refusal.code == "E_NODE_REGRESSED") return Rejoin(fiber, life);
   if (refusal.code == "E_EPOCH") return StartReconciling(fiber, life);
+  if (refusal.code == "E_QUOTA" || refusal.code == "E_TOO_LARGE") {
+    ASSIGN_OR_RETURN(const bool is_reordered, AdvancePurges(fiber, life));
+    if (is_reordered) return absl::OkStatus();
+  }
   return FailPush(refusal);
+}
+
+// A delayed push may still use the old numbers. The hub then takes the store for a copy of itself,
+// and it rejoins.
+absl::StatusOr<bool> Syncer::AdvancePurges(Fiber& fiber, uint64_t life) {
+  const ReadStateRef read = store_.state();
+  const auto has_waiting = [&](uint64_t from) -> absl::StatusOr<bool> {
+    ASSIGN_OR_RETURN(const auto numbers, FindWaitingPurges(fiber, *read->view, from));
+    return !numbers.empty();
+  };
+  ASSIGN_OR_RETURN(const bool may_wait, has_waiting(FirstWithoutVerdict(first_)));
+  if (!may_wait) return false;
+  // After a lost answer, only the hub knows which numbers are used up.
+  ++status_.requests;
+  const auto answer =
+      push_client_.Push(fiber, EmptyPush(read->state.node), fiber.now() + options_.timeout);
+  if (!answer.ok()) ++status_.failures;
+  RETURN_IF_ERROR(answer.status());
+  if (!answer->refusal.code.empty()) return FailPush(answer->refusal);
+  const Held held(fiber, applying_);
+  if (IsPast(life)) return true;
+  const uint64_t from = FirstWithoutVerdict(answer->value.last_number + 1);
+  ASSIGN_OR_RETURN(const bool waits, has_waiting(from));
+  if (!waits) return false;
+  Operation operation;
+  operation.kind = Operation::Kind::kSyncApply;
+  operation.update = Document{{kPurgesFirstField, Value(static_cast<int64_t>(from))}};
+  const absl::Status moved = store_.Write(fiber, std::move(operation)).status();
+  EndLife();
+  RETURN_IF_ERROR(moved);
+  return true;
 }
 
 absl::Status Syncer::FailPush(const WireError& refusal) {
@@ -603,7 +648,7 @@ absl::StatusOr<bool> Syncer::AreOwn(Fiber& fiber, uint64_t from,
 void Syncer::TakeVerdicts(uint64_t epoch, const std::vector<ChangeVerdict>& verdicts) {
   heard_epoch_ = epoch;
   for (const ChangeVerdict& verdict : verdicts)
-    verdicts_[verdict.number] = fresh_[verdict.number] = verdict;
+    verdicts_[verdict.number] = fresh_[verdict.number] = RejectUnfinishedPurge(verdict);
 }
 
 uint64_t Syncer::FirstWithoutVerdict(uint64_t first) const {
@@ -637,11 +682,14 @@ absl::Status Syncer::Settle(Fiber& fiber, uint64_t life) {
   SyncInput input;
   std::map<std::pair<std::string, std::string>, PulledDocument> dropped;
   std::vector<uint64_t> settled;
+  // No page has told of it yet.
+  const auto is_early = [&](const ChangeVerdict& verdict) {
+    return !read->state.sync.reconciling && verdict.sequence > read->state.sync.checkpoint;
+  };
   for (const auto& [number, verdict] : fresh) {
-    // (No page has told of it yet, then.)
     const SyncState& sync = read->state.sync;
     const bool at_once = mutant::Enabled(mutant::kM100DroppedWhenProcessed);
-    if (!sync.reconciling && verdict.sequence > sync.checkpoint && !at_once) continue;
+    if (is_early(verdict) && !at_once) continue;
     ASSIGN_OR_RETURN(const auto queued, ReadQueuedChange(fiber, *read, verdict.number));
     marks::Sometimes(verdict.code == "E_DELETED" || verdict.code == "E_FORGOTTEN",
                      kMarkChangeTooLate);
@@ -690,7 +738,10 @@ absl::Status Syncer::Settle(Fiber& fiber, uint64_t life) {
   if (!input.documents.empty() || rejected > 0) RETURN_IF_ERROR(Apply(fiber, std::move(input)));
   status_.rejected += rejected;
   for (const uint64_t number : settled) verdicts_.erase(number);
-  for (const auto& [number, verdict] : fresh) fresh_.erase(number);
+  for (const auto& [number, verdict] : fresh) {
+    // No page drops an unfinished purge, so it is looked at again after the next one.
+    if (verdict.verdict != Verdict::kRejected || !is_early(verdict)) fresh_.erase(number);
+  }
   return absl::OkStatus();
 }
 

@@ -113,6 +113,8 @@ class Syncer final {
   absl::StatusOr<bool> PushSome(Fiber& fiber);
   PushRequest EmptyPush(uint64_t node) const;
   absl::Status OnPushRefused(Fiber& fiber, uint64_t life, const WireError& refusal);
+  // Moves queued purges before the changes that a limit blocks. Whether to push again.
+  absl::StatusOr<bool> AdvancePurges(Fiber& fiber, uint64_t life);
   absl::Status FailPush(const WireError& refusal);
   // Whether the store has begun anew since then: numbers and sequences of before mean nothing.
   bool IsPast(uint64_t life) const { return life != life_; }

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "docs-memory/bson/compare.h"
-#include "docs-memory/store/portable.h"
 #include "docs-memory/store/sync_reader.h"
 #include "docs-memory/store/sync_state.h"
 #include "docs-memory/store/synced_purge.h"
@@ -36,10 +35,18 @@ absl::StatusOr<size_t> BytesFreedBy(Fiber& fiber, const ReadState& state,
   ASSIGN_OR_RETURN(const QueuedDocument queued,
                    ReadQueuedDocument(fiber, state, collection, change.mutation.id));
   const Head* const base = queued.base ? queued.base->winner() : nullptr;
-  // A purge has emptied the base, so its size is unknown. The hub's hard limit still holds.
-  if (base != nullptr && IsPurge(EditOf(change.mutation))) return kPortableBytesMax;
   const bool is_last = !queued.numbers.empty() && queued.numbers.back() == change.number;
   return is_last && base != nullptr ? base->document.size() : 0;
+}
+
+// The changes before a purge add no data if the hub has them, and only its answer was lost. Returns
+// whether the request has changed.
+bool EndAtLastPurge(PushRequest& request) {
+  size_t count = request.changes.size();
+  while (count > 0 && !IsPurge(request.changes[count - 1].edit)) --count;
+  if (count == 0 || count == request.changes.size()) return false;
+  request.changes.resize(count);
+  return true;
 }
 
 }  // namespace
@@ -88,7 +95,7 @@ absl::StatusOr<bool> WithdrawDeleted(Fiber& fiber, const ReadState& state, const
     if (!may_withdraw) {
       // The changes before this one add no data.
       if (i > 0) request.changes.resize(i);
-      return i > 0;
+      return i > 0 || EndAtLastPurge(request);
     }
     change.is_oversized = is_too_large;
     change.is_skipped = change.edit.head.deleted = !is_too_large;

@@ -667,6 +667,28 @@ def a_repeated_purge_spares_a_later_write(tools, directory):
         same(len(Api(hub).documents("memories", ann)), 0)
 
 
+def a_purge_overtakes_what_the_quota_refuses(tools, directory):
+    secret = secrets.token_hex(12)
+    with users_hub(tools, 1, directory, "--namespace-space-limit", "50000") as (hub, login):
+        laptop, phone = (Device(hub, directory, name, "ann", login.token("ann")) for name in ("laptop", "phone"))
+        laptop.docs("put", "memories", json.dumps({"_id": "code", "text": secret}))
+        laptop.sync()
+        phone.sync()
+        file = pathlib.Path(directory, "notes.jsonl")
+        file.write_text("\n".join(json.dumps({"_id": number, "text": "x" * 1000}) for number in range(600)))
+        laptop.docs("import", "notes", str(file))
+        laptop.sync("E_QUOTA")
+        phone.sync()
+        pushed = phone.ids()
+        laptop.tool("forget", id="code", purge=True)
+        laptop.sync("E_QUOTA")
+        phone.sync()
+        same(holders(secret, laptop.path, phone.path), [])
+        wait_until("the hub's rewrite", lambda: not holders(secret, hub.nodes[0].data_dir), 60)
+        same([phone.ids(), len(laptop.ids()), laptop.docs("rejected")], [pushed, 600, ""])
+        laptop.docs("doctor")
+
+
 def a_purge_waits_for_the_upgrade(tools, directory):
     secret = secrets.token_hex(12)
     with users_hub(tools, 1, directory, "--max-protocol-version", "6") as (hub, _):
@@ -698,5 +720,5 @@ if __name__ == "__main__":
           a_restore_suspends_jwts_and_an_erasure_reaches_later_devices, what_a_user_leaves_behind_is_trimmed,
           trimming_spares_the_edits_of_a_restored_device, a_restored_device_keeps_new_inserts_and_revives_none,
           a_purge_needs_no_tombstone, a_repeated_purge_spares_a_later_write,
-          a_purged_id_merges_again_without_its_history,
+          a_purged_id_merges_again_without_its_history, a_purge_overtakes_what_the_quota_refuses,
           receipts_count_for_their_user, a_purged_memory_leaves_the_hub_and_all_devices, a_purge_waits_for_the_upgrade])

@@ -109,7 +109,7 @@ TEST_F(HubQuotaTest, ACopyDoesNotRepeatAPurgeThatWasOnlyADeletion) {
     const HubReply filter =
         hub_.Apply("filter", {{"tenant", "t"}, {"ns", "n"}, {"filter", Document{{"_id", 1}}}});
     SetClaims({"t", {"n"}, kMayPush, 0, 0, 0, {*FromHex("id", filter.body.Find("id")->string())}});
-    EXPECT_EQ(Send(Delete(1, 600, {kPurgeMark})).detail, "");
+    EXPECT_EQ(Send(Delete(1, 600, {kPurgeMark})).detail, kOnlyDeletedDetail);
     SetClaims({"t", {"n"}, kMayPush, 0, 0, 0, {}});
     EXPECT_EQ(Send(Delete(1, 500, {kPurgeMark})).detail, kPurgedDetail);
     Send(Write(1, 550, 500));
@@ -124,7 +124,7 @@ TEST_F(HubQuotaTest, ARestoredHubTakesOnlyThoseFilteredPurgesThatAHubHasAllowed)
     const HubReply filter =
         hub_.Apply("filter", {{"tenant", "t"}, {"ns", "n"}, {"filter", Document{{"_id", 1}}}});
     SetClaims({"t", {"n"}, kMayPush, 0, 0, 0, {*FromHex("id", filter.body.Find("id")->string())}});
-    EXPECT_EQ(Send(Delete(1, 600, {kPurgeMark, kRepeatMark})).detail, "");
+    EXPECT_EQ(Send(Delete(1, 600, {kPurgeMark, kRepeatMark})).detail, kOnlyDeletedDetail);
     EXPECT_EQ(Send(Delete(2, 700, {kPurgeMark, MarkOfErasure({700, 0, kAuthor})})).detail,
               kPurgedDetail);
   });

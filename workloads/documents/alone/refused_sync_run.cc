@@ -37,6 +37,40 @@ class RefusedSync final {
     ExpectSynced();
   }
 
+  // No limit may keep a secret at the hub, however much is queued before its purge.
+  void PurgeBehindRefusedChanges() {
+    const bool is_quota = !turns_.OneIn(4);
+    HubServiceOptions options;
+    (is_quota ? options.space_bytes_max : options.limits.request_bytes) = 4500;
+    hub_.Serve(options);
+    const uint64_t node = device_.store().state()->state.node;
+    device_.Put(1, texts_[1] = "a secret");
+    ExpectSynced();
+    texts_.clear();
+    if (turns_.OneIn(2)) {
+      // As after a lost answer, the hub has a change that is still queued.
+      Put(2, is_quota ? 5000 : 10);
+      device_.sync.hub.token = hub_.MakeToken({{"perms", Value::Array({"push"})}});
+      Syncer syncer(device_.store(), turns_.environment, turns_.environment.network, device_.sync);
+      turns_.Expect(!syncer.Once(turns_.fiber).ok(), "a token pulls without the permission");
+      device_.sync.hub.token = token_;
+    }
+    const Texts pushed = texts_;
+    // Beyond twice the quota and its margin, unless the quota is used up already.
+    Put(3, is_quota && pushed.contains(2) ? 600 : 80'000);
+    if (turns_.OneIn(2)) device_.Put(1, "a secret, edited");
+    if (turns_.OneIn(2)) Put(4, 10);
+    for (int purges = turns_.Pick({1, 2}); purges > 0; --purges)
+      device_.Write(PurgeOp("c", Value(1)));
+    if (turns_.OneIn(2)) Put(turns_.Pick({1, 4}), 20);
+    ExpectRefused(is_quota ? "E_QUOTA" : "E_TOO_LARGE", pushed);
+    turns_.Same(RowWith(hub_.Rows(), "secret"), "", "row of a purged document");
+    hub_.Serve();
+    ExpectSynced();
+    turns_.Same(device_.CountDeadLetters(), 0U, "number of dead letters");
+    turns_.Expect(device_.store().state()->state.node == node, "a purge makes the store rejoin");
+  }
+
   // Neither one push nor one call takes a user far beyond the quota.
   void ExceedQuotaAtOnce() {
     HubServiceOptions options;
@@ -267,6 +301,41 @@ class RefusedSync final {
                   "a repeated purge counts a document");
   }
 
+  void PurgeInMistypedCollection() {
+    Device other(turns_, wire_, name_ + "other", token_, "n");
+    for (Device* const device : {&device_, &other})
+      turns_.Same(device->Sync(), "", "outcome of a sync");
+    turns_.Expect(device_.Write(PurgeOp("typo", Value(1))).deleted == 0,
+                  "a purge counts a document that never was");
+    for (Device* const device : {&device_, &other}) {
+      turns_.Same(device->Sync(), "", "outcome of a sync");
+      Collection typo(device->store(), "typo");
+      turns_.Expect(typo.policy().is_dropped, "a purge lists a collection");
+    }
+  }
+
+  // The hub keeps no version of the document, or also one that is another user's.
+  void PurgeBeyondFilter() {
+    if (turns_.OneIn(2)) {
+      Device other(turns_, wire_, name_ + "other", token_, "n");
+      for (const bool is_mine : {false, true}) {
+        other.Put(1, "handed over", is_mine);
+        turns_.Same(other.Sync(), "", "outcome of a sync");
+      }
+    }
+    device_.sync.hub.token = hub_.MakeToken({{"filters", Value::Array({RegisterFilter()})}});
+    device_.sync.scope.filter = {{"mine", true}};
+    turns_.Same(device_.Sync(), "", "outcome of a sync");
+    turns_.fiber.SleepFor(Milliseconds(2));
+    device_.Write(PurgeOp("c", Value(1)));
+    if (turns_.OneIn(2)) Put(turns_.Pick({1, 2}), 10);
+    ExpectSynced();
+    const auto letters =
+        turns_.Must(ReadRejected(turns_.fiber, *ReadStateRef(device_.store().state()), SIZE_MAX));
+    turns_.Expect(letters.size() == 1 && letters[0].why.code == "E_FORBIDDEN",
+                  "a purge that only deletes leaves no dead letter");
+  }
+
   // The hub would refuse this purge, but a restore has taken the versions that show why.
   void PurgeOthersDocumentAtRestoredHub() {
     Device other(turns_, wire_, name_ + "other", token_, "n");
@@ -464,6 +533,10 @@ void RunRefusedSyncs(Turns& turns) {
       10,
       {{"quota", 2, [&] { RefusedSync(turns, ++number).FillQuota(); }},
        {"quota at once", 1, [&] { RefusedSync(turns, ++number).ExceedQuotaAtOnce(); }},
+       {"purge behind a limit", 2,
+        [&] { RefusedSync(turns, ++number).PurgeBehindRefusedChanges(); }},
+       {"purge after a typo", 1, [&] { RefusedSync(turns, ++number).PurgeInMistypedCollection(); }},
+       {"purge beyond a filter", 1, [&] { RefusedSync(turns, ++number).PurgeBeyondFilter(); }},
        {"growing conflict", 1, [&] { RefusedSync(turns, ++number).GrowConflict(); }},
        {"purge", 2, [&] { RefusedSync(turns, ++number).MeetPurge(); }},
        {"insertion after a purge", 1,
