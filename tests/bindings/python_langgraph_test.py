@@ -647,6 +647,8 @@ class Saver(StoreCase):
                 self.assertEqual(len(ends), 2)
                 self.assertEqual(saver.get_delta_channel_history(config=ends["first"], channels=["log"]), [["first"]])
                 self.assertEqual(asyncio.run(saver.aget_delta_channel_history(config=ends["first"], channels=["log"])), [["first"]])
+                copy = first.update_state(ends["first"], None, as_node="__copy__")
+                self.assertEqual(saver.get_delta_channel_history(config=copy, channels=["log"]), [["first"]])
 
     def test_a_read_of_an_older_checkpoint_hides_no_fork_of_an_update(self):
         saver = LockstepSaver(self.store)

@@ -770,6 +770,8 @@ test("a call that joins a running step changes nothing in that run's branch of a
         await exchange();
         const branches = await Promise.all([config, ...(await savers[0].forks(config))].map((one) => first.getState(one)));
         assert.deepEqual(branches.filter(({ next }) => !next.length).map(({ values }) => texts(values)).sort(), ["ask,begun,first", expected].sort());
+        const original = branches.find(({ values }) => texts(values) === "ask,begun,first");
+        assert.equal(texts((await first.getState(await first.updateState(original.config, null, "__copy__"))).values), "ask,begun,first");
       });
     }
   }

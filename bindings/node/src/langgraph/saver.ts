@@ -146,7 +146,9 @@ export class LockstepSaver extends BaseCheckpointSaver {
     else if (continues) record.left = await this.heads.leftBy(thread, ns, parent, isCopy, inRun);
     if (isShared(ns) && metadata?.source !== "update") record.caller = callerOf(outermost, config.configurable?.__pregel_task_id);
     if (!ns) this.answers.stamp(record, metadata?.source === "loop" && !(await this.isNewTurn(put, metadata.step)));
-    if (deltaChannelsOf({ checkpoint, metadata }).length) {
+    if (isCopy && !inRun && (await this.records.find({ thread, kind: "checkpoint", ns, parent, deltasFrom: "writer" }, "key")).length) {
+      record.deltasFrom = "writer"; // updateState's copy has its original's parent and no snapshot, so it needs the same writes
+    } else if (deltaChannelsOf({ checkpoint, metadata }).length) {
       record.deltasFrom = inRun && config.configurable?.[VISITS] !== digest("checkpoint", ns, parent) ? "writer" : "all";
     }
     const answers: Document[] = [];

@@ -262,7 +262,10 @@ class LockstepSaver(BaseCheckpointSaver[str]):
             has_input = earlier and "__start__" in new_versions and self._answers.was_read(thread, parent)
             is_new_turn = has_input and metadata.get("step", 0) > self._metadata(earlier).get("step", 0) + 1
             self._answers.stamp(record, metadata.get("source") == "loop" and not is_new_turn)
-        if delta_channels_of(checkpoint, metadata):
+        siblings = {"thread": thread, "kind": "checkpoint", "ns": ns, "parent": parent}
+        if is_copy and not in_run and self._collection.count_documents({**siblings, "deltasFrom": "writer"}):
+            record["deltasFrom"] = "writer"  # update_state's copy has its original's parent and no snapshot, so it needs the same writes
+        elif delta_channels_of(checkpoint, metadata):
             wrote_parent = in_run and config["configurable"].get(_VISITS) != digest("checkpoint", ns, parent)
             record["deltasFrom"] = "writer" if wrote_parent else "all"
         answers = []
