@@ -3,6 +3,7 @@
 // The SDK stores a run's summary with replaceHistoryWithCompaction, which does not say whose it is: runs may share a RunContext.
 // So that call only adds. runCompaction follows with the receipt of the run's own reads and writes, and deletes what that proves.
 // If the second call never comes, the history is longer than it needs to be, but whole.
+import { AsyncLocalStorage } from "node:async_hooks";
 import { randomUUID } from "node:crypto";
 import type { AgentInputItem, Session, SessionHistoryRewriteArgs } from "@openai/agents-core";
 import type { Document } from "bson";
@@ -39,8 +40,8 @@ class Receipt {
   /** By key: the number of the session's call that gave the run this record. */
   readonly since = new Map<string, number>();
 
-  /** `began` is the summaryKey of the summary that the run read. */
-  constructor(readonly began?: string) {}
+  /** The summaryKey of the summary that the run read. */
+  began?: string;
 
   add(keys: string[], call: number): void {
     for (const key of keys) this.since.set(key, call);
@@ -87,7 +88,14 @@ export class LockstepSession implements Session {
   readonly acceptsRunContext = true;
   /** By summaryKey: the call that stored a run's summary, and the keys that it wrote, until runCompaction takes them. */
   private readonly unsettled = new Map<string, { call: number; keys: string[] }>();
-  private hasWarned = false;
+  /**
+   * These carry a run's receipt through getItems and addItems, which a subclass may override, for example to redact items.
+   * They are separate, because the model does not see what an override of addItems reads.
+   */
+  private readonly readingFor = new AsyncLocalStorage<Receipt>();
+  private readonly addingFor = new AsyncLocalStorage<Receipt | undefined>();
+  private clearedInCall?: number;
+  private readonly warned = new Set<string>();
 
   constructor(store: Store, options: { sessionId?: string; collection?: string } = {}) {
     if (typeof options !== "object") throw new TypeError("LockstepSession takes a store and an object: {sessionId, collection}");
@@ -104,33 +112,42 @@ export class LockstepSession implements Session {
 
   /** The newest `limit` items, oldest first. */
   getItems(limit = Infinity): Promise<AgentInputItem[]> {
-    return this.inOrder(async () => (await this.read(limit)).items);
+    const receipt = this.readingFor.getStore();
+    return this.inOrder(async () => {
+      if (!receipt) return (await this.read(limit)).items;
+      // What a subclass's limit hides counts as read. It would otherwise come back after the summary.
+      const { records, items } = await this.read();
+      const summary = items.findLast(isSummary);
+      receipt.began = summary && summaryKey(summary);
+      receipt.add(shownOf(items).map((at) => records[at].key), this.calls);
+      return limit > 0 ? items.slice(-limit) : [];
+    });
   }
 
   /** The SDK begins each run with this call. */
-  getItemsWithCompactionOwnership(): Promise<{ items: AgentInputItem[]; ownership: object }> {
-    return this.inOrder(async () => {
-      const { records, items } = await this.read();
-      const summary = items.findLast(isSummary);
-      const ownership = new Receipt(summary && summaryKey(summary));
-      ownership.add(shownOf(items).map((at) => records[at].key), this.calls);
-      return { items, ownership };
-    });
+  async getItemsWithCompactionOwnership(): Promise<{ items: AgentInputItem[]; ownership: object }> {
+    const ownership = new Receipt();
+    return { items: await this.readingFor.run(ownership, () => this.getItems()), ownership };
   }
 
   /** Adds all items or none. */
-  addItems(items: AgentInputItem[]): Promise<void> {
-    return this.addItemsWithCompactionOwnership(items, null);
+  async addItems(items: AgentInputItem[]): Promise<void> {
+    const [serialized, hasSummary, receipt] = [items.map(serialize), items.some(isSummary), this.addingFor.getStore()];
+    await this.inOrder(async () => {
+      // The clearing looked like any other, so only now does it turn out to be a compaction.
+      if (hasSummary && this.clearedInCall === this.calls - 1) {
+        this.warnOnce("was compacted with clearSession and addItems, as by OpenAIResponsesCompactionSession. That deletes turns which "
+          + "others add meanwhile, and a crash can leave it empty; pass the session itself to run, and set modelSettings.contextManagement");
+      }
+      const records = await this.nextRecords(serialized);
+      await this.records.write(records);
+      receipt?.add(records.map(({ key }) => key), this.calls);
+    });
   }
 
   /** The SDK adds a run's items with this call. */
-  async addItemsWithCompactionOwnership(items: AgentInputItem[], ownership: object | null): Promise<void> {
-    const serialized = items.map(serialize);
-    await this.inOrder(async () => {
-      const records = await this.nextRecords(serialized);
-      await this.records.write(records);
-      if (ownership instanceof Receipt) ownership.add(records.map(({ key }) => key), this.calls);
-    });
+  addItemsWithCompactionOwnership(items: AgentInputItem[], ownership: object | null): Promise<void> {
+    return this.addingFor.run(ownership instanceof Receipt ? ownership : undefined, () => this.addItems(items));
   }
 
   popItem(): Promise<AgentInputItem | undefined> {
@@ -145,7 +162,10 @@ export class LockstepSession implements Session {
   }
 
   clearSession(): Promise<void> {
-    return this.inOrder(() => this.records.deleteThread(this.thread, "item"));
+    return this.inOrder(() => {
+      this.clearedInCall = this.calls;
+      return this.records.deleteThread(this.thread, "item");
+    });
   }
 
   /**
@@ -181,7 +201,7 @@ export class LockstepSession implements Session {
     this.unsettled.delete(last);
     await this.inOrder(async () => {
       // Without a receipt, only earlier summaries are certain. Other items may have the same text as those that the model saw.
-      const covered = receipt ? await this.records.getMany(this.thread, receipt.before(stored.call)) : await this.summariesAmong(summaries);
+      const covered = receipt ? await this.records.getMany(this.thread, receipt.before(stored.call)) : await this.summaries(summaries);
       await this.replace(covered.filter(({ key }) => key !== last), []);
       receipt?.add(stored.keys, stored.call);
     });
@@ -221,32 +241,40 @@ export class LockstepSession implements Session {
     const records = (limit > 0 ? await this.records.newest(this.filter, limit === Infinity ? 0 : limit) : []).reverse();
     const items = await Promise.all(records.map((record) => this.itemOf(record)));
     // runCompaction is about to delete what an unsettled summary hides.
-    const summaries = records.filter(({ key, position }, at) => isSummary(items[at]) && position.startsWith(START) && !this.unsettled.has(key));
-    if (summaries.length > 1) {
-      this.warnOnce("has several summaries, as after simultaneous compactions, and the model sees only the last one. "
+    const summaries = records.filter(({ key }, at) => isSummary(items[at]) && !this.unsettled.has(key));
+    if (summaries.length > 1 && summaries[0].position.startsWith(START)) {
+      this.warnOnce("has several summaries, as after simultaneous compactions or one in a restored run. "
+        + "The model sees only the last one, which may not cover the others. "
         + "getItems returns all: pass a history that covers them to replaceHistoryWithCompaction");
     }
     return { records, items };
   }
 
-  private async summariesAmong(keys: string[]): Promise<Document[]> {
+  /** The records of the summaries, oldest first: all, or those with one of these summaryKeys. */
+  private async summaries(keys?: string[]): Promise<Document[]> {
     const found = [];
     for (const record of await this.records.newest(this.filter)) {
       const item = await this.itemOf(record);
-      if (isSummary(item) && keys.includes(summaryKey(item))) found.push(record);
+      if (isSummary(item) && (!keys || keys.includes(summaryKey(item)))) found.unshift(record);
     }
     return found;
   }
 
   private warnOnce(problem: string): void {
-    if (!this.hasWarned) process.emitWarning(`the session "${this.thread}" ${problem}`, "LockstepWarning");
-    this.hasWarned = true;
+    if (!this.warned.has(problem)) process.emitWarning(`the session "${this.thread}" ${problem}`, "LockstepWarning");
+    this.warned.add(problem);
   }
 
-  /** The summary follows those of other runs, and the items after it are an ordinary turn. */
+  /** The summary follows all others, and the items after it are an ordinary turn. */
   private async addSummary(key: string, [summary, ...after]: Buffer[]): Promise<void> {
     const [last] = await this.records.newest({ ...this.filter, position: { $gte: SUMMARIES, $lt: `${START} !` } }, 1, { position: 1 });
-    const number = last ? parseInt(last.position.slice(SUMMARIES.length), 10) + 1 : 0;
+    let number = last ? parseInt(last.position.slice(SUMMARIES.length), 10) + 1 : 0;
+    // A summary of the caller or of release 0.5.0 lies among the turns, where it would hide the new one for as long as it stays.
+    for (const other of await this.summaries()) {
+      if (other.position.startsWith(SUMMARIES)) continue;
+      const position = `${SUMMARIES}${padded(number++)} ${other.key}`;
+      await (await this.records.collection()).updateOne({ _id: other._id }, { $set: { position } });
+    }
     const records = [await this.recordOf(`${SUMMARIES}${padded(number)} ${key}`, summary, key), ...(await this.nextRecords(after))];
     await this.records.write(records);
     // If two runs store one summary, nothing says which of them wrote what.

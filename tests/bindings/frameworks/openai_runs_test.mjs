@@ -139,6 +139,59 @@ test("an SDK that gives no receipt loses nothing and is reported", async (t) => 
   assert.match((await warned)[0].message, /upgrade @openai\/agents-core/);
 });
 
+test("runs go through a subclass's getItems and addItems", async (t) => {
+  class Custom extends LockstepSession {
+    getItems() {
+      return super.getItems(1);
+    }
+
+    async addItems(items) {
+      await super.getItems();
+      return super.addItems(JSON.parse(JSON.stringify(items).replaceAll("secret", "redacted")));
+    }
+  }
+  const store = await fresh(t);
+  const [session, plain] = [Custom, LockstepSession].map((Session) => new Session(store, { sessionId: "custom" }));
+  await turn(session, "secret", REPLY);
+  assert.equal(outline(await plain.getItems()), "redacted redacteda");
+  await turn(session, "2", [{ calls: "pay", meanwhile: () => turn(plain, "3", REPLY) }, { compacts: true }]);
+  assert.equal(outline(await plain.getItems()), "(2,2c0,2r0,redacteda) 3 3a 2a");
+});
+
+// addItems stores a summary where release 0.5.0 did.
+const summaryOf = (name) => ({ type: "compaction", encrypted_content: `fact-${name}` });
+
+test("a summary among the turns hides no later summary of a run", async (t) => {
+  t.mock.method(process, "emitWarning", () => {});
+  const store = await fresh(t);
+  const [restored, twice] = [new LockstepSession(store), new LockstepSession(store)];
+  await restored.addItems([summaryOf("old")]);
+  await turn(restored, "1", [{ calls: "pay" }, { calls: "look" }, { compacts: true, calls: "look" }, {}], { restores: true });
+  assert.equal(outline(await restored.getItems()), "(old) (1,1c0,1c1,1r0,1r1,old) 1 1c0 1r0 1c2 1r2 1a");
+  await twice.addItems([summaryOf("laptop"), summaryOf("phone")]);
+  await turn(twice, "1", COMPACT);
+  assert.equal(outline(await twice.getItems()), "(laptop) (1,phone) 1a");
+});
+
+test("a summary that arrives among the turns and hides a run's is reported", async (t) => {
+  const [session, { mock }] = [new LockstepSession(await fresh(t)), t.mock.method(process, "emitWarning", () => {})];
+  await turn(session, "1", COMPACT);
+  await session.addItems([summaryOf("phone")]);
+  await session.getItems();
+  assert.match(mock.calls[0].arguments[0], /has several summaries/);
+});
+
+test("a compaction by clearSession and addItems is reported, and a plain clearSession is not", async (t) => {
+  const [session, { mock }] = [new LockstepSession(await fresh(t)), t.mock.method(process, "emitWarning", () => {})];
+  await session.clearSession();
+  await session.addItems([{ role: "user", content: "fact-1" }]);
+  await session.addItems([summaryOf("1")]);
+  assert.equal(mock.callCount(), 0);
+  await session.clearSession();
+  await session.addItems([summaryOf("2")]);
+  assert.match(mock.calls[0].arguments[0], /OpenAIResponsesCompactionSession/);
+});
+
 /** Lets one task at a time go on to its next pause, so that a seed fixes the order of all calls. */
 class Scheduler {
   #paused = [];
