@@ -38,6 +38,8 @@ def _binary(data: bytes, subtype: int = 0) -> bytes:
 def _date(value: datetime) -> bytes:
     if value.utcoffset() is None:
         value = value.replace(tzinfo=timezone.utc)
+    if type(value) is not datetime:  # pendulum 2 cannot divide its own kind of difference
+        value = datetime.combine(value.date(), value.timetz())
     return struct.pack("<Bq", _DATE, (value - _EPOCH) // _MILLISECOND)
 
 

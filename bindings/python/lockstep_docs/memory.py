@@ -2,8 +2,10 @@
 
 import os
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from datetime import date, datetime, time, timedelta, timezone, tzinfo
 from typing import Any
+from zoneinfo import ZoneInfo
 
 from ._commands import fields
 from ._connection import Connection, Document
@@ -22,12 +24,17 @@ def _offset(moment: datetime) -> str:
     return moment.strftime("%z")[:5]
 
 
-def _zone_name(zone: str | tzinfo, now: object) -> str:
-    """A zone that has no IANA name counts with its offset at that time."""
+def _zone_name(zone: str | tzinfo) -> str:
+    """The library cannot follow the rules of a zone without a name, so that must have one offset all year."""
     if not isinstance(zone, tzinfo):
         return zone
-    moment = now if isinstance(now, datetime) else datetime.now(timezone.utc)
-    return _iana_name(zone) or _offset(moment.astimezone(zone) if moment.tzinfo else moment.replace(tzinfo=zone))
+    if name := _iana_name(zone):
+        return name
+    year = date.today().year
+    offsets = {_offset(datetime(year, month, 15, tzinfo=zone)) for month in range(1, 13)}
+    if len(offsets) > 1:
+        raise ValueError(f"the time zone {zone!r} has daylight saving time but no IANA name; pass a name such as 'Europe/Berlin'")
+    return offsets.pop()
 
 
 def _is_local(value: date) -> bool:
@@ -35,6 +42,16 @@ def _is_local(value: date) -> bool:
     if not isinstance(value, datetime):
         return True
     return not value.tzinfo and abs(value.replace(tzinfo=timezone.utc) - datetime.now(timezone.utc)) > timedelta(minutes=1)
+
+
+def _local_text(value: date, zone: str | None) -> str:
+    """Text has no `fold`, so a time that occurs twice in the zone goes as an instant."""
+    if isinstance(value, datetime) and isinstance(zone, str) and not zone.startswith(("+", "-")):
+        with suppress(KeyError, ValueError, OSError):  # the library may know a zone that Python does not
+            local = datetime.combine(value.date(), value.time(), ZoneInfo(zone))
+            if local.replace(fold=0).timestamp() < local.replace(fold=1).timestamp():
+                return local.replace(fold=value.fold).astimezone(timezone.utc).isoformat()
+    return value.isoformat()
 
 
 def _date_marks(value: object, timed: str, local: str) -> Document:
@@ -46,19 +63,19 @@ def _date_marks(value: object, timed: str, local: str) -> Document:
     return {local: value} if _is_local(value) and value.time() != time() else {}
 
 
-def _with_local_dates(part: object, is_operand: bool = False) -> object:
+def _with_local_dates(part: object, zone: str | None, is_operand: bool = False) -> object:
     """A copy of a filter that leaves the dates without a zone under `at` and `validUntil` to the library."""
     if isinstance(part, Mapping):
         changed = dict(part.items())
         for name, value in part.items():
             if str(name).startswith("$") if is_operand else name in ("at", "validUntil"):
-                changed[name] = _with_local_dates(value, is_operand=True)
+                changed[name] = _with_local_dates(value, zone, is_operand=True)
             elif name in ("$and", "$or", "$nor"):
-                changed[name] = _with_local_dates(value)
+                changed[name] = _with_local_dates(value, zone)
         return changed
     if isinstance(part, (list, tuple)):
-        return [_with_local_dates(item, is_operand) for item in part]
-    return {"$localDate": part.isoformat()} if is_operand and isinstance(part, date) and _is_local(part) else part
+        return [_with_local_dates(item, zone, is_operand) for item in part]
+    return {"$localDate": _local_text(part, zone)} if is_operand and isinstance(part, date) and _is_local(part) else part
 
 
 class Memory:
@@ -81,8 +98,6 @@ class Memory:
         # Options often come from a model, which must not leave the scope.
         if fixed := named.keys() & {name, *self._scope}:
             raise TypeError(f"store.memory() has set {', '.join(sorted(fixed))}; call it again for another scope")
-        if "filter" in named:
-            named["filter"] = _with_local_dates(named["filter"])
         if name not in ("forget", "link"):
             self._prepare_dates(named)
         return {name: self._collection, **named, **self._scope}
@@ -94,16 +109,20 @@ class Memory:
         if isinstance(at, datetime) and isinstance(until, datetime) and not (at.tzinfo or until.tzinfo or _is_local(at)):
             command["validUntil"] = until = until.replace(tzinfo=timezone.utc)  # both come from datetime.utcnow()
         if zone:
-            command["timeZone"] = _zone_name(zone, now)
+            command["timeZone"] = _zone_name(zone)
         else:
             command.update(_date_marks(at, "timedAt", "localAt"), **_date_marks(until, "timedUntil", "localUntil"))
             if isinstance(now, datetime):
                 # The zone of `now` does not say what the stored dates mean.
                 command.update(timeZone=self._zone_of(now), utcDates=True)
+        named_zone = None if command.get("utcDates") else command.get("timeZone")
+        if "filter" in command:
+            with suppress(RecursionError):  # the encoder refuses such a filter with E_DOC_TOO_DEEP
+                command["filter"] = _with_local_dates(command["filter"], named_zone)
         for field in "at", "validUntil", "asOf", "now":
             value = command.get(field)
             if isinstance(value, date) and _is_local(value) and (zone or not isinstance(value, datetime)):
-                command[field] = value.isoformat()
+                command[field] = _local_text(value, named_zone)
             elif zone and isinstance(value, datetime) and _iana_name(value.tzinfo) == command["timeZone"]:
                 self._warn_of_other_rules(value, command["timeZone"])
 
