@@ -183,7 +183,6 @@ void AddMemoryFlags(CLI::App& app, MemoryFlags& flags) {
   app.add_option_function<std::string>(
       "--agent", [&flags](const std::string& name) { flags.agent = name; },
       "The agent whose memories these are");
-  // Options are read in the order of their definition, so this one is known to the dates.
   app.add_option("--time-zone", flags.time_zone, "The user's time zone, such as Europe/Berlin")
       ->check([](const std::string& name) {
         return docs::TimeZone::Find(name)

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <optional>
 #include <utility>
 
 #include "docs-memory/bson/document_builder.h"
@@ -30,7 +31,7 @@ absl::StatusOr<Value> WithChangedElements(ValueRef container, ChangeElement chan
 
 // Replaces the text in the conditions on a field with the dates that it spells.
 struct OperandDates final {
-  absl::StatusOr<Value> InFilter(ValueRef filter) const {
+  absl::StatusOr<Value> InFilter(ValueRef filter) {
     return WithChangedElements(filter, [&](const Element& one) -> absl::StatusOr<Value> {
       if (filter.is(Type::kArray) || one.name == "$and" || one.name == "$or" || one.name == "$nor")
         return InFilter(one.value);
@@ -38,14 +39,17 @@ struct OperandDates final {
     });
   }
 
-  absl::StatusOr<Value> InCondition(ValueRef condition) const {
+  absl::StatusOr<Value> InCondition(ValueRef condition) {
     const auto marked =
         condition.is(Type::kDocument) ? FindField(condition, "$localDate") : std::nullopt;
     const ValueRef text = marked.value_or(condition);
-    if (text.is(Type::kString) && (marked || reads_plain_text)) {
-      if (const auto date = TextDate::Parse(text.string()); date)
-        return Value::Date(date->InstantIn(zone));
-    }
+    const auto date = text.is(Type::kString) && (marked || reads_plain_text)
+                          ? TextDate::Parse(text.string())
+                          : std::nullopt;
+    // Without a named zone, Python's naive datetime is a time in UTC.
+    const auto first_exact_form = marked ? TextDate::Form::kLocalTime : TextDate::Form::kInstant;
+    if (text.is(Type::kDate) || (date && date->form >= first_exact_form)) has_instants = true;
+    if (date) return Value::Date(date->InstantIn(zone));
     if (marked) {
       return Error(ErrorCode::kQuery, field, ToText(text),
                    "$localDate needs text such as 2026-03-01 or 2026-03-01T08:00");
@@ -60,7 +64,19 @@ struct OperandDates final {
   std::string_view field;
   const TimeZone* zone = nullptr;
   bool reads_plain_text = true;
+  bool has_instants = false;  // operands other than days and plain text without an offset
 };
+
+// The day and the time with which a text begins, read as UTC.
+std::optional<int64_t> TimeSpelledBy(std::string_view text) {
+  for (const std::string_view form :
+       {"2001-01-01T00:00:00.000", "2001-01-01T00:00:00.00", "2001-01-01T00:00:00.0",
+        "2001-01-01T00:00:00", "2001-01-01T00:00", "2001-01-01"}) {
+    const auto date = TextDate::Parse(text.substr(0, form.size()));
+    if (date && date->form != TextDate::Form::kInstant) return date->ms;
+  }
+  return std::nullopt;
+}
 
 // The dates with which the conditions compare the field, clamped.
 std::vector<int64_t> DatesComparedWith(const std::vector<FilterNode>& nodes,
@@ -93,7 +109,8 @@ bool TestsStoredForm(const std::vector<FilterNode>& nodes, std::string_view fiel
 
 // Where a field is also compared with other text, a number or a pattern, all its plain text is
 // meant for the stored form.
-absl::StatusOr<Document> WithOperandDates(const MemoryView& view, Document filter) {
+absl::StatusOr<Document> WithOperandDates(const MemoryView& view, Document filter,
+                                          std::vector<std::string_view>& spelled_fields) {
   for (const std::string_view field : {kBeginNames.date, kEndNames.date}) {
     OperandDates dates{field, view.zone.get()};
     ASSIGN_OR_RETURN(Value dated, dates.InFilter(filter.ref()));
@@ -104,6 +121,7 @@ absl::StatusOr<Document> WithOperandDates(const MemoryView& view, Document filte
       dates.reads_plain_text = false;
       ASSIGN_OR_RETURN(dated, dates.InFilter(filter.ref()));
     }
+    if (view.zone == nullptr && !dates.has_instants) spelled_fields.push_back(field);
     filter = Document::FromBytes(std::string(dated.ref().bytes));
   }
   return filter;
@@ -147,7 +165,7 @@ absl::Status AddWidened(ValueRef filter, bool has_zone, std::vector<Document>& c
 absl::StatusOr<CallerFilter> CallerFilter::Parse(const MemoryView& view, const Document& filter,
                                                  const std::string& search) {
   CallerFilter result;
-  ASSIGN_OR_RETURN(const Document dated, WithOperandDates(view, filter));
+  ASSIGN_OR_RETURN(const Document dated, WithOperandDates(view, filter, result.spelled_fields_));
   ASSIGN_OR_RETURN(result.parsed_, view.ParseFilter(dated, search));
   result.superset_ = dated;
   result.date_fields_ = ComparedDateFields(result.parsed_);
@@ -167,7 +185,10 @@ bool CallerFilter::Matches(const Memory& memory) const {
   ElementReader reader(memory.stored.document.view());
   for (Element field; reader.Next(&field);) {
     const bool is_compared = std::ranges::count(date_fields_, field.name) > 0;
-    const auto ms = is_compared ? InstantField(memory, field.name) : std::nullopt;
+    std::optional<int64_t> ms;
+    if (is_compared && std::ranges::contains(spelled_fields_, field.name))
+      ms = TimeSpelledBy(memory.String(field.name));
+    if (is_compared && !ms) ms = InstantField(memory, field.name);
     if (ms && (!field.value.is(Type::kDate) || *ms != ClampDate(field.value.int64()))) {
       dated.Add(field.name, Value::Date(*ms));
     } else {

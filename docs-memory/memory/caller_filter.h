@@ -30,6 +30,9 @@ class CallerFilter final {
   Filter parsed_;
   Document superset_;
   std::vector<std::string_view> date_fields_;
+  // No zone is named, and these are compared only with days or text without an offset. Imported
+  // text then counts with the day and the time that it spells, as in a comparison of the two texts.
+  std::vector<std::string_view> spelled_fields_;
 };
 
 }  // namespace lockstep::docs::memory

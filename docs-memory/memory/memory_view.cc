@@ -7,6 +7,7 @@
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/bson/document_builder.h"
 #include "docs-memory/bson/error.h"
+#include "docs-memory/memory/centred_query.h"
 #include "docs-memory/memory/links.h"
 #include "docs-memory/memory/meta_documents.h"
 #include "docs-memory/memory/mutants.h"
@@ -120,6 +121,27 @@ absl::StatusOr<std::vector<Document>> MemoryView::FindMeta(Fiber& fiber,
   }
 }
 
+namespace {
+
+// The length of a vector among the matches, or 0. Zeros of another length count as no vector.
+absl::StatusOr<size_t> SampleLength(Fiber& fiber, const MemoryView& view, const Document& filter,
+                                    const NearSearch& near) {
+  ASSIGN_OR_RETURN(const auto first, view.Find(fiber, filter, "", {.limit = 1}));
+  if (first.empty()) return 0;
+  size_t length = near.LengthIn(first[0].stored.document.view());
+  if (length == near.length() || !HasZeroVector(first[0].stored.document)) return length;
+  length = 0;
+  const absl::Status scanned = view.ForEach(fiber, filter, "", {}, [&](const Memory& memory) {
+    if (HasZeroVector(memory.stored.document)) return absl::OkStatus();
+    length = near.LengthIn(memory.stored.document.view());
+    return length == 0 ? absl::OkStatus() : absl::CancelledError("ends the scan");
+  });
+  if (length == 0) RETURN_IF_ERROR(scanned);
+  return length;
+}
+
+}  // namespace
+
 absl::StatusOr<NearSearch> MemoryView::CheckVector(Fiber& fiber, ValueRef vector) const {
   ASSIGN_OR_RETURN(NearSearch near,
                    NearSearch::Parse(Document{{"vector", vector}}.view(), Metric::kCosine));
@@ -134,8 +156,8 @@ absl::StatusOr<NearSearch> MemoryView::CheckVector(Fiber& fiber, ValueRef vector
   for (const Document& filter : samples) {
     // No index finds plain documents, so only the scope is searched for them.
     const MemoryView& among = filter == plain ? *this : everybody;
-    ASSIGN_OR_RETURN(const auto found, among.Find(fiber, filter, "", {.limit = 1}));
-    if (!found.empty()) stored_length = near.LengthIn(found[0].stored.document.view());
+    ASSIGN_OR_RETURN(const size_t sampled, SampleLength(fiber, among, filter, near));
+    if (sampled != 0) stored_length = sampled;
     if (stored_length == near.length()) return near;
   }
   if (stored_length == 0) return near;
@@ -156,9 +178,8 @@ absl::StatusOr<NearSearch> MemoryView::CheckVectorOf(Fiber& fiber, std::string_v
       const auto same,
       everybody.Find(fiber, {{"vectorModel", model}, {"vectorLength", length}}, "", {.limit = 1}));
   if (!same.empty()) return near;
-  ASSIGN_OR_RETURN(const auto any,
-                   everybody.Find(fiber, {{"vectorModel", model}}, "", {.limit = 1}));
-  const size_t stored_length = any.empty() ? 0 : near.LengthIn(any[0].stored.document.view());
+  ASSIGN_OR_RETURN(const size_t stored_length,
+                   SampleLength(fiber, everybody, {{"vectorModel", model}}, near));
   if (stored_length == 0 || stored_length == near.length()) return near;
   return Error(ErrorCode::kQuery, "vector", "",
                absl::StrCat("has ", length, " numbers, but the stored vectors of the model '",

@@ -395,6 +395,60 @@ class Collections(StoreCase):
             for option in "now", "as_of":
                 self.assertEqual(memory.recall("Who called yesterday?", **{option: date(2024, 6, 3)})[0]["text"], "Bob called")
 
+    def test_days_as_text_find_the_imported_text_that_spells_them(self):
+        times = {"west": "2024-03-10T21:00:00-05:00", "east": "2024-03-10T06:00+09:00", "sql": "2024-03-10 08:00:00.5 UTC",
+                 "next": "2024-03-11T06:00:00+09:00"}
+        self.store.memories.insert_many([{"_id": id, "text": id, "at": at} for id, at in times.items()])
+
+        def found(begin, end, **options):
+            return sorted(one["id"] for one in self.store.memory().search(filter={"at": {"$gte": begin, "$lt": end}}, **options))
+
+        self.assertEqual(found("2024-03-10", "2024-03-11"), ["east", "sql", "west"])
+        self.assertEqual(found(date(2024, 3, 10), date(2024, 3, 11)), ["east", "sql", "west"])
+        self.assertEqual(found(datetime(2024, 3, 10), datetime(2024, 3, 11)), ["next"])
+        self.assertEqual(found("2024-03-10T08:00:00.1", "2024-03-10T23:59:59"), ["sql", "west"])
+        self.assertEqual(found("2024-03-10T00:00Z", "2024-03-11T00:00Z"), ["next"])
+        self.assertEqual(found("2024-03-10", "2024-03-11", time_zone="UTC"), ["next"])
+
+    def test_fold_chooses_between_repeated_times(self):
+        memory = self.store.memory(time_zone="America/Chicago")
+        for fold in 0, 1:
+            at = datetime(2024, 11, 3, 1, 30, fold=fold)
+            memory.remember("Ann woke up", at=at)
+            self.assertEqual([one["at"] for one in memory.search(filter={"at": at})],
+                             [datetime(2024, 11, 3, 6 + fold, 30, tzinfo=timezone.utc)])
+
+    def test_a_subclass_of_datetime_may_have_its_own_arithmetic(self):
+        class Moment(datetime):
+            def __sub__(self, other):
+                return "a period"
+
+        self.store.memory().remember("Ann swam", at=Moment(2024, 7, 1, 12, tzinfo=ZoneInfo("Asia/Tokyo")))
+        self.assertEqual(self.store.memory().search()[0]["at"], datetime(2024, 7, 1, 3, tzinfo=timezone.utc))
+
+    def test_a_zone_with_summer_time_needs_a_name(self):
+        class Seasons(tzinfo):
+            def utcoffset(self, moment):
+                return timedelta(hours=2 if 4 <= moment.month <= 10 else 1)
+
+            def dst(self, _):
+                return None
+
+        with self.assertRaisesRegex(ValueError, "no IANA name"):
+            self.store.memory(time_zone=Seasons()).remember("Ann swam", at=datetime(2024, 7, 1, 12))
+
+    def test_a_memory_filter_that_is_too_deep_has_an_error_code(self):
+        endless = {}
+        endless["$and"] = [endless]
+        self.assertRaisesRegex(docs.LockstepError, "E_DOC_TOO_DEEP", self.store.memory().search, filter=endless)
+
+    def test_imported_zeros_do_not_set_the_length_of_vectors(self):
+        memory = self.store.memory()
+        self.store.memories.insert_one({"_id": "a", "text": "fog", "vector": [0]})
+        memory.remember("rain", id="b", vector=[1, 0])
+        self.assertEqual([one["id"] for one in memory.recall(vector=[1, 0])], ["b"])
+        self.assertRaisesRegex(docs.LockstepError, "have 2", memory.recall, vector=[1, 0, 0])
+
     def test_a_correction_follows_a_fact_without_a_zone(self):
         zone = ZoneInfo("Asia/Tokyo")
         self.store.memory().remember("The dose is 5 mg", key="dose", at=datetime.now(zone).replace(tzinfo=None) - timedelta(hours=1))

@@ -179,6 +179,20 @@ void CheckDatesAsText(Trial& trial, Diary& diary) {
   for (const auto& [filter, texts] : kFilters) trial.Same(filter, filtered(filter), texts);
 }
 
+// Without a named zone, a day as text finds the imported text that spells it.
+void CheckImportedDays(Session& session) {
+  Trial& trial = session.trial;
+  const Term at = trial.Draw(
+      "'2024-03-10T21:00:00-05:00' | '2024-03-10T06:00+09:00' | '2024-03-10 08:00:00 UTC' | "
+      "'20240310'");
+  session.Ask(Document{{"drop", "i"}});
+  const Term imported = Term::Object({{"_id", "a"}, {"text", "I swam"}, {"at", at}});
+  session.Ask(Term::Object({{"insert", "i"}, {"documents", Term::Array({imported})}}));
+  const Term search = trial.Draw(
+      "{'searchMemories': 'i', 'filter': {'at': {'$gte': '2024-03-10', '$lt': '2024-03-11'}}}");
+  trial.Same("imported text of a day", session.Read(search)["results"]["0"]["id"], "a");
+}
+
 void CheckYesterday(Trial& trial, Diary& diary) {
   const Term zone = trial.Draw("{} | {'timeZone': 'America/Vancouver'} | {'timeZone': '+13:00'}");
   for (const char* day : {"2026-12-05", "2026-12-06", "2026-12-07"}) {
@@ -205,6 +219,7 @@ void CheckTimes(Session& session) {
   Diary other(session);
   session.trial.OneIn(3) ? CheckYesterday(session.trial, other)
                          : CheckDatesAsText(session.trial, other);
+  if (session.trial.OneIn(3)) CheckImportedDays(session);
 }
 
 }  // namespace lockstep::docs::queries

@@ -98,11 +98,15 @@ void CheckZeroVectors(Session& session) {
   };
   session.Ask(Document{{"drop", "z"}});
   session.Ask(trial.Draw(
+      "{'insert': 'z', 'documents': [{'_id': '0', 'text': 'fog', 'vector': [0`, 0``, 0`], "
+      "'at': 4}]}"));
+  session.Ask(trial.Draw(
       "{'insert': 'z', 'documents': [{'_id': 'a', 'text': 'green tea', 'vector': [2, 1], 'at': 1}, "
       "{'_id': 'b', 'text': 'rain', 'vector': [1, 3], 'at': 2}, "
       "{'_id': 'c', 'text': 'tea', 'at': 3}]}"));
   const Term query = trial.Draw("[1, <digit>]");
   const Term expected = scores(query);
+  trial.Expect(!expected.items().empty(), "imported zeros set the length of vectors");
   trial.Same("recall with a zero vector", scores(zeros), scores({}));
 
   const Term update =
