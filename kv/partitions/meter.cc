@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
 #include "kv/partitions/proto/partition.pb.h"
 
@@ -13,6 +14,8 @@ namespace {
 constexpr Duration kMeterScanPause = Milliseconds(5);
 constexpr uint64_t kLoadSmoothing = 4;  // in looks
 constexpr uint64_t kRateMillisecondsMin = 200;
+// The size of a quiet partition may be off by one part in so many, which spares it most scans.
+constexpr uint64_t kSizeErrorShare = 32;
 
 }  // namespace
 
@@ -34,6 +37,7 @@ void Meter::Count(Fiber& fiber, const Partition& partition) {
     metered.reading = {now.epoch};
     has_led = false;
   }
+  metered.is_quiet = has_led && now.MovedSince(before) == 0;
   if (!has_led) {
     metered.rated = now;
     metered.has_rate = false;
@@ -50,12 +54,20 @@ void Meter::Count(Fiber& fiber, const Partition& partition) {
              : rate;
 }
 
+bool Meter::IsScanDue(const Metered& metered) {
+  if (!metered.scanned) return true;
+  if (metered.last.MovedSince(*metered.scanned) > metered.reading.bytes / 2) return true;
+  // A scan misses what is written behind it. And the swept bytes include rows that no scan counts:
+  // the records of transactions, and the rows that a split has handed over.
+  const uint64_t error = metered.moved_during_scan + metered.last.swept - metered.scanned->swept;
+  if (!metered.is_quiet || error <= metered.reading.bytes / kSizeErrorShare) return false;
+  marks::Reach({"ranges.size_corrected"});
+  return true;
+}
+
 absl::Status Meter::ScanIfDue(Fiber& fiber, GroupId group, Metered& metered) {
+  if (!IsScanDue(metered)) return absl::OkStatus();
   const Counters begun = metered.last;
-  if (const std::optional<Counters>& scanned = metered.scanned) {
-    const uint64_t moved = begun.written - scanned->written + begun.swept - scanned->swept;
-    if (moved <= metered.reading.bytes / 2) return absl::OkStatus();
-  }
   std::vector<std::pair<uint64_t, std::string>> keys;  // with the bytes before them
   uint64_t bytes = 0;
   internal::Query query;
@@ -80,6 +92,7 @@ absl::Status Meter::ScanIfDue(Fiber& fiber, GroupId group, Metered& metered) {
   const auto middle = std::ranges::min_element(
       keys, {}, [&](const auto& key) { return std::max(key.first, bytes - key.first); });
   metered.scanned = now;
+  metered.moved_during_scan = now.MovedSince(begun);
   metered.reading.bytes = bytes;
   metered.reading.size_key = middle == keys.end() ? "" : middle->second;
   return absl::OkStatus();

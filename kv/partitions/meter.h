@@ -2,6 +2,7 @@
 //
 // The size on disk includes deleted rows until a compaction. So the meter scans a partition,
 // follows its counters, and scans again when they have moved by a good part of the size.
+// The counters are not exact, so it also scans again when they have come to rest.
 #ifndef LOCKSTEP_KV_PARTITIONS_METER_H_
 #define LOCKSTEP_KV_PARTITIONS_METER_H_
 
@@ -41,17 +42,24 @@ class Meter final {
     uint64_t written = 0;
     uint64_t swept = 0;
     MonoTime at{};
+
+    uint64_t MovedSince(const Counters& earlier) const {
+      return written - earlier.written + swept - earlier.swept;
+    }
   };
   struct Metered final {
     bool leads = false;
     bool has_rate = false;
+    bool is_quiet = false;  // nothing was written or swept between the last two looks
     Counters last;
     Counters rated;                   // when the load was last computed
     std::optional<Counters> scanned;  // when the scan ended
     Reading reading;                  // with the size by that scan
+    uint64_t moved_during_scan = 0;   // in bytes
   };
 
   void Count(Fiber& fiber, const Partition& partition);
+  static bool IsScanDue(const Metered& metered);
   absl::Status ScanIfDue(Fiber& fiber, GroupId group, Metered& metered);
 
   Partitions& partitions_;
