@@ -110,6 +110,7 @@ bool TestsStoredForm(const std::vector<FilterNode>& nodes, std::string_view fiel
 // Where a field is also compared with other text, a number or a pattern, all its plain text is
 // meant for the stored form.
 absl::StatusOr<Document> WithOperandDates(const MemoryView& view, Document filter,
+                                          std::vector<std::string_view>& text_fields,
                                           std::vector<std::string_view>& spelled_fields) {
   for (const std::string_view field : {kBeginNames.date, kEndNames.date}) {
     OperandDates dates{field, view.zone.get()};
@@ -121,6 +122,7 @@ absl::StatusOr<Document> WithOperandDates(const MemoryView& view, Document filte
       dates.reads_plain_text = false;
       ASSIGN_OR_RETURN(dated, dates.InFilter(filter.ref()));
     }
+    text_fields.push_back(field);
     if (view.zone == nullptr && !dates.has_instants) spelled_fields.push_back(field);
     filter = Document::FromBytes(std::string(dated.ref().bytes));
   }
@@ -165,7 +167,8 @@ absl::Status AddWidened(ValueRef filter, bool has_zone, std::vector<Document>& c
 absl::StatusOr<CallerFilter> CallerFilter::Parse(const MemoryView& view, const Document& filter,
                                                  const std::string& search) {
   CallerFilter result;
-  ASSIGN_OR_RETURN(const Document dated, WithOperandDates(view, filter, result.spelled_fields_));
+  ASSIGN_OR_RETURN(const Document dated,
+                   WithOperandDates(view, filter, result.text_fields_, result.spelled_fields_));
   ASSIGN_OR_RETURN(result.parsed_, view.ParseFilter(dated, search));
   result.superset_ = dated;
   result.date_fields_ = ComparedDateFields(result.parsed_);
@@ -189,6 +192,8 @@ bool CallerFilter::Matches(const Memory& memory) const {
     if (is_compared && std::ranges::contains(spelled_fields_, field.name))
       ms = TimeSpelledBy(memory.String(field.name));
     if (is_compared && !ms) ms = InstantField(memory, field.name);
+    if (is_compared && !ms && std::ranges::contains(text_fields_, field.name))
+      ms = TimeSpelledBy(memory.String(field.name));
     if (ms && (!field.value.is(Type::kDate) || *ms != ClampDate(field.value.int64()))) {
       dated.Add(field.name, Value::Date(*ms));
     } else {

@@ -30,6 +30,9 @@ class CallerFilter final {
   Filter parsed_;
   Document superset_;
   std::vector<std::string_view> date_fields_;
+  // These are compared with text. Programs of 0.5.0 expect that to match stored text which only
+  // begins with a date, such as "2024-03-10 08:00:00 UTC".
+  std::vector<std::string_view> text_fields_;
   // No zone is named, and these are compared only with days or text without an offset. Imported
   // text then counts with the day and the time that it spells, as in a comparison of the two texts.
   std::vector<std::string_view> spelled_fields_;

@@ -405,10 +405,10 @@ class Collections(StoreCase):
 
         self.assertEqual(found("2024-03-10", "2024-03-11"), ["east", "sql", "west"])
         self.assertEqual(found(date(2024, 3, 10), date(2024, 3, 11)), ["east", "sql", "west"])
-        self.assertEqual(found(datetime(2024, 3, 10), datetime(2024, 3, 11)), ["next"])
+        self.assertEqual(found(datetime(2024, 3, 10), datetime(2024, 3, 11)), ["next", "sql"])
         self.assertEqual(found("2024-03-10T08:00:00.1", "2024-03-10T23:59:59"), ["sql", "west"])
-        self.assertEqual(found("2024-03-10T00:00Z", "2024-03-11T00:00Z"), ["next"])
-        self.assertEqual(found("2024-03-10", "2024-03-11", time_zone="UTC"), ["next"])
+        self.assertEqual(found("2024-03-10T00:00Z", "2024-03-11T00:00Z"), ["next", "sql"])
+        self.assertEqual(found("2024-03-10", "2024-03-11", time_zone="UTC"), ["next", "sql"])
 
     def test_fold_chooses_between_repeated_times(self):
         memory = self.store.memory(time_zone="America/Chicago")
