@@ -2,11 +2,14 @@
 
 #include <algorithm>
 #include <optional>
+#include <ranges>
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "docs-memory/hub/hub_epoch.h"
+#include "docs-memory/hub/token_filters.h"
 #include "docs-memory/hub/user_erasure.h"
 #include "docs-memory/store/bookkeeping.h"
 #include "docs-memory/store/synced_purge.h"
@@ -52,6 +55,67 @@ absl::StatusOr<std::optional<Edit>> FindPurgeAmong(Fiber& fiber, const machine::
   }
   return std::nullopt;
 }
+
+// The version that the filters of the purge's token must have matched: the winner before the purge
+// and its store's deletions. None if that was a tombstone, which matches all filters.
+absl::StatusOr<std::optional<Head>> FindCheckedVersion(Fiber& fiber, const machine::StoreView& view,
+                                                       const std::string& key,
+                                                       const Revision& purge) {
+  std::vector<HubVersion> versions;
+  uint64_t before = 0;
+  const std::string prefix = HubVersionPrefix(key);
+  const auto row = view.NewIterator(Column::kHistory);
+  for (row->Seek(fiber, prefix); row->Valid() && row->key().starts_with(prefix); row->Next(fiber)) {
+    ASSIGN_OR_RETURN(versions.emplace_back(), DecodeHubVersion(row->value()));
+    if (versions.back().head.rev == purge) before = versions.back().sequence;
+  }
+  RETURN_IF_ERROR(row->status());
+  for (const HubVersion& version : std::views::reverse(versions)) {
+    if (version.sequence >= before) continue;
+    if (!version.head.deleted) return version.head;
+    if (StoreOf(version.head.rev.node) != StoreOf(purge.node)) break;
+    before = version.sequence;
+  }
+  return std::nullopt;
+}
+
+// For each registered filter of a scope, a token that has only that one.
+class PossibleTokens final {
+ public:
+  // The hub has not noted which token pushed the purge, so all that could have must allow it.
+  absl::StatusOr<bool> AllowPurge(Fiber& fiber, const machine::StoreView& view,
+                                  const std::string& key, const Edit& purge) {
+    RETURN_IF_ERROR(Load(fiber, view, ScopeOfKey(key)));
+    if (tokens_.empty()) return true;
+    ASSIGN_OR_RETURN(const auto checked, FindCheckedVersion(fiber, view, key, purge.head.rev));
+    const Edit write{checked.value_or(purge.head), {}, {}};
+    for (const TokenFilters& token : tokens_) {
+      if (token.RefusalOf(write, {})) continue;
+      ASSIGN_OR_RETURN(const bool allows, token.AllowsPurge(fiber, view, key, purge));
+      if (!allows) return false;
+    }
+    return true;
+  }
+
+ private:
+  absl::Status Load(Fiber& fiber, const machine::StoreView& view, const std::string& scope) {
+    if (std::exchange(scope_, scope) == scope) return absl::OkStatus();
+    tokens_.clear();
+    std::string prefix = FilterKey(scope, 0);
+    prefix.resize(prefix.size() - sizeof(uint64_t));
+    const auto row = view.NewIterator(Column::kPrimary);
+    for (row->Seek(fiber, prefix); row->Valid() && row->key().starts_with(prefix);
+         row->Next(fiber)) {
+      Claims claims;
+      claims.filters = {FromBigEndian(row->key().substr(prefix.size()))};
+      ASSIGN_OR_RETURN(tokens_.emplace_back(), TokenFilters::Load(fiber, view, claims, scope));
+    }
+    return row->status();
+  }
+
+  std::string scope_;
+  std::vector<TokenFilters> tokens_;
+};
 
 }  // namespace
 
@@ -132,6 +196,7 @@ absl::Status NoteOvertakenPurges(Fiber& fiber, const machine::StoreView& view,
 
 absl::Status FinishEarlierPurges(Fiber& fiber, machine::StoreTransaction& store,
                                  HubChanges& changes) {
+  PossibleTokens tokens;
   const std::string prefix = HubDocumentPrefix("");
   const auto row = store.NewIterator(Column::kPrimary);
   for (row->Seek(fiber, prefix); row->Valid() && row->key().starts_with(prefix); row->Next(fiber)) {
@@ -139,6 +204,8 @@ absl::Status FinishEarlierPurges(Fiber& fiber, machine::StoreTransaction& store,
     ASSIGN_OR_RETURN(HubDocument document, DecodeHubDocument(row->value()));
     ASSIGN_OR_RETURN(const auto purge, FindPurgeAmong(fiber, store, key, document.heads));
     if (!purge) continue;
+    ASSIGN_OR_RETURN(const bool is_allowed, tokens.AllowPurge(fiber, store, key, *purge));
+    if (!is_allowed) continue;
     const std::string scope = ScopeOfKey(key);
     ASSIGN_OR_RETURN(HubScope counts, ReadScope(fiber, store, scope));
     RETURN_IF_ERROR(NoteOvertakenPurges(fiber, store, key, purge->head.rev, document));

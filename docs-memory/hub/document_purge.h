@@ -6,8 +6,9 @@
 
 namespace lockstep::docs {
 
-// Erases the documents that such a purge has only deleted, unless they were written again since.
-// Reads all documents. Deterministic. Suspends in the store.
+// Erases the documents that such a purge has only deleted, unless they were written again since, or
+// a token's filters may not have allowed it. Reads all documents. Deterministic. Suspends in the
+// store.
 absl::Status FinishEarlierPurges(Fiber& fiber, machine::StoreTransaction& store,
                                  HubChanges& changes);
 

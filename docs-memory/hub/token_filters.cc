@@ -1,7 +1,6 @@
 #include "docs-memory/hub/token_filters.h"
 
 #include <algorithm>
-#include <set>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -72,21 +71,26 @@ absl::StatusOr<bool> TokenFilters::AllowsPurge(Fiber& fiber, const machine::Stor
                                                std::string_view document_key,
                                                const Edit& purge) const {
   if (ids_.empty()) return true;
+  ASSIGN_OR_RETURN(const auto stored, view.Get(fiber, machine::Column::kPrimary, document_key));
+  ASSIGN_OR_RETURN(const HubDocument document, stored ? DecodeHubDocument(*stored) : HubDocument());
   const std::string prefix = HubVersionPrefix(document_key);
   const auto row = view.NewIterator(machine::Column::kHistory);
-  // Other stores' deletions do not show whose document it was.
+  // Other stores' deletions do not show whose document it was. Nor does a purge that has only
+  // deleted, because a store purges any id.
   bool has_own_version = false;
-  std::set<uint64_t> stores;
+  bool has_deletion = false;
+  bool is_from_one_store = true;
   for (row->Seek(fiber, prefix); row->Valid() && row->key().starts_with(prefix); row->Next(fiber)) {
     ASSIGN_OR_RETURN(const HubVersion version, DecodeHubVersion(row->value()));
     if (!Allows(version.head)) return false;
     has_own_version |= !version.head.deleted;
-    stores.insert(StoreOf(version.head.rev.node));
+    has_deletion |= version.head.rev == document.heads.erased ||
+                    !IsPurge({version.head, version.base, version.resolves});
+    is_from_one_store &= StoreOf(version.head.rev.node) == StoreOf(purge.head.rev.node);
   }
   RETURN_IF_ERROR(row->status());
   // A restored hub may have lost every version, so it trusts the decision of the lost one.
-  return has_own_version || stores == std::set{StoreOf(purge.head.rev.node)} ||
-         RepeatsErasure(purge);
+  return has_own_version || (has_deletion && is_from_one_store) || RepeatsErasure(purge);
 }
 
 void TokenFilters::HideOthers(PullAnswer& answer) const {

@@ -17,6 +17,7 @@
 #include "docs-memory/store/store_log.h"
 #include "docs-memory/store/store_rows.h"
 #include "docs-memory/store/store_time.h"
+#include "docs-memory/store/synced_purge.h"
 #include "docs-memory/store/text_migration.h"
 #include "docs-memory/store/unit_of_work.h"
 #include "framework/base/status_macros.h"
@@ -50,6 +51,20 @@ bool MayErase(const Operation& operation) {
   const auto is_late = [](const SyncRejection& rejection) { return rejection.code == "E_DELETED"; };
   return std::ranges::any_of(operation.sync_input->documents, is_erased) ||
          std::ranges::any_of(operation.sync_input->rejections, is_late);
+}
+
+bool ReordersQueue(const Mutation& mutation) {
+  return mutation.op == MutationOp::kSyncProgress &&
+         FindField(mutation.document, kPurgesFirstField).has_value();
+}
+
+absl::StatusOr<bool> HasReorderAfter(const std::vector<raft::Entry>& entries, uint64_t index) {
+  for (const raft::Entry& entry : entries) {
+    if (entry.index.value() <= index) continue;
+    ASSIGN_OR_RETURN(const std::vector<Mutation> batch, DecodeBatch(*entry.payload));
+    if (std::ranges::any_of(batch, ReordersQueue)) return true;
+  }
+  return false;
 }
 
 // On a full disk the new log would wait for space, and with it an Open or a Close.
@@ -103,6 +118,7 @@ class Store::Core final {
   absl::Status CheckMayWrite() const;
   void RunWriter(Fiber& fiber);
   WriteGroup RunGroup(Fiber& fiber);
+  absl::Status FlushReorderBefore(Fiber& fiber, const Operation& operation);
   void RunRequest(Fiber& fiber, Executor& executor, WriteRequest& request);
   absl::Status RunForwarded(Fiber& fiber, Executor& executor, Receipts& receipts,
                             WriteRequest& request);
@@ -142,6 +158,7 @@ class Store::Core final {
   raft::WriteId published_early_;  // the last write that readers saw before it was durable
   bool closing_ = false;
   bool is_text_outdated_ = false;
+  bool has_unflushed_reorder_ = false;
   bool is_rewriting_ = false;  // nobody else may use the rows or the log
   MonoTime rewrite_retry_at_;
   std::optional<fiber::Scope> log_fiber_;
@@ -174,7 +191,11 @@ absl::Status Store::Core::Recover(Fiber& fiber) {
   }
   const bool is_log_lost = has_lost_segments || IsLogLost(recovered, state.applied);
   if (is_log_lost) RETURN_IF_ERROR(CheckMayReplaceLog(fiber, environment_.disk, options_));
+  const uint64_t flushed = state.applied;
   ASSIGN_OR_RETURN(const uint64_t replayed, rows_.Replay(fiber, recovered.entries));
+  if (state.sync.queued > 0) {
+    ASSIGN_OR_RETURN(has_unflushed_reorder_, HasReorderAfter(recovered.entries, flushed));
+  }
   // (A flush may have been faster than the log.)
   log_->GoOnBehind(state.applied);
   RunLog();
@@ -364,9 +385,10 @@ WriteGroup Store::Core::RunGroup(Fiber& fiber) {
     drops_derived = drops_derived || is_drop;
     const bool may_erase = is_drop || MayErase(first);
     if (may_erase) before_erasure = rows_.Snapshot();
-    const absl::Status dropped = may_erase ? receipts.DropDocuments(fiber) : absl::OkStatus();
-    if (!dropped.ok()) {
-      request->status = dropped;
+    absl::Status ready = FlushReorderBefore(fiber, first);
+    if (ready.ok() && may_erase) ready = receipts.DropDocuments(fiber);
+    if (!ready.ok()) {
+      request->status = ready;
     } else if (request->forwarded != nullptr) {
       request->status = RunForwarded(fiber, executor, receipts, *request);
     } else if (request->expire_receipts_before_ms) {
@@ -384,6 +406,7 @@ WriteGroup Store::Core::RunGroup(Fiber& fiber) {
       Fail(status);
       return group;
     }
+    has_unflushed_reorder_ |= std::ranges::any_of(mutations, ReordersQueue);
     group.state = rows_.Snapshot();
     published_.AddTouched(group.state->state.applied, rows_.applier().TakeTouched());
     if (before_erasure != nullptr && !drops_derived)
@@ -394,6 +417,17 @@ WriteGroup Store::Core::RunGroup(Fiber& fiber) {
   group.write = log_->last_write();
   ReleaseEarly(group);
   return group;
+}
+
+// Release 0.5.0 replays the log without kPurgesFirstField, so an entry that names queued changes by
+// their new numbers would drop the wrong ones. Without such an entry it only rejoins.
+absl::Status Store::Core::FlushReorderBefore(Fiber& fiber, const Operation& operation) {
+  const bool names_numbers =
+      operation.kind == Kind::kSyncApply || operation.kind == Kind::kSyncRestamp;
+  if (!has_unflushed_reorder_ || !names_numbers) return absl::OkStatus();
+  RETURN_IF_ERROR(rows_.Flush(fiber));
+  has_unflushed_reorder_ = false;
+  return absl::OkStatus();
 }
 
 void Store::Core::RunRequest(Fiber& fiber, Executor& executor, WriteRequest& request) {

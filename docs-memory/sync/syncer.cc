@@ -102,6 +102,19 @@ bool IsOverLimit(const absl::Status& pushed) {
   return CodeOf(pushed) == "E_QUOTA" || CodeOf(pushed) == "E_TOO_LARGE";
 }
 
+// It waits for the token's rate. To start over would spend a low rate on the refused push each
+// time.
+absl::StatusOr<HubAnswer<PushAnswer>> PushAfterRefusal(Fiber& fiber, HubClient& hub,
+                                                       const PushRequest& request,
+                                                       const SyncOptions& options) {
+  for (const MonoTime patient_until = fiber.now() + options.timeout;;) {
+    ASSIGN_OR_RETURN(auto answer, hub.Push(fiber, request, fiber.now() + options.timeout));
+    if (answer.refusal.code != "E_RATE" || fiber.now() >= patient_until) return answer;
+    const Duration asked = Milliseconds(answer.refusal.retry_after_ms);
+    fiber.SleepFor(std::max(options.retry_min, std::min(asked, options.timeout)));
+  }
+}
+
 absl::Status CheckPurgesDone(const PushRequest& request, const PushAnswer& answer) {
   for (size_t i = 0; i < std::min(request.changes.size(), answer.verdicts.size()); ++i) {
     const PushChange& change = request.changes[i];
@@ -111,7 +124,8 @@ absl::Status CheckPurgesDone(const PushRequest& request, const PushAnswer& answe
     return absl::FailedPreconditionError(absl::StrCat(
         "E_UPGRADE: the hub has deleted ", ToText(change.id), " in ", change.collection,
         ", but has not purged it. It does so when its upgrade is finished, unless a version is "
-        "later than the purge. Its administrator can also POST /v1/erase. Sync again to continue"));
+        "later than the purge. If the namespace has registered filters, purge it again after the "
+        "upgrade. Its administrator can also POST /v1/erase. Sync again to continue"));
   }
   return absl::OkStatus();
 }
@@ -219,7 +233,14 @@ absl::Status Syncer::OnceThrough(Fiber& fiber) {
     // Only a pull takes an unfinished purge out of the queue.
     const bool awaits_upgrade = CodeOf(pushed) == "E_UPGRADE";
     if (!IsOverLimit(pushed) && !may_only_pull && !awaits_upgrade) RETURN_IF_ERROR(pushed);
-    RETURN_IF_ERROR(PullAll(fiber, PullWait::kLinear));
+    absl::Status pulled = PullAll(fiber, PullWait::kLinear);
+    // As in PushAfterRefusal.
+    const MonoTime patient_until = fiber.now() + options_.timeout;
+    while (!pushed.ok() && CodeOf(pulled) == "E_RATE" && fiber.now() < patient_until) {
+      fiber.SleepFor(std::max(options_.retry_min, Milliseconds(std::exchange(retry_after_ms_, 0))));
+      pulled = PullAll(fiber, PullWait::kLinear);
+    }
+    RETURN_IF_ERROR(pulled);
   } while (std::exchange(must_push_, false));
   if (is_push_forbidden_) RETURN_IF_ERROR(HoldBookkeeping(fiber).status());
   if (options_.shares_catalog) RETURN_IF_ERROR(ShareCatalog(fiber, pull_client_));
@@ -426,12 +447,12 @@ absl::StatusOr<bool> Syncer::PushSome(Fiber& fiber) {
   auto answer = push_client_.Push(fiber, request, fiber.now() + options_.timeout);
   if (answer.ok() && !IsPast(life)) {
     ASSIGN_OR_RETURN(const bool is_less, WithdrawDeleted(fiber, *read, answer->refusal, request));
-    if (is_less) answer = push_client_.Push(fiber, request, fiber.now() + options_.timeout);
+    if (is_less) answer = PushAfterRefusal(fiber, push_client_, request, options_);
   }
   if (answer.ok() && !IsPast(life) && answer->refusal.code == "E_QUOTA") {
     ASSIGN_OR_RETURN(request.deletions_follow, DoDeletionsFollow(fiber, *read, request));
     if (request.deletions_follow && !IsPast(life))
-      answer = push_client_.Push(fiber, request, fiber.now() + options_.timeout);
+      answer = PushAfterRefusal(fiber, push_client_, request, options_);
   }
   // Planted bug M62: what was sent has arrived.
   if (mutant::Enabled(mutant::kM62MarkedSyncedWhenSent) && !answer.ok()) {
@@ -526,8 +547,7 @@ absl::StatusOr<bool> Syncer::AdvancePurges(Fiber& fiber, uint64_t life) {
   if (!may_wait) return false;
   // After a lost answer, only the hub knows which numbers are used up.
   ++status_.requests;
-  const auto answer =
-      push_client_.Push(fiber, EmptyPush(read->state.node), fiber.now() + options_.timeout);
+  const auto answer = PushAfterRefusal(fiber, push_client_, EmptyPush(read->state.node), options_);
   if (!answer.ok()) ++status_.failures;
   RETURN_IF_ERROR(answer.status());
   if (!answer->refusal.code.empty()) return FailPush(answer->refusal);

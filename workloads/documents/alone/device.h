@@ -61,6 +61,7 @@ class Device final {
   void Crash();
   // After a failed commit the store only reads, until it is opened again.
   void FailCommit();
+  void FailFlushes(bool fails) { rows_.flushes_fail = fails; }
   // The store then opens only once the operator has accepted that.
   void LoseLog();
   Texts Read();

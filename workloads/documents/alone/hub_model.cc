@@ -1,6 +1,7 @@
 #include "workloads/documents/alone/hub_model.h"
 
 #include <algorithm>
+#include <ranges>
 
 #include "docs-memory/store/bookkeeping.h"
 #include "docs-memory/store/synced_purge.h"
@@ -51,13 +52,27 @@ bool IsInsertedAfter(const DocumentModel& document, const Edit& purge) {
 // Whether a filtered token may purge it.
 bool IsProvablyMine(const DocumentModel& document, const Edit& purge) {
   bool has_content = false;
-  bool is_of_one_store = !document.versions.empty();
+  bool has_only_unfinished_purges = true;
+  bool is_of_one_store = true;
   for (const auto& [rev, version] : document.versions) {
     if (!IsMine(version.edit.head)) return false;
     has_content |= !version.edit.head.deleted;
+    has_only_unfinished_purges &= IsPurge(version.edit) && rev != document.heads.erased;
     is_of_one_store &= StoreOf(rev.node) == StoreOf(purge.head.rev.node);
   }
-  return has_content || is_of_one_store;
+  return has_content || (is_of_one_store && !has_only_unfinished_purges);
+}
+
+// Whether the filtered token could have pushed this purge, and its store's deletions before it.
+bool MayBeOfFilteredToken(const DocumentModel& document, const Revision& purge) {
+  uint64_t before = document.versions.at(purge).sequence;
+  for (const auto& [rev, version] : std::views::reverse(document.versions)) {
+    if (version.sequence >= before) continue;
+    const Head& head = version.edit.head;
+    if (!head.deleted || StoreOf(rev.node) != StoreOf(purge.node)) return IsMine(head);
+    before = version.sequence;
+  }
+  return true;
 }
 
 void ForgetPurgesAbove(const Revision& rev, DocumentModel& document) {
@@ -319,6 +334,7 @@ void SpaceModel::FinishPurges(const HubRules& rules) {
       if (!edit.erases || IsInsertedAfter(document, edit) ||
           LastInsertionOf(document) > document.versions[head.rev].sequence)
         continue;
+      if (MayBeOfFilteredToken(document, head.rev) && !IsProvablyMine(document, edit)) break;
       ForgetPurgesAbove(head.rev, document);
       document.heads = {};
       Write(rules, id, edit);

@@ -63,12 +63,40 @@ class RefusedSync final {
     for (int purges = turns_.Pick({1, 2}); purges > 0; --purges)
       device_.Write(PurgeOp("c", Value(1)));
     if (turns_.OneIn(2)) Put(turns_.Pick({1, 4}), 20);
+    if (turns_.OneIn(3)) {
+      device_.sync.hub.token = hub_.MakeToken({{"rate", turns_.Pick({1, 2})}});
+      device_.sync.timeout = Seconds(60);
+    }
     ExpectRefused(is_quota ? "E_QUOTA" : "E_TOO_LARGE", pushed);
     turns_.Same(RowWith(hub_.Rows(), "secret"), "", "row of a purged document");
     hub_.Serve();
+    device_.sync.hub.token = token_;
     ExpectSynced();
     turns_.Same(device_.CountDeadLetters(), 0U, "number of dead letters");
     turns_.Expect(device_.store().state()->state.node == node, "a purge makes the store rejoin");
+  }
+
+  // Release 0.5.0 does not replay a reordering, so no number may leave the queue before a flush.
+  void ReorderWithoutFlush() {
+    HubServiceOptions options;
+    options.space_bytes_max = 4500;
+    hub_.Serve(options);
+    device_.Put(1, texts_[1] = "a secret");
+    ExpectSynced();
+    texts_.clear();
+    Put(2, 80'000);
+    device_.Write(PurgeOp("c", Value(1)));
+    device_.FailFlushes(true);
+    for (int crashes = turns_.Below(2); crashes >= 0; --crashes) {
+      turns_.Expect(!device_.Sync().empty(), "a sync succeeds beyond the quota");
+      turns_.Same(device_.store().state()->state.sync.queued, 2U,
+                  "length of a reordered queue that is only in the log");
+      if (crashes > 0) device_.Crash();
+    }
+    device_.FailFlushes(false);
+    ExpectRefused("E_QUOTA", {});
+    hub_.Serve();
+    ExpectSynced();
   }
 
   // Neither one push nor one call takes a user far beyond the quota.
@@ -346,13 +374,42 @@ class RefusedSync final {
     for (Device* const device : {&other, &device_})
       turns_.Same(device->Sync(), "", "outcome of a sync");
     turns_.fiber.SleepFor(Milliseconds(2));
-    device_.Write(PurgeOp("c", Value(1)));
+    for (int purges = turns_.Pick({1, 2}); purges > 0; --purges)
+      device_.Write(PurgeOp("c", Value(1)));
     hub_.Load(backup);
     hub_.Granted(hub_.Post(LoneHub::kAdmin, "/v1/epoch", {}));
     device_.Sync();
     turns_.Same(other.Sync(), "", "outcome of a sync");
     turns_.Expect(!RowWith(other.Rows(), "another's work").empty(),
                   "a filtered token erases another's document");
+  }
+
+  // The hub takes the purge as a deletion, and does not note the filters of its token.
+  void PurgeWithFilterBeforeUpgrade() {
+    Device other(turns_, wire_, name_ + "other", token_, "n");
+    hub_.Granted(hub_.Post(token_, "/v1/filters",
+                           Json("{'tenant': 't', 'ns': 'n', 'filter': {'mine': false}}")));
+    device_.sync.hub.token = hub_.MakeToken({{"filters", Value::Array({RegisterFilter()})}});
+    device_.sync.scope.filter = {{"mine", true}};
+    other.Put(1, "another's work", /*is_mine=*/false);
+    turns_.Same(other.Sync(), "", "outcome of a sync");
+    turns_.OneIn(2) ? other.Delete(1) : other.Put(1, "handed over");
+    other.Put(2, "a secret");
+    for (Device* const device : {&other, &device_})
+      turns_.Same(device->Sync(), "", "outcome of a sync");
+    turns_.fiber.SleepFor(Milliseconds(2));
+    if (turns_.OneIn(2)) device_.Delete(2);
+    for (const int id : {1, 2}) device_.Write(PurgeOp("c", Value(id)));
+    // A sync may end with E_UPGRADE for each purge.
+    for (int i = 0; i < 2; ++i) device_.Sync();
+    ExpectSynced();
+    hub_.Upgrade();
+    turns_.Same(other.Sync(), "", "outcome of a sync");
+    for (const AllRows& rows : {hub_.Rows(), other.Rows()}) {
+      turns_.Same(RowWith(rows, "secret"), "", "row of a purged document");
+      turns_.Expect(!RowWith(rows, "another's work").empty(),
+                    "the upgrade erases another's history");
+    }
   }
 
   // The restored hub has no version that shows the document to be this token's.
@@ -535,6 +592,9 @@ void RunRefusedSyncs(Turns& turns) {
        {"quota at once", 1, [&] { RefusedSync(turns, ++number).ExceedQuotaAtOnce(); }},
        {"purge behind a limit", 2,
         [&] { RefusedSync(turns, ++number).PurgeBehindRefusedChanges(); }},
+       {"unflushed reordering", 1, [&] { RefusedSync(turns, ++number).ReorderWithoutFlush(); }},
+       {"filtered purge before the upgrade", 1,
+        [&] { RefusedSync(turns, ++number, 4).PurgeWithFilterBeforeUpgrade(); }},
        {"purge after a typo", 1, [&] { RefusedSync(turns, ++number).PurgeInMistypedCollection(); }},
        {"purge beyond a filter", 1, [&] { RefusedSync(turns, ++number).PurgeBeyondFilter(); }},
        {"growing conflict", 1, [&] { RefusedSync(turns, ++number).GrowConflict(); }},
