@@ -52,6 +52,42 @@ absl::Status CheckBody(const PushChange& change) {
   return Error(ErrorCode::kBson, "doc", "", "is not in canonical form");
 }
 
+// The node of an insertion mark (docs/formats.md), which sync/lost_versions.cc reads.
+constexpr uint64_t kNodeOfInsertionMark = kPurgeMark.node - 1;
+
+// A restore may have freed the id of another user's document, which a filtered token must not
+// erase from that user's stores. So its purge names the insertion with which its own document
+// began. None if that document may have had older versions.
+absl::StatusOr<Revision> MarkOfInsertion(Fiber& fiber, const machine::StoreView& view,
+                                         const std::string& key, const Edit& purge,
+                                         const Revision& erased) {
+  if (RepeatsErasure(purge)) return Revision();
+  Revision first = purge.head.rev;
+  std::vector<Revision> replaced{purge.base};
+  bool is_start_known = erased.none();
+  const std::string prefix = HubVersionPrefix(key);
+  const auto row = view.NewIterator(Column::kHistory);
+  for (row->Seek(fiber, prefix); row->Valid() && row->key().starts_with(prefix); row->Next(fiber)) {
+    ASSIGN_OR_RETURN(const HubVersion version, DecodeHubVersion(row->value()));
+    if (version.is_upload) return Revision();
+    first = std::min(first, version.head.rev);
+    replaced.push_back(version.base);
+    for (const Revision& rev : version.resolves) {
+      if (rev.node == kNodeOfInsertionMark && version.head.rev == erased) {
+        first = std::min(first, rev);
+        is_start_known = true;
+      } else if (rev.node != kPurgeMark.node) {
+        replaced.push_back(rev);
+      }
+    }
+  }
+  RETURN_IF_ERROR(row->status());
+  const Revision start{first.ms, first.counter, 0};
+  const auto is_older = [&](const Revision& rev) { return !rev.none() && rev < start; };
+  if (!is_start_known || std::ranges::any_of(replaced, is_older)) return Revision();
+  return Revision{first.ms, first.counter, kNodeOfInsertionMark};
+}
+
 // The winner, as it is now.
 void Complete(const HubDocument& document, ChangeVerdict& verdict) {
   if (document.heads.winner() == nullptr) return;
@@ -282,7 +318,14 @@ absl::Status HubPush::Purge(Fiber& fiber, const PushChange& change, const std::s
   if (document.heads.erased > rev)
     document.overtaken_purge = std::max(document.overtaken_purge, document.heads.erased);
   RETURN_IF_ERROR(NoteOvertakenPurges(fiber, store_, key, rev, document));
-  return changes_.Erase(fiber, scope_, key, change.edit, counts_.last, document);
+  Edit erasure = change.edit;
+  const bool is_filtered = filters_->RefusalOf(PullRequest()).has_value();
+  if (is_filtered) {
+    ASSIGN_OR_RETURN(const Revision mark,
+                     MarkOfInsertion(fiber, store_, key, erasure, document.heads.erased));
+    if (!mark.none()) erasure.resolves.push_back(mark);
+  }
+  return changes_.Erase(fiber, scope_, key, std::move(erasure), counts_.last, document);
 }
 
 void HubPush::NoteUnapplied(const PushChange& change, const HubDocument& document) {
@@ -350,6 +393,9 @@ absl::StatusOr<bool> HubPush::IsKnown(Fiber& fiber, const PushChange& change,
   verdict.verdict = same ? Verdict::kDuplicate : Verdict::kRejected;
   verdict.sequence = same ? version.sequence : 0;
   if (!same) verdict.code = "E_REV_TAKEN";
+  // An erasure leaves only its own version, so this one has erased nothing.
+  if (same && Purges(change.edit) && document.heads.erased != head.rev)
+    verdict.detail = kOnlyDeletedDetail;
   return true;
 }
 

@@ -16,6 +16,8 @@ namespace {
 // An upload names this many of the versions that it replaces, besides the hub's heads, so that
 // stores that are further behind do not upload them as conflicts.
 constexpr size_t kAncestorsMax = 32;
+// The node of an insertion mark (docs/formats.md), which hub/hub_push.cc writes.
+constexpr uint64_t kNodeOfInsertionMark = kPurgeMark.node - 1;
 
 class VersionComparison final {
  public:
@@ -25,6 +27,8 @@ class VersionComparison final {
     for (const Revision& rev : known.revs) {
       if (rev.node == kPurgeMark.node) {
         erased_before_ = std::max(erased_before_, rev);
+      } else if (rev.node == kNodeOfInsertionMark) {
+        purged_from_ = {rev.ms, rev.counter, 0};
       } else {
         at_hub_.insert(rev);
       }
@@ -70,6 +74,18 @@ class VersionComparison final {
     return past_.erased.none() && !IsPurgeAfterRestore({{erased, true, 0, 0, ""}, {}, known_.revs});
   }
 
+  // Whether a filtered token has taken the id after a restore had freed it, and has purged its own
+  // document. The one here may be another user's.
+  bool PrecedesPurgedDocument() const {
+    const Head* const own = past_.confirmed.winner();
+    return pulled_.heads.erased > past_.erased && own != nullptr && !own->deleted &&
+           own->rev < purged_from_ && IsMissing(own->rev) && !Current().deleted &&
+           !IsUseCount(pulled_.collection, pulled_.id);
+  }
+
+  // It includes the queued changes, which the hub will reject.
+  void ReissueCurrent(const std::set<Revision>& seen) { Reissue(UploadOf(Current(), seen)); }
+
   // `seen`: the revisions in the local history. `node`: this store's. False: the user must decide.
   bool PlanUploads(std::set<Revision> seen, uint64_t node) {
     const auto is_own_loss = [&](const Revision& rev) {
@@ -109,6 +125,11 @@ class VersionComparison final {
   }
 
  private:
+  Head Current() const {
+    return past_.queued.empty() ? *past_.confirmed.winner()
+                                : EditOf(past_.queued.back().mutation).head;
+  }
+
   bool HubKnowsWriteOf(const Head& head) const {
     return absl::c_any_of(at_hub_, [&](const Revision& rev) { return IsSameWrite(rev, head.rev); });
   }
@@ -199,6 +220,7 @@ class VersionComparison final {
   std::set<Revision> at_hub_;  // versions that the hub has, or knows to be replaced
   Revision newest_;
   Revision erased_before_;
+  Revision purged_from_;
   bool repeats_purge_ = false;
 };
 
@@ -212,6 +234,13 @@ absl::StatusOr<RefillVerdict> FindLostVersions(Fiber& fiber, const ReadState& st
   if (info == nullptr) return verdict;
   ASSIGN_OR_RETURN(const DocumentPast past, ReadDocumentPast(fiber, state, *info, pulled.id));
   VersionComparison comparison(rules, known, past, pulled);
+  if (rules.missing != MissingAtHub::kDrop && comparison.PrecedesPurgedDocument()) {
+    verdict.is_undecided = rules.missing == MissingAtHub::kRefuse || !rules.may_push;
+    if (verdict.is_undecided) return verdict;
+    ASSIGN_OR_RETURN(const auto seen, ReadSeenRevisions(fiber, state, *info, pulled.id));
+    comparison.ReissueCurrent(seen);
+    return verdict;
+  }
   if (comparison.IsCoveredByNewErasure()) return verdict;
   comparison.PlanPurge();
   if (absl::c_any_of(past.confirmed.all,

@@ -133,7 +133,7 @@ absl::Status CheckPurgesDone(const PushRequest& request, const PushAnswer& answe
 // A purge that has only deleted must leave a dead letter, which outlasts a lost answer and a crash.
 // The verdict keeps its sequence, so the deletion stays queued until the store has pulled it.
 ChangeVerdict RejectUnfinishedPurge(ChangeVerdict verdict) {
-  if (verdict.verdict != Verdict::kApplied || verdict.detail != kOnlyDeletedDetail) return verdict;
+  if (verdict.verdict == Verdict::kRejected || verdict.detail != kOnlyDeletedDetail) return verdict;
   verdict.verdict = Verdict::kRejected;
   verdict.code = "E_FORBIDDEN";
   verdict.detail =

@@ -689,6 +689,54 @@ def a_purge_overtakes_what_the_quota_refuses(tools, directory):
         laptop.docs("doctor")
 
 
+def filtered_device(hub, directory, name, user):
+    api, own = Api(hub), {"user": user}
+    registered = api.ok("filters", tenant="acme", ns="default", filter=own)["id"]
+    device = Device(hub, directory, name, "default", api.new_token(perms=["push", "pull"], filters=[registered]))
+    same(run(device.sync_command() + ["--filter", json.dumps(own)]).returncode, 0)
+    return device
+
+
+def a_restored_store_hears_that_its_purge_only_deleted(tools, directory):
+    with users_hub(tools, 1, directory) as (hub, _):
+        for user in "ann", "bob":
+            Api(hub).ok("put", coll="memories", doc={"_id": "moved", "text": "handed over", "user": user})
+        phone = filtered_device(hub, directory, "phone", "bob")
+        phone.tool("forget", id="moved", purge=True)
+        shutil.copytree(phone.path, phone.path + ".backup")
+        for _ in range(2):
+            phone.sync()
+        shutil.rmtree(phone.path)
+        shutil.move(phone.path + ".backup", phone.path)
+        phone.sync()
+        same(phone.docs("rejected").count("but not purged it"), 1)
+
+
+def a_filtered_purge_spares_the_document_that_a_restore_lost(tools, directory):
+    secret = secrets.token_hex(12)
+    with users_hub(tools, 1, directory) as (hub, _):
+        ann, anns_phone, bob, bobs_phone = (filtered_device(hub, directory, name, name[:3]) for name in ("ann", "ann2", "bob", "bob2"))
+        backup = hub.back_up(hub.nodes[0])
+
+        def put(user, text, *devices):
+            devices[0].docs("put", "memories", json.dumps({"_id": "code", "text": text, "user": user}))
+            for device in devices:
+                device.sync()
+        put("ann", "her work", ann, anns_phone)
+        hub.restore(hub.nodes[0], backup)
+        put("bob", secret, bob, bobs_phone)
+        bob.tool("forget", id="code", purge=True)
+        bob.sync()
+        ann.sync("E_SYNCED")
+        same(run(ann.sync_command() + ["--missing", "upload"]).returncode, 0)
+        anns_phone.sync()
+        same([device.docs("find", "memories", "{}").count("her work") for device in (ann, anns_phone)], [1, 1])
+        # A device that has the purged document itself is asked nothing.
+        same(hub.get(hub.nodes[0], "/v1/epoch", {"Authorization": "Bearer " + Api(hub).admin, "X-Docs-Protocol": "1"}, "POST", "{}")[0], 200)
+        bobs_phone.sync()
+        same(bobs_phone.docs("find", "memories", "{}"), "")
+
+
 def a_purge_waits_for_the_upgrade(tools, directory):
     secret = secrets.token_hex(12)
     with users_hub(tools, 1, directory, "--max-protocol-version", "6") as (hub, _):
@@ -721,4 +769,5 @@ if __name__ == "__main__":
           trimming_spares_the_edits_of_a_restored_device, a_restored_device_keeps_new_inserts_and_revives_none,
           a_purge_needs_no_tombstone, a_repeated_purge_spares_a_later_write,
           a_purged_id_merges_again_without_its_history, a_purge_overtakes_what_the_quota_refuses,
+          a_restored_store_hears_that_its_purge_only_deleted, a_filtered_purge_spares_the_document_that_a_restore_lost,
           receipts_count_for_their_user, a_purged_memory_leaves_the_hub_and_all_devices, a_purge_waits_for_the_upgrade])

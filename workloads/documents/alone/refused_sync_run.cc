@@ -357,6 +357,18 @@ class RefusedSync final {
     turns_.fiber.SleepFor(Milliseconds(2));
     device_.Write(PurgeOp("c", Value(1)));
     if (turns_.OneIn(2)) Put(turns_.Pick({1, 2}), 10);
+    if (turns_.OneIn(2)) {
+      // As after a lost answer, the store forgets the verdict. Under a new identity it gets
+      // another.
+      SyncOptions options = device_.sync;
+      options.hub.token = hub_.MakeToken(
+          {{"perms", Value::Array({"push"})}, {"filters", Value::Array({RegisterFilter()})}});
+      Syncer syncer(device_.store(), turns_.environment, turns_.environment.network, options);
+      turns_.Expect(!syncer.Once(turns_.fiber).ok(), "a token pulls without the permission");
+      Operation rejoin;
+      rejoin.kind = Operation::Kind::kSyncRejoin;
+      device_.Write(rejoin);
+    }
     ExpectSynced();
     const auto letters =
         turns_.Must(ReadRejected(turns_.fiber, *ReadStateRef(device_.store().state()), SIZE_MAX));
@@ -382,6 +394,37 @@ class RefusedSync final {
     turns_.Same(other.Sync(), "", "outcome of a sync");
     turns_.Expect(!RowWith(other.Rows(), "another's work").empty(),
                   "a filtered token erases another's document");
+  }
+
+  // The restore has freed the id of another user's document.
+  void PurgeReusedIdAtRestoredHub() {
+    Device other(turns_, wire_, name_ + "other", token_, "n");
+    device_.sync.hub.token = hub_.MakeToken({{"filters", Value::Array({RegisterFilter()})}});
+    device_.sync.scope.filter = {{"mine", true}};
+    const AllRows backup = hub_.Rows();
+    Texts theirs{{1, "another's work"}};
+    other.Put(1, theirs[1], /*is_mine=*/false);
+    turns_.Same(other.Sync(), "", "outcome of a sync");
+    if (turns_.OneIn(2)) other.Put(1, theirs[1] = "another's edit", /*is_mine=*/false);
+    hub_.Load(backup);
+    hub_.Granted(hub_.Post(LoneHub::kAdmin, "/v1/epoch", {}));
+    ExpectSynced();
+    turns_.fiber.SleepFor(Milliseconds(2));
+    for (int purges = turns_.Pick({1, 2}); purges > 0; --purges) {
+      device_.Put(1, "a secret");
+      if (turns_.OneIn(2)) turns_.Same(device_.Sync(), "", "outcome of a sync");
+      device_.Write(PurgeOp("c", Value(1)));
+      ExpectSynced();
+    }
+    turns_.Same(other.Sync(), "E_SYNCED", "outcome of a sync after another's purge");
+    turns_.Same(Show(other.Read()), Show(theirs), "documents after another's purge");
+    const bool uploads = !turns_.OneIn(3);
+    other.sync.missing = uploads ? MissingAtHub::kUpload : MissingAtHub::kDrop;
+    if (!uploads) theirs.clear();
+    turns_.Same(other.Sync(), "", "outcome of a sync");
+    turns_.Same(Show(other.Read()), Show(theirs), "documents after the user's choice");
+    ExpectOutcome("", theirs);
+    turns_.Same(RowWith(hub_.Rows(), "secret"), "", "row of a purged document");
   }
 
   // The hub takes the purge as a deletion, and does not note the filters of its token.
@@ -605,6 +648,8 @@ void RunRefusedSyncs(Turns& turns) {
        {"filtered purge", 1, [&] { RefusedSync(turns, ++number).RepeatPurgeWithFilteredToken(); }},
        {"purge of another's document", 1,
         [&] { RefusedSync(turns, ++number).PurgeOthersDocumentAtRestoredHub(); }},
+       {"purge of a reused id", 1,
+        [&] { RefusedSync(turns, ++number).PurgeReusedIdAtRestoredHub(); }},
        {"restored version", 1, [&] { RefusedSync(turns, ++number).RestoreBesideEdit(); }},
        {"edit after an erasure", 1,
         [&] { RefusedSync(turns, ++number, 4).EditInsertionThatFollowedErasure(); }},
