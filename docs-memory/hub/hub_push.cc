@@ -52,9 +52,6 @@ absl::Status CheckBody(const PushChange& change) {
   return Error(ErrorCode::kBson, "doc", "", "is not in canonical form");
 }
 
-// The node of an insertion mark (docs/formats.md), which sync/lost_versions.cc reads.
-constexpr uint64_t kNodeOfInsertionMark = kPurgeMark.node - 1;
-
 // A restore may have freed the id of another user's document, which a filtered token must not
 // erase from that user's stores. So its purge names the insertion with which its own document
 // began. None if that document may have had older versions.

@@ -20,6 +20,8 @@ inline constexpr Revision kPurgeMark{1, 0, UINT64_MAX};
 // Of a purge that was queued when its store heard of a restore, so the lost hub may have applied
 // it.
 inline constexpr Revision kRepeatMark{2, 0, UINT64_MAX};
+// Of an insertion mark, which says when the document of a filtered token's purge began.
+inline constexpr uint64_t kNodeOfInsertionMark = kPurgeMark.node - 1;
 // The detail of the hub's verdict, if it has done more than delete.
 inline constexpr std::string_view kPurgedDetail = "purged";
 // The detail if it has only deleted, because the token's filters allow no more.

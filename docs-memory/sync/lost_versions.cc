@@ -16,8 +16,6 @@ namespace {
 // An upload names this many of the versions that it replaces, besides the hub's heads, so that
 // stores that are further behind do not upload them as conflicts.
 constexpr size_t kAncestorsMax = 32;
-// The node of an insertion mark (docs/formats.md), which hub/hub_push.cc writes.
-constexpr uint64_t kNodeOfInsertionMark = kPurgeMark.node - 1;
 
 class VersionComparison final {
  public:
