@@ -732,7 +732,8 @@ def a_filtered_purge_spares_the_document_that_a_restore_lost(tools, directory):
         anns_phone.sync()
         same([device.docs("find", "memories", "{}").count("her work") for device in (ann, anns_phone)], [1, 1])
         # A device that has the purged document itself is asked nothing.
-        same(hub.get(hub.nodes[0], "/v1/epoch", {"Authorization": "Bearer " + Api(hub).admin, "X-Docs-Protocol": "1"}, "POST", "{}")[0], 200)
+        headers = {"Authorization": "Bearer " + Api(hub).admin, "X-Docs-Protocol": "1"}
+        same(hub.get(hub.nodes[0], "/v1/epoch", headers, "POST", "{}")[0], 200)
         bobs_phone.sync()
         same(bobs_phone.docs("find", "memories", "{}"), "")
 
