@@ -8,10 +8,12 @@
 #include <utility>
 #include <vector>
 
+#include "docs-memory/bson/document_builder.h"
 #include "docs-memory/hub/hub_epoch.h"
 #include "docs-memory/hub/token_filters.h"
 #include "docs-memory/hub/user_erasure.h"
 #include "docs-memory/store/bookkeeping.h"
+#include "docs-memory/store/portable.h"
 #include "docs-memory/store/synced_purge.h"
 #include "framework/base/status_macros.h"
 
@@ -19,6 +21,9 @@ namespace lockstep::docs {
 namespace {
 
 using machine::Column;
+
+// The upgrade leaves a purge that tokens with more different filters could have pushed.
+constexpr size_t kJoinedFiltersMax = 16;
 
 // An insertion replaces at most one tombstone, so a purge may stay a head beside it.
 absl::StatusOr<bool> WasInsertedAfter(Fiber& fiber, const machine::StoreView& view,
@@ -82,19 +87,23 @@ absl::StatusOr<std::optional<Head>> FindCheckedVersion(Fiber& fiber, const machi
 // For each registered filter of a scope, a token that has only that one.
 class PossibleTokens final {
  public:
-  // The hub has not noted which token pushed the purge, so all that could have must allow it.
-  absl::StatusOr<bool> AllowPurge(Fiber& fiber, const machine::StoreView& view,
-                                  const std::string& key, const Edit& purge) {
+  // The hub has not noted which token pushed the purge, so all that could have must allow it, and
+  // it erases what they all cover. Returns the filters of that erasure, or nothing.
+  absl::StatusOr<std::optional<std::vector<Document>>> FiltersOfPurge(
+      Fiber& fiber, const machine::StoreView& view, const std::string& key, const Edit& purge) {
     RETURN_IF_ERROR(Load(fiber, view, ScopeOfKey(key)));
-    if (tokens_.empty()) return true;
+    std::vector<Document> filters;
+    if (tokens_.empty()) return filters;
     ASSIGN_OR_RETURN(const auto checked, FindCheckedVersion(fiber, view, key, purge.head.rev));
     const Edit write{checked.value_or(purge.head), {}, {}};
     for (const TokenFilters& token : tokens_) {
       if (token.RefusalOf(write, {})) continue;
       ASSIGN_OR_RETURN(const bool allows, token.AllowsPurge(fiber, view, key, purge));
-      if (!allows) return false;
+      if (!allows || filters.size() == kJoinedFiltersMax) return std::nullopt;
+      filters.push_back(token.texts()[0]);
     }
-    return true;
+    if (filters.size() > 1) filters = {Document{{"$and", BuildArray(filters)}}};
+    return filters;
   }
 
  private:
@@ -179,6 +188,24 @@ void ResendDocument(machine::StoreTransaction& store, const std::string& key, Hu
   store.Put(Column::kPrimary, key, EncodeHubDocument(document));
 }
 
+absl::StatusOr<Erasure> ErasureOfPurge(Fiber& fiber, const machine::StoreView& view,
+                                       const std::string& key, const Revision& purge,
+                                       std::vector<Document> filters) {
+  Erasure erasure{purge, std::move(filters)};
+  if (erasure.filters.empty()) return erasure;
+  const std::string prefix = HubVersionPrefix(key);
+  const auto row = view.NewIterator(Column::kHistory);
+  for (row->Seek(fiber, prefix); row->Valid() && row->key().starts_with(prefix); row->Next(fiber)) {
+    ASSIGN_OR_RETURN(const HubVersion version, DecodeHubVersion(row->value()));
+    if (version.head.deleted) continue;
+    const std::string document = FromPortable(version.head.document);
+    for (const Document& filter : erasure.filters)
+      erasure.is_shared = erasure.is_shared || MayMatchOtherValues(filter, document);
+  }
+  RETURN_IF_ERROR(row->status());
+  return erasure;
+}
+
 absl::Status NoteOvertakenPurges(Fiber& fiber, const machine::StoreView& view,
                                  const std::string& key, const Revision& purge,
                                  HubDocument& document) {
@@ -204,15 +231,14 @@ absl::Status FinishEarlierPurges(Fiber& fiber, machine::StoreTransaction& store,
     ASSIGN_OR_RETURN(HubDocument document, DecodeHubDocument(row->value()));
     ASSIGN_OR_RETURN(const auto purge, FindPurgeAmong(fiber, store, key, document.heads));
     if (!purge) continue;
-    ASSIGN_OR_RETURN(const bool is_allowed, tokens.AllowPurge(fiber, store, key, *purge));
-    if (!is_allowed) continue;
+    ASSIGN_OR_RETURN(const auto filters, tokens.FiltersOfPurge(fiber, store, key, *purge));
+    if (!filters) continue;
+    ASSIGN_OR_RETURN(Erasure erasure, ErasureOfPurge(fiber, store, key, purge->head.rev, *filters));
     const std::string scope = ScopeOfKey(key);
     ASSIGN_OR_RETURN(HubScope counts, ReadScope(fiber, store, scope));
     RETURN_IF_ERROR(NoteOvertakenPurges(fiber, store, key, purge->head.rev, document));
-    // It keeps its revision, on which a store may have queued a new version.
-    RETURN_IF_ERROR(changes.Forget(fiber, scope, key, document));
-    document.heads = Heads();
-    RETURN_IF_ERROR(changes.Erase(fiber, scope, key, *purge, ++counts.last, document));
+    RETURN_IF_ERROR(
+        changes.Erase(fiber, scope, key, *purge, std::move(erasure), ++counts.last, document));
     store.Put(Column::kPrimary, ScopeKey(scope), EncodeHubScope(counts));
     RETURN_IF_ERROR(RequestFilePurge(fiber, store).status());
   }

@@ -12,6 +12,11 @@ namespace lockstep::docs {
 absl::Status FinishEarlierPurges(Fiber& fiber, machine::StoreTransaction& store,
                                  HubChanges& changes);
 
+// Call it while the versions are there. Suspends in the store.
+absl::StatusOr<Erasure> ErasureOfPurge(Fiber& fiber, const machine::StoreView& view,
+                                       const std::string& key, const Revision& purge,
+                                       std::vector<Document> filters);
+
 // `purge` drops versions with greater revisions too. Among them may be a purge that was applied
 // only as a deletion, or the erasure that has covered one. A copy of its store must not repeat it.
 absl::Status NoteOvertakenPurges(Fiber& fiber, const machine::StoreView& view,

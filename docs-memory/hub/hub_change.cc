@@ -1,9 +1,11 @@
 #include "docs-memory/hub/hub_change.h"
 
 #include <algorithm>
+#include <utility>
 #include <vector>
 
 #include "docs-memory/hub/mutants.h"
+#include "docs-memory/store/erasure.h"
 #include "framework/base/check.h"
 #include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
@@ -135,15 +137,26 @@ absl::Status HubChanges::TrimVersions(Fiber& fiber, const std::string& key, HubD
 
 absl::Status HubChanges::Erase(Fiber& fiber, std::string_view scope, const std::string& key,
                                uint64_t sequence, HubDocument& document) {
-  return Erase(fiber, scope, key, TombstoneOf(document.heads, now_ms_), sequence, document);
+  const Edit tombstone = TombstoneOf(document.heads, now_ms_);
+  return Erase(fiber, scope, key, tombstone, {tombstone.head.rev}, sequence, document);
 }
 
 absl::Status HubChanges::Erase(Fiber& fiber, std::string_view scope, const std::string& key,
-                               Edit edit, uint64_t sequence, HubDocument& document) {
+                               Edit edit, Erasure erasure, uint64_t sequence,
+                               HubDocument& document) {
   edit.erases = true;
+  document.erasures = ErasuresOf(document);
+  AddErasure(std::move(erasure), document.erasures);
+  if (document.erasures.back().filters.empty()) document.erasures.clear();
   // A copy of a store may repeat that store's earlier purge. The hub's own erasures have node 0.
   if (document.heads.erased.node != 0)
     document.forgotten = std::max(document.forgotten, document.heads.erased);
+  // A purge that was first taken as a deletion keeps its revision, on which a store may have queued
+  // a new version.
+  if (document.heads.Find(edit.head.rev) != nullptr) {
+    Unlist(scope, key, document);
+    document.heads = Heads();
+  }
   RETURN_IF_ERROR(DropVersions(fiber, key));
   document.versions = 0;
   document.stamps.clear();

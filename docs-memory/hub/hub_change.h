@@ -37,9 +37,9 @@ class HubChanges final {
   // them is told to forget them.
   absl::Status Erase(Fiber& fiber, std::string_view scope, const std::string& key,
                      uint64_t sequence, HubDocument& document);
-  // The same with a given deletion, which replaces all heads.
+  // The same with a given deletion, which replaces all heads. `erasure` has its revision.
   absl::Status Erase(Fiber& fiber, std::string_view scope, const std::string& key, Edit edit,
-                     uint64_t sequence, HubDocument& document);
+                     Erasure erasure, uint64_t sequence, HubDocument& document);
   // Forgets the deleted document of that sequence, notes that in `counts`, and returns what it was.
   absl::StatusOr<HubDocument> DropTombstone(Fiber& fiber, std::string_view scope, uint64_t sequence,
                                             HubScope& counts);

@@ -38,12 +38,18 @@ absl::StatusOr<bool> IsFormerHubEpoch(Fiber& fiber, const machine::StoreView& vi
   return row.has_value();
 }
 
+absl::StatusOr<bool> FollowsRestore(Fiber& fiber, const machine::StoreView& view, uint64_t epoch) {
+  ASSIGN_OR_RETURN(const auto row, view.Get(fiber, machine::Column::kPrimary, kEpochStartKey));
+  if (!row) return HasFormerEpoch(fiber, view);
+  return *row != BigEndian64(0) + BigEndian64(epoch);
+}
+
 absl::Status NoteEpochStart(Fiber& fiber, machine::StoreTransaction& rows, uint64_t epoch,
                             int64_t now_ms) {
   ASSIGN_OR_RETURN(const auto row, rows.Get(fiber, machine::Column::kPrimary, kEpochStartKey));
   if (row && row->ends_with(BigEndian64(epoch))) return absl::OkStatus();
-  ASSIGN_OR_RETURN(const bool has_former, HasFormerEpoch(fiber, rows));
-  const uint64_t start_ms = has_former || row ? static_cast<uint64_t>(now_ms) : 0;
+  ASSIGN_OR_RETURN(const bool is_restored, FollowsRestore(fiber, rows, epoch));
+  const uint64_t start_ms = is_restored ? static_cast<uint64_t>(now_ms) : 0;
   rows.Put(machine::Column::kPrimary, kEpochStartKey, BigEndian64(start_ms) + BigEndian64(epoch));
   return absl::OkStatus();
 }

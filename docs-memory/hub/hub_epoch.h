@@ -21,6 +21,9 @@ inline void SetHubEpoch(uint64_t epoch, machine::StoreTransaction& rows) {
 absl::Status RememberHubEpoch(Fiber& fiber, machine::StoreTransaction& rows);
 absl::StatusOr<bool> IsFormerHubEpoch(Fiber& fiber, const machine::StoreView& view, uint64_t epoch);
 
+// Whether a restore began `epoch`, the current one. Suspends in the store.
+absl::StatusOr<bool> FollowsRestore(Fiber& fiber, const machine::StoreView& view, uint64_t epoch);
+
 // The time of the epoch's first write; 0 unless a restore began it. Both suspend in the store.
 absl::Status NoteEpochStart(Fiber& fiber, machine::StoreTransaction& rows, uint64_t epoch,
                             int64_t now_ms);

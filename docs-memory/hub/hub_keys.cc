@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "docs-memory/bson/parse.h"
+#include "docs-memory/store/erasure.h"
 #include "docs-memory/store/record.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
@@ -198,6 +200,10 @@ absl::StatusOr<HubScope> ReadScope(Fiber& fiber, const machine::StoreView& view,
   return DecodeHubScope(*row);
 }
 
+std::vector<Erasure> ErasuresOf(const HubDocument& document) {
+  return document.erasures.empty() ? JoinErasures(document.heads.erased, {}) : document.erasures;
+}
+
 std::string EncodeHubDocument(const HubDocument& document) {
   std::string row;
   PutCounted(document.collection, row);
@@ -205,12 +211,16 @@ std::string EncodeHubDocument(const HubDocument& document) {
   PutCounted(document.id.ref().bytes, row);
   EncodeHeads(document.heads, row);
   row += BigEndian32(static_cast<uint32_t>(document.versions));
-  const bool has_stamps = !document.stamps.empty() || !document.overtaken_purge.none();
+  const bool has_epoch = document.taken_in_epoch != 0 || !document.erasures.empty();
+  const bool has_overtaken = !document.overtaken_purge.none() || has_epoch;
+  const bool has_stamps = !document.stamps.empty() || has_overtaken;
   const bool has_forgotten = !document.forgotten.none() || has_stamps;
   if (!document.grave.none() || has_forgotten) document.grave.AppendTo(row);
   if (has_forgotten) document.forgotten.AppendTo(row);
   if (has_stamps) PutCounted(document.stamps, row);
-  if (!document.overtaken_purge.none()) document.overtaken_purge.AppendTo(row);
+  if (has_overtaken) document.overtaken_purge.AppendTo(row);
+  if (has_epoch) row += BigEndian64(document.taken_in_epoch);
+  if (!document.erasures.empty()) row += EncodeErasures(document.erasures).ref().bytes;
   return row;
 }
 
@@ -234,7 +244,13 @@ absl::StatusOr<HubDocument> DecodeHubDocument(std::string_view row) {
   }
   if (!more.at_end()) document.stamps = more.Counted();
   if (more.ok() && !more.at_end()) document.overtaken_purge = more.Rev();
-  if (!more.ok() || !more.at_end()) return Damaged("document");
+  if (more.ok() && !more.at_end()) document.taken_in_epoch = more.Number();
+  if (!more.ok()) return Damaged("document");
+  if (more.at_end()) return document;
+  const std::string_view list = more.rest();
+  auto erasures = ParseDocument(list).ok() ? DecodeErasures({Type::kArray, list}) : std::nullopt;
+  if (!erasures) return Damaged("document");
+  document.erasures = *std::move(erasures);
   return document;
 }
 

@@ -117,7 +117,13 @@ struct HubDocument final {
   std::string stamps = {};  // FieldStamps, if it merges
   // The greatest erasure that arrived before a purge with a lower revision.
   Revision overtaken_purge = {};
+  // The epoch after a restore in which a filtered token has inserted it; 0: none has.
+  uint64_t taken_in_epoch = 0;
+  // Empty unless `heads.erased` is a filtered token's purge. Use ErasuresOf.
+  std::vector<Erasure> erasures = {};
 };
+// Those that no later one includes, in the order of their arrival. Only the first may lack filters.
+std::vector<Erasure> ErasuresOf(const HubDocument& document);
 std::string EncodeHubDocument(const HubDocument& document);
 absl::StatusOr<HubDocument> DecodeHubDocument(std::string_view row);
 

@@ -342,7 +342,7 @@ absl::StatusOr<HubReply> ReadPull(Fiber& fiber, const HubCall& call, const Claim
   // Stores delete by this time.
   outcome.answer.server_ms = call.now_ms - call.provisional_ms;
   if (!outcome.refusal.code.empty()) return Refuse(outcome.refusal);
-  filters.HideOthers(outcome.answer);
+  filters.HideOthers(*request, outcome.answer);
   // Last, because the filters need the documents.
   if (request->omits_own) OmitOwnDocuments(request->node, outcome.answer);
   return HubReply{200, Encode(outcome.answer)};

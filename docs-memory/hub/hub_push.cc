@@ -8,11 +8,13 @@
 #include "docs-memory/bson/error.h"
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/hub/document_purge.h"
+#include "docs-memory/hub/hub_epoch.h"
 #include "docs-memory/hub/hub_merge.h"
 #include "docs-memory/hub/mutants.h"
 #include "docs-memory/hub/tombstone_marks.h"
 #include "docs-memory/store/bookkeeping.h"
 #include "docs-memory/store/catalog.h"
+#include "docs-memory/store/erasure.h"
 #include "docs-memory/store/merge_request.h"
 #include "docs-memory/store/portable.h"
 #include "docs-memory/store/synced_purge.h"
@@ -52,37 +54,22 @@ absl::Status CheckBody(const PushChange& change) {
   return Error(ErrorCode::kBson, "doc", "", "is not in canonical form");
 }
 
-// A restore may have freed the id of another user's document, which a filtered token must not
-// erase from that user's stores. So its purge names the insertion with which its own document
-// began. None if that document may have had older versions.
-absl::StatusOr<Revision> MarkOfInsertion(Fiber& fiber, const machine::StoreView& view,
-                                         const std::string& key, const Edit& purge,
-                                         const Revision& erased) {
-  if (RepeatsErasure(purge)) return Revision();
-  Revision first = purge.head.rev;
-  std::vector<Revision> replaced{purge.base};
-  bool is_start_known = erased.none();
-  const std::string prefix = HubVersionPrefix(key);
-  const auto row = view.NewIterator(Column::kHistory);
-  for (row->Seek(fiber, prefix); row->Valid() && row->key().starts_with(prefix); row->Next(fiber)) {
-    ASSIGN_OR_RETURN(const HubVersion version, DecodeHubVersion(row->value()));
-    if (version.is_upload) return Revision();
-    first = std::min(first, version.head.rev);
-    replaced.push_back(version.base);
-    for (const Revision& rev : version.resolves) {
-      if (rev.node == kNodeOfInsertionMark && version.head.rev == erased) {
-        first = std::min(first, rev);
-        is_start_known = true;
-      } else if (rev.node != kPurgeMark.node) {
-        replaced.push_back(rev);
-      }
-    }
+// Stores drop the body of a change that gets E_DELETED, so a put that the last purge does not cover
+// gets another code.
+void ExplainLateness(const Head& head, const HubDocument& document, ChangeVerdict& verdict) {
+  if (verdict.code != kDeleted) {
+    verdict.detail =
+        "this version is older than those that the hub has forgotten, and may have been one of "
+        "them";
+  } else if (head.deleted || document.erasures.empty() ||
+             Covers(document.erasures.back(), FromPortable(head.document))) {
+    verdict.detail = "the document was deleted, and this is older than the newest purge";
+  } else {
+    verdict.code = kForgotten;
+    verdict.detail =
+        "a token whose filters do not cover this version has purged a document with its _id; write "
+        "it again to keep it";
   }
-  RETURN_IF_ERROR(row->status());
-  const Revision start{first.ms, first.counter, 0};
-  const auto is_older = [&](const Revision& rev) { return !rev.none() && rev < start; };
-  if (!is_start_known || std::ranges::any_of(replaced, is_older)) return Revision();
-  return Revision{first.ms, first.counter, kNodeOfInsertionMark};
 }
 
 // The winner, as it is now.
@@ -269,39 +256,60 @@ absl::StatusOr<bool> HubPush::MayBeForgottenPurge(Fiber& fiber, const Edit& edit
 
 bool HubPush::Purges(const Edit& edit) const { return allows_purges_ && IsPurge(edit); }
 
+// False if the token may only delete.
+absl::StatusOr<bool> HubPush::TryPurge(Fiber& fiber, const PushChange& change,
+                                       const std::string& key, HubDocument& document,
+                                       ChangeVerdict& verdict) {
+  const std::optional<TokenFilters> filters = filters_->ForPurge(change.merge);
+  if (!filters) {
+    RejectPurge("this token cannot repeat the purge of a token with other filters", key, document,
+                verdict);
+    return true;
+  }
+  ASSIGN_OR_RETURN(const bool may_purge, filters->AllowsPurge(fiber, store_, key, change.edit));
+  if (may_purge) RETURN_IF_ERROR(Purge(fiber, change, key, *filters, document, verdict));
+  return may_purge;
+}
+
 // It also takes versions that its author has not seen, because they may quote the others.
 absl::Status HubPush::Purge(Fiber& fiber, const PushChange& change, const std::string& key,
-                            HubDocument& document, ChangeVerdict& verdict) {
+                            const TokenFilters& filters, HubDocument& document,
+                            ChangeVerdict& verdict) {
   const Revision& rev = change.edit.head.rev;
+  ASSIGN_OR_RETURN(Erasure erasure, ErasureOfPurge(fiber, store_, key, rev, filters.texts()));
   bool is_done = document.heads.erased == rev;
-  ASSIGN_OR_RETURN(const bool has_copies, HasCopies(fiber, rev));
+  ASSIGN_OR_RETURN(bool may_be_repeated, HasCopies(fiber, rev));
   // A copy may repeat a purge after a later one, and must not erase what was written since.
-  if (has_copies && document.heads.erased > rev) {
+  if (may_be_repeated && document.heads.erased > rev) {
+    const bool is_included = std::ranges::any_of(ErasuresOf(document), [&](const Erasure& later) {
+      return later.rev >= rev && Includes(later, erasure);
+    });
     const auto oldest = store_.NewIterator(Column::kHistory);
     oldest->Seek(fiber, HubVersionPrefix(key));
     RETURN_IF_ERROR(oldest->status());
-    is_done = !oldest->Valid() || oldest->key() > HubVersionKey(key, rev);
+    is_done = is_included && (!oldest->Valid() || oldest->key() > HubVersionKey(key, rev));
+    // After another user's purge, stores still have what this one covers.
+    const bool is_unwritten =
+        document.heads.all.size() == 1 && document.heads.winner()->rev == document.heads.erased;
+    may_be_repeated = is_included || !is_unwritten;
   }
   if (is_done) {
     verdict.verdict = Verdict::kDuplicate;
+    verdict.detail.clear();
     verdict.sequence = document.heads.sequence;
     return absl::OkStatus();
   }
   ASSIGN_OR_RETURN(bool is_unsafe, WouldEraseLaterWrite(fiber, store_, key, change.edit));
-  if (has_copies && !is_unsafe) {
+  if (may_be_repeated && !is_unsafe) {
     ASSIGN_OR_RETURN(is_unsafe, MayBeForgottenPurge(fiber, change.edit, key, document));
   }
   ASSIGN_OR_RETURN(const bool is_early,
                    PrecedesDocument(fiber, store_, key, change.edit, document.heads));
   if (is_unsafe || is_early) {
-    verdict.verdict = Verdict::kRejected;
-    verdict.code = kForgotten;
-    verdict.detail = absl::StrCat(
-        is_unsafe ? "this purge may be a repetition, after a restore or by a copied store, and the "
-                    "document may have changed since. "
-                  : "the hub's document was inserted after this purge. ",
-        "The hub keeps it with its history: purge it again if it must go");
-    ResendDocument(store_, key, counts_, document);
+    RejectPurge(is_unsafe ? "this purge may be a repetition, after a restore or by a copied store, "
+                            "and the document may have changed since"
+                          : "the hub's document was inserted after this purge",
+                key, document, verdict);
     return absl::OkStatus();
   }
   purges_.push_back(
@@ -315,14 +323,32 @@ absl::Status HubPush::Purge(Fiber& fiber, const PushChange& change, const std::s
   if (document.heads.erased > rev)
     document.overtaken_purge = std::max(document.overtaken_purge, document.heads.erased);
   RETURN_IF_ERROR(NoteOvertakenPurges(fiber, store_, key, rev, document));
-  Edit erasure = change.edit;
-  const bool is_filtered = filters_->RefusalOf(PullRequest()).has_value();
-  if (is_filtered) {
-    ASSIGN_OR_RETURN(const Revision mark,
-                     MarkOfInsertion(fiber, store_, key, erasure, document.heads.erased));
-    if (!mark.none()) erasure.resolves.push_back(mark);
-  }
-  return changes_.Erase(fiber, scope_, key, std::move(erasure), counts_.last, document);
+  return changes_.Erase(fiber, scope_, key, change.edit, std::move(erasure), counts_.last,
+                        document);
+}
+
+void HubPush::RejectPurge(const char* why, const std::string& key, HubDocument& document,
+                          ChangeVerdict& verdict) {
+  verdict.verdict = Verdict::kRejected;
+  verdict.sequence = 0;
+  verdict.code = kForgotten;
+  verdict.detail =
+      absl::StrCat(why, ". The hub keeps it with its history: purge it again if it must go");
+  ResendDocument(store_, key, counts_, document);
+}
+
+// A restore may have freed the id of another user's document.
+absl::Status HubPush::NoteTakenId(Fiber& fiber, const PushChange& change, HubDocument& document) {
+  // Release 0.5.0 does not say what is an upload, but only an upload has the mark of an erasure.
+  const bool is_upload =
+      change.merge.Find("upload") ||
+      std::ranges::contains(change.edit.resolves, kPurgeMark.node, &Revision::node);
+  const bool is_insertion = !change.edit.head.deleted && !is_upload &&
+                            std::ranges::all_of(document.heads.all, &Head::deleted);
+  if (!merges_ || !filters_->is_limited() || !is_insertion) return absl::OkStatus();
+  ASSIGN_OR_RETURN(const bool is_restored, FollowsRestore(fiber, store_, epoch_));
+  if (is_restored) document.taken_in_epoch = epoch_;
+  return absl::OkStatus();
 }
 
 void HubPush::NoteUnapplied(const PushChange& change, const HubDocument& document) {
@@ -406,14 +432,20 @@ absl::StatusOr<bool> HubPush::HasCopies(Fiber& fiber, const Revision& rev) {
   return row.has_value();
 }
 
-// An author who has not heard of the erasure may only restore a version that the hub took since.
+// An author who has not heard of an erasure that covers the put may only restore a version that the
+// hub took since.
 absl::StatusOr<bool> HubPush::RestoresErasedVersion(Fiber& fiber, const PushChange& change,
                                                     const HubDocument& document) {
   const auto rev = RestoredOfRequest(change.merge);
-  const Revision& erased = document.heads.erased;
-  if (!merges_ || erased.none() || !rev || document.heads.Find(*rev) != nullptr) return false;
-  if (FindField(*change.merge.Find(kRestoresField), "erased") == Value(erased.ToText()).ref())
-    return false;
+  if (!merges_ || !rev || document.heads.Find(*rev) != nullptr) return false;
+  const auto heard = FindField(*change.merge.Find(kRestoresField), "erased");
+  const Head& head = change.edit.head;
+  bool is_erased = false;
+  for (const Erasure& erasure : ErasuresOf(document)) {
+    is_erased = is_erased || head.deleted || Covers(erasure, FromPortable(head.document));
+    if (heard == Value(erasure.rev.ToText()).ref()) is_erased = false;
+  }
+  if (!is_erased) return false;
   ASSIGN_OR_RETURN(const auto kept,
                    store_.Get(fiber, Column::kHistory, HubVersionKey(KeyOfDocument(change), *rev)));
   return !kept.has_value();
@@ -456,11 +488,13 @@ absl::StatusOr<std::string> HubPush::LatenessOf(Fiber& fiber, const PushChange& 
 absl::Status HubPush::Apply(Fiber& fiber, const PushChange& change, const std::string& key,
                             HubDocument& document, ChangeVerdict& verdict) {
   ASSIGN_OR_RETURN(const bool known, IsKnown(fiber, change, key, document, verdict));
-  if (known) return absl::OkStatus();
-  if (Purges(change.edit)) {
-    ASSIGN_OR_RETURN(const bool may_purge, filters_->AllowsPurge(fiber, store_, key, change.edit));
-    if (may_purge) return Purge(fiber, change, key, document, verdict);
+  // A store that was told only of a deletion may have uploaded the purge's tombstone first.
+  const bool may_finish = verdict.detail == kOnlyDeletedDetail && IsPurgeAfterRestore(change.edit);
+  if (known ? may_finish : Purges(change.edit)) {
+    ASSIGN_OR_RETURN(const bool is_judged, TryPurge(fiber, change, key, document, verdict));
+    if (is_judged) return absl::OkStatus();
   }
+  if (known) return absl::OkStatus();
   Edit edit = change.edit;
   if (filters_) {
     const bool is_current = FollowBookkeeping(document.heads, edit);
@@ -506,15 +540,13 @@ absl::Status HubPush::Apply(Fiber& fiber, const PushChange& change, const std::s
   }
   if (!verdict.code.empty()) {
     verdict.verdict = Verdict::kRejected;
-    verdict.detail = verdict.code == kDeleted
-                         ? "the document was deleted, and this is older than the newest purge"
-                         : "this version is older than those that the hub has forgotten, and may "
-                           "have been one of them";
+    ExplainLateness(edit.head, document, verdict);
     return absl::OkStatus();
   }
   verdict.verdict = Verdict::kApplied;
   if (Purges(change.edit)) verdict.detail = kOnlyDeletedDetail;
   verdict.sequence = ++counts_.last;
+  RETURN_IF_ERROR(NoteTakenId(fiber, change, document));
   const bool is_upload = merges_ && change.merge.Find("upload").has_value();
   RETURN_IF_ERROR(changes_.Apply(fiber, scope_, key, edit, counts_.last, document, is_upload));
   for (const Edit& next : merged)

@@ -88,8 +88,13 @@ class HubPush final {
   absl::Status NoteCopy(Fiber& fiber, const PushChange& change);
   absl::StatusOr<bool> MayBeForgottenPurge(Fiber& fiber, const Edit& edit, const std::string& key,
                                            const HubDocument& document);
+  absl::StatusOr<bool> TryPurge(Fiber& fiber, const PushChange& change, const std::string& key,
+                                HubDocument& document, ChangeVerdict& verdict);
   absl::Status Purge(Fiber& fiber, const PushChange& change, const std::string& key,
-                     HubDocument& document, ChangeVerdict& verdict);
+                     const TokenFilters& filters, HubDocument& document, ChangeVerdict& verdict);
+  void RejectPurge(const char* why, const std::string& key, HubDocument& document,
+                   ChangeVerdict& verdict);
+  absl::Status NoteTakenId(Fiber& fiber, const PushChange& change, HubDocument& document);
   void NoteUnapplied(const PushChange& change, const HubDocument& document);
   bool IsBookkeeping(const Edit& edit) const;
   std::string KeyOfDocument(const PushChange& change) const;

@@ -48,6 +48,19 @@ size_t BytesOf(const Heads& heads) {
   return bytes;
 }
 
+// `erasures`: of a HubDocument. Adds their size to `bytes`.
+void SplitErasures(std::vector<Erasure> erasures, PulledChange& change, int64_t& bytes) {
+  if (!erasures.empty()) change.heads.erased = Revision();
+  for (Erasure& erasure : erasures) {
+    for (const Document& filter : erasure.filters) bytes += std::ssize(filter.bytes());
+    if (erasure.filters.empty()) {
+      change.heads.erased = erasure.rev;
+    } else {
+      change.filtered_purges.push_back(std::move(erasure));
+    }
+  }
+}
+
 // Whether the page may be made; if so, the filter.
 absl::StatusOr<std::optional<Filter>> Check(const PullRequest& request, uint64_t epoch,
                                             const HubScope& scope, WireError* refusal) {
@@ -157,6 +170,7 @@ absl::StatusOr<PullOutcome> Pull(Fiber& fiber, const machine::StoreView& view, u
     if (request.wants_versions) {
       ASSIGN_OR_RETURN(change.known,
                        ReadKnownVersions(fiber, view, iterator->value(), document, counts, bytes));
+      change.known.is_taken = document.taken_in_epoch == epoch || !document.erasures.empty();
     }
     const Head* const winner = document.heads.winner();
     // (A tombstone is told to everybody: it has no fields to ask.)
@@ -166,6 +180,7 @@ absl::StatusOr<PullOutcome> Pull(Fiber& fiber, const machine::StoreView& view, u
     change.id = std::move(document.id);
     change.kind = fits ? PulledChange::Kind::kState : PulledChange::Kind::kRemove;
     change.heads = std::move(document.heads);
+    SplitErasures(std::move(document.erasures), change, bytes);
     // Planted bug M64: who lost is not worth telling.
     if (mutant::Enabled(mutant::kM64ConflictsNotPulled)) change.heads.all.resize(1);
     if (!fits) change.heads.all.clear();

@@ -1,12 +1,14 @@
 #include "docs-memory/hub/token_filters.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/hub/hub_keys.h"
+#include "docs-memory/store/erasure.h"
 #include "docs-memory/store/portable.h"
 #include "docs-memory/store/synced_purge.h"
 #include "framework/base/status_macros.h"
@@ -23,27 +25,98 @@ bool HasConditionsOf(const Document& filter, const Document& registered) {
   return true;
 }
 
+// Whether it is `wide` with further conditions. The upgrade joins filters with $and.
+bool Narrows(const Document& filter, const Document& wide) {
+  if (const auto parts = filter.Find("$and"); parts && parts->is(Type::kArray)) {
+    ElementReader reader(*parts);
+    for (Element part; reader.Next(&part);) {
+      if (part.value == wide.ref()) return true;
+    }
+  }
+  return HasConditionsOf(filter, wide);
+}
+
+// Whether they demand different values of one field, as the filters of two users do.
+bool DemandOtherValues(const Document& a, const Document& b) {
+  const auto is_plain = [](ValueRef value) {
+    return !value.is_container() && !value.is(Type::kRegex) && !value.is_null();
+  };
+  ElementReader reader(a.view());
+  for (Element condition; reader.Next(&condition);) {
+    const auto other = b.Find(condition.name);
+    if (other && is_plain(*other) && is_plain(condition.value) && !Equal(*other, condition.value))
+      return true;
+  }
+  return false;
+}
+
+// For a store of 0.5.0 that refills the hub and is not told of a purge. It gives up a version
+// without a word if the hub may have forgotten that version and knows a newer one.
+void PreventSilentLoss(PulledChange& change) {
+  change.known.forgotten = Revision();
+  if (std::ranges::all_of(change.heads.all, &Head::deleted)) {
+    // Without a newer version, its sync fails with E_SYNCED.
+    change.kind = PulledChange::Kind::kRemove;
+    change.heads.all.clear();
+    change.known.revs.clear();
+    return;
+  }
+  // It uploads the version, which becomes a conflict or a dead letter.
+  change.known.grave = Revision();
+  std::erase_if(change.known.revs, [](const Revision& rev) { return rev.node == kPurgeMark.node; });
+}
+
 }  // namespace
+
+bool MayMatchOtherValues(const Document& filter, std::string_view document) {
+  ElementReader reader(filter.view());
+  for (Element condition; reader.Next(&condition);) {
+    ValueRef value{Type::kDocument, document};
+    for (const auto step : std::views::split(condition.name, '.')) {
+      if (!value.is(Type::kDocument)) break;
+      value = FindField(value, std::string_view(step)).value_or(ValueRef());
+    }
+    if (value.is(Type::kArray)) return true;
+  }
+  return false;
+}
 
 absl::StatusOr<TokenFilters> TokenFilters::Load(Fiber& fiber, const machine::StoreView& view,
                                                 const Claims& claims, std::string_view scope) {
   TokenFilters loaded;
+  loaded.is_limited_ = !claims.filters.empty();
   loaded.ids_ = claims.filters;
   for (const uint64_t id : claims.filters) {
     ASSIGN_OR_RETURN(const auto row,
                      view.Get(fiber, machine::Column::kPrimary, FilterKey(scope, id)));
     if (!row) continue;
-    ASSIGN_OR_RETURN(loaded.texts_.emplace_back(), ParseDocument(*row));
-  }
-  for (const Document& text : loaded.texts_) {
-    auto filter = Filter::Parse(text.view(), FilterWords::kPortable);
-    if (filter.ok()) loaded.filters_.push_back(*std::move(filter));
+    ASSIGN_OR_RETURN(Document text, ParseDocument(*row));
+    loaded.Add(std::move(text));
   }
   return loaded;
 }
 
+void TokenFilters::Add(Document text) {
+  auto filter = Filter::Parse(text.view(), FilterWords::kPortable);
+  if (filter.ok()) filters_.push_back(*std::move(filter));
+  texts_.push_back(std::move(text));
+}
+
+std::optional<TokenFilters> TokenFilters::ForPurge(const Document& merge) const {
+  const auto named = merge.Find(kRepeatedFiltersField);
+  if (!named) return *this;
+  TokenFilters narrowed;
+  narrowed.is_limited_ = true;
+  for (Document& text : DecodeFilters(*named).value_or(std::vector<Document>())) {
+    const auto covers = [&](const Document& own) { return Narrows(text, own); };
+    if (!is_limited_ || std::ranges::any_of(texts_, covers)) narrowed.Add(std::move(text));
+  }
+  if (narrowed.texts_.empty()) return std::nullopt;
+  return narrowed;
+}
+
 std::optional<std::string> TokenFilters::RefusalOf(const PullRequest& request) const {
-  if (ids_.empty()) return std::nullopt;
+  if (!is_limited_) return std::nullopt;
   if (request.filter_id != 0 && std::ranges::count(ids_, request.filter_id) > 0)
     return std::nullopt;
   std::string why = "the token is not good for this filter";
@@ -70,9 +143,14 @@ std::optional<std::string> TokenFilters::RefusalOf(const Edit& edit, const Heads
 absl::StatusOr<bool> TokenFilters::AllowsPurge(Fiber& fiber, const machine::StoreView& view,
                                                std::string_view document_key,
                                                const Edit& purge) const {
-  if (ids_.empty()) return true;
+  if (!is_limited_) return true;
+  // An erasure without filters would cover everything.
+  if (texts_.empty()) return false;
   ASSIGN_OR_RETURN(const auto stored, view.Get(fiber, machine::Column::kPrimary, document_key));
   ASSIGN_OR_RETURN(const HubDocument document, stored ? DecodeHubDocument(*stored) : HubDocument());
+  std::vector<Erasure> erasures = ErasuresOf(document);
+  AddErasure({purge.head.rev, texts_}, erasures);
+  if (erasures.size() > kErasuresMax) return false;
   const std::string prefix = HubVersionPrefix(document_key);
   const auto row = view.NewIterator(machine::Column::kHistory);
   // Other stores' deletions do not show whose document it was. Nor does a purge that has only
@@ -89,19 +167,54 @@ absl::StatusOr<bool> TokenFilters::AllowsPurge(Fiber& fiber, const machine::Stor
     is_from_one_store &= StoreOf(version.head.rev.node) == StoreOf(purge.head.rev.node);
   }
   RETURN_IF_ERROR(row->status());
-  // A restored hub may have lost every version, so it trusts the decision of the lost one.
+  // A restored hub may have lost every version. A false claim of a repetition gains nothing,
+  // because stores erase only what the token's filters cover.
   return has_own_version || (has_deletion && is_from_one_store) || RepeatsErasure(purge);
 }
 
-void TokenFilters::HideOthers(PullAnswer& answer) const {
+void TokenFilters::HideOthers(const PullRequest& request, PullAnswer& answer) const {
   for (PulledChange& change : answer.changes) {
     std::erase_if(change.heads.all, [this](const Head& head) { return !Allows(head); });
     if (change.heads.all.empty()) change.kind = PulledChange::Kind::kRemove;
+    if (request.wants_filtered_purges) {
+      HideOthersPurges(change);
+    } else {
+      ReducePurgesToErasure(request, change);
+    }
   }
 }
 
+// A filter names its user, so it is sent only where it may match a version.
+void TokenFilters::HideOthersPurges(PulledChange& change) const {
+  const auto is_anothers = [this](const Document& filter) {
+    const auto differs = [&](const Document& own) { return DemandOtherValues(own, filter); };
+    return is_limited_ && std::ranges::all_of(texts_, differs);
+  };
+  for (Erasure& purge : std::exchange(change.filtered_purges, {})) {
+    if (!std::exchange(purge.is_shared, false)) std::erase_if(purge.filters, is_anothers);
+    if (!purge.filters.empty()) AddErasure(std::move(purge), change.filtered_purges);
+  }
+}
+
+// Such a client erases all versions or none. So it hears only of a purge that covers all that its
+// token reaches, and takes any other for a deletion.
+void TokenFilters::ReducePurgesToErasure(const PullRequest& request, PulledChange& change) const {
+  bool is_withheld = false;
+  for (const Erasure& purge : std::exchange(change.filtered_purges, {})) {
+    const auto is_covered = [&](const Document& own) {
+      return std::ranges::any_of(purge.filters, [&](const auto& one) { return Narrows(own, one); });
+    };
+    if (is_limited_ && std::ranges::all_of(texts_, is_covered)) {
+      change.heads.erased = purge.rev;
+    } else {
+      is_withheld = true;
+    }
+  }
+  if (is_withheld && request.wants_versions) PreventSilentLoss(change);
+}
+
 bool TokenFilters::Allows(const Head& head) const {
-  if (ids_.empty() || head.deleted) return true;
+  if (!is_limited_ || head.deleted) return true;
   const std::string document = FromPortable(head.document);
   return std::ranges::any_of(
       filters_, [&](const Filter& filter) { return filter.Matches(std::string_view(document)); });

@@ -1,6 +1,7 @@
 #include "docs-memory/store/applier.h"
 
 #include <algorithm>
+#include <iterator>
 #include <set>
 #include <utility>
 
@@ -9,6 +10,7 @@
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/index/keys.h"
 #include "docs-memory/store/bookkeeping.h"
+#include "docs-memory/store/erasure.h"
 #include "docs-memory/store/mutants.h"
 #include "docs-memory/store/retention.h"
 #include "docs-memory/store/synced_purge.h"
@@ -479,48 +481,59 @@ absl::Status Applier::PreparePurge(Fiber& fiber, const machine::StoreView& view,
     }
     change.writes.push_back({Column::kPrimary, DocumentKey(info->id, id), std::nullopt});
   }
-  return EraseVersions(fiber, view, info->id, id, change);
+  return EraseVersions(fiber, view, info->id, id, {Erasure()}, change);
 }
 
 // What is left of them: that there were so many changes, and when.
 absl::Status Applier::EraseVersions(Fiber& fiber, const machine::StoreView& view,
                                     uint32_t collection, const std::string& id,
-                                    Change& change) const {
+                                    const std::vector<Erasure>& erasures, Change& change) const {
   // A store that hears of the erasure of a document that it never had has nothing to rewrite.
   change.erases = change.erases || state_.history_from > 1;
   const std::string prefix = VersionPrefix(collection) + id;
   // The view does not show a version that this very change returns to the history.
+  const auto is_old_change = [&](const Change::Write& write) {
+    return write.column == Column::kHistory && write.key >= OplogKey(0) &&
+           write.key < OplogKey(state_.history_from);
+  };
+  bool has_uncovered = false;
+  for (const Change::Write& write : change.writes) {
+    if (!is_old_change(write) || !write.value) continue;
+    ASSIGN_OR_RETURN(const Mutation returned, DecodeOplogRow(*write.value));
+    has_uncovered = !Covers(erasures, returned.document);
+  }
   std::erase_if(change.writes, [&](const Change::Write& write) {
-    const bool is_old_version = write.key.starts_with(prefix) &&
+    const bool is_old_version = write.column == Column::kHistory && write.key.starts_with(prefix) &&
                                 write.key < VersionKey(collection, id, state_.history_from);
-    const bool is_old_change =
-        write.key >= OplogKey(0) && write.key < OplogKey(state_.history_from);
-    return write.column == Column::kHistory && (is_old_version || is_old_change);
+    return !has_uncovered && (is_old_version || is_old_change(write));
   });
   // The hub's report of this store's own purge spares what the store has written on top of it.
   std::set<Revision> new_life;
-  for (const Change::Write& write : change.writes) {
-    if (write.column == Column::kHistory && write.value && write.key == ErasedKey(collection, id))
-      new_life.insert(Revision::FromBytes(*write.value));
-  }
+  if (!erasures.back().rev.none()) new_life.insert(erasures.back().rev);
+  // Deletions and marks have no content. They stay if a version that they may delimit does.
+  std::vector<Change::Write> of_marks;
   const auto iterator = view.NewIterator(Column::kHistory);
   for (iterator->Seek(fiber, prefix); iterator->Valid(); iterator->Next(fiber)) {
     if (iterator->key().substr(0, prefix.size()) != prefix) break;
     change.erases = true;
     const std::string key = OplogKey(FromBigEndian(iterator->key().substr(prefix.size())));
-    change.writes.push_back({Column::kHistory, std::string(iterator->key()), std::nullopt});
     ASSIGN_OR_RETURN(const auto row, view.Get(fiber, Column::kHistory, key));
-    if (!row) continue;
-    ASSIGN_OR_RETURN(Mutation mutation, DecodeOplogRow(*row));
+    ASSIGN_OR_RETURN(Mutation mutation, row ? DecodeOplogRow(*row) : Mutation());
     if (new_life.contains(mutation.base)) {
       new_life.insert(mutation.rev);
-      change.writes.pop_back();
       continue;
     }
+    if (!Covers(erasures, mutation.document)) {
+      has_uncovered = true;
+      continue;
+    }
+    std::vector<Change::Write>& writes = mutation.document.empty() ? of_marks : change.writes;
+    writes.push_back({Column::kHistory, std::string(iterator->key()), std::nullopt});
     mutation.op = MutationOp::kPurge;
     mutation.document.clear();
-    change.writes.push_back({Column::kHistory, key, EncodeOplogRow(mutation)});
+    if (row) writes.push_back({Column::kHistory, key, EncodeOplogRow(mutation)});
   }
+  if (!has_uncovered) std::ranges::move(of_marks, std::back_inserter(change.writes));
   return iterator->status();
 }
 

@@ -107,7 +107,8 @@ class Applier final {
   absl::Status PreparePurge(Fiber& fiber, const machine::StoreView& view,
                             const std::optional<std::string>& old_row, Change& change) const;
   absl::Status EraseVersions(Fiber& fiber, const machine::StoreView& view, uint32_t collection,
-                             const std::string& id, Change& change) const;
+                             const std::string& id, const std::vector<Erasure>& erasures,
+                             Change& change) const;
   absl::Status PrepareTrimVersions(Fiber& fiber, const machine::StoreView& view,
                                    Change& change) const;
   absl::Status PrepareTrim(Fiber& fiber, const machine::StoreView& view, Change& change) const;
@@ -121,7 +122,8 @@ class Applier final {
   absl::Status PrepareEnqueue(Fiber& fiber, const machine::StoreView& view, Change& change) const;
   absl::Status PreparePull(Fiber& fiber, const machine::StoreView& view, Change& change) const;
   absl::Status CarryOutErasure(Fiber& fiber, const machine::StoreView& view, uint32_t collection,
-                               const std::string& id, const Revision& erased, Change& change) const;
+                               const std::string& id, const std::vector<Erasure>& erasures,
+                               Change& change) const;
   absl::Status PrepareReject(Fiber& fiber, const machine::StoreView& view, Change& change) const;
   absl::Status PrepareRestamp(Fiber& fiber, const machine::StoreView& view, Change& change) const;
   absl::Status PrepareRejoin(Fiber& fiber, const machine::StoreView& view, Change& change) const;

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_replace.h"
 #include "docs-memory/bson/compare.h"
+#include "docs-memory/store/erasure.h"
 #include "docs-memory/store/sync_reader.h"
 #include "framework/base/status_macros.h"
 
@@ -67,9 +68,8 @@ absl::StatusOr<DocumentPast> ReadDocumentPast(Fiber& fiber, const ReadState& sta
     ASSIGN_OR_RETURN(auto change, ReadQueuedChange(fiber, state, number));
     if (change) past.queued.push_back({number, *std::move(change)});
   }
-  ASSIGN_OR_RETURN(const auto erased,
-                   state.view->Get(fiber, Column::kHistory, ErasedKey(info.id, KeyOf(id))));
-  if (erased && erased->size() == kRevisionBytes) past.erased = Revision::FromBytes(*erased);
+  ASSIGN_OR_RETURN(past.erasures, ReadErasures(fiber, *state.view, info.id, KeyOf(id)));
+  if (!past.erasures.empty()) past.erased = past.erasures.back().rev;
   return past;
 }
 

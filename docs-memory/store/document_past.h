@@ -16,7 +16,8 @@ namespace lockstep::docs {
 struct DocumentPast final {
   Heads confirmed;  // what a hub last said, without the queue
   std::vector<QueuedChange> queued;
-  Revision erased;  // the last erasure that the store has carried out
+  std::vector<Erasure> erasures;  // that the store has carried out, in that order
+  Revision erased;                // of the last of them
 };
 absl::StatusOr<DocumentPast> ReadDocumentPast(Fiber& fiber, const ReadState& state,
                                               const CollectionInfo& info, ValueRef id);

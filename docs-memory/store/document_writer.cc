@@ -7,6 +7,7 @@
 #include "docs-memory/bson/error.h"
 #include "docs-memory/store/bookkeeping.h"
 #include "docs-memory/store/catalog_writer.h"
+#include "docs-memory/store/erasure.h"
 #include "docs-memory/store/mutants.h"
 #include "docs-memory/store/pick.h"
 #include "docs-memory/store/retention.h"
@@ -249,10 +250,8 @@ absl::Status DocumentWriter::Purge(Fiber& fiber, const Operation& operation, Wri
   // The tombstone of a purge, queued or done, does not show that there ever was a document.
   ASSIGN_OR_RETURN(const Revision queued,
                    ReadLastQueuedPurge(fiber, work_.rows(), info->id, KeyOf(*id)));
-  ASSIGN_OR_RETURN(const auto erased,
-                   work_.rows().Get(fiber, Column::kHistory, ErasedKey(info->id, KeyOf(*id))));
-  std::string rev;
-  record.meta.rev.AppendTo(rev);
+  ASSIGN_OR_RETURN(const Erasure erased,
+                   ReadLastErasure(fiber, work_.rows(), info->id, KeyOf(*id)));
   Mutation purge;
   purge.op = MutationOp::kPurge;
   purge.collection = info->id;
@@ -265,7 +264,7 @@ absl::Status DocumentWriter::Purge(Fiber& fiber, const Operation& operation, Wri
     RETURN_IF_ERROR(work_.Apply(fiber, std::move(remove)));
   }
   RETURN_IF_ERROR(work_.Apply(fiber, std::move(purge), result));
-  if (row && record.meta.rev != queued && erased != rev) ++result.deleted;
+  if (row && record.meta.rev != queued && record.meta.rev != erased.rev) ++result.deleted;
   return absl::OkStatus();
 }
 

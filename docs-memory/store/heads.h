@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "docs-memory/bson/value.h"
 #include "docs-memory/store/revision.h"
 
 namespace lockstep::docs {
@@ -29,6 +30,17 @@ struct Edit final {
   Revision base;                   // the version that it replaces; none: no version
   std::vector<Revision> resolves;  // conflicts that it has taken in
   bool erases = false;             // the hub's: nobody keeps what the document was before
+};
+
+// A purge, or an administrator's erasure, of one document.
+struct Erasure final {
+  Revision rev;
+  // Of the token that purged: only versions that match one of them are erased. Empty: all are.
+  std::vector<Document> filters = {};
+  // At the hub: an erased version may also have matched another user's filter.
+  bool is_shared = false;
+
+  bool operator==(const Erasure&) const = default;
 };
 
 // Invariants: sorted by falling revision, without duplicates; at most kHeadsMax.

@@ -10,6 +10,7 @@
 #include "docs-memory/store/applier.h"
 #include "docs-memory/store/bookkeeping.h"
 #include "docs-memory/store/document_past.h"
+#include "docs-memory/store/erasure.h"
 #include "docs-memory/store/merge_request.h"
 #include "docs-memory/store/mutants.h"
 #include "docs-memory/store/synced_purge.h"
@@ -24,7 +25,7 @@ using machine::Column;
 
 // Documents that one kSyncEnqueue takes in.
 constexpr limits::Tunable<size_t> kEnqueueChunk{"sync.enqueue_chunk", 500, 1, 4};
-// A live sync reads its whole queue after each refusal for a limit.
+// After a refusal for a limit, a sync may read its whole queue.
 constexpr size_t kChangesPerYield = 1000;
 
 absl::StatusOr<std::optional<Mutation>> QueuedAt(Fiber& fiber, const machine::StoreView& view,
@@ -60,9 +61,8 @@ absl::Status PutQueuedAs(Fiber& fiber, const machine::StoreView& view, uint64_t 
 absl::StatusOr<Document> WithKnownErasure(Fiber& fiber, const machine::StoreView& view,
                                           const Mutation& mutation, const Document& request) {
   const std::string id = KeyOf(mutation.id);
-  ASSIGN_OR_RETURN(const auto erased,
-                   view.Get(fiber, Column::kHistory, ErasedKey(mutation.collection, id)));
-  if (!erased || erased->size() != kRevisionBytes) return request;
+  ASSIGN_OR_RETURN(const Erasure erased, ReadLastErasure(fiber, view, mutation.collection, id));
+  if (erased.rev.none()) return request;
   const std::string prefix = QueuedOfPrefix(mutation.collection, id);
   const auto queue = view.NewIterator(Column::kHistory);
   for (queue->Seek(fiber, prefix); queue->Valid() && queue->key().starts_with(prefix);
@@ -72,7 +72,7 @@ absl::StatusOr<Document> WithKnownErasure(Fiber& fiber, const machine::StoreView
   RETURN_IF_ERROR(queue->status());
   DocumentBuilder extended;
   extended.AddAll(request);
-  extended.Add("erased", Revision::FromBytes(*erased).ToText());
+  extended.Add("erased", erased.rev.ToText());
   return extended.Build();
 }
 
@@ -87,12 +87,11 @@ absl::StatusOr<Document> DescribeRestore(Fiber& fiber, const machine::StoreView&
     if (chosen != heads.all.end()) rev = chosen->rev;
   }
   if (rev.none()) return Document();
-  ASSIGN_OR_RETURN(const auto erased,
-                   view.Get(fiber, Column::kHistory, ErasedKey(put.collection, KeyOf(put.id))));
+  ASSIGN_OR_RETURN(const Erasure erased,
+                   ReadLastErasure(fiber, view, put.collection, KeyOf(put.id)));
   DocumentBuilder restores;
   restores.Add("rev", rev.ToText());
-  if (erased && erased->size() == kRevisionBytes)
-    restores.Add("erased", Revision::FromBytes(*erased).ToText());
+  if (!erased.rev.none()) restores.Add("erased", erased.rev.ToText());
   return Document{{kRestoresField, restores.Build()}};
 }
 
@@ -141,12 +140,15 @@ Mutation VersionOf(const CollectionInfo& info, const Record& record) {
   return put;
 }
 
-// All that wait, in order.
-absl::StatusOr<std::vector<QueuedChange>> AllQueued(Fiber& fiber, const machine::StoreView& view) {
+// All that wait with a number in that range, in order.
+absl::StatusOr<std::vector<QueuedChange>> AllQueued(Fiber& fiber, const machine::StoreView& view,
+                                                    uint64_t first = 0,
+                                                    uint64_t last = UINT64_MAX) {
   std::vector<QueuedChange> all;
+  const std::string last_key = QueueKey(last);
   const auto iterator = view.NewIterator(Column::kHistory);
-  for (iterator->Seek(fiber, kQueuePrefix); iterator->Valid(); iterator->Next(fiber)) {
-    if (iterator->key().substr(0, kQueuePrefix.size()) != kQueuePrefix) break;
+  for (iterator->Seek(fiber, QueueKey(first)); iterator->Valid() && iterator->key() <= last_key;
+       iterator->Next(fiber)) {
     QueuedChange& change = all.emplace_back();
     change.number = FromBigEndian(iterator->key().substr(kQueuePrefix.size()));
     ASSIGN_OR_RETURN(change.mutation, DecodeMutation(iterator->value()));
@@ -192,10 +194,7 @@ absl::Status PutPurgesFirst(Fiber& fiber, const machine::StoreView& view, uint64
                             Change& change) {
   ASSIGN_OR_RETURN(const std::set<uint64_t> purges, FindWaitingPurges(fiber, view, from));
   if (purges.empty()) return absl::OkStatus();
-  ASSIGN_OR_RETURN(std::vector<QueuedChange> moved, AllQueued(fiber, view));
-  std::erase_if(moved, [&](const QueuedChange& one) {
-    return one.number < from || one.number > *purges.rbegin();
-  });
+  ASSIGN_OR_RETURN(std::vector<QueuedChange> moved, AllQueued(fiber, view, from, *purges.rbegin()));
   std::vector<uint64_t> numbers;
   for (const QueuedChange& one : moved) {
     numbers.push_back(one.number);
@@ -208,6 +207,13 @@ absl::Status PutPurgesFirst(Fiber& fiber, const machine::StoreView& view, uint64
   return absl::OkStatus();
 }
 
+// A repeated purge must erase no more than it first did, whichever token this store has.
+Document DescribeUpload(const Mutation& version, const std::vector<Erasure>& erasures) {
+  const auto purge = std::ranges::find(erasures, version.rev, &Erasure::rev);
+  if (purge == erasures.end() || purge->filters.empty()) return {{"upload", true}};
+  return {{"upload", true}, {kRepeatedFiltersField, EncodeFilters(purge->filters)}};
+}
+
 // The document's queued changes may replace the lost versions, so they move after them. The syncer
 // tells the hub to skip the numbers that they leave.
 absl::Status PrepareRequeue(Fiber& fiber, const machine::StoreView& view, SyncState sync,
@@ -216,9 +222,9 @@ absl::Status PrepareRequeue(Fiber& fiber, const machine::StoreView& view, SyncSt
   const std::string id = KeyOf(change.mutation.id);
   ASSIGN_OR_RETURN(const std::vector<Mutation> versions, DecodeBatch(change.mutation.document));
   sync.queued += versions.size();
-  const Document upload{{"upload", true}};
+  ASSIGN_OR_RETURN(const auto erasures, ReadErasures(fiber, view, collection, id));
   for (const Mutation& version : versions)
-    PutQueued(sync.next_number++, version, change, upload.bytes());
+    PutQueued(sync.next_number++, version, change, DescribeUpload(version, erasures).bytes());
   const std::string prefix = QueuedOfPrefix(collection, id);
   const auto queue = view.NewIterator(Column::kHistory);
   for (queue->Seek(fiber, prefix); queue->Valid() && queue->key().starts_with(prefix);
@@ -271,12 +277,14 @@ void DropBody(RejectedChange& rejected) {
 }
 
 absl::Status DropBodiesOfDeadLetters(Fiber& fiber, const machine::StoreView& view,
-                                     uint32_t collection, const std::string& id, Change& change) {
+                                     uint32_t collection, const std::string& id,
+                                     const std::vector<Erasure>& erasures, Change& change) {
   const auto row = view.NewIterator(Column::kHistory);
   for (row->Seek(fiber, kRejectedPrefix); row->Valid() && row->key().starts_with(kRejectedPrefix);
        row->Next(fiber)) {
     ASSIGN_OR_RETURN(RejectedChange rejected, DecodeRejected(row->value()));
     if (rejected.mutation.collection != collection || KeyOf(rejected.mutation.id) != id) continue;
+    if (!Covers(erasures, rejected.mutation.document)) continue;
     DropBody(rejected);
     rejected.why.detail = "the document was erased";
     change.writes.push_back({Column::kHistory, std::string(row->key()), EncodeRejected(rejected)});
@@ -296,19 +304,28 @@ void EraseQueued(uint64_t number, Mutation& queued, Change& change, std::string 
   PutQueued(number, queued, change, std::move(note));
 }
 
+// The erasures of a kPull that the store has yet to carry out. The mutation resolves the filtered
+// ones, which are in their row by now.
+absl::StatusOr<std::vector<Erasure>> ReadNewErasures(Fiber& fiber, const machine::StoreView& view,
+                                                     const Mutation& pull, Revision unfiltered) {
+  if (unfiltered.none() && pull.resolves.empty()) return std::vector<Erasure>();
+  ASSIGN_OR_RETURN(auto erasures, ReadErasures(fiber, view, pull.collection, KeyOf(pull.id)));
+  if (std::ranges::contains(erasures, Erasure{unfiltered})) unfiltered = Revision();
+  std::erase_if(erasures, [&](const Erasure& erasure) {
+    return erasure.filters.empty() || !std::ranges::contains(pull.resolves, erasure.rev);
+  });
+  return JoinErasures(unfiltered, std::move(erasures));
+}
+
 // The pulled heads may bring an erasure for which the hub will reject queued changes of the
 // document. A store that cannot push never hears that verdict, and would keep showing the text.
 // Returns the number of the last such change, or 0.
 absl::StatusOr<uint64_t> LastErasedChange(Fiber& fiber, const machine::StoreView& view,
                                           const Mutation& pull, const Heads& pulled,
+                                          const std::vector<Erasure>& erasures,
                                           bool is_hub_restored) {
-  if (pulled.erased.none()) return 0;
+  if (erasures.empty()) return 0;
   const std::string id = KeyOf(pull.id);
-  ASSIGN_OR_RETURN(const auto known,
-                   view.Get(fiber, Column::kHistory, ErasedKey(pull.collection, id)));
-  std::string erased;
-  pulled.erased.AppendTo(erased);
-  if (known == erased) return 0;
   uint64_t last = 0;
   const std::string prefix = QueuedOfPrefix(pull.collection, id);
   const auto queue = view.NewIterator(Column::kHistory);
@@ -322,10 +339,14 @@ absl::StatusOr<uint64_t> LastErasedChange(Fiber& fiber, const machine::StoreView
     const auto says = [&](std::string_view field) {
       return !queue->value().empty() && FindField(queue->value(), field).has_value();
     };
+    Revision erased;
+    for (const Erasure& erasure : erasures) {
+      if (Covers(erasure, edit.head.document)) erased = erasure.rev;
+    }
     const bool is_new = (edit.base.none() || says(kInsertsField)) && !says(kRestoresField);
-    if (is_new && edit.head.rev > pulled.erased) return last;
+    if (erased.none() || (is_new && edit.head.rev > erased)) return last;
     // A restored hub may have repeated a purge that is older than the edited version.
-    const bool may_be_later = is_hub_restored && last == 0 && edit.base > pulled.erased;
+    const bool may_be_later = is_hub_restored && last == 0 && edit.base > erased;
     if (may_be_later || says("upload") || IsPurge(edit) || pulled.Find(edit.head.rev) != nullptr ||
         pulled.Find(edit.base) != nullptr)
       return 0;
@@ -350,6 +371,19 @@ absl::StatusOr<Revision> ReadLastQueuedPurge(Fiber& fiber, const machine::StoreV
   }
   RETURN_IF_ERROR(queue->status());
   return last;
+}
+
+absl::StatusOr<bool> HasQueuedPurge(Fiber& fiber, const machine::StoreView& view, uint64_t from) {
+  size_t met = 0;
+  const auto queue = view.NewIterator(Column::kHistory);
+  for (queue->Seek(fiber, QueueKey(from)); queue->Valid() && queue->key().starts_with(kQueuePrefix);
+       queue->Next(fiber)) {
+    if (++met % kChangesPerYield == 0) fiber.Yield();
+    ASSIGN_OR_RETURN(Mutation queued, DecodeMutation(queue->value()));
+    if (IsPurge(EditOf(std::move(queued)))) return true;
+  }
+  RETURN_IF_ERROR(queue->status());
+  return false;
 }
 
 absl::StatusOr<std::set<uint64_t>> FindWaitingPurges(Fiber& fiber, const machine::StoreView& view,
@@ -392,7 +426,7 @@ absl::Status PurgeSyncRows(Fiber& fiber, const machine::StoreView& view, Change&
   std::string row;
   EncodeHeads(base, row);
   change.writes.push_back({Column::kHistory, BaseKey(collection, id), std::move(row)});
-  return DropBodiesOfDeadLetters(fiber, view, collection, id, change);
+  return DropBodiesOfDeadLetters(fiber, view, collection, id, {Erasure()}, change);
 }
 
 absl::Status Applier::PrepareSync(Fiber& fiber, const machine::StoreView& view,
@@ -442,6 +476,11 @@ absl::Status Applier::PrepareProgress(Fiber& fiber, const machine::StoreView& vi
   if (const auto catalog = FindField(document, "catalog")) {
     change.writes.push_back(
         {Column::kHistory, std::string(kSharedCatalogKey), std::string(catalog->bytes)});
+  }
+  if (const auto purges = FindField(document, kFilteredPurgesField)) {
+    change.writes.push_back(
+        {Column::kHistory, FilteredPurgesKey(change.mutation.collection, KeyOf(change.mutation.id)),
+         std::string(purges->bytes)});
   }
   if (const auto from = FindField(document, kPurgesFirstField))
     return PutPurgesFirst(fiber, view, static_cast<uint64_t>(from->int64()), change);
@@ -549,38 +588,41 @@ absl::Status Applier::PreparePull(Fiber& fiber, const machine::StoreView& view,
   change.sync = state_.sync;
   for (const Head& head : pulled.heads.all)
     change.sync->seen = std::max(change.sync->seen, head.rev);
-  ASSIGN_OR_RETURN(
-      const uint64_t last_erased,
-      LastErasedChange(fiber, view, change.mutation, pulled.heads, state_.sync.lineage.is_broken));
+  ASSIGN_OR_RETURN(const std::vector<Erasure> erasures,
+                   ReadNewErasures(fiber, view, change.mutation, pulled.heads.erased));
+  ASSIGN_OR_RETURN(const uint64_t last_erased,
+                   LastErasedChange(fiber, view, change.mutation, pulled.heads, erasures,
+                                    state_.sync.lineage.is_broken));
   RETURN_IF_ERROR(Rebase(fiber, view, *info, change.mutation.id, pulled.heads, pulled.dropped,
                          change, last_erased));
-  if (pulled.heads.erased.none()) return absl::OkStatus();
   change.erases = change.erases || last_erased != 0;
+  const std::string id = KeyOf(change.mutation.id);
   // Queued bookkeeping has the content too, and may be dropped after the erasure was carried out.
   const Head* const winner = pulled.heads.winner();
-  if (!pulled.dropped.empty() && winner != nullptr && winner->rev == pulled.heads.erased)
-    change.erases = true;
-  return CarryOutErasure(fiber, view, info->id, KeyOf(change.mutation.id), pulled.heads.erased,
-                         change);
+  if (!pulled.dropped.empty() && winner != nullptr && winner->deleted) {
+    ASSIGN_OR_RETURN(const Erasure last, ReadLastErasure(fiber, view, info->id, id));
+    change.erases = change.erases || winner->rev == pulled.heads.erased || winner->rev == last.rev;
+  }
+  if (erasures.empty()) return absl::OkStatus();
+  return CarryOutErasure(fiber, view, info->id, id, erasures, change);
 }
 
 // Once: what comes later is another life of the document. (The hub tells of the erasure for as long
 // as there is one: who was away then may hear of it now.)
 absl::Status Applier::CarryOutErasure(Fiber& fiber, const machine::StoreView& view,
                                       uint32_t collection, const std::string& id,
-                                      const Revision& erased, Change& change) const {
-  std::string key = ErasedKey(collection, id);
-  std::string row;
-  erased.AppendTo(row);
-  ASSIGN_OR_RETURN(const auto known, view.Get(fiber, Column::kHistory, key));
-  if (known == row) return absl::OkStatus();
-  change.writes.push_back({Column::kHistory, std::move(key), std::move(row)});
+                                      const std::vector<Erasure>& erasures, Change& change) const {
+  if (erasures[0].filters.empty()) {
+    std::string row;
+    erasures[0].rev.AppendTo(row);
+    change.writes.push_back({Column::kHistory, ErasedKey(collection, id), std::move(row)});
+  }
   // A write that raced with an earlier erasure has left a document without versions.
   change.erases = change.erases || std::ranges::any_of(change.writes, [](const auto& write) {
                     return write.column == Column::kPrimary && !write.value;
                   });
-  RETURN_IF_ERROR(DropBodiesOfDeadLetters(fiber, view, collection, id, change));
-  return EraseVersions(fiber, view, collection, id, change);
+  RETURN_IF_ERROR(DropBodiesOfDeadLetters(fiber, view, collection, id, erasures, change));
+  return EraseVersions(fiber, view, collection, id, erasures, change);
 }
 
 absl::Status Applier::Rebase(Fiber& fiber, const machine::StoreView& view,
@@ -696,14 +738,15 @@ absl::Status Applier::PrepareReject(Fiber& fiber, const machine::StoreView& view
   if (!queued) return absl::OkStatus();
   rejected.mutation = *queued;
   const std::string id = KeyOf(queued->id);
-  ASSIGN_OR_RETURN(const auto erased,
-                   view.Get(fiber, Column::kHistory, ErasedKey(queued->collection, id)));
+  ASSIGN_OR_RETURN(const Erasure erased, ReadLastErasure(fiber, view, queued->collection, id));
+  const bool quotes_erased = !erased.rev.none() && rejected.why.code == "E_DELETED" &&
+                             queued->op == MutationOp::kPut && Covers(erased, queued->document);
   ASSIGN_OR_RETURN(
       const auto note,
       view.Get(fiber, Column::kHistory, QueuedOfKey(queued->collection, id, rejected.why.number)));
   const bool was_edit = note == NoteOfErasedChange(/*was_edit=*/true);
   if (was_edit) rejected.mutation.op = MutationOp::kPut;
-  if (was_edit || (erased && rejected.why.code == "E_DELETED")) DropBody(rejected);
+  if (was_edit || quotes_erased) DropBody(rejected);
   // Nobody misses a change that this store has purged since.
   ASSIGN_OR_RETURN(const Revision purge, ReadLastQueuedPurge(fiber, view, queued->collection, id));
   const bool is_purged = rejected.why.code == "E_DELETED" && !was_edit && purge > queued->rev;
@@ -720,11 +763,11 @@ absl::Status Applier::PrepareReject(Fiber& fiber, const machine::StoreView& view
   ASSIGN_OR_RETURN(const Heads base, DecodeHeads(*base_row));
   RETURN_IF_ERROR(Rebase(fiber, view, *info, queued->id, base, {rejected.why.number}, change));
   // It may have been made of what was erased.
-  change.erases = erased.has_value();
-  // The history may by now be that of a new document with this id.
-  if (!erased || is_purged || rejected.why.code != "E_DELETED" || IsErasedChange(note.value_or("")))
-    return absl::OkStatus();
-  return EraseVersions(fiber, view, info->id, id, change);
+  change.erases = !erased.rev.none();
+  // For other changes, the history may by now be that of a new document with this id.
+  if (!quotes_erased || is_purged) return absl::OkStatus();
+  return EraseVersions(fiber, view, info->id, id, {Erasure{.rev = {}, .filters = erased.filters}},
+                       change);
 }
 
 // Nobody has seen these revisions: they were ahead of the hub's clock, and refused for that.

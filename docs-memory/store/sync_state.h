@@ -91,6 +91,7 @@ struct PulledDocument final {
   // a revision gets a new one, greater than `reissue_after`.
   std::vector<Edit> lost = {};
   Revision reissue_after = {};
+  std::vector<Erasure> filtered_purges = {};  // as in a PulledChange
 };
 // Of a kPull mutation: the kind, the heads and what is dropped.
 std::string EncodePulled(const PulledDocument& pulled);
@@ -142,7 +143,7 @@ std::string QueueKey(uint64_t number);
 std::string QueuedOfKey(uint32_t collection, std::string_view id, uint64_t number);
 std::string QueuedOfPrefix(uint32_t collection, std::string_view id);
 std::string RejectedKey(uint64_t ordinal);
-// The last erasure of a document that this store has carried out.
+// The last erasure without filters that this store has carried out for a document.
 std::string ErasedKey(uint32_t collection, std::string_view id);
 inline constexpr std::string_view kBasePrefix = "sb";
 inline constexpr std::string_view kQueuePrefix = "sq";

@@ -9,6 +9,7 @@
 #include "docs-memory/bson/document_builder.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/store/catalog_writer.h"
+#include "docs-memory/store/erasure.h"
 #include "docs-memory/store/mutants.h"
 #include "docs-memory/store/portable.h"
 #include "docs-memory/store/scope_change.h"
@@ -100,19 +101,53 @@ absl::StatusOr<std::vector<PulledDocument>> ReadAdded(Fiber& fiber, UnitOfWork& 
   return added;
 }
 
+// Logs a change that older programs skip: `mutation` becomes a progress with one more field.
+Mutation AsProgress(const SyncState& sync, std::string_view field, const Value& value,
+                    Mutation mutation = {}) {
+  DocumentBuilder described;
+  described.AddAll(
+      Describe(SyncProgress{sync.epoch, sync.checkpoint, sync.reconciling, sync.clock_offset_ms}));
+  described.Add(field, value);
+  mutation.op = MutationOp::kSyncProgress;
+  mutation.document = described.Build().bytes();
+  return mutation;
+}
+
+// Writes the row of FilteredPurgesKey, and makes `pull` resolve those purges that are new. Release
+// 0.5.0 sees neither, so it cannot take one for an erasure of all versions.
+absl::Status NoteFilteredPurges(Fiber& fiber, UnitOfWork& work, const PulledDocument& pulled,
+                                Mutation& pull) {
+  const Revision& unfiltered = pulled.heads.erased;
+  if (unfiltered.none() && pulled.filtered_purges.empty()) return absl::OkStatus();
+  ASSIGN_OR_RETURN(const std::vector<Erasure> known,
+                   ReadErasures(fiber, work.rows(), pull.collection, KeyOf(pull.id)));
+  std::vector<Erasure> next = known;
+  if (!unfiltered.none() && !std::ranges::contains(known, Erasure{unfiltered})) next.clear();
+  for (const Erasure& purge : pulled.filtered_purges) {
+    const auto is_same = [&](const Erasure& one) {
+      return one.rev == purge.rev && Includes(one, purge);
+    };
+    if (std::ranges::any_of(next, is_same)) continue;
+    AddErasure(purge, next);
+    pull.resolves.push_back(purge.rev);
+  }
+  const auto is_unfiltered = [](const Erasure& erasure) { return erasure.filters.empty(); };
+  const bool drops_purges = next.empty() && !std::ranges::all_of(known, is_unfiltered);
+  if (pull.resolves.empty() && !drops_purges) return absl::OkStatus();
+  std::erase_if(next, is_unfiltered);
+  Mutation named;
+  named.collection = pull.collection;
+  named.id = pull.id;
+  return work.Apply(fiber, AsProgress(work.state().sync, kFilteredPurgesField, EncodeErasures(next),
+                                      std::move(named)));
+}
+
 }  // namespace
 
 absl::Status ReorderForPurges(Fiber& fiber, UnitOfWork& work, int64_t from, WriteResult& result) {
   const SyncState& sync = work.state().sync;
   if (sync.queued == 0) return absl::OkStatus();
-  DocumentBuilder described;
-  described.AddAll(
-      Describe(SyncProgress{sync.epoch, sync.checkpoint, sync.reconciling, sync.clock_offset_ms}));
-  described.Add(kPurgesFirstField, Value(from));
-  Mutation progress;
-  progress.op = MutationOp::kSyncProgress;
-  progress.document = described.Build().bytes();
-  return work.Apply(fiber, std::move(progress), result);
+  return work.Apply(fiber, AsProgress(sync, kPurgesFirstField, Value(from)), result);
 }
 
 absl::Status SyncWriter::CheckIsSynced() const {
@@ -197,7 +232,9 @@ absl::Status SyncWriter::Take(Fiber& fiber, const SyncInput& input, WriteResult&
 
 absl::Status SyncWriter::Pull(Fiber& fiber, const PulledDocument& pulled, WriteResult& result) {
   const Head* const winner = pulled.heads.winner();
-  const bool is_purged = winner != nullptr && winner->rev == pulled.heads.erased;
+  const bool is_purged = winner != nullptr && (winner->rev == pulled.heads.erased ||
+                                               std::ranges::contains(pulled.filtered_purges,
+                                                                     winner->rev, &Erasure::rev));
   ASSIGN_OR_RETURN(const CollectionInfo* const info,
                    is_purged ? CollectionForPurge(fiber, work_, pulled.collection)
                              : CollectionFor(fiber, work_, pulled.collection));
@@ -212,6 +249,7 @@ absl::Status SyncWriter::Pull(Fiber& fiber, const PulledDocument& pulled, WriteR
   pull.collection = info->id;
   pull.id = pulled.id;
   pull.document = EncodePulled(pulled);
+  RETURN_IF_ERROR(NoteFilteredPurges(fiber, work_, pulled, pull));
   return work_.Apply(fiber, std::move(pull), result);
 }
 

@@ -20,8 +20,6 @@ inline constexpr Revision kPurgeMark{1, 0, UINT64_MAX};
 // Of a purge that was queued when its store heard of a restore, so the lost hub may have applied
 // it.
 inline constexpr Revision kRepeatMark{2, 0, UINT64_MAX};
-// Of an insertion mark, which says when the document of a filtered token's purge began.
-inline constexpr uint64_t kNodeOfInsertionMark = kPurgeMark.node - 1;
 // The detail of the hub's verdict, if it has done more than delete.
 inline constexpr std::string_view kPurgedDetail = "purged";
 // The detail if it has only deleted, because the token's filters allow no more.
@@ -66,6 +64,8 @@ inline bool IsErasedChange(std::string_view note) {
 absl::StatusOr<Revision> ReadLastQueuedPurge(Fiber& fiber, const machine::StoreView& view,
                                              uint32_t collection, const std::string& id);
 
+// Whether a purge has this or a greater number in the queue. Suspends.
+absl::StatusOr<bool> HasQueuedPurge(Fiber& fiber, const machine::StoreView& view, uint64_t from);
 // The numbers of the queued purges from `from` on, and of their documents' earlier changes. None
 // if no other change is before any of them. Suspends.
 absl::StatusOr<std::set<uint64_t>> FindWaitingPurges(Fiber& fiber, const machine::StoreView& view,

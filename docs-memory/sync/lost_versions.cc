@@ -7,6 +7,7 @@
 #include "absl/algorithm/container.h"
 #include "docs-memory/store/bookkeeping.h"
 #include "docs-memory/store/document_past.h"
+#include "docs-memory/store/erasure.h"
 #include "docs-memory/store/synced_purge.h"
 #include "framework/base/status_macros.h"
 
@@ -17,18 +18,23 @@ namespace {
 // stores that are further behind do not upload them as conflicts.
 constexpr size_t kAncestorsMax = 32;
 
+// Whether one of `others` is the same erasure, or a later one that makes it needless.
+bool IsSurpassed(const Erasure& erasure, const std::vector<Erasure>& others) {
+  return absl::c_any_of(others, [&](const Erasure& other) {
+    return other.rev == erasure.rev || (other.rev > erasure.rev && Includes(other, erasure));
+  });
+}
+
 class VersionComparison final {
  public:
   VersionComparison(const RefillRules& rules, const KnownVersions& known, const DocumentPast& past,
                     PulledDocument& pulled)
       : rules_(rules), known_(known), past_(past), pulled_(pulled) {
     for (const Revision& rev : known.revs) {
-      if (rev.node == kPurgeMark.node) {
-        erased_before_ = std::max(erased_before_, rev);
-      } else if (rev.node == kNodeOfInsertionMark) {
-        purged_from_ = {rev.ms, rev.counter, 0};
-      } else {
+      if (rev.node != kPurgeMark.node) {
         at_hub_.insert(rev);
+      } else if (!known.is_taken) {
+        erased_before_ = std::max(erased_before_, rev);
       }
     }
     for (const Head& head : pulled.heads.all) at_hub_.insert(head.rev);
@@ -40,49 +46,46 @@ class VersionComparison final {
     }
   }
 
-  bool IsMissing(const Revision& rev) const {
-    return !at_hub_.contains(rev) && rev > erased_before_ && !IsQueued(rev);
-  }
-  bool WasErased(const Head& head) const {
-    return head.rev < past_.erased && past_.confirmed.Find(head.rev) == nullptr &&
-           !IsQueued(head.rev);
-  }
-
   // A purge that the hub has lost goes before the document's other uploads. It keeps its revision,
-  // by which the hub judges what it has covered. A greater erasure at the hub makes it needless:
-  // the purge's author had not seen that erasure, and so no version that followed it.
-  void PlanPurge() {
-    const Revision& rev = past_.erased;
-    if (!rules_.may_push || rev.node == 0 || pulled_.heads.erased >= rev || IsQueued(rev)) return;
-    const Head* const kept = past_.confirmed.Find(rev);
-    const Head purge{rev, true, kept != nullptr ? kept->time_ms : static_cast<int64_t>(rev.ms), 0,
-                     ""};
-    pulled_.lost.emplace_back(UploadOf(purge, {})).resolves.push_back(kPurgeMark);
-    repeats_purge_ = true;
+  // by which the hub judges what it has covered. A greater erasure that includes it makes it
+  // needless: the purge's author had not seen that erasure, and so no version that followed it.
+  void PlanPurges() {
+    for (const Erasure& erasure : past_.erasures) {
+      const Revision& rev = erasure.rev;
+      if (!rules_.may_push || rev.node == 0 || IsSurpassed(erasure, hub_erasures_) || IsQueued(rev))
+        continue;
+      const Head* const kept = past_.confirmed.Find(rev);
+      const int64_t time_ms = kept != nullptr ? kept->time_ms : static_cast<int64_t>(rev.ms);
+      Edit& purge = pulled_.lost.emplace_back(UploadOf({rev, true, time_ms, 0, ""}, {}));
+      if (!erasure.filters.empty()) purge.resolves.push_back(MarkOfErasure(rev));
+      purge.resolves.push_back(kPurgeMark);
+      repeats_purge_ = rev == past_.erased;
+    }
   }
 
-  // An erasure that is news to the store covers every version here. But a purge that was repeated
-  // after a restore may be older than they are. And a store knows only its last erasure: one with a
-  // greater revision may have reached the hub before that, and be no news.
-  bool IsCoveredByNewErasure() const {
-    const Revision& erased = pulled_.heads.erased;
-    if (erased <= past_.erased) return false;
-    const Head* const own = past_.confirmed.winner();
-    if (own == nullptr || own->deleted || own->rev < erased) return true;
-    return past_.erased.none() && !IsPurgeAfterRestore({{erased, true, 0, 0, ""}, {}, known_.revs});
+  // Takes what the store's own erasures have covered out of the hub's state. True if the hub has
+  // such text, and the store cannot repeat the erasure.
+  bool ApplyLostErasures() {
+    bool is_lost = false;
+    bool is_repeated = rules_.may_push;
+    for (const Erasure& own : past_.erasures) {
+      if (own.filters.empty()) pulled_.heads.erased = std::max(pulled_.heads.erased, own.rev);
+      std::erase_if(pulled_.filtered_purges, [&](const Erasure& purge) {
+        return purge.rev < own.rev && Includes(own, purge);
+      });
+      if (IsSurpassed(own, hub_erasures_)) continue;
+      is_lost = true;
+      is_repeated = is_repeated && own.rev.node != 0;
+    }
+    if (!is_lost) return false;
+    const size_t erased = std::erase_if(
+        pulled_.heads.all, [&](const Head& head) { return !head.deleted && WasErased(head); });
+    return erased > 0 && !is_repeated;
   }
 
-  // Whether a filtered token has taken the id after a restore had freed it, and has purged its own
-  // document. The one here may be another user's.
-  bool PrecedesPurgedDocument() const {
-    const Head* const own = past_.confirmed.winner();
-    return pulled_.heads.erased > past_.erased && own != nullptr && !own->deleted &&
-           own->rev < purged_from_ && IsMissing(own->rev) && !Current().deleted &&
-           !IsUseCount(pulled_.collection, pulled_.id);
+  bool IsLost(const Head& head) const {
+    return IsMissing(head.rev) && !IsCoveredByNewErasure(head);
   }
-
-  // It includes the queued changes, which the hub will reject.
-  void ReissueCurrent(const std::set<Revision>& seen) { Reissue(UploadOf(Current(), seen)); }
 
   // `seen`: the revisions in the local history. `node`: this store's. False: the user must decide.
   bool PlanUploads(std::set<Revision> seen, uint64_t node) {
@@ -98,7 +101,7 @@ class VersionComparison final {
       return past_.confirmed.Find(rev) != nullptr || IsQueued(rev) || rules_.rejected.contains(rev);
     });
     for (const Head& head : past_.confirmed.all) {
-      if (!IsMissing(head.rev) || (repeats_purge_ && head.rev == past_.erased)) continue;
+      if (!IsLost(head) || (repeats_purge_ && head.rev == past_.erased)) continue;
       if (HubKnowsWriteOf(head)) {
         PlanBookkeeping(head);
         continue;
@@ -106,23 +109,64 @@ class VersionComparison final {
       Edit edit = UploadOf(head, seen);
       const bool is_visible = &head == past_.confirmed.winner() && !IsHiddenByQueue(head);
       const bool expires_early = is_visible && HubExpiredAnOlderVersion(head);
-      if (rules_.may_push && !MayHaveBeenForgotten(edit) && !expires_early) {
+      const bool is_displaced = IsDisplaced(head);
+      // A conflict cannot be written again. If the hub rejects it, its dead letter keeps it.
+      const bool must_try = is_displaced && &head != past_.confirmed.winner();
+      if (rules_.may_push && (must_try || (!MayHaveBeenForgotten(edit) && !expires_early))) {
         pulled_.lost.push_back(std::move(edit));
         continue;
       }
       // An upload would have merged it with the hub's later version, or kept it as a conflict.
       const bool is_unsent = !rules_.may_push && !MayHaveBeenForgotten(edit) &&
                              ((has_own_loss && !head.deleted) || IsConcurrentWithHub(head));
-      const bool is_loss = expires_early || (is_visible && (is_unsent || WouldGoBack(head)));
+      const bool is_loss =
+          expires_early || is_displaced || (is_visible && (is_unsent || WouldGoBack(head)));
       if (!is_loss || rules_.missing == MissingAtHub::kDrop) continue;
       if (IsUseCount(pulled_.collection, pulled_.id)) continue;
       if (rules_.missing == MissingAtHub::kRefuse || !rules_.may_push) return false;
+      if (IsHiddenByQueue(head)) {
+        // The hub will reject the queued changes, so the new version includes them.
+        seen.insert(head.rev);
+        edit = UploadOf(Current(), seen);
+      }
       Reissue(std::move(edit));
     }
     return true;
   }
 
  private:
+  bool IsMissing(const Revision& rev) const {
+    return !at_hub_.contains(rev) && rev > erased_before_ && !IsQueued(rev);
+  }
+
+  bool WasErased(const Head& head) const {
+    const auto has_erased = [&](const Erasure& erasure) {
+      return head.rev < erasure.rev && Covers(erasure, head.document);
+    };
+    return absl::c_any_of(past_.erasures, has_erased) &&
+           past_.confirmed.Find(head.rev) == nullptr && !IsQueued(head.rev);
+  }
+
+  // An erasure that is news to the store takes every version here that it covers. But a purge that
+  // was repeated after a restore may be older than they are. And a store knows only its last
+  // erasures: one with a greater revision may have reached the hub before those, and be no news.
+  bool IsCoveredByNewErasure(const Head& head) const {
+    const Head& own = *past_.confirmed.winner();
+    return absl::c_any_of(hub_erasures_, [&](const Erasure& erasure) {
+      if (IsSurpassed(erasure, past_.erasures) || !Covers(erasure, head.document)) return false;
+      if (own.deleted || own.rev < erasure.rev) return true;
+      return past_.erasures.empty() &&
+             !IsPurgeAfterRestore({{erasure.rev, true, 0, 0, ""}, {}, known_.revs});
+    });
+  }
+
+  // Whether another user's document may have taken the place of this lost version.
+  bool IsDisplaced(const Head& head) const {
+    if (!known_.is_taken || head.deleted) return false;
+    return &head == past_.confirmed.winner() ? !Current().deleted
+                                             : !Covers(hub_erasures_, head.document);
+  }
+
   Head Current() const {
     return past_.queued.empty() ? *past_.confirmed.winner()
                                 : EditOf(past_.queued.back().mutation).head;
@@ -175,7 +219,9 @@ class VersionComparison final {
     if (hub_has_purge && head.rev > past_.erased) edit.base = past_.erased;
     named.erase(edit.base);
     named.erase(kPurgeMark);
-    if (!past_.erased.none()) named.insert(MarkOfErasure(past_.erased));
+    // Other stores give up all versions before the mark, which a filtered purge must not cause.
+    if (!past_.erasures.empty() && past_.erasures[0].filters.empty())
+      named.insert(MarkOfErasure(past_.erasures[0].rev));
     edit.resolves.assign(named.begin(), named.end());
     return edit;
   }
@@ -215,10 +261,11 @@ class VersionComparison final {
   const KnownVersions& known_;
   const DocumentPast& past_;
   PulledDocument& pulled_;
+  const std::vector<Erasure> hub_erasures_ =
+      JoinErasures(pulled_.heads.erased, pulled_.filtered_purges);
   std::set<Revision> at_hub_;  // versions that the hub has, or knows to be replaced
   Revision newest_;
   Revision erased_before_;
-  Revision purged_from_;
   bool repeats_purge_ = false;
 };
 
@@ -232,28 +279,13 @@ absl::StatusOr<RefillVerdict> FindLostVersions(Fiber& fiber, const ReadState& st
   if (info == nullptr) return verdict;
   ASSIGN_OR_RETURN(const DocumentPast past, ReadDocumentPast(fiber, state, *info, pulled.id));
   VersionComparison comparison(rules, known, past, pulled);
-  if (rules.missing != MissingAtHub::kDrop && comparison.PrecedesPurgedDocument()) {
-    verdict.is_undecided = rules.missing == MissingAtHub::kRefuse || !rules.may_push;
-    if (verdict.is_undecided) return verdict;
-    ASSIGN_OR_RETURN(const auto seen, ReadSeenRevisions(fiber, state, *info, pulled.id));
-    comparison.ReissueCurrent(seen);
-    return verdict;
-  }
-  if (comparison.IsCoveredByNewErasure()) return verdict;
-  comparison.PlanPurge();
+  comparison.PlanPurges();
   if (absl::c_any_of(past.confirmed.all,
-                     [&](const Head& head) { return comparison.IsMissing(head.rev); })) {
+                     [&](const Head& head) { return comparison.IsLost(head); })) {
     ASSIGN_OR_RETURN(std::set<Revision> seen, ReadSeenRevisions(fiber, state, *info, pulled.id));
     verdict.is_undecided = !comparison.PlanUploads(std::move(seen), state.state.node);
   }
-  if (pulled.heads.erased < past.erased) {
-    pulled.heads.erased = past.erased;
-    const size_t erased = std::erase_if(pulled.heads.all, [&](const Head& head) {
-      return !head.deleted && comparison.WasErased(head);
-    });
-    // A store repeats a user's purge by itself.
-    verdict.hub_has_erased_text = erased > 0 && (past.erased.node == 0 || !rules.may_push);
-  }
+  verdict.hub_has_erased_text = comparison.ApplyLostErasures();
   return verdict;
 }
 

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/bson/utf8.h"
+#include "docs-memory/store/erasure.h"
 #include "docs-memory/sync/fields.h"
 #include "docs-memory/sync/lists.h"
 #include "framework/base/check.h"
@@ -318,6 +319,7 @@ Document Encode(const PullRequest& request) {
     if (request.acknowledged != 0) writer.Append("acknowledged", Int(request.acknowledged));
     if (request.wants_versions) writer.AppendBool("versions", true);
     if (request.omits_own) writer.AppendBool("omit_own", true);
+    if (request.wants_filtered_purges) writer.AppendBool(kFilteredPurgesField, true);
   });
 }
 
@@ -347,6 +349,7 @@ absl::StatusOr<PullRequest> DecodePullRequest(std::string_view envelope) {
   request.acknowledged = fields.NumberOr("acknowledged", 0);
   request.wants_versions = fields.BoolOr("versions", false);
   request.omits_own = fields.BoolOr("omit_own", false);
+  request.wants_filtered_purges = fields.BoolOr(kFilteredPurgesField, false);
   const std::string consistency = fields.StringOr("consistency", "bounded");
   request.is_linear = consistency == "linear";
   if (!request.is_linear && consistency != "bounded")
@@ -365,10 +368,13 @@ void Append(Writer& writer, const PulledChange& change) {
   const bool is_state = change.kind == PulledChange::Kind::kState;
   writer.AppendString("kind", is_state ? "state" : "remove");
   if (!change.heads.erased.none()) AppendRev(writer, "erased", change.heads.erased);
+  if (!change.filtered_purges.empty())
+    writer.Append(kFilteredPurgesField, EncodeErasures(change.filtered_purges));
   if (!change.known.revs.empty()) writer.Append("known", EnvelopeArray(change.known.revs));
   AppendRev(writer, "grave", change.known.grave);
   AppendRev(writer, "forgotten", change.known.forgotten);
   if (change.known.uploaded) writer.AppendString("uploaded", change.known.uploaded->ToText());
+  if (change.known.is_taken) writer.AppendBool("taken", true);
   if (!is_state) return;
   const size_t heads = writer.Begin("heads", Type::kArray);
   for (size_t i = 0; i < change.heads.all.size(); ++i) {
@@ -388,6 +394,16 @@ void Append(Writer& writer, const PulledChange& change) {
   writer.Append("evicted", Int(change.heads.evicted));
 }
 
+std::vector<Erasure> TakeFilteredPurges(Fields& fields) {
+  if (!fields.Has(kFilteredPurgesField)) return {};
+  auto purges = DecodeErasures(fields.Any(kFilteredPurgesField));
+  const auto has_filters = [](const Erasure& purge) { return !purge.filters.empty(); };
+  if (purges && purges->size() <= kErasuresMax && std::ranges::all_of(*purges, has_filters))
+    return *std::move(purges);
+  fields.Fail(kFilteredPurgesField, "is not a list of purges with filters");
+  return {};
+}
+
 absl::Status TakeChange(ValueRef value, PulledChange& change) {
   if (!value.is(Type::kDocument)) return ParseError("changes", ToText(value), "no document");
   Fields one(value.bytes);
@@ -400,6 +416,8 @@ absl::Status TakeChange(ValueRef value, PulledChange& change) {
   change.heads.erased = one.RevOr("erased", {});
   change.known = {RevisionsIn(one, "known"), one.RevOr("grave", {}), one.RevOr("forgotten", {})};
   if (one.Has("uploaded")) change.known.uploaded = one.RevOr("uploaded", {});
+  change.known.is_taken = one.BoolOr("taken", false);
+  change.filtered_purges = TakeFilteredPurges(one);
   one.ForEach("heads", [&](ValueRef each) -> absl::Status {
     if (!each.is(Type::kDocument) || change.heads.all.size() == kHeadsMax)
       return ParseError("heads", "", "are no heads");

@@ -105,6 +105,8 @@ struct PullRequest final {
   bool wants_versions = false;
   // The hub may leave out a document whose only head `node` wrote. Older hubs ignore this.
   bool omits_own = false;
+  // The client tests its own versions against the filters of PulledChange::filtered_purges.
+  bool wants_filtered_purges = false;
 };
 
 // What the hub remembers of a document's versions.
@@ -115,6 +117,9 @@ struct KnownVersions final {
   // A version up to this one may have been replaced by an upload that does not name it. Nothing:
   // the hub is too old to tell.
   std::optional<Revision> uploaded = {};
+  // A filtered token has purged the id, or has inserted it since the restore. So a version that the
+  // hub lacks may be another user's document, however old it is.
+  bool is_taken = false;
 };
 
 struct PulledChange final {
@@ -126,6 +131,8 @@ struct PulledChange final {
   KnownVersions known = {};  // with PullRequest::wants_versions
   // With PullRequest::omits_own: the BodyHash of the only head's document, which is left out.
   std::string omitted_hash = {};
+  // With PullRequest::wants_filtered_purges: those since `heads.erased`, which then has no filters.
+  std::vector<Erasure> filtered_purges = {};
 };
 
 struct PullAnswer final {

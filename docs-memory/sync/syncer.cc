@@ -72,6 +72,7 @@ PulledDocument DocumentOf(const PulledChange& change) {
   // Planted bug M281: names stay as they were on the wire.
   const bool forgets = mutant::Enabled(mutant::kM281NamesStayAsOnTheWire);
   document.heads = forgets ? change.heads : FromPortable(change.heads);
+  document.filtered_purges = change.filtered_purges;
   return document;
 }
 
@@ -98,8 +99,12 @@ bool MayFollowPush(const Store& store, int64_t server_ms) {
              store.now_ms() + sync.clock_offset_ms + kClockErrorMsMax;
 }
 
-bool IsOverLimit(const absl::Status& pushed) {
-  return CodeOf(pushed) == "E_QUOTA" || CodeOf(pushed) == "E_TOO_LARGE";
+bool IsOverLimit(std::string_view code) { return code == "E_QUOTA" || code == "E_TOO_LARGE"; }
+
+// Waits after an E_RATE, for at most the timeout of a request.
+void WaitForRate(Fiber& fiber, int64_t retry_after_ms, const SyncOptions& options) {
+  const Duration asked = Milliseconds(retry_after_ms);
+  fiber.SleepFor(std::max(options.retry_min, std::min(asked, options.timeout)));
 }
 
 // It waits for the token's rate. To start over would spend a low rate on the refused push each
@@ -110,8 +115,7 @@ absl::StatusOr<HubAnswer<PushAnswer>> PushAfterRefusal(Fiber& fiber, HubClient& 
   for (const MonoTime patient_until = fiber.now() + options.timeout;;) {
     ASSIGN_OR_RETURN(auto answer, hub.Push(fiber, request, fiber.now() + options.timeout));
     if (answer.refusal.code != "E_RATE" || fiber.now() >= patient_until) return answer;
-    const Duration asked = Milliseconds(answer.refusal.retry_after_ms);
-    fiber.SleepFor(std::max(options.retry_min, std::min(asked, options.timeout)));
+    WaitForRate(fiber, answer.refusal.retry_after_ms, options);
   }
 }
 
@@ -150,7 +154,8 @@ void CheckPullRoundTrip(const PullRequest& sent) {
   CHECK(got.epoch == sent.epoch && (sent.epoch == 0 || got.since == sent.since) &&
         got.floor == sent.floor && got.own_from == sent.own_from && got.lineage == sent.lineage &&
         got.acknowledged == sent.acknowledged && got.collections == sent.collections &&
-        got.is_linear == sent.is_linear && got.wants_versions == sent.wants_versions)
+        got.is_linear == sent.is_linear && got.wants_versions == sent.wants_versions &&
+        got.wants_filtered_purges == sent.wants_filtered_purges)
       << "a pull request changes when it is encoded and decoded";
 }
 
@@ -212,7 +217,7 @@ absl::Status Syncer::Once(Fiber& fiber) {
     if (!IsHubFailure(status)) return status;
     // A sync takes more requests than a token with a low rate may make at once.
     if (is_throttled_ && fiber.now() < patient_until) {
-      fiber.SleepFor(std::max(options_.retry_min, Milliseconds(std::exchange(retry_after_ms_, 0))));
+      WaitForRate(fiber, std::exchange(retry_after_ms_, 0), options_);
       continue;
     }
     // (A node that is damaged may end before it is asked again.)
@@ -232,12 +237,12 @@ absl::Status Syncer::OnceThrough(Fiber& fiber) {
     const bool may_only_pull = is_push_forbidden_ && IsAcceptedByHub(state());
     // Only a pull takes an unfinished purge out of the queue.
     const bool awaits_upgrade = CodeOf(pushed) == "E_UPGRADE";
-    if (!IsOverLimit(pushed) && !may_only_pull && !awaits_upgrade) RETURN_IF_ERROR(pushed);
+    if (!IsOverLimit(CodeOf(pushed)) && !may_only_pull && !awaits_upgrade) RETURN_IF_ERROR(pushed);
     absl::Status pulled = PullAll(fiber, PullWait::kLinear);
     // As in PushAfterRefusal.
     const MonoTime patient_until = fiber.now() + options_.timeout;
     while (!pushed.ok() && CodeOf(pulled) == "E_RATE" && fiber.now() < patient_until) {
-      fiber.SleepFor(std::max(options_.retry_min, Milliseconds(std::exchange(retry_after_ms_, 0))));
+      WaitForRate(fiber, std::exchange(retry_after_ms_, 0), options_);
       pulled = PullAll(fiber, PullWait::kLinear);
     }
     RETURN_IF_ERROR(pulled);
@@ -528,7 +533,7 @@ absl::Status Syncer::OnPushRefused(Fiber& fiber, uint64_t life, const WireError&
   // backup, or the store was, or there are two of it.
   if (refusal.code == "E_GAP" || refusal.code == "E_NODE_REGRESSED") return Rejoin(fiber, life);
   if (refusal.code == "E_EPOCH") return StartReconciling(fiber, life);
-  if (refusal.code == "E_QUOTA" || refusal.code == "E_TOO_LARGE") {
+  if (IsOverLimit(refusal.code)) {
     ASSIGN_OR_RETURN(const bool is_reordered, AdvancePurges(fiber, life));
     if (is_reordered) return absl::OkStatus();
   }
@@ -543,8 +548,19 @@ absl::StatusOr<bool> Syncer::AdvancePurges(Fiber& fiber, uint64_t life) {
     ASSIGN_OR_RETURN(const auto numbers, FindWaitingPurges(fiber, *read->view, from));
     return !numbers.empty();
   };
-  ASSIGN_OR_RETURN(const bool may_wait, has_waiting(FirstWithoutVerdict(first_)));
-  if (!may_wait) return false;
+  const uint64_t refused = FirstWithoutVerdict(first_);
+  // A live sync is refused again and again, so it looks only at what was queued since.
+  bool may_wait = true;
+  if (searched_for_purges_.first == refused) {
+    ASSIGN_OR_RETURN(may_wait, HasQueuedPurge(fiber, *read->view, searched_for_purges_.second));
+  }
+  if (may_wait) {
+    ASSIGN_OR_RETURN(may_wait, has_waiting(refused));
+  }
+  if (!may_wait) {
+    if (!IsPast(life)) searched_for_purges_ = {refused, read->state.sync.next_number};
+    return false;
+  }
   // After a lost answer, only the hub knows which numbers are used up.
   ++status_.requests;
   const auto answer = PushAfterRefusal(fiber, push_client_, EmptyPush(read->state.node), options_);
@@ -554,7 +570,7 @@ absl::StatusOr<bool> Syncer::AdvancePurges(Fiber& fiber, uint64_t life) {
   const Held held(fiber, applying_);
   if (IsPast(life)) return true;
   const uint64_t from = FirstWithoutVerdict(answer->value.last_number + 1);
-  ASSIGN_OR_RETURN(const bool waits, has_waiting(from));
+  ASSIGN_OR_RETURN(const bool waits, from == refused ? true : has_waiting(from));
   if (!waits) return false;
   Operation operation;
   operation.kind = Operation::Kind::kSyncApply;
@@ -629,6 +645,7 @@ void Syncer::EndLife() {
   verdicts_.clear();
   next_verdict_page_ = 0;
   fresh_.clear();
+  searched_for_purges_ = {};
   ++life_;
 }
 
@@ -828,6 +845,7 @@ absl::StatusOr<bool> Syncer::PullPage(Fiber& fiber, PullWait wait) {
   request.lineage = sync.lineage.mark;
   request.acknowledged = LastVerdict();
   request.wants_versions = reconciled_.refill.has_value();
+  request.wants_filtered_purges = true;
   // (That something is absent is only known if no page is older than the one before.)
   request.is_linear = wait == PullWait::kLinear || sync.reconciling;
   if (wait == PullWait::kForNews && !sync.reconciling)

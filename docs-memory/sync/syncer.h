@@ -216,10 +216,12 @@ class Syncer final {
   bool is_push_forbidden_ = false;  // by the last answer in PushAll
   int64_t retry_after_ms_ = 0;
   uint64_t skipped_from_ = 0;  // in the last Skip
-  uint64_t ended_ = 0;         // documents that EndDocuments has deleted
-  bool must_push_ = false;     // a pull has queued changes
-  uint64_t reported_ = 0;      // checkpoint, to the hub
-  uint64_t floor_ = 0;         // of the hub, when everything was begun to be pulled
+  // In this life, AdvancePurges has found no waiting purge from one number up to the other.
+  std::pair<uint64_t, uint64_t> searched_for_purges_;
+  uint64_t ended_ = 0;      // documents that EndDocuments has deleted
+  bool must_push_ = false;  // a pull has queued changes
+  uint64_t reported_ = 0;   // checkpoint, to the hub
+  uint64_t floor_ = 0;      // of the hub, when everything was begun to be pulled
   MonoTime reported_at_;
   std::optional<int64_t> hub_ms_;  // the hub's time in its last answer to a push
   bool is_throttled_ = false;      // the last refusal was for the token's rate

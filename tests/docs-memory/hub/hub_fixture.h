@@ -22,18 +22,21 @@ inline constexpr int64_t kNowMs = 1'000'000;
 
 class Context final : public machine::ApplyContext {
  public:
-  Context(machine::StoreTransaction& store, int64_t now_ms, uint64_t index = 1)
-      : store_(store), now_ms_(now_ms), index_(index) {}
+  Context(machine::StoreTransaction& store, int64_t now_ms, uint64_t index = 1,
+          uint32_t version = machine::kFirstMachineVersion)
+      : store_(store), now_ms_(now_ms), index_(index), version_(version) {}
   machine::StoreTransaction& store() override { return store_; }
   uint64_t index() const override { return index_; }
   uint64_t term() const override { return 1; }
   WallTime time() const override { return {now_ms_ * 1'000'000}; }
+  uint32_t machine_version() const override { return version_; }
   void Publish(std::string) override {}
 
  private:
   machine::StoreTransaction& store_;
   const int64_t now_ms_;
   const uint64_t index_;
+  const uint32_t version_;
 };
 
 class HubMachineTest : public testing::Test {

@@ -7,5 +7,5 @@ lockstep_library(docs_hub_runs
   DEPS lockstep_docs_lone_hub)
 lockstep_library(docs_alone_sim
   SOURCES correction_run.cc damaged_store.cc device.cc device_run.cc guest_run.cc lost_purge_run.cc merge_rule_run.cc
-          refused_sync_run.cc runs.cc
+          refused_sync_run.cc runs.cc taken_id_run.cc
   DEPS lockstep_docs_hub_runs)

@@ -96,7 +96,8 @@ const DocumentModel& SpaceModel::Find(const std::string& id, const DocumentModel
   return documents.contains(id) ? documents.at(id) : otherwise;
 }
 
-void SpaceModel::Write(const HubRules& rules, const std::string& id, const Edit& edit) {
+void SpaceModel::Write(const HubRules& rules, const std::string& id, const Edit& edit,
+                       bool is_filtered) {
   if (!documents.contains(id)) documents[id].grave = grave;
   DocumentModel& document = documents[id];
   document.versions[edit.head.rev] = {edit, ++last, rules.quota > 0};
@@ -123,8 +124,10 @@ void SpaceModel::Write(const HubRules& rules, const std::string& id, const Edit&
       document.forgotten = std::max(document.forgotten, document.heads.erased);
     document.purges.insert(edit.head.rev);
     document.heads.erased = edit.head.rev;
+    if (!is_filtered) document.unfiltered_erasure = edit.head.rev;
     document.past.clear();
   }
+  document.has_filtered_push |= is_filtered;
   document.heads.sequence = last;
   document.past[last] = document.heads;
   document.changed_ms = rules.now_ms;
@@ -190,7 +193,8 @@ std::string SpaceModel::LatenessOf(const HubRules& rules, const Pushed& pushed,
   const bool is_copied = copied_stores.contains(rev.node);
   const bool precedes_erasure =
       rules.version >= 5 && !document.purges.empty() && rev < *document.purges.rbegin();
-  if (predates && (is_copied || !edit.base.none() || precedes_erasure)) return "E_DELETED";
+  if (predates && (is_copied || !edit.base.none() || precedes_erasure))
+    return document.is_purge_filtered() && !IsMine(edit.head) ? "E_FORGOTTEN" : "E_DELETED";
   const bool is_aged = pushed.is_called_forgotten && !document.versions.empty() && rev <= aged;
   return is_copied && (rev <= document.forgotten || is_aged) ? "E_FORGOTTEN" : "";
 }
@@ -231,9 +235,16 @@ ChangeVerdict SpaceModel::Decide(const HubRules& rules, const Pushed& pushed) {
   }
   edit.erases = rules.version >= 5 && IsPurge(edit) &&
                 (!pushed.is_filtered || IsProvablyMine(document, edit));
-  if (edit.erases && copied_stores.contains(rev.node) && IsRepeatedPurge(id, rev))
+  const bool is_copy = edit.erases && copied_stores.contains(rev.node);
+  // A later purge with a filter does not replace one without.
+  const bool is_wider = is_copy && !pushed.is_filtered && document.heads.erased > rev &&
+                        document.unfiltered_erasure < rev;
+  if (is_copy && !is_wider && IsRepeatedPurge(id, rev))
     return VerdictOf(Verdict::kDuplicate, document.heads.sequence);
-  if (edit.erases && (MayRepeatPurge(rules, pushed, document) || IsInsertedAfter(document, edit))) {
+  const bool is_harmless = is_wider && document.heads.all.size() == 1 &&
+                           document.heads.all[0].rev == document.heads.erased;
+  if (edit.erases && !is_harmless &&
+      (MayRepeatPurge(rules, pushed, document) || IsInsertedAfter(document, edit))) {
     if (!std::ranges::all_of(document.heads.all, &Head::deleted))
       documents.at(id).heads.sequence = ++last;
     return reject("E_FORGOTTEN");
@@ -246,7 +257,7 @@ ChangeVerdict SpaceModel::Decide(const HubRules& rules, const Pushed& pushed) {
       return reject(late);
   }
   if (edit.erases && documents.contains(id)) ForgetPurgesAbove(rev, documents.at(id));
-  Write(rules, id, edit);
+  Write(rules, id, edit, pushed.is_filtered);
   applied.push_back(pushed.change);
   ChangeVerdict verdict = VerdictOf(Verdict::kApplied, last);
   if (edit.erases) verdict.detail = "purged";
@@ -334,10 +345,11 @@ void SpaceModel::FinishPurges(const HubRules& rules) {
       if (!edit.erases || IsInsertedAfter(document, edit) ||
           LastInsertionOf(document) > document.versions[head.rev].sequence)
         continue;
-      if (MayBeOfFilteredToken(document, head.rev) && !IsProvablyMine(document, edit)) break;
+      const bool is_filtered = MayBeOfFilteredToken(document, head.rev);
+      if (is_filtered && !IsProvablyMine(document, edit)) break;
       ForgetPurgesAbove(head.rev, document);
       document.heads = {};
-      Write(rules, id, edit);
+      Write(rules, id, edit, is_filtered);
       break;
     }
   }

@@ -39,10 +39,13 @@ struct DocumentModel final {
   Revision forgotten;
   std::set<Revision> purges;       // that have erased it
   std::set<uint64_t> just_aged{};  // sequences of versions, until FollowTrimming
+  Revision unfiltered_erasure;     // the last one that covered all versions
+  bool has_filtered_push = false;  // which may lengthen its row
   int64_t changed_ms = 0;
   int64_t charged_at = -1;  // likewise SpaceModel::tombstone_bytes
 
   bool is_tombstone() const;
+  bool is_purge_filtered() const { return heads.erased != unfiltered_erasure; }
 };
 
 struct DeviceModel final {
@@ -72,7 +75,8 @@ struct SpaceModel final {
   ChangeVerdict Push(const HubRules& rules, const Pushed& pushed);
   bool IsForbidden(const PushChange& change) const;
   bool IsRepeatedPurge(const std::string& id, const Revision& rev) const;
-  void Write(const HubRules& rules, const std::string& id, const Edit& edit);
+  void Write(const HubRules& rules, const std::string& id, const Edit& edit,
+             bool is_filtered = false);
   // The hub's own deletion of all heads.
   Edit Deletion(const HubRules& rules, const std::string& id) const;
   // Returns when something falls due next.

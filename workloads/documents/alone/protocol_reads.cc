@@ -21,6 +21,12 @@ std::string ShowHeads(const std::string& id, const Heads& heads) {
   return absl::StrCat(text, " evicted ", heads.all.empty() ? 0 : heads.evicted, "; ");
 }
 
+std::string ShowPurge(const Erasure& purge) {
+  std::string text = "purged " + purge.rev.ToText();
+  for (const Document& filter : purge.filters) text += ToJson(filter);
+  return text + "; ";
+}
+
 }  // namespace
 
 PullRequest ProtocolRun::PullOf(const SpaceModel& space) const {
@@ -56,6 +62,7 @@ void ProtocolRun::Compare(SpaceModel& space) {
   }
   space.FollowTrimming(turns_, rules(), kept);
   PullRequest request = PullOf(space);
+  request.wants_filtered_purges = true;
   for (bool more = true; more && !turns_.has_failed();) {
     const PullAnswer page =
         turns_.Must(DecodePullAnswer(hub_.Read("pull", Encode(request), token_).view()));
@@ -75,13 +82,23 @@ void ProtocolRun::CheckPage(const SpaceModel& space, const PullRequest& request,
     if ((request.filter_id != 0 || !request.filter.empty()) && !IsMine(heads.all[0]))
       heads.all.clear();
     if (is_filtered) std::erase_if(heads.all, std::not_fn(IsMine));
+    // A client that cannot judge a filtered purge hears of it only if its token has that filter.
+    const bool judges = request.wants_filtered_purges;
+    const bool is_withheld = !judges && !is_filtered && document.is_purge_filtered();
+    if (judges || is_withheld) heads.erased = document.unfiltered_erasure;
+    if (is_withheld && request.wants_versions && std::ranges::all_of(heads.all, &Head::deleted))
+      heads.all.clear();
     ordered[heads.sequence] = ShowHeads(id, heads);
+    if (judges && document.is_purge_filtered())
+      ordered[heads.sequence] += ShowPurge({document.heads.erased, {Document{{"mine", true}}}});
   }
   std::string expected;
   std::string found;
   for (const auto& [sequence, text] : ordered) expected += text;
-  for (const PulledChange& change : page.changes)
+  for (const PulledChange& change : page.changes) {
     found += ShowHeads(std::string(change.id.ref().string()), change.heads);
+    for (const Erasure& purge : change.filtered_purges) found += ShowPurge(purge);
+  }
   if (!turns_.Same(found, expected, "page")) return;
   turns_.Expect(page.more ? page.checkpoint > request.since : page.checkpoint == space.last,
                 "a page has the wrong checkpoint");
@@ -92,6 +109,10 @@ void ProtocolRun::CheckPage(const SpaceModel& space, const PullRequest& request,
   turns_.Same(page.grave.ToText(), space.grave.ToText(), "newest dropped tombstone");
   for (const PulledChange& change : page.changes) {
     const DocumentModel& document = space.documents.at(std::string(change.id.ref().string()));
+    if (document.is_purge_filtered()) {
+      turns_.Expect(change.known.is_taken, "a page hides that a filtered token has purged");
+      if (!request.wants_filtered_purges && !is_filtered) continue;
+    }
     turns_.Expect(
         change.known.forgotten >= document.forgotten && change.known.grave >= document.grave,
         "a page hides that versions were dropped");
@@ -119,6 +140,7 @@ void ProtocolRun::Pull() {
   request.own_from = turns_.Below(device.sent.size() + 2);
   const bool is_get = turns_.OneIn(3);
   request.wants_versions = !is_get && turns_.OneIn(2);
+  request.wants_filtered_purges = !is_get && turns_.OneIn(2);
   if (!is_get) request.acknowledged = device.sent.size() + (turns_.OneIn(10) ? 1 : 0);
   const bool is_filtered = turns_.OneIn(filter < 2 ? 2 : 10);
   std::string expected =
@@ -226,6 +248,7 @@ void ProtocolRun::ReadTotals() {
       if (!document.heads.erased.none() && heads.size() == 1 && heads[0].deleted) continue;
       for (const Head& head : heads) least += 37 + std::ssize(head.document);
       overhead += document.heads.erased.none() ? 120 : 120 + 4 + kRevisionBytes;  // another purge
+      if (document.has_filtered_push) overhead += 250;  // its list of erasures
     }
     const int64_t used =
         NumberAt(hub_.Read("usage", {{"owner", docs::ScopeOf("t", space.name)}}), "bytes");

@@ -5,10 +5,10 @@
 namespace lockstep::docs::alone {
 
 sim::RunOptions ChooseRun(uint64_t seed) {
-  constexpr void (*kRuns[])(Turns&) = {RunProtocol,   RunProtocol,    RunProtocol,     RunProtocol,
-                                       RunMerges,     RunRoutes,      RunApiRules,     RunDevices,
-                                       RunDevices,    RunLostPurges,  RunRefusedSyncs, RunGuests,
-                                       RunMergeRules, RunCorrections, RunFloods,       RunLimits};
+  constexpr void (*kRuns[])(Turns&) = {
+      RunProtocol,   RunProtocol,    RunProtocol, RunProtocol,   RunMerges,       RunRoutes,
+      RunApiRules,   RunDevices,     RunDevices,  RunLostPurges, RunRefusedSyncs, RunGuests,
+      RunMergeRules, RunCorrections, RunFloods,   RunLimits,     RunTakenIds};
   const auto run = kRuns[base::KeyedDraw(seed, "hub.run", 0, 0) % std::size(kRuns)];
   return sim::Directed(
       "hub machine", sim::WithSmallLimits(sim::CalmProfile()), [run](sim::Stage& stage) {

@@ -23,6 +23,9 @@ void RunMergeRules(Turns& turns);
 void RunCorrections(Turns& turns);
 // A restore loses a purge, and the document is written again before stores repeat it.
 void RunLostPurges(Turns& turns);
+// A filtered token inserts, deletes or purges an id under which stores have another user's
+// document.
+void RunTakenIds(Turns& turns);
 // One user tries to fill the hub with what deletions and refusals leave behind.
 void RunFloods(Turns& turns);
 // Each turn has a new hub, and tries its settings over their ranges or one of its limits.

@@ -59,6 +59,15 @@ ScriptedGroup::ScriptedGroup(Script& script, Host& host, replica::ShardDirectory
     status_.awaits_state = state == "fetching";
     if (state == "old") status_.agreed_version = kHubCommitVersion - 1;
   });
+  script.Add("upgrade", [this](Fiber& fiber, std::string number) {
+    const auto version = static_cast<uint32_t>(TakeNumber(number));
+    auto transaction = rows_->Begin();
+    transaction->Put(Column::kSystem, machine::kMachineVersionKey, absl::StrCat(version));
+    Context context(*transaction, host_.now_ms(), 1, version);
+    CHECK_OK(machine_.MigrateToMachineVersion(fiber, version, context));
+    CHECK_OK(rows_->Commit(fiber, std::move(transaction)));
+    machine_version_ = version;
+  });
   script.Add("lead",
              [this](Fiber& fiber, const std::string&) { machine_.LeaderDuty(fiber, *this); });
   script.Add("checks", [this](Fiber&, const std::string& word) { checks_ = word == "on"; });
@@ -141,11 +150,11 @@ absl::StatusOr<std::string> ScriptedGroup::Propose(Fiber& fiber, std::string com
                                                    machine::Purpose /*purpose*/) {
   RETURN_IF_ERROR(script_.Step(fiber, "propose"));
   FailEachRead([&](machine::StoreTransaction& rows) {
-    Context context(rows, host_.now_ms());
+    Context context(rows, host_.now_ms(), 1, machine_version_);
     return HubMachine().Apply(fiber, command, context).status();
   });
   auto transaction = rows_->Begin();
-  Context context(*transaction, host_.now_ms(), status_.applied.value() + 1);
+  Context context(*transaction, host_.now_ms(), status_.applied.value() + 1, machine_version_);
   ASSIGN_OR_RETURN(std::string result, machine_.Apply(fiber, command, context));
   CHECK_OK(rows_->Commit(fiber, std::move(transaction)));
   if (checks_) {

@@ -45,6 +45,7 @@ class ScriptedGroup final : public replica::GroupClient, private machine::Propos
   std::shared_ptr<const machine::StoreView>
       lagging_;  // what queries see until this node catches up
   HubMachine machine_;
+  uint32_t machine_version_ = machine::kFirstMachineVersion;
   replica::ReplicaStatus status_;
   fiber::WaitQueue applied_;
   bool checks_ = true;

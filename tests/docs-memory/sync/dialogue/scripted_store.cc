@@ -49,6 +49,20 @@ ScriptedStore::ScriptedStore(Script& script, runtime::Network& network)
              [this](Fiber& fiber, const std::string& rest) { CHECK_OK(Change(fiber, rest)); });
   script.Add("local-clock", [this](Fiber&, std::string ms) { host_.SetClock(TakeNumber(ms)); });
   script.Add("documents", [this](Fiber& fiber, const std::string&) { PrintDocuments(fiber); });
+  script.Add("holds", [this](Fiber& fiber, std::string words) {
+    const ReadStateRef read = store_->state();
+    std::string rows;
+    for (const auto column : {machine::Column::kPrimary, machine::Column::kHistory}) {
+      const auto found = read->view->ReadRows(fiber, column, "", SIZE_MAX);
+      for (const machine::Row& row : found.value()) rows += row.value;
+    }
+    std::string text = "holds:";
+    while (!words.empty()) {
+      const std::string word = TakeWord(words);
+      if (rows.contains(word)) absl::StrAppend(&text, " ", word);
+    }
+    script_.Print(text);
+  });
   script.Add("catalog", [this](Fiber&, const std::string&) { PrintCatalog(); });
   script.Add("counters", [this](Fiber& fiber, const std::string&) {
     const SyncStatus& status = syncer_->status();
@@ -81,6 +95,7 @@ void ScriptedStore::NewSyncer(Fiber& fiber, const Document& settings) {
   options.pull_count = static_cast<int64_t>(fields.NumberOr("pull", kPullCountDefault));
   options.retry_max = Seconds(1);
   options.report_interval = Seconds(5);
+  if (fields.Has("upload")) options.missing = MissingAtHub::kUpload;
   options.shares_catalog = fields.Has("catalog");
   syncer_.emplace(*watched_, host_.environment(), network_, options);
 }

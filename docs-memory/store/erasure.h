@@ -1,0 +1,54 @@
+// Which versions of a document an erasure takes. An id can pass from one user to another, so the
+// purge of a filtered token takes only the versions that match its filters, in every store.
+#ifndef LOCKSTEP_DOCS_MEMORY_STORE_ERASURE_H_
+#define LOCKSTEP_DOCS_MEMORY_STORE_ERASURE_H_
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "docs-memory/store/heads.h"
+#include "framework/machine/ordered_store.h"
+
+namespace lockstep::docs {
+
+// Of one document at the hub. A mutation must be able to name them all.
+inline constexpr size_t kErasuresMax = 64;
+// In a pulled change, and in the progress mutation that writes the row of FilteredPurgesKey.
+inline constexpr char kFilteredPurgesField[] = "filtered_purges";
+// In the `merge` of a purge that a store repeats: the filters that the lost hub had noted.
+inline constexpr char kRepeatedFiltersField[] = "filters";
+
+// `document`: with its local field names. A tombstone's is empty, and is always covered.
+bool Covers(const Erasure& erasure, std::string_view document);
+bool Covers(std::span<const Erasure> erasures, std::string_view document);
+// Whether `wide` surely covers every version that `narrow` does.
+bool Includes(const Erasure& wide, const Erasure& narrow);
+// Appends it, and drops those that it includes.
+void AddErasure(Erasure erasure, std::vector<Erasure>& erasures);
+// The erasure without filters, unless it is none, and then the others.
+std::vector<Erasure> JoinErasures(const Revision& unfiltered, std::vector<Erasure> filtered);
+
+// BSON arrays. The decoders return nothing for a malformed one.
+Value EncodeFilters(const std::vector<Document>& filters);
+std::optional<std::vector<Document>> DecodeFilters(ValueRef array);
+Value EncodeErasures(const std::vector<Erasure>& erasures);
+std::optional<std::vector<Erasure>> DecodeErasures(ValueRef array);
+
+// Column::kHistory of a store: the filtered purges that have followed the erasure of ErasedKey.
+std::string FilteredPurgesKey(uint32_t collection, std::string_view id);
+// Those that a store has carried out, in that order. `id`: as KeyOf gives it. Both suspend in the
+// store.
+absl::StatusOr<std::vector<Erasure>> ReadErasures(Fiber& fiber, const machine::StoreView& view,
+                                                  uint32_t collection, std::string_view id);
+// Its revision is none if there is none.
+absl::StatusOr<Erasure> ReadLastErasure(Fiber& fiber, const machine::StoreView& view,
+                                        uint32_t collection, std::string_view id);
+
+}  // namespace lockstep::docs
+
+#endif  // LOCKSTEP_DOCS_MEMORY_STORE_ERASURE_H_

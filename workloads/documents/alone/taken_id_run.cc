@@ -1,0 +1,269 @@
+// RunTakenIds of runs.h. Bob's token has the filter {mine: true}, and Ann's documents are outside
+// it. No store may lose one of her versions, and Bob's purge must still reach his stores.
+#include <array>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "docs-memory/store/sync_reader.h"
+#include "docs-memory/store/synced_purge.h"
+#include "framework/base/marks.h"
+#include "workloads/documents/alone/device.h"
+#include "workloads/documents/alone/runs.h"
+
+namespace lockstep::docs::alone {
+namespace {
+
+constexpr int kId = 1;
+
+class TakenId final {
+ public:
+  TakenId(Turns& turns, int number)
+      : turns_(turns),
+        hub_(turns, turns.OneIn(6) ? 4 : 5),
+        ann_(turns, wire_, absl::StrCat("ann", number), token_, "n"),
+        anns_other_(turns, wire_, absl::StrCat("anns", number), token_, "n"),
+        bob_(turns, wire_, absl::StrCat("bob", number), token_, "n"),
+        bobs_other_(turns, wire_, absl::StrCat("bobs", number), token_, "n") {
+    Limit(bob_, {{"mine", true}});
+    if (turns_.OneIn(2)) Limit(bobs_other_, {{"mine", true}});
+    for (Device* const device : {&ann_, &anns_other_}) {
+      if (turns_.OneIn(2)) Limit(*device, {{"mine", false}});
+    }
+    const bool merges = turns_.OneIn(2);
+    for (Device* const device : devices_) {
+      device->Write(*SetPolicyOp("c", {.schema = {}, .merge_fields = merges}));
+      Sync(*device);
+    }
+  }
+
+  void AfterRestore() {
+    if (hub_.version() == 5 && turns_.OneIn(3)) EraseEarlierDocument();
+    const AllRows backup = hub_.Rows();
+    // Either document may be the older one.
+    const bool is_bobs_older = turns_.OneIn(3);
+    if (is_bobs_older) Put(bob_, "secret");
+    Put(ann_, "work");
+    Sync(ann_);
+    if (turns_.OneIn(2)) Sync(anns_other_);
+    if (turns_.OneIn(3)) Put(ann_, "work, edited");
+    Restore(backup);
+    const bool purges = hub_.version() < 5 || !turns_.OneIn(3);
+    if (purges && hub_.version() == 5 && !is_bobs_older && turns_.OneIn(4)) {
+      ClaimRepeatedPurge();
+      return Settle();
+    }
+    WriteAsBob();
+    if (!purges) {
+      if (turns_.OneIn(2)) bob_.Delete(kId);
+      Sync(bob_);
+      return Settle();
+    }
+    PurgeAsBob();
+    if (hub_.version() < 5) {
+      hub_.Upgrade();
+    } else if (turns_.OneIn(3)) {
+      // Any store that has heard of the purge repeats it, with its own token.
+      if (turns_.OneIn(2)) Sync(bobs_other_);
+      Restore(backup);
+    }
+    Settle();
+    ExpectPurged();
+  }
+
+  // Stores that were told only of a deletion upload it, perhaps before Bob repeats his purge.
+  void AfterLostPurge() {
+    if (hub_.version() < 5) hub_.Upgrade();
+    AllRows backup = hub_.Rows();
+    WriteAsBob();
+    if (turns_.OneIn(2)) backup = hub_.Rows();
+    PurgeAsBob();
+    Sync(ann_);
+    Restore(backup);
+    Settle();
+    turns_.Same(bob_.CountDeadLetters(), 0U, "number of dead letters");
+    ExpectPurged();
+  }
+
+  // The hub has never had Ann's document.
+  void BesideUnpushedInsertion() {
+    if (hub_.version() < 5) hub_.Upgrade();
+    if (turns_.OneIn(3)) EraseEarlierDocument();
+    Put(ann_, "work");
+    if (turns_.OneIn(2)) Put(ann_, "work, edited");
+    WriteAsBob();
+    PurgeAsBob();
+    if (turns_.OneIn(2)) {
+      // It hears of the purge before it hears the verdicts.
+      const std::string token =
+          std::exchange(ann_.sync.hub.token, hub_.MakeToken({{"perms", Value::Array({"pull"})}}));
+      turns_.Same(ann_.Sync(), "E_FORBIDDEN", "outcome of a sync that cannot push");
+      ann_.sync.hub.token = token;
+    }
+    Settle();
+    ExpectPurged();
+  }
+
+  // Only the stores' histories show that the id was Ann's.
+  void AfterTrimming() {
+    if (hub_.version() < 5) hub_.Upgrade();
+    Put(ann_, "work");
+    for (Device* const device : devices_) Sync(*device);
+    ann_.Delete(kId);
+    for (Device* const device : devices_) Sync(*device);
+    TrimHistory();
+    WriteAsBob();
+    PurgeAsBob();
+    Settle();
+    turns_.Same(bob_.CountDeadLetters(), 0U, "number of dead letters");
+    ExpectPurged();
+  }
+
+ private:
+  void Limit(Device& device, const Document& filter) {
+    const Document made = hub_.Granted(
+        hub_.Post(token_, "/v1/filters", {{"tenant", "t"}, {"ns", "n"}, {"filter", filter}}));
+    device.sync.hub.token = hub_.MakeToken({{"filters", Value::Array({TextAt(made, "id")})}});
+    device.sync.scope.filter = filter;
+  }
+
+  void Sync(Device& device) { turns_.Same(device.Sync(), "", "outcome of a sync"); }
+
+  void Pause() {
+    turns_.fiber.SleepFor(Milliseconds(5));
+    hub_.now_ms = turns_.environment.clock.Wall().ns / 1'000'000;
+  }
+
+  void Put(Device& device, const std::string& text) {
+    Pause();
+    device.Put(kId, text, /*is_mine=*/&device == &bob_);
+  }
+
+  void Restore(const AllRows& backup) {
+    hub_.Load(backup);
+    Pause();
+    hub_.Granted(hub_.Post(LoneHub::kAdmin, "/v1/epoch", {}));
+  }
+
+  void TrimHistory() {
+    hub_.Granted(hub_.Post(LoneHub::kAdmin, "/v1/retention", {{"history_ms", 1}}));
+    Pause();
+    hub_.Retain();
+  }
+
+  // Ann's other store may not hear of it before Bob's purge has replaced it at the hub.
+  void EraseEarlierDocument() {
+    Put(ann_, "draft");
+    Sync(ann_);
+    Sync(anns_other_);
+    Pause();
+    if (turns_.OneIn(2)) {
+      ann_.Write(PurgeOp("c", Value(kId)));
+    } else {
+      hub_.Granted(hub_.Post(token_, "/v1/erase",
+                             {{"tenant", "t"}, {"ns", "n"}, {"coll", "c"}, {"id", kId}}));
+    }
+    Sync(ann_);
+    Sync(bob_);
+  }
+
+  void WriteAsBob() {
+    for (int left = turns_.Pick({1, 1, 3}); left > 0; --left) {
+      Put(bob_, absl::StrCat("secret ", left));
+      Sync(bob_);
+    }
+    if (turns_.OneIn(3)) TrimHistory();
+    if (turns_.OneIn(2)) Sync(bobs_other_);
+  }
+
+  void PurgeAsBob() {
+    Pause();
+    bob_.Write(PurgeOp("c", Value(kId)));
+    if (hub_.version() < 5) bob_.Sync();  // it may end with E_UPGRADE
+    Sync(bob_);
+  }
+
+  // The client is no store, and its clock may be wrong either way.
+  void ClaimRepeatedPurge() {
+    const uint64_t node = uint64_t{7} << 32;
+    const Revision rev{static_cast<uint64_t>(hub_.now_ms + turns_.Pick({-60'000, 0, 60'000})), 0,
+                       node};
+    PushChange change{1, "c", kId, {{rev, true, 0, 0, ""}, {}, {kPurgeMark, MarkOfErasure(rev)}}};
+    hub_.Granted(hub_.Post(bob_.sync.hub.token, "/v1/push",
+                           Encode(PushRequest{"t", "n", node, 0, 0, 0, {change}})));
+  }
+
+  static bool Shows(Device& device, const char* word) {
+    return absl::StrContains(Show(device.Read()), word);
+  }
+
+  // Unless its own user purges, a store keeps each version of Ann's. One that no longer shows is at
+  // the hub, or in a dead letter.
+  void SyncAndKeepWork(Device& device) {
+    const bool had_work = !RowWith(device.Rows(), "work").empty();
+    const bool showed_work = Shows(device, "work");
+    std::string outcome = device.Sync();
+    if (outcome == "E_SYNCED") {
+      marks::Reach({"sync.taken_id_refused"});
+      turns_.Same(Shows(device, "work"), showed_work, "presence of a document after E_SYNCED");
+      device.sync.missing = &device == &bobs_other_ ? MissingAtHub::kDrop : MissingAtHub::kUpload;
+      outcome = device.Sync();
+      device.sync.missing = MissingAtHub::kRefuse;
+    }
+    // A filtered token cannot upload over Bob's live document.
+    const bool is_blocked = outcome == "E_SYNCED" && !device.sync.scope.filter.empty();
+    if (!is_blocked) turns_.Same(outcome, "", "outcome of a sync");
+    turns_.Expect(!had_work || !RowWith(device.Rows(), "work").empty(),
+                  "a filtered token erases another's document");
+    if (!showed_work || Shows(device, "work") || !RowWith(hub_.Rows(), "work").empty()) return;
+    const auto letters =
+        turns_.Must(ReadRejected(turns_.fiber, *ReadStateRef(device.store().state()), SIZE_MAX));
+    const auto has_work = [](const RejectedChange& letter) {
+      return absl::StrContains(letter.mutation.document, "work");
+    };
+    turns_.Expect(std::ranges::any_of(letters, has_work), "another's document is lost silently");
+  }
+
+  void Settle() {
+    const int first = turns_.Below(devices_.size());
+    const int stride = turns_.Pick({1, 3});
+    for (int i = 0; i < 8; ++i) SyncAndKeepWork(*devices_[(first + i * stride) % devices_.size()]);
+    turns_.Same(RowWith(anns_other_.Rows(), "draft"), "",
+                "row of a document that was erased before");
+  }
+
+  void ExpectPurged() {
+    // A purge that meets Ann's upload only deletes, and says so.
+    for (Device* const device : devices_) {
+      for (const RejectedChange& letter : turns_.Must(
+               ReadRejected(turns_.fiber, *ReadStateRef(device->store().state()), SIZE_MAX))) {
+        if (IsPurge(EditOf(letter.mutation))) return;
+      }
+    }
+    marks::Reach({"sync.taken_id_purged"});
+    turns_.Same(RowWith(hub_.Rows(), "secret"), "", "row of a purged document at the hub");
+    for (Device* const device : devices_)
+      turns_.Same(RowWith(device->Rows(), "secret"), "", "row of a purged document");
+  }
+
+  Turns& turns_;
+  LoneHub hub_;
+  Wire wire_{turns_, hub_};
+  const std::string token_ = hub_.MakeToken();
+  Device ann_;
+  Device anns_other_;
+  Device bob_;
+  Device bobs_other_;
+  const std::array<Device*, 4> devices_{&ann_, &anns_other_, &bob_, &bobs_other_};
+};
+
+}  // namespace
+
+void RunTakenIds(Turns& turns) {
+  int number = 0;
+  turns.Take(4, {{"freed id", 4, [&] { TakenId(turns, ++number).AfterRestore(); }},
+                 {"unpushed id", 1, [&] { TakenId(turns, ++number).BesideUnpushedInsertion(); }},
+                 {"lost purge", 1, [&] { TakenId(turns, ++number).AfterLostPurge(); }},
+                 {"trimmed id", 1, [&] { TakenId(turns, ++number).AfterTrimming(); }}});
+}
+
+}  // namespace lockstep::docs::alone
