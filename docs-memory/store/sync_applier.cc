@@ -114,10 +114,10 @@ absl::StatusOr<std::string> DescribeChange(Fiber& fiber, const machine::StoreVie
       ASSIGN_OR_RETURN(const Heads heads, DecodeHeads(*base_row));
       request = WithResolvedVersions(request, *rules, heads, edit);
     }
-    ASSIGN_OR_RETURN(request, WithKnownErasure(fiber, view, mutation, request));
     described.AddAll(request);
   }
-  const Document request = described.Build();
+  ASSIGN_OR_RETURN(const Document request,
+                   WithKnownErasure(fiber, view, mutation, described.Build()));
   return request.empty() ? "" : request.bytes();
 }
 
@@ -207,11 +207,18 @@ absl::Status PutPurgesFirst(Fiber& fiber, const machine::StoreView& view, uint64
   return absl::OkStatus();
 }
 
-// A repeated purge must erase no more than it first did, whichever token this store has.
+// The merge request of a version that the hub has lost.
 Document DescribeUpload(const Mutation& version, const std::vector<Erasure>& erasures) {
+  DocumentBuilder request;
+  request.Add("upload", true);
+  // The store has carried out its erasures, so what is left cannot quote them.
+  if (version.op == MutationOp::kPut && !erasures.empty())
+    request.Add("erased", erasures.back().rev.ToText());
+  // A repeated purge must erase no more than it first did, whichever token this store has.
   const auto purge = std::ranges::find(erasures, version.rev, &Erasure::rev);
-  if (purge == erasures.end() || purge->filters.empty()) return {{"upload", true}};
-  return {{"upload", true}, {kRepeatedFiltersField, EncodeFilters(purge->filters)}};
+  if (purge != erasures.end() && !purge->filters.empty())
+    request.Add(kRepeatedFiltersField, EncodeFilters(purge->filters));
+  return request.Build();
 }
 
 // The document's queued changes may replace the lost versions, so they move after them. The syncer

@@ -3,12 +3,20 @@
 #include "workloads/documents/alone/turns.h"
 
 namespace lockstep::docs::alone {
+namespace {
+
+void RunPurges(Turns& turns) {
+  RunLostPurges(turns);
+  if (!turns.has_failed()) RunTakenIds(turns);
+}
+
+}  // namespace
 
 sim::RunOptions ChooseRun(uint64_t seed) {
-  constexpr void (*kRuns[])(Turns&) = {
-      RunProtocol,   RunProtocol,    RunProtocol, RunProtocol,   RunMerges,       RunRoutes,
-      RunApiRules,   RunDevices,     RunDevices,  RunLostPurges, RunRefusedSyncs, RunGuests,
-      RunMergeRules, RunCorrections, RunFloods,   RunLimits,     RunTakenIds};
+  constexpr void (*kRuns[])(Turns&) = {RunProtocol,   RunProtocol,    RunProtocol,     RunProtocol,
+                                       RunMerges,     RunRoutes,      RunApiRules,     RunDevices,
+                                       RunDevices,    RunPurges,      RunRefusedSyncs, RunGuests,
+                                       RunMergeRules, RunCorrections, RunFloods,       RunLimits};
   const auto run = kRuns[base::KeyedDraw(seed, "hub.run", 0, 0) % std::size(kRuns)];
   return sim::Directed(
       "hub machine", sim::WithSmallLimits(sim::CalmProfile()), [run](sim::Stage& stage) {
