@@ -25,15 +25,23 @@ bool HasConditionsOf(const Document& filter, const Document& registered) {
   return true;
 }
 
-// Whether it is `wide` with further conditions. The upgrade joins filters with $and.
-bool Narrows(const Document& filter, const Document& wide) {
-  if (const auto parts = filter.Find("$and"); parts && parts->is(Type::kArray)) {
-    ElementReader reader(*parts);
-    for (Element part; reader.Next(&part);) {
-      if (part.value == wide.ref()) return true;
-    }
+// The filter itself, and the operands of its $and, with which the upgrade joins filters.
+std::vector<Document> PartsOf(const Document& filter) {
+  std::vector<Document> parts{filter};
+  const auto operands = filter.Find("$and");
+  if (!operands || !operands->is(Type::kArray)) return parts;
+  ElementReader reader(*operands);
+  for (Element operand; reader.Next(&operand);) {
+    if (operand.value.is(Type::kDocument))
+      parts.push_back(Document::FromBytes(std::string(operand.value.bytes)));
   }
-  return HasConditionsOf(filter, wide);
+  return parts;
+}
+
+// Whether it is `wide` with further conditions.
+bool Narrows(const Document& filter, const Document& wide) {
+  return std::ranges::any_of(PartsOf(filter),
+                             [&](const Document& part) { return HasConditionsOf(part, wide); });
 }
 
 // Whether they demand different values of one field, as the filters of two users do.
@@ -41,11 +49,13 @@ bool DemandOtherValues(const Document& a, const Document& b) {
   const auto is_plain = [](ValueRef value) {
     return !value.is_container() && !value.is(Type::kRegex) && !value.is_null();
   };
-  ElementReader reader(a.view());
-  for (Element condition; reader.Next(&condition);) {
-    const auto other = b.Find(condition.name);
-    if (other && is_plain(*other) && is_plain(condition.value) && !Equal(*other, condition.value))
-      return true;
+  for (const Document& part : PartsOf(b)) {
+    ElementReader reader(a.view());
+    for (Element condition; reader.Next(&condition);) {
+      const auto other = part.Find(condition.name);
+      if (other && is_plain(*other) && is_plain(condition.value) && !Equal(*other, condition.value))
+        return true;
+    }
   }
   return false;
 }
@@ -69,14 +79,16 @@ void PreventSilentLoss(PulledChange& change) {
 }  // namespace
 
 bool MayMatchOtherValues(const Document& filter, std::string_view document) {
-  ElementReader reader(filter.view());
-  for (Element condition; reader.Next(&condition);) {
-    ValueRef value{Type::kDocument, document};
-    for (const auto step : std::views::split(condition.name, '.')) {
-      if (!value.is(Type::kDocument)) break;
-      value = FindField(value, std::string_view(step)).value_or(ValueRef());
+  for (const Document& part : PartsOf(filter)) {
+    ElementReader reader(part.view());
+    for (Element condition; reader.Next(&condition);) {
+      ValueRef value{Type::kDocument, document};
+      for (const auto step : std::views::split(condition.name, '.')) {
+        if (!value.is(Type::kDocument)) break;
+        value = FindField(value, std::string_view(step)).value_or(ValueRef());
+      }
+      if (value.is(Type::kArray)) return true;
     }
-    if (value.is(Type::kArray)) return true;
   }
   return false;
 }
