@@ -9,6 +9,7 @@ import type { AgentInputItem, Session, SessionHistoryRewriteArgs } from "@openai
 import type { Document } from "bson";
 import { digest, Records } from "./records";
 import type { Store } from "./store";
+import { type Cleared, WrapperView } from "./wrapper_view";
 
 // Images and files in a tool's output may be bytes, which JSON lacks.
 const BYTES = "\0bytes";
@@ -94,7 +95,10 @@ export class LockstepSession implements Session {
    */
   private readonly readingFor = new AsyncLocalStorage<Receipt>();
   private readonly addingFor = new AsyncLocalStorage<Receipt | undefined>();
-  private clearedInCall?: number;
+  /** Follows the calls without a receipt, because a wrapper passes none. */
+  private readonly wrapper = new WrapperView();
+  /** From the end of a clearSession until the caller's next call. */
+  private cleared?: Cleared;
   private readonly warned = new Set<string>();
 
   constructor(store: Store, options: { sessionId?: string; collection?: string } = {}) {
@@ -114,7 +118,7 @@ export class LockstepSession implements Session {
   getItems(limit = Infinity): Promise<AgentInputItem[]> {
     const receipt = this.readingFor.getStore();
     return this.inOrder(async () => {
-      if (!receipt) return (await this.read(limit)).items;
+      if (!receipt) return this.readWithoutReceipt(limit);
       // What a subclass's limit hides counts as read. It would otherwise come back after the summary.
       const { records, items } = await this.read();
       const summary = items.findLast(isSummary);
@@ -132,16 +136,16 @@ export class LockstepSession implements Session {
 
   /** Adds all items or none. */
   async addItems(items: AgentInputItem[]): Promise<void> {
-    const [serialized, hasSummary, receipt] = [items.map(serialize), items.some(isSummary), this.addingFor.getStore()];
+    const [serialized, summaries] = [items.map(serialize), items.filter(isSummary).map(summaryKey)];
+    const receipt = this.addingFor.getStore();
+    const cleared = receipt ? undefined : this.cleared;
     await this.inOrder(async () => {
       // The clearing looked like any other, so only now does it turn out to be a compaction.
-      if (hasSummary && this.clearedInCall === this.calls - 1) {
-        this.warnOnce("was compacted with clearSession and addItems, as by OpenAIResponsesCompactionSession. That deletes turns which "
-          + "others add meanwhile, and a crash can leave it empty; pass the session itself to run, and set modelSettings.contextManagement");
-      }
+      if (cleared && summaries.some((key) => !cleared.summaries.has(key))) return this.finishCompaction(serialized, cleared);
       const records = await this.nextRecords(serialized);
       await this.records.write(records);
-      receipt?.add(records.map(({ key }) => key), this.calls);
+      if (receipt) receipt.add(records.map(({ key }) => key), this.calls);
+      else this.wrapper.noteAdded(records);
     });
   }
 
@@ -162,9 +166,11 @@ export class LockstepSession implements Session {
   }
 
   clearSession(): Promise<void> {
-    return this.inOrder(() => {
-      this.clearedInCall = this.calls;
-      return this.records.deleteThread(this.thread, "item");
+    return this.inOrder(async () => {
+      const cleared = this.wrapper.mayCompact ? await this.clearBeforeSummary() : undefined;
+      if (!cleared) await this.records.deleteThread(this.thread, "item");
+      this.cleared = cleared;
+      this.wrapper.noteCleared();
     });
   }
 
@@ -224,6 +230,7 @@ export class LockstepSession implements Session {
   }
 
   private inOrder<R>(call: () => Promise<R>): Promise<R> {
+    this.cleared = undefined;
     const counted = () => {
       this.calls++;
       return call();
@@ -248,6 +255,33 @@ export class LockstepSession implements Session {
         + "getItems returns all: pass a history that covers them to replaceHistoryWithCompaction");
     }
     return { records, items };
+  }
+
+  private async readWithoutReceipt(limit: number): Promise<AgentInputItem[]> {
+    const { records, items } = await this.read(limit);
+    if (limit > 0) this.wrapper.noteRead(records, items.filter(isSummary).map(summaryKey), records.length === limit);
+    return items;
+  }
+
+  /** Deletes only the records that it has listed. One that arrives later follows the clearing. */
+  private async clearBeforeSummary(): Promise<Cleared> {
+    const all = await this.records.find({ thread: this.thread }, "key", "kind", "position", "owner");
+    const covered = new Set(all.filter((record) => record.kind === "item" && this.wrapper.covers(record)).map(({ key }) => key));
+    const others = all.filter(({ key, owner }) => !covered.has(owner ?? key));
+    const uncovered = await this.records.getMany(this.thread, others.map(({ key }) => key));
+    await (await this.records.collection()).deleteMany({ ...this.filter, key: { $in: all.map(({ key }) => key) } });
+    await this.records.delete(all.filter(({ kind }) => kind !== "item").map(({ _id }) => _id));
+    return { uncovered, summaries: this.wrapper.summaries };
+  }
+
+  /** The summary comes before all turns, also before one that arrived after the clearing. Uncovered turns get their places back. */
+  private async finishCompaction(items: Buffer[], { uncovered }: Cleared): Promise<void> {
+    this.warnOnce("was compacted with clearSession and addItems, as by OpenAIResponsesCompactionSession. A crash between these calls "
+      + "leaves it empty; pass the session itself to run, and set modelSettings.contextManagement");
+    const call = randomUUID();
+    const records = await Promise.all(items.map((json, at) => this.recordOf(`${START} ${call} ${padded(at)}`, json)));
+    await this.records.write(records, uncovered.map(({ _id, ...record }) => record));
+    this.wrapper.noteAdded(records);
   }
 
   /** The records of the summaries, oldest first: all, or those with one of these summaryKeys. */

@@ -6,6 +6,7 @@ import { once } from "node:events";
 import { mkdtempSync } from "node:fs";
 import { test } from "node:test";
 import { Agent, RunContext, Runner, RunState, setTracingDisabled, tool, Usage } from "@openai/agents-core";
+import { OpenAIResponsesCompactionSession } from "@openai/agents-openai";
 import { open } from "lockstep-docs";
 import { LockstepSession } from "lockstep-docs/openai-agents";
 
@@ -186,10 +187,92 @@ test("a compaction by clearSession and addItems is reported, and a plain clearSe
   await session.clearSession();
   await session.addItems([{ role: "user", content: "fact-1" }]);
   await session.addItems([summaryOf("1")]);
+  await session.getItems();
   assert.equal(mock.callCount(), 0);
   await session.clearSession();
   await session.addItems([summaryOf("2")]);
   assert.match(mock.calls[0].arguments[0], /OpenAIResponsesCompactionSession/);
+});
+
+/** The SDK's wrapper, which compacts after every run. Its model first waits for `meanwhile`. */
+function wrapped(session, meanwhile, options) {
+  async function compact({ input }) {
+    await meanwhile?.();
+    return { output: [{ type: "compaction", encrypted_content: `${randomUUID()} ${factsIn(input)}` }] };
+  }
+  const client = { responses: { compact } };
+  return new OpenAIResponsesCompactionSession({ underlyingSession: session, client, compactionMode: "input", shouldTriggerCompaction: () => true, ...options });
+}
+
+async function twoSessions(t) {
+  t.mock.method(process, "emitWarning", () => {});
+  const store = await fresh(t);
+  return [1, 2].map(() => new LockstepSession(store, { sessionId: "shared" }));
+}
+
+test("the SDK's wrapper keeps a turn that arrives while its model compacts, and covers it the next time", async (t) => {
+  for (const options of [{}, { maxRollbackItems: 100 }]) {
+    for (const sharesObject of [false, true]) {
+      const [session, other] = await twoSessions(t);
+      const late = ["2"];
+      const wrapper = wrapped(session, () => late.length && turn(sharesObject ? session : other, late.pop(), REPLY), options);
+      await turn(other, "0", REPLY);
+      await turn(wrapper, "1", REPLY);
+      assert.equal(outline(await other.getItems()), "(0,0a,1,1a) 2 2a");
+      await turn(wrapper, "3", REPLY);
+      assert.equal(outline(await other.getItems()), "(0,0a,1,1a,2,2a,3,3a)");
+    }
+  }
+});
+
+test("the wrapper keeps a turn that arrives just before or after its clearSession", async (t) => {
+  const [session, other] = await twoSessions(t);
+  const large = { role: "user", content: `fact-2 ${"x".repeat(600_000)}` };
+  const clear = session.clearSession.bind(session);
+  session.clearSession = async () => {
+    await other.addItems([large]);
+    await clear();
+    await other.addItems([{ role: "user", content: "fact-3" }]);
+  };
+  await turn(wrapped(session), "1", REPLY);
+  const [summary, ...rest] = await other.getItems();
+  assert.equal(outline([summary]), "(1,1a)");
+  assert.deepEqual(factsIn(rest), ["fact-2", "fact-3"]);
+  assert.ok(rest.some(({ content }) => content === large.content));
+});
+
+test("the wrapper's own runCompaction keeps a turn that its cache lacks", async (t) => {
+  const [session, other] = await twoSessions(t);
+  await turn(other, "1", REPLY);
+  const wrapper = wrapped(session);
+  await wrapper.runCompaction({ force: true });
+  assert.equal(outline(await other.getItems()), "(1,1a)");
+  await wrapper.addItems([{ role: "user", content: "fact-2" }]);
+  await turn(other, "3", REPLY);
+  await wrapper.runCompaction({ force: true });
+  assert.equal(outline(await other.getItems()), "(1,1a,2) 3 3a");
+});
+
+test("nothing comes back after a deliberate clearSession", async (t) => {
+  const continuations = {
+    "an ordinary turn": [(session) => session.addItems([{ role: "user", content: "fact-3" }]), "3"],
+    "the old summary": [(session, [summary]) => session.addItems([summary]), "(1)"],
+    "a later summary": [async (session) => {
+      await session.getItems();
+      await session.addItems([summaryOf("3")]);
+    }, "(3)"],
+  };
+  for (const [name, [goOn, expected]] of Object.entries(continuations)) {
+    const [session, other] = await twoSessions(t);
+    await other.addItems([summaryOf("1")]);
+    await session.getItems();
+    await turn(other, "2", REPLY);
+    const items = await session.getItems();
+    await session.clearSession();
+    assert.deepEqual(await other.getItems(), []);
+    await goOn(session, items);
+    assert.equal(outline(await other.getItems()), expected, name);
+  }
 });
 
 /** Lets one task at a time go on to its next pause, so that a seed fixes the order of all calls. */
