@@ -84,6 +84,9 @@ class GrpcConnection::CallRun final : public ServerCallAttachment, public Stream
     connection.WakeWriter();
   }
 
+  // Otherwise a queue that has drained and is as long as before would seem not to have moved.
+  void NoteWrite() { checked_bytes = 0; }
+
   GrpcConnection& connection;
   ServerCall& call;
 
@@ -161,6 +164,7 @@ class GrpcConnection::OpenStream final : public GrpcOpenStream {
 
   void Write(absl::Span<const absl::string_view> pieces) override {
     connection_.session_.Write(call_, pieces);
+    run_.NoteWrite();
     connection_.Settle();
     connection_.WakeWriter();
   }
@@ -212,6 +216,7 @@ class GrpcConnection::ServerStream final : public GrpcServerStream {
     }
     if (room_.is_large()) connection_.session_.SetPrepaid(call_, true);
     connection_.session_.Write(call_, message);
+    run_.NoteWrite();
     connection_.Settle();
     connection_.WakeWriter();
   }
@@ -603,6 +608,7 @@ void GrpcConnection::RunHttp(Fiber& fiber, ServerCall& call) {
       run.writable.Wait(fiber);
     }
     session_.WriteHttp(call, *piece);
+    run.NoteWrite();
   }
   session_.EndHttp(call);
 }

@@ -476,6 +476,41 @@ TEST_F(GrpcOverload, UnreadStreamsAreResetAlthoughTheirConnectionIsBusy) {
   EXPECT_EQ(server_->connections(), 1u);
 }
 
+TEST_F(GrpcOverload, AStreamThatWasReadIsNotResetWhenItsQueueIsAsLongAsBefore) {
+  registry_.AddStreaming("/t.T/Feed",
+                         [](Fiber& fiber, const GrpcRequest&, GrpcServerStream& stream) {
+                           for (int i = 0; i < 2; ++i) {
+                             stream.Write(fiber, std::string(kMebibyte, 'x'));
+                             fiber.SleepFor(Seconds(40));
+                           }
+                           return GrpcStatus();
+                         });
+  Start();
+  users_.Spawn("client", [&](Fiber& fiber) {
+    const auto stream = *network_.Dial(fiber, kOverloadedAddress, kNoDeadline);
+    constexpr uint32_t kMessageBytes = kMebibyte + 5;
+    std::string requests = wire::Hello(/*window=*/0);
+    std::string windows = wire::Frame(wire::kWindowUpdate, 0, 0, wire::Be32(100 * kMebibyte));
+    for (uint32_t id = 1; id < 20; id += 2) {
+      requests += wire::Request(id, "/t.T/Feed", "");
+      windows += wire::Frame(wire::kWindowUpdate, 0, id, wire::Be32(kMessageBytes));
+    }
+    ASSERT_TRUE(stream->Write(fiber, requests).ok());
+    fiber.SleepFor(Seconds(2));
+    ASSERT_TRUE(stream->Write(fiber, windows).ok());
+    std::vector<char> buffer(kMebibyte);
+    while (stream->Read(fiber, absl::MakeSpan(buffer)).value_or(0) > 0) {
+    }
+  });
+  Run([] { return false; }, Seconds(1));
+  const size_t queued = server_->budget().streamed.used_bytes();
+  ASSERT_GT(queued, 8 * kMebibyte);
+  Run([] { return false; }, Seconds(30));
+  ASSERT_EQ(server_->budget().streamed.used_bytes(), 0u);
+  Run([] { return false; }, Seconds(15));
+  EXPECT_EQ(server_->budget().streamed.used_bytes(), queued);
+}
+
 TEST_F(GrpcOverload, PingsAreNoExcuseForNotReading) {
   Start();
   users_.Spawn("pings", [&](Fiber& fiber) {
