@@ -13,7 +13,8 @@
 namespace lockstep::docs {
 namespace {
 
-constexpr size_t kBinaryHeaderBytes = 5;
+// Before the content of a binary value.
+constexpr size_t kLengthAndSubtypeBytes = 5;
 
 Document DescribeErasure(const Erasure& erasure) {
   DocumentBuilder described;
@@ -80,7 +81,7 @@ std::optional<std::vector<Document>> DecodeFilters(ValueRef array) {
   ElementReader reader(array);
   for (Element element; reader.Next(&element);) {
     if (!element.value.is(Type::kBinary)) return std::nullopt;
-    auto filter = ParseDocument(element.value.bytes.substr(kBinaryHeaderBytes));
+    auto filter = ParseDocument(element.value.bytes.substr(kLengthAndSubtypeBytes));
     if (!filter.ok()) return std::nullopt;
     filters.push_back(*std::move(filter));
   }
