@@ -13,6 +13,7 @@
 #include "docs-memory/hub/token_filters.h"
 #include "docs-memory/hub/user_erasure.h"
 #include "docs-memory/store/bookkeeping.h"
+#include "docs-memory/store/erasure.h"
 #include "docs-memory/store/portable.h"
 #include "docs-memory/store/synced_purge.h"
 #include "framework/base/status_macros.h"
@@ -24,6 +25,12 @@ using machine::Column;
 
 // The upgrade leaves a purge that tokens with more different filters could have pushed.
 constexpr size_t kJoinedFiltersMax = 16;
+// Of the filters of one document's erasures. With all its heads, it must fit a pull's answer.
+constexpr size_t kFilterBytesMax = size_t{1} << 20;
+// Up to these a client may choose the filters, as in a repetition. No quota refuses a purge, and
+// the rest stays free for the id's next user.
+constexpr size_t kChosenFilterBytesMax = 4096;
+constexpr size_t kChosenErasuresMax = kErasuresMax / 2;
 
 // An insertion replaces at most one tombstone, so a purge may stay a head beside it.
 absl::StatusOr<bool> WasInsertedAfter(Fiber& fiber, const machine::StoreView& view,
@@ -188,6 +195,19 @@ void ResendDocument(machine::StoreTransaction& store, const std::string& key, Hu
   store.Put(Column::kPrimary, key, EncodeHubDocument(document));
 }
 
+bool HasRoomForErasure(const HubDocument& document, const Erasure& erasure,
+                       const std::vector<Document>& own_filters) {
+  std::vector<Erasure> erasures = ErasuresOf(document);
+  AddErasure(erasure, erasures);
+  size_t bytes = 0;
+  for (const Erasure& one : erasures) {
+    for (const Document& filter : one.filters) bytes += filter.bytes().size();
+  }
+  if (std::ranges::is_permutation(erasure.filters, own_filters))
+    return bytes <= kFilterBytesMax && erasures.size() <= kErasuresMax;
+  return bytes <= kChosenFilterBytesMax && erasures.size() <= kChosenErasuresMax;
+}
+
 absl::StatusOr<Erasure> ErasureOfPurge(Fiber& fiber, const machine::StoreView& view,
                                        const std::string& key, const Revision& purge,
                                        std::vector<Document> filters) {
@@ -232,7 +252,7 @@ absl::Status FinishEarlierPurges(Fiber& fiber, machine::StoreTransaction& store,
     ASSIGN_OR_RETURN(const auto purge, FindPurgeAmong(fiber, store, key, document.heads));
     if (!purge) continue;
     ASSIGN_OR_RETURN(const auto filters, tokens.FiltersOfPurge(fiber, store, key, *purge));
-    if (!filters) continue;
+    if (!filters || !HasRoomForErasure(document, {purge->head.rev, *filters}, *filters)) continue;
     ASSIGN_OR_RETURN(Erasure erasure, ErasureOfPurge(fiber, store, key, purge->head.rev, *filters));
     const std::string scope = ScopeOfKey(key);
     ASSIGN_OR_RETURN(HubScope counts, ReadScope(fiber, store, scope));

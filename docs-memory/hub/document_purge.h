@@ -12,6 +12,11 @@ namespace lockstep::docs {
 absl::Status FinishEarlierPurges(Fiber& fiber, machine::StoreTransaction& store,
                                  HubChanges& changes);
 
+// Whether the document's row may also note `erasure`, which every pull of it then carries.
+// `own_filters`: of the token that pushes it. Any others are the client's choice and get less room.
+bool HasRoomForErasure(const HubDocument& document, const Erasure& erasure,
+                       const std::vector<Document>& own_filters);
+
 // Call it while the versions are there. Suspends in the store.
 absl::StatusOr<Erasure> ErasureOfPurge(Fiber& fiber, const machine::StoreView& view,
                                        const std::string& key, const Revision& purge,

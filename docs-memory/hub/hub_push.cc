@@ -266,6 +266,8 @@ absl::StatusOr<bool> HubPush::TryPurge(Fiber& fiber, const PushChange& change,
                 verdict);
     return true;
   }
+  if (!HasRoomForErasure(document, {change.edit.head.rev, filters->texts()}, filters_->texts()))
+    return false;
   ASSIGN_OR_RETURN(const bool may_purge, filters->AllowsPurge(fiber, store_, key, change.edit));
   if (may_purge) RETURN_IF_ERROR(Purge(fiber, change, key, *filters, document, verdict));
   return may_purge;

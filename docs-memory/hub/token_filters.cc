@@ -160,9 +160,6 @@ absl::StatusOr<bool> TokenFilters::AllowsPurge(Fiber& fiber, const machine::Stor
   if (texts_.empty()) return false;
   ASSIGN_OR_RETURN(const auto stored, view.Get(fiber, machine::Column::kPrimary, document_key));
   ASSIGN_OR_RETURN(const HubDocument document, stored ? DecodeHubDocument(*stored) : HubDocument());
-  std::vector<Erasure> erasures = ErasuresOf(document);
-  AddErasure({purge.head.rev, texts_}, erasures);
-  if (erasures.size() > kErasuresMax) return false;
   const std::string prefix = HubVersionPrefix(document_key);
   const auto row = view.NewIterator(machine::Column::kHistory);
   // Other stores' deletions do not show whose document it was. Nor does a purge that has only
