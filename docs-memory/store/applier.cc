@@ -512,6 +512,9 @@ absl::Status Applier::EraseVersions(Fiber& fiber, const machine::StoreView& view
   if (!erasures.back().rev.none()) new_life.insert(erasures.back().rev);
   // Deletions and marks have no content. They stay if a version that they may delimit does.
   std::vector<Change::Write> of_marks;
+  bool follows_uncovered = false;
+  // Otherwise the last version stays the current one, which must not look deleted.
+  const bool replaces_row = change.told && change.told->of_document();
   const auto iterator = view.NewIterator(Column::kHistory);
   for (iterator->Seek(fiber, prefix); iterator->Valid(); iterator->Next(fiber)) {
     if (iterator->key().substr(0, prefix.size()) != prefix) break;
@@ -524,7 +527,15 @@ absl::Status Applier::EraseVersions(Fiber& fiber, const machine::StoreView& view
       continue;
     }
     if (!Covers(erasures, mutation.document)) {
-      has_uncovered = true;
+      has_uncovered = follows_uncovered = true;
+      continue;
+    }
+    // A read of the past would take the version that stays for this one, so a deletion ends it.
+    if (std::exchange(follows_uncovered, false) && replaces_row && !mutation.document.empty()) {
+      mutation.op = MutationOp::kDelete;
+      mutation.expires_ms = 0;
+      mutation.document.clear();
+      change.writes.push_back({Column::kHistory, key, EncodeOplogRow(mutation)});
       continue;
     }
     std::vector<Change::Write>& writes = mutation.document.empty() ? of_marks : change.writes;

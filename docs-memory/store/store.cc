@@ -47,7 +47,9 @@ absl::Status CheckBatchSize(size_t operations) {
 
 bool MayErase(const Operation& operation) {
   if (operation.sync_input == nullptr) return operation.kind == Kind::kPurge;
-  const auto is_erased = [](const PulledDocument& pulled) { return !pulled.heads.erased.none(); };
+  const auto is_erased = [](const PulledDocument& pulled) {
+    return !pulled.heads.erased.none() || !pulled.filtered_purges.empty();
+  };
   const auto is_late = [](const SyncRejection& rejection) { return rejection.code == "E_DELETED"; };
   return std::ranges::any_of(operation.sync_input->documents, is_erased) ||
          std::ranges::any_of(operation.sync_input->rejections, is_late);

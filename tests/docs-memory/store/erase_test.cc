@@ -1,6 +1,9 @@
 // What the hub has erased, stores forget.
 #include <gtest/gtest.h>
 
+#include <utility>
+
+#include "docs-memory/store/derived_rows.h"
 #include "docs-memory/store/sync_reader.h"
 #include "tests/docs-memory/store/synced.h"
 
@@ -54,6 +57,50 @@ TEST(SyncedStore, ForgetsWhatADocumentWasWhenItIsErased) {
   });
   device.LosePower();
   device.Live([](Fiber& fiber, Store& store) {
+    EXPECT_FALSE(IsAnywhere(fiber, store, "confided"));
+    EXPECT_TRUE(VerifyStore(fiber, *store.state()).ok());
+  });
+}
+
+// As a hub reports it if the token had this filter.
+void LimitErasure(PulledDocument& pulled, const Document& filter) {
+  pulled.filtered_purges = {{std::exchange(pulled.heads.erased, Revision()), {filter}}};
+}
+
+// The saved recall index has the words of a memory, and receipts may have whole documents.
+TEST(SyncedStore, DestroysTheSecretOfDerivedRowsInEveryErasure) {
+  for (const bool is_filtered : {false, true}) {
+    Device device;
+    device.Live([&](Fiber& fiber, Store& store) {
+      const auto secret = [&] {
+        return DerivedSecretIn(
+            *store.state()->view->Get(fiber, machine::Column::kSystem, DerivedSecretKey()));
+      };
+      PulledDocument pulled = PullVersions(fiber, store, "confided");
+      if (is_filtered) LimitErasure(pulled, {{"t", "confided"}});
+      auto& derived = dynamic_cast<DerivedRows&>(store);
+      ASSERT_TRUE(derived.WriteDerived(fiber, RowsOfDerivedSecret("key")).ok());
+      ASSERT_EQ(secret(), "key");
+      MustApply(fiber, store, {.documents = {pulled}});
+      EXPECT_EQ(secret(), "") << "filtered: " << is_filtered;
+    });
+  }
+}
+
+TEST(SyncedStore, ShowsNoOlderVersionInPlaceOfAPurgedOne) {
+  Device device;
+  device.Live([](Fiber& fiber, Store& store) {
+    PulledDocument purge = PullVersions(fiber, store, "kept");
+    const Sequence while_kept = store.state()->state.sequence;
+    PulledDocument moved{.collection = "c", .id = Value("a")};
+    const Document bobs{{"_id", "a"}, {"user", "bob"}, {"t", "confided"}};
+    moved.heads.all = {{.rev = {3, 1, 9}, .document = bobs.bytes()}};
+    MustApply(fiber, store, {.documents = {moved}});
+    const Sequence while_confided = store.state()->state.sequence;
+    LimitErasure(purge, {{"user", "bob"}});
+    MustApply(fiber, store, {.documents = {purge}});
+    EXPECT_NE(IdsOf(fiber, store, "{}", {.as_of = while_kept}), "");
+    EXPECT_EQ(IdsOf(fiber, store, "{}", {.as_of = while_confided}), "");
     EXPECT_FALSE(IsAnywhere(fiber, store, "confided"));
     EXPECT_TRUE(VerifyStore(fiber, *store.state()).ok());
   });
