@@ -333,6 +333,10 @@ absl::StatusOr<uint64_t> LastErasedChange(Fiber& fiber, const machine::StoreView
                                           bool is_hub_restored) {
   if (erasures.empty()) return 0;
   const std::string id = KeyOf(pull.id);
+  // The hub may have withheld a filtered purge from this store's former program or token. The store
+  // may then have the document that was inserted since, and only the hub can judge an edit of that.
+  const bool may_be_old_news =
+      !erasures.back().filters.empty() && pulled.winner() != nullptr && !pulled.winner()->deleted;
   uint64_t last = 0;
   const std::string prefix = QueuedOfPrefix(pull.collection, id);
   const auto queue = view.NewIterator(Column::kHistory);
@@ -353,7 +357,8 @@ absl::StatusOr<uint64_t> LastErasedChange(Fiber& fiber, const machine::StoreView
     const bool is_new = (edit.base.none() || says(kInsertsField)) && !says(kRestoresField);
     if (erased.none() || (is_new && edit.head.rev > erased)) return last;
     // A restored hub may have repeated a purge that is older than the edited version.
-    const bool may_be_later = is_hub_restored && last == 0 && edit.base > erased;
+    const bool may_be_later =
+        (is_hub_restored || may_be_old_news) && last == 0 && edit.base > erased;
     if (may_be_later || says("upload") || IsPurge(edit) || pulled.Find(edit.head.rev) != nullptr ||
         pulled.Find(edit.base) != nullptr)
       return 0;
