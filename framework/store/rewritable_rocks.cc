@@ -3,9 +3,12 @@
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
 
+#include <algorithm>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
@@ -51,10 +54,8 @@ class RewritableRocks final : public machine::RewritableStore {
     const RocksStoreOptions compacting = OptionsOn(files);
     const RocksStoreOptions cleaning = OptionsOn(files);
     absl::Status rewritten;
-    offload_.Run(fiber, runtime::Lane::kGeneral, [&] {
-      rewritten = RocksStore::RewriteFiles(compacting);
-      if (rewritten.ok()) rewritten = ReplaceManifest(cleaning);
-    });
+    offload_.Run(fiber, runtime::Lane::kGeneral,
+                 [&] { rewritten = ReplaceFiles(compacting, cleaning); });
     reopened_ = OpenNext(fiber);
     return reopened_.ok() ? rewritten : reopened_;
   }
@@ -101,6 +102,28 @@ class RewritableRocks final : public machine::RewritableStore {
     ASSIGN_OR_RETURN(next->rows, RocksStore::Open(fiber, OptionsOn(next->files)));
     current_ = std::move(next);
     return absl::OkStatus();
+  }
+
+  absl::Status ReplaceFiles(const RocksStoreOptions& compacting,
+                            const RocksStoreOptions& cleaning) const {
+    ASSIGN_OR_RETURN(const std::vector<std::string> tables, NamesWith(".sst"));
+    RETURN_IF_ERROR(RocksStore::RewriteFiles(compacting));
+    ASSIGN_OR_RETURN(const std::vector<std::string> manifests, NamesWith("MANIFEST-"));
+    RETURN_IF_ERROR(ReplaceManifest(cleaning));
+    // RocksDB does not report a file that it fails to delete.
+    ASSIGN_OR_RETURN(const std::vector<std::string> left, NamesWith(""));
+    for (const std::string& name : left) {
+      if (std::ranges::contains(tables, name) || std::ranges::contains(manifests, name))
+        return absl::UnavailableError(absl::StrCat("cannot delete ", path_, "/", name));
+    }
+    return absl::OkStatus();
+  }
+
+  absl::StatusOr<std::vector<std::string>> NamesWith(std::string_view part) const {
+    std::vector<std::string> names;
+    RETURN_IF_ERROR(FromRocks(env_->GetFileSystem()->GetChildren(path_, {}, &names, nullptr)));
+    std::erase_if(names, [&](const std::string& name) { return !name.contains(part); });
+    return names;
   }
 
   // Opening writes a new manifest, and closing waits until the obsolete files are deleted.
