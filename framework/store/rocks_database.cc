@@ -108,11 +108,28 @@ absl::Status WithWayOut(const absl::Status& corruption) {
                    "peers gets the state from them (docs/operations/storage.md, \"Corruption\")"));
 }
 
+// RocksDB reports a directory that it cannot list as corruption, and a CURRENT that it cannot open
+// as wrong options [RocksDB 7.8, DBImpl::CheckConsistency and DBImpl::Recover]. Both may pass.
+bool IsFailedCall(const std::string& text) {
+  return text.contains("Can't list files in") || text.contains("incompatible with filesystem") ||
+         text.contains("Direct I/O is not supported");
+}
+
+absl::Status FailedCall(const rocksdb::Status& status, const std::string& path) {
+  const std::string text(FromRocks(status).message());
+  const size_t cause = text.find("IO error");
+  if (cause == std::string::npos)
+    return absl::UnavailableError(absl::StrCat(path, "/CURRENT could not be opened"));
+  return absl::UnavailableError(
+      absl::StrCat("rocksdb: ", text.substr(cause, text.find('\n', cause) - cause)));
+}
+
 // What RocksDB makes of a damaged CURRENT is a manifest that nobody knows of.
 absl::Status WhyNotOpen(const rocksdb::Status& status, rocksdb::Env& env,
                         const RocksStoreOptions& options) {
   absl::Status current = CheckCurrentFile(env, options.path, options.seal.cipher != nullptr);
   if (absl::IsDataLoss(current)) return current;
+  if (IsFailedCall(status.ToString())) return FailedCall(status, options.path);
   if (status.IsCorruption()) return WithWayOut(FromRocks(status));
   if (!status.IsInvalidArgument() ||
       !absl::StrContains(status.ToString(), "Column family not found"))
