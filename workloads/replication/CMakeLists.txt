@@ -13,7 +13,8 @@ lockstep_library(consensus_trials
   LIBS Boost::json)
 
 lockstep_library(store_trials
-  SOURCES file_contents_trial.cc file_errors_trial.cc policies_trial.cc store_parts_trial.cc store_trial.cc
+  SOURCES failing_files.cc file_contents_trial.cc file_errors_trial.cc policies_trial.cc sample_store.cc
+          store_damage_trial.cc store_faults_trial.cc store_parts_trial.cc store_trial.cc
   DEPS lockstep_log lockstep_replication_models lockstep_store lockstep_sim_cluster
   LIBS RocksDB::rocksdb-shared)
 

@@ -15,6 +15,7 @@
 #include "framework/store/unchanged_files.h"
 #include "sim/rocks_env.h"
 #include "sim/rocks_files.h"
+#include "workloads/replication/failing_files.h"
 #include "workloads/replication/trial.h"
 #include "workloads/replication/trials.h"
 
@@ -185,6 +186,7 @@ class FileErrorsTrial final {
     if (trial_.OneIn(16)) ReplaceManifests();
     if (trial_.OneIn(16)) Fence();
     if (trial_.OneIn(16)) ChangeReadOnlyFiles();
+    if (trial_.OneIn(32)) DoubtManifest();
   }
 
  private:
@@ -287,6 +289,33 @@ class FileErrorsTrial final {
     std::string log;
     trial_.Expect(rocksdb::ReadFileToString(&files, "/db/1.log", &log).ok() && log.empty(),
                   "an unreadable log of RocksDB does not count as empty");
+  }
+
+  // RocksDB deletes the tables of an edit whose sync has failed, which the next open may still see.
+  void DoubtManifest() {
+    EmptyStoreDirectory();
+    FailingFiles failing(*env_);
+    const auto guarded = store::WithGuardedMetadata(*env_, failing.env().GetFileSystem());
+    FileSystem& files = *guarded->GetFileSystem();
+    std::unique_ptr<rocksdb::FSDirectory> directory;
+    CHECK(files.NewDirectory("/db", {}, &directory, nullptr).ok());
+    const auto sync_name = [&](const std::string& renamed) {
+      return directory->FsyncWithDirOptions({}, nullptr, rocksdb::DirFsyncOptions(renamed)).ok();
+    };
+    const auto switch_to = [&](const std::string& manifest) {
+      return rocksdb::WriteStringToFile(&files, "edit", manifest, /*should_sync=*/true).ok() &&
+             sync_name("/db/CURRENT");
+    };
+    const std::string table = "/db/1.sst";
+    CHECK(rocksdb::WriteStringToFile(&files, "rows", table).ok());
+    failing.Arm(FileFault{.call = trial_.OneIn(2) ? FileCall::kSync : FileCall::kSyncDirectory,
+                          .error = trial_.OneOf(kFileErrnos)});
+    CHECK(!switch_to("/db/MANIFEST-2"));
+    CHECK(files.DeleteFile(table, {}, nullptr).ok());
+    CHECK(sync_name("/db/IDENTITY"));
+    trial_.Expect(disk_.Find(table) != nullptr, "a table that a manifest may name is deleted");
+    CHECK(switch_to("/db/MANIFEST-3"));
+    trial_.Expect(disk_.Find(table) == nullptr, "a table stays that no manifest names any more");
   }
 
   void Fence() {

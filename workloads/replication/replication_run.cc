@@ -19,6 +19,10 @@ void TryReplicaParts(Trial& trial) {
   for (const auto run : {TryRecords, TrySkips, TryCrashes}) run(trial);
 }
 
+void TryWholeStore(Trial& trial) {
+  for (const auto run : {TryStore, TryStoreDamage, TryStoreFaults}) run(trial);
+}
+
 // Those with more situations come twice.
 constexpr auto kComponents = std::to_array<Component>({{"applier", TryApplier},
                                                        {"applier", TryApplier},
@@ -35,8 +39,8 @@ constexpr auto kComponents = std::to_array<Component>({{"applier", TryApplier},
                                                        {"recovery", TryRecovery},
                                                        {"recovery", TryRecovery},
                                                        {"replica_parts", TryReplicaParts},
-                                                       {"store", TryStore},
-                                                       {"store", TryStore}});
+                                                       {"store", TryWholeStore},
+                                                       {"store", TryWholeStore}});
 
 }  // namespace
 

@@ -6,6 +6,7 @@
 #include <rocksdb/memtablerep.h>  // lint: allow(home) the same
 
 #include <array>
+#include <cerrno>
 #include <iterator>
 #include <set>
 #include <utility>
@@ -17,11 +18,16 @@
 #include "framework/store/rocks_env.h"
 #include "framework/store/rocks_errors.h"
 #include "framework/store/rocks_options.h"
+#include "framework/store/rocks_reader.h"
 #include "framework/store/rocks_store.h"
 #include "framework/store/rocks_version.h"
+#include "framework/store/sealed_pages.h"
+#include "framework/store/table_check.h"
 #include "framework/store/torn_manifest.h"
 #include "framework/store/unlisted_tables.h"
 #include "sim/rocks_env.h"
+#include "sim/rocks_files.h"
+#include "workloads/replication/checksum_cipher.h"
 #include "workloads/replication/tally_machine.h"
 #include "workloads/replication/trials.h"
 
@@ -88,6 +94,9 @@ class StorePartsTrial final {
     CheckPaddedManifest();
     CheckTornManifest();
     HearOfError();
+    ClassifyErrors();
+    CheckFooters();
+    CheckTornPage();
   }
 
  private:
@@ -261,6 +270,56 @@ class StorePartsTrial final {
     const bool goes_on = lacks_space && (reason == kFlushNoWAL || reason == kCompaction);
     trial_.Expect(error.ok() == goes_on && watch.errors->failure().ok() == goes_on,
                   "a background error has the wrong effect");
+    const absl::Status first = watch.errors->failure();
+    error = rocksdb::Status::Corruption("a consequence");
+    watch.listener->OnBackgroundError(reason, &error);
+    trial_.Expect(goes_on || watch.errors->failure() == first, "a later error hides the cause");
+  }
+
+  // Of some errors RocksDB keeps only the text.
+  void ClassifyErrors() {
+    using rocksdb::Status;
+    for (const int error : {ENOSPC, EDQUOT, EFBIG, EIO}) {
+      const Status text = Status::IOError(sim::RocksError("fsync", "/db", error).ToString());
+      trial_.Expect(store::IsOutOfSpace(text) == (error != EIO), "errno ", error, " is misjudged");
+    }
+    for (const Status& status : {Status::SpaceLimit(), Status::Incomplete(), Status::Busy()}) {
+      trial_.ExpectCode(store::FromRocks(status), absl::StatusCode::kResourceExhausted,
+                        "back-pressure");
+    }
+  }
+
+  // The blocks of this table end at 100, and each has a trailer of 5 bytes.
+  void CheckFooters() {
+    const auto passes = [](std::string footer, uint32_t format = store::kTableFormat) {
+      constexpr uint64_t kTableMagic = 0x88e241b785f4cff7;
+      footer.insert(footer.begin(), static_cast<char>(store::kTableChecksum));
+      footer.resize(store::kTableFooterBytes - sizeof(format) - sizeof(kTableMagic));
+      footer.append(reinterpret_cast<const char*>(&format), sizeof(format));
+      footer.append(reinterpret_cast<const char*>(&kTableMagic), sizeof(kTableMagic));
+      return store::IsTableFooter(footer, 100 + store::kTableFooterBytes);
+    };
+    const std::string good = {90, 5};
+    trial_.Expect(passes(good + good), "an intact footer counts as damaged");
+    trial_.Expect(!passes(good + good, store::kTableFormat + 1), "a foreign format passes");
+    // Empty, behind the end, too long, one byte too long, and with a needless byte in a number.
+    const std::vector<std::string> wrong = {{90, 0}, {100, 1}, {1, 100}, {90, 6}, {'\x81', 0, 5}};
+    for (const std::string& handle : wrong)
+      trial_.Expect(!passes(handle + good) && !passes(good + handle), "a wrong handle passes");
+  }
+
+  // A page that only lacks its last byte is torn, unless something else is wrong with it too.
+  void CheckTornPage() {
+    const ChecksumCipher cipher;
+    const auto stream = cipher.Stream({cipher.current_key(), trial_.Number(), 0, 0});
+    std::string page;
+    uint64_t pieces = 0;
+    store::SealPages(*stream, &pieces, "rows", &page);
+    if (page.back() == '\0' || page[page.size() - 2] == '\0') return;
+    page.back() = '\0';
+    trial_.Expect(store::IsTornPage(*stream, 0, page), "a torn page counts as damaged");
+    ++page[sizeof(store::PageLength)];
+    trial_.Expect(!store::IsTornPage(*stream, 0, page), "a zero at its end hides a page's damage");
   }
 
   Trial& trial_;

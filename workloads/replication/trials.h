@@ -22,6 +22,8 @@ void TryRecords(Trial& trial);
 void TryRecovery(Trial& trial);
 void TrySkips(Trial& trial);
 void TryStore(Trial& trial);
+void TryStoreDamage(Trial& trial);
+void TryStoreFaults(Trial& trial);
 // TryFileContents and TryFileErrors end with it.
 void TryStoreParts(Trial& trial);
 
