@@ -2,6 +2,8 @@
 //
 // - If the first write of a new manifest fails, RocksDB deletes the old one, which CURRENT still
 //   names (facebook/rocksdb#12865). Here the old one stays until CURRENT has been replaced.
+// - If the sync of a manifest or of CURRENT fails, RocksDB may delete tables that the next open
+//   needs. Here they stay until another manifest is durable.
 // - RocksDB fails if a power loss has left zeros in the last record of the manifest. Here that
 //   record is left out (torn_manifest.h).
 // - RocksDB fails if IDENTITY is unreadable, and aborts if an encrypted one is corrupt. Here such a
