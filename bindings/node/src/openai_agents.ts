@@ -7,7 +7,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { randomUUID } from "node:crypto";
 import type { AgentInputItem, Session, SessionHistoryRewriteArgs } from "@openai/agents-core";
 import type { Document } from "bson";
-import { digest, Records } from "./records";
+import { digest, ignoreUnreadable, Records } from "./records";
 import type { Store } from "./store";
 import { type Cleared, WrapperView } from "./wrapper_view";
 
@@ -32,6 +32,9 @@ const START = `${padded(0)} !`;
 
 /** The summaries of runs come first, because the SDK shows the model nothing before the last one. A space sorts before "!". */
 const SUMMARIES = `${START}  `;
+
+/** After all summaries, also those of another store, and before every turn. */
+const AFTER_SUMMARIES = `${START}~`;
 
 const isSummary = (item: AgentInputItem) => item.type === "compaction";
 const summaryKey = (summary: Document): string => digest("summary", summary.encrypted_content);
@@ -139,13 +142,19 @@ export class LockstepSession implements Session {
     const [serialized, summaries] = [items.map(serialize), items.filter(isSummary).map(summaryKey)];
     const receipt = this.addingFor.getStore();
     const cleared = receipt ? undefined : this.cleared;
+    const [lastSummary, hasReply] = [items.findLastIndex(isSummary), items.some((item) => "role" in item && item.role === "assistant")];
     await this.inOrder(async () => {
       // The clearing looked like any other, so only now does it turn out to be a compaction.
-      if (cleared && summaries.some((key) => !cleared.summaries.has(key))) return this.finishCompaction(serialized, cleared);
+      if (cleared && summaries.some((key) => !cleared.summaries.has(key))) return this.finishCompaction(serialized, lastSummary, cleared);
       const records = await this.nextRecords(serialized);
       await this.records.write(records);
-      if (receipt) receipt.add(records.map(({ key }) => key), this.calls);
-      else this.wrapper.noteAdded(records);
+      if (receipt) {
+        receipt.add(records.map(({ key }) => key), this.calls);
+        this.wrapper.noteUnwrapped();
+      } else {
+        this.wrapper.noteAdded(records, hasReply);
+        this.cleared = undefined; // the caller may not have waited for its clearSession
+      }
     });
   }
 
@@ -159,6 +168,7 @@ export class LockstepSession implements Session {
       const collection = await this.records.collection();
       const record = await collection.findOneAndDelete(this.filter, { sort: { position: -1 } });
       if (!record) return undefined;
+      this.wrapper.notePopped(record.key);
       const item = await this.itemOf(record);
       if (record.payload.chunks) await collection.deleteMany(this.chunksOf(record));
       return item;
@@ -166,6 +176,7 @@ export class LockstepSession implements Session {
   }
 
   clearSession(): Promise<void> {
+    this.wrapper.noteClearing();
     return this.inOrder(async () => {
       const cleared = this.wrapper.mayCompact ? await this.clearBeforeSummary() : undefined;
       if (!cleared) await this.records.deleteThread(this.thread, "item");
@@ -259,29 +270,47 @@ export class LockstepSession implements Session {
 
   private async readWithoutReceipt(limit: number): Promise<AgentInputItem[]> {
     const { records, items } = await this.read(limit);
-    if (limit > 0) this.wrapper.noteRead(records, items.filter(isSummary).map(summaryKey), records.length === limit);
+    if (limit > 0) this.wrapper.noteRead(records, items.filter(isSummary).map(summaryKey), limit);
     return items;
   }
 
   /** Deletes only the records that it has listed. One that arrives later follows the clearing. */
   private async clearBeforeSummary(): Promise<Cleared> {
     const all = await this.records.find({ thread: this.thread }, "key", "kind", "position", "owner");
-    const covered = new Set(all.filter((record) => record.kind === "item" && this.wrapper.covers(record)).map(({ key }) => key));
-    const others = all.filter(({ key, owner }) => !covered.has(owner ?? key));
-    const uncovered = await this.records.getMany(this.thread, others.map(({ key }) => key));
-    await (await this.records.collection()).deleteMany({ ...this.filter, key: { $in: all.map(({ key }) => key) } });
-    await this.records.delete(all.filter(({ kind }) => kind !== "item").map(({ _id }) => _id));
-    return { uncovered, summaries: this.wrapper.summaries };
+    const items = all.filter(({ kind }) => kind === "item");
+    const covered = new Set(items.filter((record) => this.wrapper.covers(record)).map(({ key }) => key));
+    const load = (records: Document[]) => this.records.getMany(this.thread, records.map(({ key }) => key));
+    let uncovered = await load(all.filter(({ key, owner }) => !covered.has(owner ?? key)));
+    const rivals = new Set<string>();
+    for (const record of uncovered.filter(({ kind }) => kind === "item")) {
+      // A session with missing chunks can still be cleared.
+      const item = await this.itemOf(record).catch(ignoreUnreadable);
+      if (item && isSummary(item)) rivals.add(record.key);
+    }
+    const isOutdated = rivals.size > 0 || this.wrapper.isOutdated(items);
+    if (isOutdated) uncovered = await load(all);
+    uncovered.sort((a, b) => ((a.position ?? "") < (b.position ?? "") ? -1 : 1));
+    await this.records.deleteAtomically(all.map(({ _id }) => _id));
+    return { uncovered, rivals, isOutdated, summaries: this.wrapper.summaries };
   }
 
-  /** The summary comes before all turns, also before one that arrived after the clearing. Uncovered turns get their places back. */
-  private async finishCompaction(items: Buffer[], { uncovered }: Cleared): Promise<void> {
+  /** Writes the summary, the items after it, and the uncovered turns. All come before a turn that arrived after the clearing. */
+  private async finishCompaction(items: Buffer[], lastSummary: number, cleared: Cleared): Promise<void> {
     this.warnOnce("was compacted with clearSession and addItems, as by OpenAIResponsesCompactionSession. A crash between these calls "
       + "leaves it empty; pass the session itself to run, and set modelSettings.contextManagement");
+    const { uncovered } = cleared;
+    for (const record of uncovered) delete record._id;
+    // This summary would hide a rival or bring back removed items. Unless a run's output follows it, it has nothing new.
+    if (cleared.isOutdated && lastSummary === items.length - 1) return this.records.writeInParts([], uncovered);
     const call = randomUUID();
-    const records = await Promise.all(items.map((json, at) => this.recordOf(`${START} ${call} ${padded(at)}`, json)));
-    await this.records.write(records, uncovered.map(({ _id, ...record }) => record));
-    this.wrapper.noteAdded(records);
+    const place = (prefix: string, at: number) => `${prefix}${call} ${padded(at)}`;
+    const records = await Promise.all(items.map((json, at) => this.recordOf(place(at > lastSummary ? AFTER_SUMMARIES : `${START} `, at), json)));
+    for (const [at, record] of uncovered.entries()) {
+      if (record.kind !== "item") continue;
+      record.position = cleared.rivals.has(record.key) ? `${SUMMARIES}${padded(0)} ${place("", at)}` : place(AFTER_SUMMARIES, items.length + at);
+    }
+    await this.records.writeInParts(records, uncovered);
+    this.wrapper.noteAdded(records, false);
   }
 
   /** The records of the summaries, oldest first: all, or those with one of these summaryKeys. */
@@ -338,6 +367,7 @@ export class LockstepSession implements Session {
   }
 
   private replace(old: Document[], records: Document[]): Promise<void> {
+    this.wrapper.noteUnwrapped();
     const [keys, used] = [new Set(records.map(({ key }) => key)), records.flatMap(({ payload }) => payload.chunks ?? [])];
     const chunks = old.filter((record) => record.payload.chunks).map((record) => ({ ...this.chunksOf(record), key: { $nin: used } }));
     return this.records.write(records, [], [...old.filter(({ key }) => !keys.has(key)).map(({ _id }) => ({ _id })), ...chunks]);

@@ -192,9 +192,21 @@ export class Records {
     await refuseIfDeleted(); // it may have been written and deleted meanwhile
   }
 
+  /** For more records than one transaction takes. `replacing` is written with the first of them. */
+  async writeInParts(replacing: Document[], ifAbsent: Document[]): Promise<void> {
+    await this.write(replacing, ifAbsent.slice(0, RECORDS_PER_COMMAND));
+    for (let start = RECORDS_PER_COMMAND; start < ifAbsent.length; start += RECORDS_PER_COMMAND) {
+      await this.write([], ifAbsent.slice(start, start + RECORDS_PER_COMMAND));
+    }
+  }
+
   async delete(ids: unknown[]): Promise<void> {
     const collection = await this.collection();
     for (const filter of byIds(ids)) await collection.deleteMany(filter);
+  }
+
+  deleteAtomically(ids: unknown[]): Promise<void> {
+    return this.write([], [], [...byIds(ids)]);
   }
 
   /** The records of `kind` go first, so that a crash leaves none without its parts. */

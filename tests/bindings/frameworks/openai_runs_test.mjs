@@ -5,6 +5,7 @@ import { createHash, randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync } from "node:fs";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { Agent, RunContext, Runner, RunState, setTracingDisabled, tool, Usage } from "@openai/agents-core";
 import { OpenAIResponsesCompactionSession } from "@openai/agents-openai";
 import { open } from "lockstep-docs";
@@ -237,7 +238,7 @@ test("the wrapper keeps a turn that arrives just before or after its clearSessio
   await turn(wrapped(session), "1", REPLY);
   const [summary, ...rest] = await other.getItems();
   assert.equal(outline([summary]), "(1,1a)");
-  assert.deepEqual(factsIn(rest), ["fact-2", "fact-3"]);
+  assert.equal(outline(rest), "2 3");
   assert.ok(rest.some(({ content }) => content === large.content));
 });
 
@@ -251,6 +252,34 @@ test("the wrapper's own runCompaction keeps a turn that its cache lacks", async 
   await turn(other, "3", REPLY);
   await wrapper.runCompaction({ force: true });
   assert.equal(outline(await other.getItems()), "(1,1a,2) 3 3a");
+});
+
+test("a turn that the wrapper has read but not cached survives its runCompaction", async (t) => {
+  const ways = {
+    "(1,1a,3) 2 2a": async (wrapper) => {
+      await wrapper.getItems();
+      await wrapper.addItems([{ role: "user", content: "fact-3" }]);
+    },
+    "(1,1a,3,3a) 2 2a 4 4a": (wrapper, other) => turn(wrapper, "3", [{ meanwhile: () => turn(other, "4", REPLY) }]),
+  };
+  for (const [expected, read] of Object.entries(ways)) {
+    const [session, other] = await twoSessions(t);
+    const wrapper = wrapped(session);
+    await turn(wrapper, "1", REPLY);
+    await turn(other, "2", REPLY);
+    await read(wrapper, other);
+    await wrapper.runCompaction({ force: true });
+    assert.equal(outline(await other.getItems()), expected);
+  }
+});
+
+test("a read or a slow clearSession does not make a late turn count as summarized", async (t) => {
+  const [session, other] = await twoSessions(t);
+  const clear = session.clearSession.bind(session);
+  session.clearSession = () => sleep(1).then(clear);
+  await turn(other, "1", REPLY);
+  await wrapped(session, () => turn(other, "2", REPLY).then(() => session.getItems())).runCompaction({ force: true });
+  assert.equal(outline(await other.getItems()), "(1,1a) 2 2a");
 });
 
 test("nothing comes back after a deliberate clearSession", async (t) => {
@@ -272,6 +301,94 @@ test("nothing comes back after a deliberate clearSession", async (t) => {
     assert.deepEqual(await other.getItems(), []);
     await goOn(session, items);
     assert.equal(outline(await other.getItems()), expected, name);
+  }
+});
+
+test("more items than one filter or transaction takes are cleared and put back", async (t) => {
+  const [session, other] = await twoSessions(t);
+  await turn(wrapped(session, async () => {
+    for (const half of [1, 2]) await other.addItems(Array(5001).fill({ role: "user", content: `half ${half}` }));
+  }), "1", REPLY);
+  assert.equal((await other.getItems()).length, 1 + 2 * 5001);
+});
+
+test("a wrapped run's summary keeps a turn that came before its approval", async (t) => {
+  const [session, other] = await twoSessions(t);
+  const wrapper = wrapped(session);
+  await turn(wrapper, "1", REPLY);
+  await turn(wrapper, "2", [{ calls: "pay", meanwhile: () => turn(other, "3", REPLY) }, { compacts: true }]);
+  assert.equal(outline(await other.getItems()), "(1,1a,2,2c0,2r0) 2a 3 3a");
+});
+
+test("a clearSession that the caller does not wait for is not undone by a later summary", async (t) => {
+  const [session, other] = await twoSessions(t);
+  await session.getItems();
+  await turn(other, "1", REPLY);
+  await session.getItems();
+  await Promise.all([session.clearSession(), session.addItems([{ role: "user", content: "fact-2" }])]);
+  await session.addItems([summaryOf("3")]);
+  assert.equal(outline(await other.getItems()), "2 (3)");
+});
+
+test("an application that compacts now and then gets back only the turns that arrive meanwhile", async (t) => {
+  const ways = {
+    "its own calls": async (session, meanwhile) => {
+      const items = await session.getItems();
+      await meanwhile();
+      await session.clearSession();
+      await session.addItems([{ type: "compaction", encrypted_content: `${factsIn(items)}` }]);
+    },
+    "a new wrapper": (session, meanwhile) => wrapped(session, meanwhile).runCompaction({ force: true }),
+  };
+  for (const [name, compact] of Object.entries(ways)) {
+    const [session, other] = await twoSessions(t);
+    if (!(await session.getItems()).length) await session.addItems([{ role: "user", content: "fact-0" }]);
+    await turn(session, "1", REPLY);
+    await compact(session, () => sleep(1));
+    await session.getItems();
+    await turn(session, "2", REPLY);
+    await compact(session, () => turn(other, "3", REPLY));
+    assert.equal(outline(await other.getItems()), "(0,1,1a,2,2a) 3 3a", name);
+    await compact(session, () => sleep(1));
+    assert.equal(outline(await other.getItems()), "(0,1,1a,2,2a,3,3a)", name);
+  }
+});
+
+test("a wrapper that runs no turns keeps those that its cache lacks", async (t) => {
+  for (const options of [{}, { maxRollbackItems: 100 }]) {
+    const [session] = await twoSessions(t);
+    const wrapper = wrapped(session, () => sleep(1), options);
+    for (const name of ["1", "2"]) {
+      await turn(session, name, REPLY);
+      await wrapper.runCompaction({ force: true });
+    }
+    assert.equal(outline(await session.getItems()), "(1,1a) 2 2a");
+  }
+});
+
+test("the wrapper's summary is dropped if another process has compacted or removed items meanwhile", async (t) => {
+  const cases = [
+    [(other) => turn(wrapped(other), "2", REPLY), "(1,1a,2,2a)"],
+    [(other) => turn(other, "2", COMPACT), "(1,1a,2) 2a"],
+    [(other) => other.clearSession(), ""],
+    [(other) => other.popItem(), "1"],
+  ];
+  for (const [meanwhile, expected] of cases) {
+    const [session, other] = await twoSessions(t);
+    await turn(wrapped(session, () => meanwhile(other)), "1", REPLY);
+    assert.equal(outline(await other.getItems()), expected);
+  }
+});
+
+test("another process's summary does not hide that of a wrapped run", async (t) => {
+  // Positions have a random part.
+  for (let round = 0; round < 8; round++) {
+    const [session, other] = await twoSessions(t);
+    const wrapper = wrapped(session);
+    await turn(wrapper, "1", REPLY);
+    await turn(wrapped(other), "2", REPLY);
+    await turn(wrapper, "3", COMPACT);
+    assert.equal(outline(visible(await other.getItems())), "(1,1a,2,2a,3) 3a");
   }
 });
 
@@ -364,4 +481,43 @@ test("every acknowledged item is in the session or in one of its summaries, in a
   const stores = [await fresh(t), await fresh(t)];
   const [first, last] = (process.env.LOCKSTEP_SEEDS ?? "1-40").split("-").map(Number);
   for (let seed = first; seed <= (last ?? first); seed++) await interleave(seed, stores);
+});
+
+test("two wrappers and an unwrapped run lose no acknowledged item, in any interleaving", async (t) => {
+  t.mock.method(process, "emitWarning", () => {});
+  const store = await fresh(t);
+  const [first, last] = (process.env.LOCKSTEP_SEEDS ?? "1-90").split("-").map(Number);
+  for (let seed = first; seed <= (last ?? first); seed++) {
+    const scheduler = new Scheduler(seed);
+    const { draw, pause } = scheduler;
+    // If both wrappers are between their clearSession and addItems, neither sees the other's summary, and both summaries stay.
+    const clearing = new Set();
+    let overlapped = false;
+    class Watched extends LockstepSession {
+      clearSession() {
+        overlapped ||= clearing.add(this).size > 1;
+        return super.clearSession();
+      }
+
+      addItems(items) {
+        clearing.delete(this);
+        return super.addItems(items);
+      }
+    }
+    const another = () => new Watched(store, { sessionId: `${seed}` });
+    const acknowledged = [];
+    const user = (letter, session) => async () => {
+      for (const name of [1, 2, 3].map((number) => letter + number)) {
+        await turn(session, name, [...(draw(2) ? [{ calls: "look", meanwhile: pause }] : []), { meanwhile: pause }]);
+        acknowledged.push(`fact-${name}`, `fact-${name}a`);
+      }
+    };
+    const wrapper = () => wrapped(pausing(another(), pause), pause, { shouldTriggerCompaction: () => draw(4) > 0 });
+    await scheduler.run([user("x", wrapper()), user("y", wrapper()), user("z", pausing(another(), pause))].slice(0, 2 + draw(2)));
+    const items = await another().getItems();
+    const shown = factsIn(overlapped ? items : visible(items));
+    assert.deepEqual(acknowledged.filter((fact) => !shown.includes(fact)), [], `seed ${seed} lost or hid facts: ${outline(items)}`);
+    const ordinary = items.filter((item) => !isSummary(item));
+    assert.equal(factsIn(ordinary).length, ordinary.length, `seed ${seed} doubled an item: ${outline(items)}`);
+  }
 });
