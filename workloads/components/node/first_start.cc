@@ -40,6 +40,7 @@ class FirstStartTrial final : public Trial {
     Steps(4, [this] { CallAdmin(); });
     Steps(12, [this] { JoinByMistake(); });
     Steps(3, [this] { InterruptBootstrap(); });
+    RefuseUnsafeReplacement();
     Steps(24, {&FirstStartTrial::JoinScriptedCluster, &FirstStartTrial::JoinScriptedCluster,
                &FirstStartTrial::RestartWithJoin, &FirstStartTrial::ReplaceRemovedMember});
     for (size_t member = 0; member < fleet.size(); ++member) {
@@ -253,6 +254,24 @@ class FirstStartTrial final : public Trial {
     Equal("a replacement", Text(joined.ok(), config.self != NodeId(), cluster.changes),
           Text(is_whole, is_whole, 2));
     Equal("its warnings", trace_.Take("bootstrap.replacing").size(), 1);
+  }
+
+  // The member that this node would replace has a copy that the cluster still needs.
+  void RefuseUnsafeReplacement() {
+    replica::NodeConfig config = Newcomer();
+    ScriptedCluster cluster(*this);
+    cluster.change_results = {ResultOf(replica::MemberRefusal::kUnhealthy) +
+                              "it has the last copy"};
+    replica::PeerNetwork peers(environment_.network, environment_.network,
+                               replica::PeerNetwork::NoCertificates());
+    const absl::Status joined = server::JoinAsNewMember(
+        fiber_, *Connect(fiber_, kAddress), peers, ListOfFleet("text", true).SerializeAsString(),
+        environment_.random, trace_, config);
+    HasCode("an unsafe replacement", joined, absl::StatusCode::kUnavailable);
+    Contains("its cause", Text(joined), "it has the last copy");
+    Contains("its way out", Text(joined), "member remove --force");
+    Equal("the requests of a refused replacement", cluster.changes, 1);
+    Expect("a refused node has no identity", config.self == NodeId());
   }
 
   void RestartWithJoin() {
