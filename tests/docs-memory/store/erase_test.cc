@@ -92,7 +92,9 @@ TEST(SyncedStore, ShowsNoOlderVersionInPlaceOfAPurgedOne) {
   device.Live([](Fiber& fiber, Store& store) {
     PulledDocument purge = PullVersions(fiber, store, "kept");
     const Sequence while_kept = store.state()->state.sequence;
-    PulledDocument moved{.collection = "c", .id = Value("a")};
+    PulledDocument moved;
+    moved.collection = "c";
+    moved.id = Value("a");
     const Document bobs{{"_id", "a"}, {"user", "bob"}, {"t", "confided"}};
     moved.heads.all = {{.rev = {3, 1, 9}, .document = bobs.bytes()}};
     MustApply(fiber, store, {.documents = {moved}});
