@@ -72,6 +72,14 @@ void ExplainLateness(const Head& head, const HubDocument& document, ChangeVerdic
   }
 }
 
+// Whether narrower tokens have repeated this purge first, and nothing has followed it.
+bool WidensLastPurge(const HubDocument& document, const Erasure& repeated) {
+  if (document.erasures.empty() || document.heads.all.size() != 1) return false;
+  const Erasure& last = document.erasures.back();
+  return last.rev == repeated.rev && document.heads.winner()->rev == last.rev &&
+         !Includes(last, repeated);
+}
+
 // The winner, as it is now.
 void Complete(const HubDocument& document, ChangeVerdict& verdict) {
   if (document.heads.winner() == nullptr) return;
@@ -279,8 +287,10 @@ absl::Status HubPush::Purge(Fiber& fiber, const PushChange& change, const std::s
                             ChangeVerdict& verdict) {
   const Revision& rev = change.edit.head.rev;
   ASSIGN_OR_RETURN(Erasure erasure, ErasureOfPurge(fiber, store_, key, rev, filters.texts()));
-  bool is_done = document.heads.erased == rev;
-  ASSIGN_OR_RETURN(bool may_be_repeated, HasCopies(fiber, rev));
+  const bool widens = WidensLastPurge(document, erasure);
+  bool is_done = document.heads.erased == rev && !widens;
+  ASSIGN_OR_RETURN(const bool has_copies, HasCopies(fiber, rev));
+  bool may_be_repeated = has_copies && !widens;
   // A copy may repeat a purge after a later one, and must not erase what was written since.
   if (may_be_repeated && document.heads.erased > rev) {
     const bool is_included = std::ranges::any_of(ErasuresOf(document), [&](const Erasure& later) {
@@ -490,8 +500,14 @@ absl::StatusOr<std::string> HubPush::LatenessOf(Fiber& fiber, const PushChange& 
 absl::Status HubPush::Apply(Fiber& fiber, const PushChange& change, const std::string& key,
                             HubDocument& document, ChangeVerdict& verdict) {
   ASSIGN_OR_RETURN(const bool known, IsKnown(fiber, change, key, document, verdict));
-  // A store that was told only of a deletion may have uploaded the purge's tombstone first.
-  const bool may_finish = verdict.detail == kOnlyDeletedDetail && IsPurgeAfterRestore(change.edit);
+  bool may_finish = false;
+  if (known && verdict.verdict == Verdict::kDuplicate && allows_purges_ &&
+      IsPurgeAfterRestore(change.edit)) {
+    const std::optional<TokenFilters> filters = filters_->ForPurge(change.merge);
+    // A store that was told only of a deletion may have uploaded the purge's tombstone first.
+    may_finish = verdict.detail == kOnlyDeletedDetail ||
+                 (filters && WidensLastPurge(document, {change.edit.head.rev, filters->texts()}));
+  }
   if (known ? may_finish : Purges(change.edit)) {
     ASSIGN_OR_RETURN(const bool is_judged, TryPurge(fiber, change, key, document, verdict));
     if (is_judged) return absl::OkStatus();

@@ -55,6 +55,16 @@ bool Includes(const Erasure& wide, const Erasure& narrow) {
 }
 
 void AddErasure(Erasure erasure, std::vector<Erasure>& erasures) {
+  // Several tokens may each repeat a part of one purge.
+  const auto part = std::ranges::find(erasures, erasure.rev, &Erasure::rev);
+  if (part != erasures.end() && !part->filters.empty() && !erasure.filters.empty()) {
+    for (Document& filter : erasure.filters) {
+      if (!std::ranges::contains(part->filters, filter)) part->filters.push_back(std::move(filter));
+    }
+    part->is_shared = part->is_shared || erasure.is_shared;
+    erasure = std::move(*part);
+    erasures.erase(part);
+  }
   std::erase_if(erasures, [&](const Erasure& earlier) {
     if (!Includes(erasure, earlier)) return false;
     erasure.is_shared = erasure.is_shared || earlier.is_shared;

@@ -50,7 +50,9 @@ bool MayErase(const Operation& operation) {
   const auto is_erased = [](const PulledDocument& pulled) {
     return !pulled.heads.erased.none() || !pulled.filtered_purges.empty();
   };
-  const auto is_late = [](const SyncRejection& rejection) { return rejection.code == "E_DELETED"; };
+  const auto is_late = [](const SyncRejection& rejection) {
+    return rejection.code == "E_DELETED" || rejection.code == "E_FORGOTTEN";
+  };
   return std::ranges::any_of(operation.sync_input->documents, is_erased) ||
          std::ranges::any_of(operation.sync_input->rejections, is_late);
 }

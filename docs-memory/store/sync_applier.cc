@@ -27,6 +27,8 @@ using machine::Column;
 constexpr limits::Tunable<size_t> kEnqueueChunk{"sync.enqueue_chunk", 500, 1, 4};
 // After a refusal for a limit, a sync may read its whole queue.
 constexpr size_t kChangesPerYield = 1000;
+// In the merge request of a queued change that may quote a purged version. Only the store reads it.
+constexpr char kPurgeArrivedField[] = "purge_arrived";
 
 absl::StatusOr<std::optional<Mutation>> QueuedAt(Fiber& fiber, const machine::StoreView& view,
                                                  uint64_t number) {
@@ -324,20 +326,24 @@ absl::StatusOr<std::vector<Erasure>> ReadNewErasures(Fiber& fiber, const machine
   return JoinErasures(unfiltered, std::move(erasures));
 }
 
-// The pulled heads may bring an erasure for which the hub will reject queued changes of the
-// document. A store that cannot push never hears that verdict, and would keep showing the text.
-// Returns the number of the last such change, or 0.
-absl::StatusOr<uint64_t> LastErasedChange(Fiber& fiber, const machine::StoreView& view,
-                                          const Mutation& pull, const Heads& pulled,
-                                          const std::vector<Erasure>& erasures,
-                                          bool is_hub_restored) {
-  if (erasures.empty()) return 0;
-  const std::string id = KeyOf(pull.id);
+struct ErasedChanges final {
+  uint64_t last = 0;  // the number of the last one; 0: there is none
   // The hub may have withheld a filtered purge from this store's former program or token. The store
   // may then have the document that was inserted since, and only the hub can judge an edit of that.
+  bool is_for_hub_to_judge = false;
+};
+
+// The pulled heads may bring an erasure for which the hub will reject queued changes of the
+// document. A store that cannot push never hears that verdict, and would keep showing the text.
+absl::StatusOr<ErasedChanges> FindErasedChanges(Fiber& fiber, const machine::StoreView& view,
+                                                const Mutation& pull, const Heads& pulled,
+                                                const std::vector<Erasure>& erasures,
+                                                bool is_hub_restored) {
+  ErasedChanges found;
+  if (erasures.empty()) return found;
+  const std::string id = KeyOf(pull.id);
   const bool may_be_old_news =
       !erasures.back().filters.empty() && pulled.winner() != nullptr && !pulled.winner()->deleted;
-  uint64_t last = 0;
   const std::string prefix = QueuedOfPrefix(pull.collection, id);
   const auto queue = view.NewIterator(Column::kHistory);
   for (queue->Seek(fiber, prefix); queue->Valid() && queue->key().starts_with(prefix);
@@ -355,17 +361,54 @@ absl::StatusOr<uint64_t> LastErasedChange(Fiber& fiber, const machine::StoreView
       if (Covers(erasure, edit.head.document)) erased = erasure.rev;
     }
     const bool is_new = (edit.base.none() || says(kInsertsField)) && !says(kRestoresField);
-    if (erased.none() || (is_new && edit.head.rev > erased)) return last;
+    if (erased.none() || (is_new && edit.head.rev > erased)) return found;
+    const bool is_base_later = found.last == 0 && edit.base > erased;
     // A restored hub may have repeated a purge that is older than the edited version.
-    const bool may_be_later =
-        (is_hub_restored || may_be_old_news) && last == 0 && edit.base > erased;
-    if (may_be_later || says("upload") || IsPurge(edit) || pulled.Find(edit.head.rev) != nullptr ||
-        pulled.Find(edit.base) != nullptr)
-      return 0;
-    last = number;
+    if ((is_hub_restored && is_base_later) || says("upload") || IsPurge(edit) ||
+        pulled.Find(edit.head.rev) != nullptr || pulled.Find(edit.base) != nullptr)
+      return ErasedChanges();
+    if (may_be_old_news && is_base_later) found.is_for_hub_to_judge = true;
+    found.last = number;
   }
   RETURN_IF_ERROR(queue->status());
-  return last;
+  return found;
+}
+
+bool HasPurgeArrived(std::string_view merge_request) {
+  return !merge_request.empty() && FindField(merge_request, kPurgeArrivedField).has_value();
+}
+
+// Of the document's queued changes up to `last`. The hub's verdict tells only of its last purge,
+// which may be another user's.
+absl::Status NotePurgeArrived(Fiber& fiber, const machine::StoreView& view, uint64_t last,
+                              Change& change) {
+  const uint32_t collection = change.mutation.collection;
+  const std::string id = KeyOf(change.mutation.id);
+  const std::string last_key = QueuedOfKey(collection, id, last);
+  const auto queue = view.NewIterator(Column::kHistory);
+  for (queue->Seek(fiber, QueuedOfPrefix(collection, id));
+       queue->Valid() && queue->key() <= last_key; queue->Next(fiber)) {
+    const std::string request(queue->value());
+    if (IsErasedChange(request) || HasPurgeArrived(request)) continue;
+    DocumentBuilder noted;
+    if (!request.empty()) noted.AddAll(Document::FromBytes(request));
+    noted.Add(kPurgeArrivedField, true);
+    change.writes.push_back({Column::kHistory, std::string(queue->key()), noted.Build().bytes()});
+  }
+  return queue->status();
+}
+
+// The erasure whose text a change that the hub has rejected as late may quote, or null.
+const Erasure* FindQuotedErasure(const std::vector<Erasure>& erasures,
+                                 const RejectedChange& rejected, std::string_view merge_request) {
+  if (erasures.empty() || rejected.mutation.op != MutationOp::kPut) return nullptr;
+  const auto covers = [&](const Erasure& one) { return Covers(one, rejected.mutation.document); };
+  const bool is_deleted = rejected.why.code == "E_DELETED";
+  if (is_deleted && covers(erasures.back())) return &erasures.back();
+  const bool is_late = is_deleted || rejected.why.code == "E_FORGOTTEN";
+  if (!is_late || !HasPurgeArrived(merge_request)) return nullptr;
+  const auto quoted = std::find_if(erasures.rbegin(), erasures.rend(), covers);
+  return quoted == erasures.rend() ? nullptr : &*quoted;
 }
 
 }  // namespace
@@ -602,9 +645,12 @@ absl::Status Applier::PreparePull(Fiber& fiber, const machine::StoreView& view,
     change.sync->seen = std::max(change.sync->seen, head.rev);
   ASSIGN_OR_RETURN(const std::vector<Erasure> erasures,
                    ReadNewErasures(fiber, view, change.mutation, pulled.heads.erased));
-  ASSIGN_OR_RETURN(const uint64_t last_erased,
-                   LastErasedChange(fiber, view, change.mutation, pulled.heads, erasures,
-                                    state_.sync.lineage.is_broken));
+  ASSIGN_OR_RETURN(const ErasedChanges erased,
+                   FindErasedChanges(fiber, view, change.mutation, pulled.heads, erasures,
+                                     state_.sync.lineage.is_broken));
+  if (erased.is_for_hub_to_judge)
+    RETURN_IF_ERROR(NotePurgeArrived(fiber, view, erased.last, change));
+  const uint64_t last_erased = erased.is_for_hub_to_judge ? 0 : erased.last;
   RETURN_IF_ERROR(Rebase(fiber, view, *info, change.mutation.id, pulled.heads, pulled.dropped,
                          change, last_erased));
   change.erases = change.erases || last_erased != 0;
@@ -750,15 +796,14 @@ absl::Status Applier::PrepareReject(Fiber& fiber, const machine::StoreView& view
   if (!queued) return absl::OkStatus();
   rejected.mutation = *queued;
   const std::string id = KeyOf(queued->id);
-  ASSIGN_OR_RETURN(const Erasure erased, ReadLastErasure(fiber, view, queued->collection, id));
-  const bool quotes_erased = !erased.rev.none() && rejected.why.code == "E_DELETED" &&
-                             queued->op == MutationOp::kPut && Covers(erased, queued->document);
+  ASSIGN_OR_RETURN(const auto erasures, ReadErasures(fiber, view, queued->collection, id));
   ASSIGN_OR_RETURN(
       const auto note,
       view.Get(fiber, Column::kHistory, QueuedOfKey(queued->collection, id, rejected.why.number)));
+  const Erasure* const quoted = FindQuotedErasure(erasures, rejected, note.value_or(""));
   const bool was_edit = note == NoteOfErasedChange(/*was_edit=*/true);
   if (was_edit) rejected.mutation.op = MutationOp::kPut;
-  if (was_edit || quotes_erased) DropBody(rejected);
+  if (was_edit || quoted != nullptr) DropBody(rejected);
   // Nobody misses a change that this store has purged since.
   ASSIGN_OR_RETURN(const Revision purge, ReadLastQueuedPurge(fiber, view, queued->collection, id));
   const bool is_purged = rejected.why.code == "E_DELETED" && !was_edit && purge > queued->rev;
@@ -775,10 +820,10 @@ absl::Status Applier::PrepareReject(Fiber& fiber, const machine::StoreView& view
   ASSIGN_OR_RETURN(const Heads base, DecodeHeads(*base_row));
   RETURN_IF_ERROR(Rebase(fiber, view, *info, queued->id, base, {rejected.why.number}, change));
   // It may have been made of what was erased.
-  change.erases = !erased.rev.none();
+  change.erases = !erasures.empty();
   // For other changes, the history may by now be that of a new document with this id.
-  if (!quotes_erased || is_purged) return absl::OkStatus();
-  return EraseVersions(fiber, view, info->id, id, {Erasure{.rev = {}, .filters = erased.filters}},
+  if (quoted == nullptr || is_purged) return absl::OkStatus();
+  return EraseVersions(fiber, view, info->id, id, {Erasure{.rev = {}, .filters = quoted->filters}},
                        change);
 }
 

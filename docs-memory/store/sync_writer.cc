@@ -113,12 +113,23 @@ Mutation AsProgress(const SyncState& sync, std::string_view field, const Value& 
   return mutation;
 }
 
-// Writes the row of FilteredPurgesKey, and makes `pull` resolve those purges that are new. Release
-// 0.5.0 sees neither, so it cannot take one for an erasure of all versions.
-absl::Status NoteFilteredPurges(Fiber& fiber, UnitOfWork& work, const PulledDocument& pulled,
-                                Mutation& pull) {
+// A purge gains filters when further tokens repeat it. To apply its former ones again would erase
+// what was written since.
+void DropAppliedFilters(const std::vector<Erasure>& known, Erasure& purge) {
+  const auto applied = std::ranges::find(known, purge.rev, &Erasure::rev);
+  if (applied == known.end() || Includes(*applied, purge)) return;
+  std::erase_if(purge.filters, [&](const Document& filter) {
+    return std::ranges::contains(applied->filters, filter);
+  });
+}
+
+// Also writes the row of FilteredPurgesKey, and makes `pull` resolve those purges that are new.
+// Release 0.5.0 sees neither, so it cannot take one for an erasure of all versions.
+absl::Status ApplyPullWithPurges(Fiber& fiber, UnitOfWork& work, const PulledDocument& pulled,
+                                 Mutation pull, WriteResult& result) {
   const Revision& unfiltered = pulled.heads.erased;
-  if (unfiltered.none() && pulled.filtered_purges.empty()) return absl::OkStatus();
+  if (unfiltered.none() && pulled.filtered_purges.empty())
+    return work.Apply(fiber, std::move(pull), result);
   ASSIGN_OR_RETURN(const std::vector<Erasure> known,
                    ReadErasures(fiber, work.rows(), pull.collection, KeyOf(pull.id)));
   std::vector<Erasure> next = known;
@@ -133,13 +144,20 @@ absl::Status NoteFilteredPurges(Fiber& fiber, UnitOfWork& work, const PulledDocu
   }
   const auto is_unfiltered = [](const Erasure& erasure) { return erasure.filters.empty(); };
   const bool drops_purges = next.empty() && !std::ranges::all_of(known, is_unfiltered);
-  if (pull.resolves.empty() && !drops_purges) return absl::OkStatus();
+  if (pull.resolves.empty() && !drops_purges) return work.Apply(fiber, std::move(pull), result);
   std::erase_if(next, is_unfiltered);
   Mutation named;
   named.collection = pull.collection;
   named.id = pull.id;
-  return work.Apply(fiber, AsProgress(work.state().sync, kFilteredPurgesField, EncodeErasures(next),
-                                      std::move(named)));
+  const auto write_row = [&](const std::vector<Erasure>& purges) {
+    return work.Apply(
+        fiber, AsProgress(work.state().sync, kFilteredPurgesField, EncodeErasures(purges), named));
+  };
+  std::vector<Erasure> to_apply = next;
+  for (Erasure& purge : to_apply) DropAppliedFilters(known, purge);
+  RETURN_IF_ERROR(write_row(to_apply));
+  RETURN_IF_ERROR(work.Apply(fiber, std::move(pull), result));
+  return to_apply == next ? absl::OkStatus() : write_row(next);
 }
 
 }  // namespace
@@ -249,8 +267,7 @@ absl::Status SyncWriter::Pull(Fiber& fiber, const PulledDocument& pulled, WriteR
   pull.collection = info->id;
   pull.id = pulled.id;
   pull.document = EncodePulled(pulled);
-  RETURN_IF_ERROR(NoteFilteredPurges(fiber, work_, pulled, pull));
-  return work_.Apply(fiber, std::move(pull), result);
+  return ApplyPullWithPurges(fiber, work_, pulled, std::move(pull), result);
 }
 
 absl::Status SyncWriter::Requeue(Fiber& fiber, uint32_t collection, const PulledDocument& pulled) {

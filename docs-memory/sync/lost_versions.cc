@@ -18,10 +18,11 @@ namespace {
 // stores that are further behind do not upload them as conflicts.
 constexpr size_t kAncestorsMax = 32;
 
-// Whether one of `others` is the same erasure, or a later one that makes it needless.
+// Whether one of `others` is the same erasure or a later one, and makes it needless. A token with
+// narrower filters repeats only a part of a purge.
 bool IsSurpassed(const Erasure& erasure, const std::vector<Erasure>& others) {
   return absl::c_any_of(others, [&](const Erasure& other) {
-    return other.rev == erasure.rev || (other.rev > erasure.rev && Includes(other, erasure));
+    return other.rev >= erasure.rev && Includes(other, erasure);
   });
 }
 
