@@ -9,7 +9,7 @@ import type { AgentInputItem, Session, SessionHistoryRewriteArgs } from "@openai
 import type { Document } from "bson";
 import { digest, ignoreUnreadable, Records } from "./records";
 import type { Store } from "./store";
-import { type Cleared, WrapperView } from "./wrapper_view";
+import { type Basis, WrapperView } from "./wrapper_view";
 
 // Images and files in a tool's output may be bytes, which JSON lacks.
 const BYTES = "\0bytes";
@@ -38,6 +38,15 @@ const AFTER_SUMMARIES = `${START}~`;
 
 const isSummary = (item: AgentInputItem) => item.type === "compaction";
 const summaryKey = (summary: Document): string => digest("summary", summary.encrypted_content);
+
+/** What a clearSession has deleted, in case the next call turns it into a wrapper's compaction. */
+interface Cleared {
+  basis: Basis;
+  /** The items that the summary does not cover, oldest first, and their chunks. */
+  uncovered: Document[];
+  /** Someone else has compacted or removed items meanwhile. All items then count as uncovered. */
+  isOutdated: boolean;
+}
 
 /** What one run has read or written. The SDK keeps it until the run ends, unless the run's state is serialized. */
 class Receipt {
@@ -101,7 +110,7 @@ export class LockstepSession implements Session {
   /** Follows the calls without a receipt, because a wrapper passes none. */
   private readonly wrapper = new WrapperView();
   /** From the end of a clearSession until the caller's next call. */
-  private cleared?: Cleared;
+  private clearing?: { cleared?: Cleared };
   private readonly warned = new Set<string>();
 
   constructor(store: Store, options: { sessionId?: string; collection?: string } = {}) {
@@ -139,21 +148,25 @@ export class LockstepSession implements Session {
 
   /** Adds all items or none. */
   async addItems(items: AgentInputItem[]): Promise<void> {
-    const [serialized, summaries] = [items.map(serialize), items.filter(isSummary).map(summaryKey)];
-    const receipt = this.addingFor.getStore();
-    const cleared = receipt ? undefined : this.cleared;
-    const [lastSummary, hasReply] = [items.findLastIndex(isSummary), items.some((item) => "role" in item && item.role === "assistant")];
+    const [serialized, hasSummary, receipt] = [items.map(serialize), items.some(isSummary), this.addingFor.getStore()];
+    const clearing = receipt ? undefined : this.clearing;
+    // The API has described its output as user messages and then one summary. A saved history usually goes on after its summary.
+    const [finalSummary] = items.slice(-1).filter(isSummary).map(summaryKey);
     await this.inOrder(async () => {
       // The clearing looked like any other, so only now does it turn out to be a compaction.
-      if (cleared && summaries.some((key) => !cleared.summaries.has(key))) return this.finishCompaction(serialized, lastSummary, cleared);
+      if (clearing && hasSummary) {
+        this.warnOnce("was compacted with clearSession and addItems, as by OpenAIResponsesCompactionSession. A crash between these calls "
+          + "leaves it empty; pass the session itself to run, and set modelSettings.contextManagement");
+      }
+      const cleared = clearing?.cleared;
+      if (cleared && finalSummary && !cleared.basis.summaries.includes(finalSummary)) return this.finishCompaction(serialized, cleared);
       const records = await this.nextRecords(serialized);
       await this.records.write(records);
       if (receipt) {
         receipt.add(records.map(({ key }) => key), this.calls);
         this.wrapper.noteUnwrapped();
       } else {
-        this.wrapper.noteAdded(records, hasReply);
-        this.cleared = undefined; // the caller may not have waited for its clearSession
+        this.wrapper.noteAdded();
       }
     });
   }
@@ -168,7 +181,7 @@ export class LockstepSession implements Session {
       const collection = await this.records.collection();
       const record = await collection.findOneAndDelete(this.filter, { sort: { position: -1 } });
       if (!record) return undefined;
-      this.wrapper.notePopped(record.key);
+      this.wrapper.forget();
       const item = await this.itemOf(record);
       if (record.payload.chunks) await collection.deleteMany(this.chunksOf(record));
       return item;
@@ -176,12 +189,12 @@ export class LockstepSession implements Session {
   }
 
   clearSession(): Promise<void> {
-    this.wrapper.noteClearing();
+    const { hasJustRead } = this.wrapper;
     return this.inOrder(async () => {
-      const cleared = this.wrapper.mayCompact ? await this.clearBeforeSummary() : undefined;
-      if (!cleared) await this.records.deleteThread(this.thread, "item");
-      this.cleared = cleared;
-      this.wrapper.noteCleared();
+      const basis = hasJustRead ? this.wrapper.basisOfClearing() : undefined;
+      this.wrapper.forget();
+      if (!basis) await this.records.deleteThread(this.thread, "item");
+      this.clearing = { cleared: basis && (await this.clearBeforeSummary(basis)) };
     });
   }
 
@@ -241,8 +254,9 @@ export class LockstepSession implements Session {
   }
 
   private inOrder<R>(call: () => Promise<R>): Promise<R> {
-    this.cleared = undefined;
+    this.clearing = undefined;
     const counted = () => {
+      this.clearing = undefined; // the caller may not have waited for its clearSession
       this.calls++;
       return call();
     };
@@ -275,42 +289,40 @@ export class LockstepSession implements Session {
   }
 
   /** Deletes only the records that it has listed. One that arrives later follows the clearing. */
-  private async clearBeforeSummary(): Promise<Cleared> {
+  private async clearBeforeSummary(basis: Basis): Promise<Cleared> {
     const all = await this.records.find({ thread: this.thread }, "key", "kind", "position", "owner");
     const items = all.filter(({ kind }) => kind === "item");
-    const covered = new Set(items.filter((record) => this.wrapper.covers(record)).map(({ key }) => key));
+    // What a subclass's limit hides counts as covered. It would otherwise come back after the summary.
+    const covered = new Set(items.filter(({ key, position }) => basis.keys.has(key) || position < basis.from).map(({ key }) => key));
     const load = (records: Document[]) => this.records.getMany(this.thread, records.map(({ key }) => key));
     let uncovered = await load(all.filter(({ key, owner }) => !covered.has(owner ?? key)));
-    const rivals = new Set<string>();
+    let isOutdated = !basis.keys.isSubsetOf(covered);
     for (const record of uncovered.filter(({ kind }) => kind === "item")) {
       // A session with missing chunks can still be cleared.
       const item = await this.itemOf(record).catch(ignoreUnreadable);
-      if (item && isSummary(item)) rivals.add(record.key);
+      if (item && isSummary(item)) isOutdated = true;
     }
-    const isOutdated = rivals.size > 0 || this.wrapper.isOutdated(items);
     if (isOutdated) uncovered = await load(all);
     uncovered.sort((a, b) => ((a.position ?? "") < (b.position ?? "") ? -1 : 1));
     await this.records.deleteAtomically(all.map(({ _id }) => _id));
-    return { uncovered, rivals, isOutdated, summaries: this.wrapper.summaries };
+    return { basis, uncovered, isOutdated };
   }
 
-  /** Writes the summary, the items after it, and the uncovered turns. All come before a turn that arrived after the clearing. */
-  private async finishCompaction(items: Buffer[], lastSummary: number, cleared: Cleared): Promise<void> {
-    this.warnOnce("was compacted with clearSession and addItems, as by OpenAIResponsesCompactionSession. A crash between these calls "
-      + "leaves it empty; pass the session itself to run, and set modelSettings.contextManagement");
-    const { uncovered } = cleared;
+  /** Writes the wrapper's items and the uncovered turns. All come before a turn that arrived after the clearing. */
+  private async finishCompaction(items: Buffer[], { uncovered, isOutdated }: Cleared): Promise<void> {
     for (const record of uncovered) delete record._id;
-    // This summary would hide a rival or bring back removed items. Unless a run's output follows it, it has nothing new.
-    if (cleared.isOutdated && lastSummary === items.length - 1) return this.records.writeInParts([], uncovered);
+    // The summary has nothing new, and would hide another or bring back removed items.
+    if (isOutdated) {
+      this.warnOnce("did not store a summary that followed clearSession, because someone else had compacted or removed items meanwhile. "
+        + "The cleared items are back. To replace a history in any case, call replaceHistoryWithCompaction");
+      return this.records.writeInParts([], uncovered);
+    }
     const call = randomUUID();
-    const place = (prefix: string, at: number) => `${prefix}${call} ${padded(at)}`;
-    const records = await Promise.all(items.map((json, at) => this.recordOf(place(at > lastSummary ? AFTER_SUMMARIES : `${START} `, at), json)));
+    const records = await Promise.all(items.map((json, at) => this.recordOf(`${START} ${call} ${padded(at)}`, json)));
     for (const [at, record] of uncovered.entries()) {
-      if (record.kind !== "item") continue;
-      record.position = cleared.rivals.has(record.key) ? `${SUMMARIES}${padded(0)} ${place("", at)}` : place(AFTER_SUMMARIES, items.length + at);
+      if (record.kind === "item") record.position = `${AFTER_SUMMARIES}${call} ${padded(at)}`;
     }
     await this.records.writeInParts(records, uncovered);
-    this.wrapper.noteAdded(records, false);
   }
 
   /** The records of the summaries, oldest first: all, or those with one of these summaryKeys. */

@@ -5,7 +5,7 @@ import { createHash, randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync } from "node:fs";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { Agent, RunContext, Runner, RunState, setTracingDisabled, tool, Usage } from "@openai/agents-core";
 import { OpenAIResponsesCompactionSession } from "@openai/agents-openai";
 import { open } from "lockstep-docs";
@@ -226,7 +226,11 @@ test("the SDK's wrapper keeps a turn that arrives while its model compacts, and 
   }
 });
 
+/** Other processes can write between two calls of the wrapper without a turn of its event loop. Here they share that loop. */
+const hideEventLoop = (t) => t.mock.timers.enable({ apis: ["setImmediate"] });
+
 test("the wrapper keeps a turn that arrives just before or after its clearSession", async (t) => {
+  hideEventLoop(t);
   const [session, other] = await twoSessions(t);
   const large = { role: "user", content: `fact-2 ${"x".repeat(600_000)}` };
   const clear = session.clearSession.bind(session);
@@ -242,44 +246,57 @@ test("the wrapper keeps a turn that arrives just before or after its clearSessio
   assert.ok(rest.some(({ content }) => content === large.content));
 });
 
-test("the wrapper's own runCompaction keeps a turn that its cache lacks", async (t) => {
-  const [session, other] = await twoSessions(t);
-  await turn(other, "1", REPLY);
-  const wrapper = wrapped(session);
-  await wrapper.runCompaction({ force: true });
-  assert.equal(outline(await other.getItems()), "(1,1a)");
-  await wrapper.addItems([{ role: "user", content: "fact-2" }]);
-  await turn(other, "3", REPLY);
-  await wrapper.runCompaction({ force: true });
-  assert.equal(outline(await other.getItems()), "(1,1a,2) 3 3a");
-});
+const NEVER = { shouldTriggerCompaction: () => false };
 
-test("a turn that the wrapper has read but not cached survives its runCompaction", async (t) => {
-  const ways = {
-    "(1,1a,3) 2 2a": async (wrapper) => {
-      await wrapper.getItems();
-      await wrapper.addItems([{ role: "user", content: "fact-3" }]);
-    },
-    "(1,1a,3,3a) 2 2a 4 4a": (wrapper, other) => turn(wrapper, "3", [{ meanwhile: () => turn(other, "4", REPLY) }]),
-  };
-  for (const [expected, read] of Object.entries(ways)) {
+test("a new wrapper's runCompaction gets back only the turns that arrive meanwhile", async (t) => {
+  for (const options of [{}, { maxRollbackItems: 100 }]) {
     const [session, other] = await twoSessions(t);
-    const wrapper = wrapped(session);
-    await turn(wrapper, "1", REPLY);
+    const compact = (meanwhile) => wrapped(session, meanwhile, options).runCompaction({ force: true });
+    await turn(session, "1", REPLY);
+    await session.getItems();
+    await other.popItem();
     await turn(other, "2", REPLY);
-    await read(wrapper, other);
-    await wrapper.runCompaction({ force: true });
-    assert.equal(outline(await other.getItems()), expected);
+    await compact(() => turn(other, "3", REPLY));
+    assert.equal(outline(await other.getItems()), "(1,2,2a) 3 3a");
+    await compact();
+    assert.equal(outline(await other.getItems()), "(1,2,2a,3,3a)");
   }
 });
 
-test("a read or a slow clearSession does not make a late turn count as summarized", async (t) => {
+test("the wrapper's runCompaction keeps the turns that came after its last run", async (t) => {
   const [session, other] = await twoSessions(t);
-  const clear = session.clearSession.bind(session);
-  session.clearSession = () => sleep(1).then(clear);
-  await turn(other, "1", REPLY);
-  await wrapped(session, () => turn(other, "2", REPLY).then(() => session.getItems())).runCompaction({ force: true });
+  const wrapper = wrapped(session, () => turn(other, "3", REPLY), NEVER);
+  await turn(wrapper, "1", REPLY);
+  await turn(other, "2", REPLY);
+  await wrapper.getItems();
+  await wrapper.runCompaction({ force: true });
+  assert.equal(outline(await other.getItems()), "(1,1a) 2 2a 3 3a");
+});
+
+test("a read during the wrapper's model call does not make a late turn count as summarized", async (t) => {
+  const [session, other] = await twoSessions(t);
+  await turn(wrapped(session, () => turn(other, "2", REPLY).then(() => session.getItems())), "1", REPLY);
   assert.equal(outline(await other.getItems()), "(1,1a) 2 2a");
+});
+
+test("a history that replaces a cleared one is stored as given", async (t) => {
+  const [alone, withTurn] = [[summaryOf("new")], [summaryOf("new"), { role: "user", content: "fact-next" }]];
+  const cases = [
+    { history: alone, readsLast: false, writer: "other" },
+    { history: alone, readsLast: true, writer: "session" },
+    { history: withTurn, readsLast: true, writer: "other" },
+  ];
+  for (const steps of [REPLY, COMPACT]) {
+    for (const { history, readsLast, writer } of cases) {
+      const [session, other] = await twoSessions(t);
+      await session.getItems();
+      await turn({ session, other }[writer], "secret", steps);
+      if (readsLast) await session.getItems();
+      await session.clearSession();
+      await session.addItems(history);
+      assert.deepEqual(await other.getItems(), history);
+    }
+  }
 });
 
 test("nothing comes back after a deliberate clearSession", async (t) => {
@@ -312,12 +329,13 @@ test("more items than one filter or transaction takes are cleared and put back",
   assert.equal((await other.getItems()).length, 1 + 2 * 5001);
 });
 
-test("a wrapped run's summary keeps a turn that came before its approval", async (t) => {
+test("a wrapped run's summary does not bring back a turn that it covers", async (t) => {
   const [session, other] = await twoSessions(t);
-  const wrapper = wrapped(session);
+  const wrapper = wrapped(session, undefined, NEVER);
   await turn(wrapper, "1", REPLY);
-  await turn(wrapper, "2", [{ calls: "pay", meanwhile: () => turn(other, "3", REPLY) }, { compacts: true }]);
-  assert.equal(outline(await other.getItems()), "(1,1a,2,2c0,2r0) 2a 3 3a");
+  await turn(other, "2", REPLY);
+  await turn(wrapper, "3", COMPACT);
+  assert.equal(outline(await other.getItems()), "(1,1a,2,2a,3) 3a");
 });
 
 test("a clearSession that the caller does not wait for is not undone by a later summary", async (t) => {
@@ -330,39 +348,20 @@ test("a clearSession that the caller does not wait for is not undone by a later 
   assert.equal(outline(await other.getItems()), "2 (3)");
 });
 
-test("an application that compacts now and then gets back only the turns that arrive meanwhile", async (t) => {
-  const ways = {
-    "its own calls": async (session, meanwhile) => {
+test("an application's own compaction is stored as given, whatever happened since an earlier read", async (t) => {
+  for (const meanwhile of [(other) => turn(other, "2", REPLY), (other) => other.popItem()]) {
+    for (const [kept, limit] of [[0, 50], [0, Infinity], [1, Infinity]]) {
+      const [session, other] = await twoSessions(t);
+      await session.addItems([{ role: "user", content: "fact-0" }, { role: "user", content: "fact-1" }]);
+      await session.getItems(limit);
+      await meanwhile(other);
       const items = await session.getItems();
-      await meanwhile();
+      await nextTurn(); // the model call
+      const history = [summaryOf("all"), ...items.slice(items.length - kept)];
       await session.clearSession();
-      await session.addItems([{ type: "compaction", encrypted_content: `${factsIn(items)}` }]);
-    },
-    "a new wrapper": (session, meanwhile) => wrapped(session, meanwhile).runCompaction({ force: true }),
-  };
-  for (const [name, compact] of Object.entries(ways)) {
-    const [session, other] = await twoSessions(t);
-    if (!(await session.getItems()).length) await session.addItems([{ role: "user", content: "fact-0" }]);
-    await turn(session, "1", REPLY);
-    await compact(session, () => sleep(1));
-    await session.getItems();
-    await turn(session, "2", REPLY);
-    await compact(session, () => turn(other, "3", REPLY));
-    assert.equal(outline(await other.getItems()), "(0,1,1a,2,2a) 3 3a", name);
-    await compact(session, () => sleep(1));
-    assert.equal(outline(await other.getItems()), "(0,1,1a,2,2a,3,3a)", name);
-  }
-});
-
-test("a wrapper that runs no turns keeps those that its cache lacks", async (t) => {
-  for (const options of [{}, { maxRollbackItems: 100 }]) {
-    const [session] = await twoSessions(t);
-    const wrapper = wrapped(session, () => sleep(1), options);
-    for (const name of ["1", "2"]) {
-      await turn(session, name, REPLY);
-      await wrapper.runCompaction({ force: true });
+      await session.addItems(history);
+      assert.deepEqual(await other.getItems(), history);
     }
-    assert.equal(outline(await session.getItems()), "(1,1a) 2 2a");
   }
 });
 
@@ -377,6 +376,7 @@ test("the wrapper's summary is dropped if another process has compacted or remov
     const [session, other] = await twoSessions(t);
     await turn(wrapped(session, () => meanwhile(other)), "1", REPLY);
     assert.equal(outline(await other.getItems()), expected);
+    assert.match(process.emitWarning.mock.calls.at(-1).arguments[0], /did not store a summary/);
   }
 });
 
@@ -484,6 +484,7 @@ test("every acknowledged item is in the session or in one of its summaries, in a
 });
 
 test("two wrappers and an unwrapped run lose no acknowledged item, in any interleaving", async (t) => {
+  hideEventLoop(t);
   t.mock.method(process, "emitWarning", () => {});
   const store = await fresh(t);
   const [first, last] = (process.env.LOCKSTEP_SEEDS ?? "1-90").split("-").map(Number);
