@@ -489,7 +489,7 @@ TEST_F(GrpcOverload, AStreamThatWasReadIsNotResetWhenItsQueueIsAsLongAsBefore) {
   users_.Spawn("client", [&](Fiber& fiber) {
     const auto stream = *network_.Dial(fiber, kOverloadedAddress, kNoDeadline);
     constexpr uint32_t kMessageBytes = kMebibyte + 5;
-    std::string requests = wire::Hello(/*window=*/0);
+    std::string requests = wire::Hello(/*window=*/1);
     std::string windows = wire::Frame(wire::kWindowUpdate, 0, 0, wire::Be32(100 * kMebibyte));
     for (uint32_t id = 1; id < 20; id += 2) {
       requests += wire::Request(id, "/t.T/Feed", "");
@@ -502,13 +502,17 @@ TEST_F(GrpcOverload, AStreamThatWasReadIsNotResetWhenItsQueueIsAsLongAsBefore) {
     while (stream->Read(fiber, absl::MakeSpan(buffer)).value_or(0) > 0) {
     }
   });
-  Run([] { return false; }, Seconds(1));
-  const size_t queued = server_->budget().streamed.used_bytes();
-  ASSERT_GT(queued, 8 * kMebibyte);
-  Run([] { return false; }, Seconds(30));
-  ASSERT_EQ(server_->budget().streamed.used_bytes(), 0u);
-  Run([] { return false; }, Seconds(15));
-  EXPECT_EQ(server_->budget().streamed.used_bytes(), queued);
+  std::vector<size_t> queued;
+  users_.Spawn("samples", [&](Fiber& fiber) {
+    for (const int seconds : {1, 30, 15}) {
+      fiber.SleepFor(Seconds(seconds));
+      queued.push_back(server_->budget().streamed.used_bytes());
+    }
+  });
+  ASSERT_TRUE(Run([&] { return queued.size() == 3; }));
+  EXPECT_GT(queued[0], 8 * kMebibyte);
+  EXPECT_EQ(queued[1], 0u);
+  EXPECT_EQ(queued[2], queued[0]);
 }
 
 TEST_F(GrpcOverload, PingsAreNoExcuseForNotReading) {
