@@ -585,3 +585,5 @@
 {820001339, 0xd6b28aceec7fcc96},  // sync
 {848304674, 0xde9ac71e3fc7d643},  // slots
 {642611930, 0x04663d0e2e43c091},  // sync
+{189663478, 0xa64034eeff40e6d4},  // service-api
+{848304684, 0x29e387979825e6bf},  // components
