@@ -32,6 +32,35 @@ constexpr size_t kFilterBytesMax = size_t{1} << 20;
 constexpr size_t kChosenFilterBytesMax = 4096;
 constexpr size_t kChosenErasuresMax = kErasuresMax / 2;
 
+// Whether the purge covers a version that may have been written after it.
+absl::StatusOr<bool> CoversLaterWrite(Fiber& fiber, const machine::StoreView& view,
+                                      const std::string& key, const Erasure& purge) {
+  const Revision& rev = purge.rev;
+  uint64_t since_ms = rev.ms + 1;
+  // The purge's clock may have been so fast that the restore seems to precede it.
+  ASSIGN_OR_RETURN(const uint64_t restored_ms, ReadEpochStart(fiber, view));
+  if (restored_ms != 0 && rev.ms <= RevisionMsLimit(static_cast<int64_t>(restored_ms)))
+    since_ms = std::min(since_ms, restored_ms);
+  Revision previous;
+  const std::string prefix = HubVersionPrefix(key);
+  const auto row = view.NewIterator(Column::kHistory);
+  for (row->Seek(fiber, prefix); row->Valid() && row->key().starts_with(prefix); row->Next(fiber)) {
+    ASSIGN_OR_RETURN(const HubVersion version, DecodeHubVersion(row->value()));
+    const Head& head = version.head;
+    const bool is_bookkeeping = IsSameWrite(head.rev, std::exchange(previous, head.rev));
+    if (head.deleted || is_bookkeeping || !Covers(purge, FromPortable(head.document))) continue;
+    if (head.rev > rev) return true;
+    // A store that had pulled the purge would have repeated it first.
+    if (version.is_upload) continue;
+    // A slow clock gives a new write an old revision. Only the revisions of one opening of a store
+    // are surely in order. A trimmed version needs no check, because what replaced it arrived no
+    // earlier.
+    if (head.rev.node != rev.node && std::cmp_greater_equal(version.time_ms, since_ms)) return true;
+  }
+  RETURN_IF_ERROR(row->status());
+  return false;
+}
+
 // An insertion replaces at most one tombstone, so a purge may stay a head beside it.
 absl::StatusOr<bool> WasInsertedAfter(Fiber& fiber, const machine::StoreView& view,
                                       const std::string& key, uint64_t sequence) {
@@ -138,30 +167,35 @@ class PossibleTokens final {
 absl::StatusOr<bool> WouldEraseLaterWrite(Fiber& fiber, const machine::StoreView& view,
                                           const std::string& key, const Edit& purge) {
   if (!IsPurgeAfterRestore(purge)) return false;
-  const Revision& rev = purge.head.rev;
-  uint64_t since_ms = rev.ms + 1;
-  // The purge's clock may have been so fast that the restore seems to precede it.
-  ASSIGN_OR_RETURN(const uint64_t restored_ms, ReadEpochStart(fiber, view));
-  if (restored_ms != 0 && rev.ms <= RevisionMsLimit(static_cast<int64_t>(restored_ms)))
-    since_ms = std::min(since_ms, restored_ms);
-  Revision previous;
+  return CoversLaterWrite(fiber, view, key, {purge.head.rev});
+}
+
+absl::StatusOr<std::optional<std::vector<Revision>>> FindVersionsBeforeReuse(
+    Fiber& fiber, const machine::StoreView& view, const std::string& key, const Erasure& erasure,
+    const Heads& heads) {
+  if (heads.all.empty() || heads.winner()->rev <= erasure.rev) return std::nullopt;
+  ASSIGN_OR_RETURN(const bool is_written, CoversLaterWrite(fiber, view, key, erasure));
+  if (is_written) return std::nullopt;
+  std::vector<Revision> covered;
+  const auto is_covered = [&](const Revision& rev) { return std::ranges::contains(covered, rev); };
   const std::string prefix = HubVersionPrefix(key);
   const auto row = view.NewIterator(Column::kHistory);
+  // A version has a greater revision than those that it replaces, so it comes after them.
   for (row->Seek(fiber, prefix); row->Valid() && row->key().starts_with(prefix); row->Next(fiber)) {
     ASSIGN_OR_RETURN(const HubVersion version, DecodeHubVersion(row->value()));
     const Head& head = version.head;
-    const bool is_bookkeeping = IsSameWrite(head.rev, std::exchange(previous, head.rev));
-    if (head.deleted || is_bookkeeping) continue;
-    if (head.rev > rev) return true;
-    // A store that had pulled the purge would have repeated it first.
-    if (version.is_upload) continue;
-    // A slow clock gives a new write an old revision. Only the revisions of one opening of a store
-    // are surely in order. A trimmed version needs no check, because what replaced it arrived no
-    // earlier.
-    if (head.rev.node != rev.node && std::cmp_greater_equal(version.time_ms, since_ms)) return true;
+    if (head.deleted) continue;
+    if (Covers(erasure, FromPortable(head.document))) {
+      // Bookkeeping may be newer than the purge, and may then be the winner.
+      if (head.rev > erasure.rev) return std::nullopt;
+      covered.push_back(head.rev);
+    } else if (head.rev < erasure.rev || is_covered(version.base) ||
+               std::ranges::any_of(version.resolves, is_covered)) {
+      return std::nullopt;
+    }
   }
   RETURN_IF_ERROR(row->status());
-  return false;
+  return covered;
 }
 
 absl::StatusOr<bool> PrecedesDocument(Fiber& fiber, const machine::StoreView& view,
@@ -208,22 +242,21 @@ bool HasRoomForErasure(const HubDocument& document, const Erasure& erasure,
   return bytes <= kChosenFilterBytesMax && erasures.size() <= kChosenErasuresMax;
 }
 
-absl::StatusOr<Erasure> ErasureOfPurge(Fiber& fiber, const machine::StoreView& view,
-                                       const std::string& key, const Revision& purge,
-                                       std::vector<Document> filters) {
-  Erasure erasure{purge, std::move(filters)};
-  if (erasure.filters.empty()) return erasure;
+absl::Status DescribeErasedVersions(Fiber& fiber, const machine::StoreView& view,
+                                    const std::string& key, Erasure& erasure) {
+  if (erasure.filters.empty()) return absl::OkStatus();
   const std::string prefix = HubVersionPrefix(key);
   const auto row = view.NewIterator(Column::kHistory);
   for (row->Seek(fiber, prefix); row->Valid() && row->key().starts_with(prefix); row->Next(fiber)) {
     ASSIGN_OR_RETURN(const HubVersion version, DecodeHubVersion(row->value()));
+    const std::string document = version.head.deleted ? "" : FromPortable(version.head.document);
+    if (!Covers(erasure, document)) continue;
+    NoteErased(version.head.rev, erasure);
     if (version.head.deleted) continue;
-    const std::string document = FromPortable(version.head.document);
     for (const Document& filter : erasure.filters)
       erasure.is_shared = erasure.is_shared || MayMatchOtherValues(filter, document);
   }
-  RETURN_IF_ERROR(row->status());
-  return erasure;
+  return row->status();
 }
 
 absl::Status NoteOvertakenPurges(Fiber& fiber, const machine::StoreView& view,
@@ -253,7 +286,8 @@ absl::Status FinishEarlierPurges(Fiber& fiber, machine::StoreTransaction& store,
     if (!purge) continue;
     ASSIGN_OR_RETURN(const auto filters, tokens.FiltersOfPurge(fiber, store, key, *purge));
     if (!filters || !HasRoomForErasure(document, {purge->head.rev, *filters}, *filters)) continue;
-    ASSIGN_OR_RETURN(Erasure erasure, ErasureOfPurge(fiber, store, key, purge->head.rev, *filters));
+    Erasure erasure{purge->head.rev, *filters};
+    RETURN_IF_ERROR(DescribeErasedVersions(fiber, store, key, erasure));
     const std::string scope = ScopeOfKey(key);
     ASSIGN_OR_RETURN(HubScope counts, ReadScope(fiber, store, scope));
     RETURN_IF_ERROR(NoteOvertakenPurges(fiber, store, key, purge->head.rev, document));

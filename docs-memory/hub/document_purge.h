@@ -2,6 +2,10 @@
 #ifndef LOCKSTEP_DOCS_MEMORY_HUB_DOCUMENT_PURGE_H_
 #define LOCKSTEP_DOCS_MEMORY_HUB_DOCUMENT_PURGE_H_
 
+#include <optional>
+#include <string>
+#include <vector>
+
 #include "docs-memory/hub/hub_change.h"
 
 namespace lockstep::docs {
@@ -17,10 +21,17 @@ absl::Status FinishEarlierPurges(Fiber& fiber, machine::StoreTransaction& store,
 bool HasRoomForErasure(const HubDocument& document, const Erasure& erasure,
                        const std::vector<Document>& own_filters);
 
-// Call it while the versions are there. Suspends in the store.
-absl::StatusOr<Erasure> ErasureOfPurge(Fiber& fiber, const machine::StoreView& view,
-                                       const std::string& key, const Revision& purge,
-                                       std::vector<Document> filters);
+// Completes `erasure` from the versions that it will take, so call it while those are there.
+// Suspends in the store.
+absl::Status DescribeErasedVersions(Fiber& fiber, const machine::StoreView& view,
+                                    const std::string& key, Erasure& erasure);
+
+// After a restore, another user's document may return to the hub before the purge that had freed
+// its id. Returns the versions that this purge takes beside that document. Nothing if the hub has
+// no such document, or if that may have been made of them. Suspends in the store.
+absl::StatusOr<std::optional<std::vector<Revision>>> FindVersionsBeforeReuse(
+    Fiber& fiber, const machine::StoreView& view, const std::string& key, const Erasure& erasure,
+    const Heads& heads);
 
 // `purge` drops versions with greater revisions too. Among them may be a purge that was applied
 // only as a deletion, or the erasure that has covered one. A copy of its store must not repeat it.

@@ -25,6 +25,17 @@ int64_t ExpiryOf(const Heads& heads) {
   return winner == nullptr || winner->deleted ? 0 : winner->expires_ms;
 }
 
+// Call it before `document.heads.erased` changes.
+void NoteErasure(Erasure erasure, HubDocument& document) {
+  document.erasures = ErasuresOf(document);
+  AddErasure(std::move(erasure), document.erasures);
+  if (document.erasures.back().filters.empty()) document.erasures.clear();
+  // A copy of a store may repeat that store's earlier purge. The hub's own erasures have node 0.
+  if (document.heads.erased.node != 0)
+    document.forgotten = std::max(document.forgotten, document.heads.erased);
+  document.grave = {kRevisionMsMax, UINT16_MAX, UINT64_MAX};
+}
+
 }  // namespace
 
 Revision RevisionAfter(const Revision& base, int64_t now_ms) {
@@ -145,12 +156,7 @@ absl::Status HubChanges::Erase(Fiber& fiber, std::string_view scope, const std::
                                Edit edit, Erasure erasure, uint64_t sequence,
                                HubDocument& document) {
   edit.erases = true;
-  document.erasures = ErasuresOf(document);
-  AddErasure(std::move(erasure), document.erasures);
-  if (document.erasures.back().filters.empty()) document.erasures.clear();
-  // A copy of a store may repeat that store's earlier purge. The hub's own erasures have node 0.
-  if (document.heads.erased.node != 0)
-    document.forgotten = std::max(document.forgotten, document.heads.erased);
+  NoteErasure(std::move(erasure), document);
   // A purge that was first taken as a deletion keeps its revision, on which a store may have queued
   // a new version.
   if (document.heads.Find(edit.head.rev) != nullptr) {
@@ -160,8 +166,28 @@ absl::Status HubChanges::Erase(Fiber& fiber, std::string_view scope, const std::
   RETURN_IF_ERROR(DropVersions(fiber, key));
   document.versions = 0;
   document.stamps.clear();
-  document.grave = {kRevisionMsMax, UINT16_MAX, UINT64_MAX};
   return Apply(fiber, scope, key, edit, sequence, document);
+}
+
+void HubChanges::EraseEarlierVersions(std::string_view scope, const std::string& key,
+                                      Erasure erasure, const std::vector<Revision>& versions,
+                                      uint64_t sequence, HubDocument& document) {
+  Unlist(scope, key, document);
+  const Revision purge = erasure.rev;
+  NoteErasure(std::move(erasure), document);
+  Heads& heads = document.heads;
+  heads.erased = purge;
+  heads.sequence = sequence;
+  for (const Revision& rev : versions) {
+    store_.Delete(Column::kHistory, HubVersionKey(key, rev));
+    std::erase_if(heads.all, [&](const Head& head) { return head.rev == rev; });
+  }
+  CHECK(!heads.all.empty() && heads.winner()->rev > purge);
+  document.versions -= std::min<uint64_t>(document.versions, versions.size());
+  // They may describe the erased fields.
+  if (!versions.empty()) document.stamps.clear();
+  List(scope, key, document);
+  store_.Put(Column::kPrimary, key, EncodeHubDocument(document));
 }
 
 absl::StatusOr<machine::Row> ReadTombstone(Fiber& fiber, const machine::StoreView& view,

@@ -7,6 +7,7 @@
 #include <limits>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "docs-memory/hub/hub_keys.h"
@@ -40,6 +41,10 @@ class HubChanges final {
   // The same with a given deletion, which replaces all heads. `erasure` has its revision.
   absl::Status Erase(Fiber& fiber, std::string_view scope, const std::string& key, Edit edit,
                      Erasure erasure, uint64_t sequence, HubDocument& document);
+  // Notes a filtered purge that is older than the winner, and drops only these versions.
+  void EraseEarlierVersions(std::string_view scope, const std::string& key, Erasure erasure,
+                            const std::vector<Revision>& versions, uint64_t sequence,
+                            HubDocument& document);
   // Forgets the deleted document of that sequence, notes that in `counts`, and returns what it was.
   absl::StatusOr<HubDocument> DropTombstone(Fiber& fiber, std::string_view scope, uint64_t sequence,
                                             HubScope& counts);

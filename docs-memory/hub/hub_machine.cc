@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "docs-memory/bson/binary.h"
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/bson/parse.h"
@@ -72,7 +73,7 @@ absl::StatusOr<HubCall> DecodeCall(std::string_view bytes) {
   HubCall call;
   call.what = fields.String("c");
   const Value hash = fields.Any("t");
-  if (hash.type() == Type::kBinary) call.token_hash = hash.ref().bytes.substr(5);
+  if (hash.type() == Type::kBinary) call.token_hash = BinaryContent(hash.ref());
   const auto salt = document.Find("salt");
   const auto now = document.Find("now");
   if (salt && salt->is(Type::kInt64)) call.salt = static_cast<uint64_t>(salt->int64());
@@ -212,7 +213,7 @@ absl::StatusOr<HubReply> PutToken(Fiber& fiber, const HubCall& call, int64_t now
   const auto claims = DecodeClaims(fields.DocumentOr("claims", {}).view());
   if (hash.type() != Type::kBinary || !claims.ok())
     return Malformed(claims.ok() ? ParseError("hash", "", "is missing") : claims.status());
-  const std::string_view key = hash.ref().bytes.substr(5);
+  const std::string_view key = BinaryContent(hash.ref());
   store.Put(Column::kPrimary, TokenKey(key), Encode(*claims).bytes());
   AuditedAct act = ActOf(now_ms, "administrator", "token");
   act.token = Hint(key);
@@ -225,15 +226,15 @@ absl::StatusOr<HubReply> RevokeToken(Fiber& fiber, const HubCall& call, int64_t 
   Fields fields(call.body.view());
   const Value hash = fields.Any("hash");
   if (hash.type() != Type::kBinary) return Malformed(ParseError("hash", "", "is missing"));
-  const std::string key = TokenKey(hash.ref().bytes.substr(5));
+  const std::string key = TokenKey(BinaryContent(hash.ref()));
   ASSIGN_OR_RETURN(const auto row, store.Get(fiber, Column::kPrimary, key));
   if (!row) return Refuse(404, "E_NOT_FOUND", "there is no such token");
   store.Delete(Column::kPrimary, key);
   ASSIGN_OR_RETURN(const Document document, ParseDocument(*row));
   ASSIGN_OR_RETURN(const Claims claims, DecodeClaims(document.view()));
-  RETURN_IF_ERROR(DropAuditQueue(fiber, store, claims.tenant, hash.ref().bytes.substr(5)));
+  RETURN_IF_ERROR(DropAuditQueue(fiber, store, claims.tenant, BinaryContent(hash.ref())));
   AuditedAct act = ActOf(now_ms, "administrator", "revoke");
-  act.token = Hint(hash.ref().bytes.substr(5));
+  act.token = Hint(BinaryContent(hash.ref()));
   RETURN_IF_ERROR(AppendAudit(fiber, store, claims.tenant, act));
   return HubReply{200, Document()};
 }
@@ -242,7 +243,7 @@ absl::StatusOr<HubReply> SuspendOrReinstate(Fiber& fiber, const HubCall& call, i
                                             machine::StoreTransaction& store) {
   const auto given = call.body.Find("hash");
   if (given && !given->is(Type::kBinary)) return Malformed(ParseError("hash", "", "is not binary"));
-  const std::string_view hash = given ? given->bytes.substr(5) : "";
+  const std::string_view hash = given ? BinaryContent(*given) : "";
   ASSIGN_OR_RETURN(const int64_t count, SetSuspended(fiber, hash, call.what == "suspend", store));
   if (given && count == 0) return Refuse(404, "E_NOT_FOUND", "there is no such token");
   AuditedAct act = ActOf(now_ms, "administrator", call.what);

@@ -33,6 +33,9 @@ constexpr size_t kAuditedMax = 100;
 constexpr std::string_view kDeleted = "E_DELETED";
 constexpr std::string_view kForgotten = "E_FORGOTTEN";
 constexpr std::string_view kDependsOnRejected = "E_DEPENDS_ON_REJECTED";
+constexpr std::string_view kForbiddenPurge =
+    "a document outside the token's filters has this _id, so the hub keeps all its versions. If "
+    "they must go, purge it with a token without filters, or have the administrator POST /v1/erase";
 
 WireError Refusal(int status, std::string_view code, std::string_view message) {
   WireError error;
@@ -68,7 +71,7 @@ void ExplainLateness(const Head& head, const HubDocument& document, ChangeVerdic
     verdict.code = kForgotten;
     verdict.detail =
         "a token whose filters do not cover this version has purged a document with its _id; write "
-        "it again to keep it";
+        "it again to keep it, or purge it if it was that document";
   }
 }
 
@@ -78,6 +81,12 @@ bool WidensLastPurge(const HubDocument& document, const Erasure& repeated) {
   const Erasure& last = document.erasures.back();
   return last.rev == repeated.rev && document.heads.winner()->rev == last.rev &&
          !Includes(last, repeated);
+}
+
+void AnswerDuplicatePurge(const HubDocument& document, ChangeVerdict& verdict) {
+  verdict.verdict = Verdict::kDuplicate;
+  verdict.detail.clear();
+  verdict.sequence = document.heads.sequence;
 }
 
 // The winner, as it is now.
@@ -274,28 +283,50 @@ absl::StatusOr<bool> HubPush::TryPurge(Fiber& fiber, const PushChange& change,
                 verdict);
     return true;
   }
-  if (!HasRoomForErasure(document, {change.edit.head.rev, filters->texts()}, filters_->texts()))
-    return false;
+  Erasure erasure{change.edit.head.rev, filters->texts()};
+  NoteErased(NewestErasedIn(change.merge.view()), erasure);
+  if (!HasRoomForErasure(document, erasure, filters_->texts())) return false;
   ASSIGN_OR_RETURN(const bool may_purge, filters->AllowsPurge(fiber, store_, key, change.edit));
-  if (may_purge) RETURN_IF_ERROR(Purge(fiber, change, key, *filters, document, verdict));
-  return may_purge;
+  if (!may_purge)
+    return TryPurgeBeforeReuse(fiber, change, key, std::move(erasure), document, verdict);
+  RETURN_IF_ERROR(Purge(fiber, change, key, std::move(erasure), document, verdict));
+  return true;
+}
+
+// Leaves the document as it would be if the repetition had reached the restored hub first.
+absl::StatusOr<bool> HubPush::TryPurgeBeforeReuse(Fiber& fiber, const PushChange& change,
+                                                  const std::string& key, Erasure erasure,
+                                                  HubDocument& document, ChangeVerdict& verdict) {
+  if (!RepeatsErasure(change.edit) || erasure.filters.empty()) return false;
+  // Any client can claim a repetition, and the note makes the hub reject some of the owner's edits.
+  ASSIGN_OR_RETURN(const bool is_restored, FollowsRestore(fiber, store_, epoch_));
+  if (!is_restored) return false;
+  if (IsSurpassed(erasure, ErasuresOf(document))) {
+    AnswerDuplicatePurge(document, verdict);
+    return true;
+  }
+  ASSIGN_OR_RETURN(const auto versions,
+                   FindVersionsBeforeReuse(fiber, store_, key, erasure, document.heads));
+  if (!versions) return false;
+  AcceptPurge(change, document, verdict);
+  RETURN_IF_ERROR(DescribeErasedVersions(fiber, store_, key, erasure));
+  changes_.EraseEarlierVersions(scope_, key, std::move(erasure), *versions, counts_.last, document);
+  return true;
 }
 
 // It also takes versions that its author has not seen, because they may quote the others.
 absl::Status HubPush::Purge(Fiber& fiber, const PushChange& change, const std::string& key,
-                            const TokenFilters& filters, HubDocument& document,
-                            ChangeVerdict& verdict) {
+                            Erasure erasure, HubDocument& document, ChangeVerdict& verdict) {
   const Revision& rev = change.edit.head.rev;
-  ASSIGN_OR_RETURN(Erasure erasure, ErasureOfPurge(fiber, store_, key, rev, filters.texts()));
   const bool widens = WidensLastPurge(document, erasure);
-  bool is_done = document.heads.erased == rev && !widens;
+  const bool is_included = IsSurpassed(erasure, ErasuresOf(document));
+  // A store that repeats more of the purge than the hub has must hear if that is too late.
+  const bool adds_filters = widens || (!is_included && IsPurgeAfterRestore(change.edit));
+  bool is_done = document.heads.erased == rev && !adds_filters;
   ASSIGN_OR_RETURN(const bool has_copies, HasCopies(fiber, rev));
   bool may_be_repeated = has_copies && !widens;
   // A copy may repeat a purge after a later one, and must not erase what was written since.
   if (may_be_repeated && document.heads.erased > rev) {
-    const bool is_included = std::ranges::any_of(ErasuresOf(document), [&](const Erasure& later) {
-      return later.rev >= rev && Includes(later, erasure);
-    });
     const auto oldest = store_.NewIterator(Column::kHistory);
     oldest->Seek(fiber, HubVersionPrefix(key));
     RETURN_IF_ERROR(oldest->status());
@@ -306,9 +337,7 @@ absl::Status HubPush::Purge(Fiber& fiber, const PushChange& change, const std::s
     may_be_repeated = is_included || !is_unwritten;
   }
   if (is_done) {
-    verdict.verdict = Verdict::kDuplicate;
-    verdict.detail.clear();
-    verdict.sequence = document.heads.sequence;
+    AnswerDuplicatePurge(document, verdict);
     return absl::OkStatus();
   }
   ASSIGN_OR_RETURN(bool is_unsafe, WouldEraseLaterWrite(fiber, store_, key, change.edit));
@@ -324,6 +353,16 @@ absl::Status HubPush::Purge(Fiber& fiber, const PushChange& change, const std::s
                 key, document, verdict);
     return absl::OkStatus();
   }
+  AcceptPurge(change, document, verdict);
+  RETURN_IF_ERROR(DescribeErasedVersions(fiber, store_, key, erasure));
+  RETURN_IF_ERROR(NoteOvertakenPurges(fiber, store_, key, rev, document));
+  return changes_.Erase(fiber, scope_, key, change.edit, std::move(erasure), counts_.last,
+                        document);
+}
+
+// Takes the next sequence.
+void HubPush::AcceptPurge(const PushChange& change, HubDocument& document, ChangeVerdict& verdict) {
+  const Revision& rev = change.edit.head.rev;
   purges_.push_back(
       {{change.collection, change.id, rev, "erase", "", ""}, !document.heads.erased.none()});
   document.collection = change.collection;
@@ -334,9 +373,6 @@ absl::Status HubPush::Purge(Fiber& fiber, const PushChange& change, const std::s
   needs_file_purge_ = true;
   if (document.heads.erased > rev)
     document.overtaken_purge = std::max(document.overtaken_purge, document.heads.erased);
-  RETURN_IF_ERROR(NoteOvertakenPurges(fiber, store_, key, rev, document));
-  return changes_.Erase(fiber, scope_, key, change.edit, std::move(erasure), counts_.last,
-                        document);
 }
 
 void HubPush::RejectPurge(const char* why, const std::string& key, HubDocument& document,
@@ -504,9 +540,11 @@ absl::Status HubPush::Apply(Fiber& fiber, const PushChange& change, const std::s
   if (known && verdict.verdict == Verdict::kDuplicate && allows_purges_ &&
       IsPurgeAfterRestore(change.edit)) {
     const std::optional<TokenFilters> filters = filters_->ForPurge(change.merge);
-    // A store that was told only of a deletion may have uploaded the purge's tombstone first.
-    may_finish = verdict.detail == kOnlyDeletedDetail ||
-                 (filters && WidensLastPurge(document, {change.edit.head.rev, filters->texts()}));
+    // A store that was told only of a deletion may have uploaded the purge's tombstone first, and
+    // a narrower token may have repeated a part of the purge.
+    may_finish =
+        verdict.detail == kOnlyDeletedDetail ||
+        (filters && !IsSurpassed({change.edit.head.rev, filters->texts()}, ErasuresOf(document)));
   }
   if (known ? may_finish : Purges(change.edit)) {
     ASSIGN_OR_RETURN(const bool is_judged, TryPurge(fiber, change, key, document, verdict));
@@ -521,6 +559,7 @@ absl::Status HubPush::Apply(Fiber& fiber, const PushChange& change, const std::s
       verdict.verdict = Verdict::kRejected;
       verdict.code = forbidden ? "E_FORBIDDEN" : kSuperseded;
       verdict.detail = forbidden.value_or("this is bookkeeping for a version that was replaced");
+      if (forbidden && Purges(change.edit)) verdict.detail = kForbiddenPurge;
       return absl::OkStatus();
     }
   }

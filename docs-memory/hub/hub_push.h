@@ -91,7 +91,11 @@ class HubPush final {
   absl::StatusOr<bool> TryPurge(Fiber& fiber, const PushChange& change, const std::string& key,
                                 HubDocument& document, ChangeVerdict& verdict);
   absl::Status Purge(Fiber& fiber, const PushChange& change, const std::string& key,
-                     const TokenFilters& filters, HubDocument& document, ChangeVerdict& verdict);
+                     Erasure erasure, HubDocument& document, ChangeVerdict& verdict);
+  absl::StatusOr<bool> TryPurgeBeforeReuse(Fiber& fiber, const PushChange& change,
+                                           const std::string& key, Erasure erasure,
+                                           HubDocument& document, ChangeVerdict& verdict);
+  void AcceptPurge(const PushChange& change, HubDocument& document, ChangeVerdict& verdict);
   void RejectPurge(const char* why, const std::string& key, HubDocument& document,
                    ChangeVerdict& verdict);
   absl::Status NoteTakenId(Fiber& fiber, const PushChange& change, HubDocument& document);

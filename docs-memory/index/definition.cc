@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "docs-memory/bson/binary.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/bson/parse.h"
 #include "framework/base/check.h"
@@ -213,7 +214,7 @@ IndexDefinition IndexDefinition::FromDocument(std::string_view document) {
   if (const auto kind = FindField(document, "vector")) index.vector_metric = VectorMetricOf(*kind);
   if (index.vector_metric) index.state = IndexState::kReady;
   index.multikey = FindField(document, "multikey")->boolean();
-  index.build_cursor = FindField(document, "cursor")->bytes.substr(5);
+  index.build_cursor = BinaryContent(*FindField(document, "cursor"));
   return index;
 }
 

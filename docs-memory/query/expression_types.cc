@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "absl/strings/escaping.h"
+#include "docs-memory/bson/binary.h"
 #include "docs-memory/bson/date_text.h"
 #include "docs-memory/bson/double_text.h"
 #include "docs-memory/bson/json.h"
@@ -119,7 +120,7 @@ Evaluated ApplyIsArray(OperatorCall& call) { return Value(call[0].is(Type::kArra
 
 std::optional<std::string> UuidText(ValueRef binary) {
   constexpr char kUuidSubtype = 4;
-  const std::string bytes(binary.bytes.substr(5));
+  const std::string bytes(BinaryContent(binary));
   if (binary.bytes[4] != kUuidSubtype || bytes.size() != 16) return std::nullopt;
   std::string text = absl::BytesToHexString(bytes);
   for (const size_t dash : {8u, 13u, 18u, 23u}) text.insert(dash, 1, '-');

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "docs-memory/bson/binary.h"
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/bson/number.h"
 #include "docs-memory/query/filter_parser.h"
@@ -70,7 +71,7 @@ bool HasRemainder(const FilterNode& node, const ValueRef* value) {
 // ones for ever, everything else with zeros.
 std::optional<bool> BitAt(ValueRef value, uint64_t position) {
   if (value.is(Type::kBinary)) {
-    const std::string_view bytes = value.bytes.substr(5);
+    const std::string_view bytes = BinaryContent(value);
     if (position / 8 >= bytes.size()) return false;
     return (static_cast<uint8_t>(bytes[position / 8]) >> position % 8 & 1) != 0;
   }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_replace.h"
+#include "docs-memory/bson/binary.h"
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/bson/number.h"
@@ -388,7 +389,7 @@ class Parser final {
     std::string_view bytes;
     std::string number;
     if (mask.is(Type::kBinary)) {
-      bytes = mask.bytes.substr(5);
+      bytes = BinaryContent(mask);
     } else {
       const auto whole = IsNumber(mask.type) ? ToInteger(mask) : std::nullopt;
       if (!whole || *whole < 0) return std::nullopt;

@@ -481,13 +481,14 @@ absl::Status Applier::PreparePurge(Fiber& fiber, const machine::StoreView& view,
     }
     change.writes.push_back({Column::kPrimary, DocumentKey(info->id, id), std::nullopt});
   }
-  return EraseVersions(fiber, view, info->id, id, {Erasure()}, change);
+  return EraseVersions(fiber, view, info->id, id, {LocalErasure()}, change);
 }
 
 // What is left of them: that there were so many changes, and when.
 absl::Status Applier::EraseVersions(Fiber& fiber, const machine::StoreView& view,
                                     uint32_t collection, const std::string& id,
-                                    const std::vector<Erasure>& erasures, Change& change) const {
+                                    const std::vector<LocalErasure>& erasures,
+                                    Change& change) const {
   // A store that hears of the erasure of a document that it never had has nothing to rewrite.
   change.erases = change.erases || state_.history_from > 1;
   const std::string prefix = VersionPrefix(collection) + id;
@@ -500,7 +501,7 @@ absl::Status Applier::EraseVersions(Fiber& fiber, const machine::StoreView& view
   for (const Change::Write& write : change.writes) {
     if (!is_old_change(write) || !write.value) continue;
     ASSIGN_OR_RETURN(const Mutation returned, DecodeOplogRow(*write.value));
-    has_uncovered = !Covers(erasures, returned.document);
+    has_uncovered = !Takes(erasures, returned.rev, returned.document);
   }
   std::erase_if(change.writes, [&](const Change::Write& write) {
     const bool is_old_version = write.column == Column::kHistory && write.key.starts_with(prefix) &&
@@ -509,7 +510,7 @@ absl::Status Applier::EraseVersions(Fiber& fiber, const machine::StoreView& view
   });
   // The hub's report of this store's own purge spares what the store has written on top of it.
   std::set<Revision> new_life;
-  if (!erasures.back().rev.none()) new_life.insert(erasures.back().rev);
+  if (const Revision& last = erasures.back().erasure.rev; !last.none()) new_life.insert(last);
   // Deletions and marks have no content. They stay if a version that they may delimit does.
   std::vector<Change::Write> of_marks;
   bool follows_uncovered = false;
@@ -526,7 +527,7 @@ absl::Status Applier::EraseVersions(Fiber& fiber, const machine::StoreView& view
       new_life.insert(mutation.rev);
       continue;
     }
-    if (!Covers(erasures, mutation.document)) {
+    if (!Takes(erasures, mutation.rev, mutation.document)) {
       has_uncovered = follows_uncovered = true;
       continue;
     }

@@ -20,6 +20,8 @@
 
 namespace lockstep::docs {
 
+struct LocalErasure;
+
 // What one row of Column::kSystem holds besides the catalog; changes with every batch.
 struct StoreState final {
   uint64_t applied = 0;       // index of the last log entry whose changes are there
@@ -107,7 +109,7 @@ class Applier final {
   absl::Status PreparePurge(Fiber& fiber, const machine::StoreView& view,
                             const std::optional<std::string>& old_row, Change& change) const;
   absl::Status EraseVersions(Fiber& fiber, const machine::StoreView& view, uint32_t collection,
-                             const std::string& id, const std::vector<Erasure>& erasures,
+                             const std::string& id, const std::vector<LocalErasure>& erasures,
                              Change& change) const;
   absl::Status PrepareTrimVersions(Fiber& fiber, const machine::StoreView& view,
                                    Change& change) const;
@@ -122,7 +124,7 @@ class Applier final {
   absl::Status PrepareEnqueue(Fiber& fiber, const machine::StoreView& view, Change& change) const;
   absl::Status PreparePull(Fiber& fiber, const machine::StoreView& view, Change& change) const;
   absl::Status CarryOutErasure(Fiber& fiber, const machine::StoreView& view, uint32_t collection,
-                               const std::string& id, const std::vector<Erasure>& erasures,
+                               const std::string& id, const std::vector<LocalErasure>& erasures,
                                Change& change) const;
   absl::Status PrepareReject(Fiber& fiber, const machine::StoreView& view, Change& change) const;
   absl::Status PrepareRestamp(Fiber& fiber, const machine::StoreView& view, Change& change) const;

@@ -30,9 +30,9 @@ absl::StatusOr<std::set<Revision>> ReadSeenRevisions(Fiber& fiber, const ReadSta
 absl::StatusOr<Revision> FindEqualVersion(Fiber& fiber, const machine::StoreView& view,
                                           const Mutation& put);
 
-// The ids of the collection's tombstones. A tombstone's row has only the key of the id. Once the
-// deletion has left the history, ids other than strings, integers, binaries and ObjectIds are
-// omitted.
+// The ids of the collection's tombstones, and the erased ids whose next document is outside the
+// store's filter. The rows have only the key of the id. Unless the history has the deletion, ids
+// other than strings, integers, binaries and ObjectIds are omitted.
 absl::StatusOr<std::vector<Value>> ReadDeletedIds(Fiber& fiber, const ReadState& state,
                                                   const CollectionInfo& info);
 

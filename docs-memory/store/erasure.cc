@@ -4,6 +4,7 @@
 #include <ranges>
 #include <utility>
 
+#include "docs-memory/bson/binary.h"
 #include "docs-memory/bson/document_builder.h"
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/query/filter.h"
@@ -13,24 +14,29 @@
 namespace lockstep::docs {
 namespace {
 
-// Before the content of a binary value.
-constexpr size_t kLengthAndSubtypeBytes = 5;
+// None if the field is missing or malformed.
+Revision RevisionIn(std::string_view document, std::string_view field) {
+  const ValueRef text = FindField(document, field).value_or(ValueRef());
+  if (!text.is(Type::kString)) return {};
+  return Revision::FromText(text.string()).value_or(Revision());
+}
 
 Document DescribeErasure(const Erasure& erasure) {
   DocumentBuilder described;
   described.Add("rev", erasure.rev.ToText());
   described.Add("filters", EncodeFilters(erasure.filters));
   if (erasure.is_shared) described.Add("shared", true);
+  if (!erasure.newest.none()) described.Add(kNewestErasedField, erasure.newest.ToText());
   return described.Build();
 }
 
 std::optional<Erasure> DecodeErasure(ValueRef value) {
   if (!value.is(Type::kDocument)) return std::nullopt;
-  const ValueRef text = FindField(value, "rev").value_or(ValueRef());
-  const auto rev = text.is(Type::kString) ? Revision::FromText(text.string()) : std::nullopt;
+  const Revision rev = RevisionIn(value.bytes, "rev");
   auto filters = DecodeFilters(FindField(value, "filters").value_or(ValueRef()));
-  if (!rev || rev->none() || !filters) return std::nullopt;
-  return Erasure{*rev, *std::move(filters), FindField(value, "shared").has_value()};
+  if (rev.none() || !filters) return std::nullopt;
+  return Erasure{rev, *std::move(filters), FindField(value, "shared").has_value(),
+                 NewestErasedIn(value.bytes)};
 }
 
 }  // namespace
@@ -47,10 +53,31 @@ bool Covers(std::span<const Erasure> erasures, std::string_view document) {
   return std::ranges::any_of(erasures, [&](const Erasure& one) { return Covers(one, document); });
 }
 
+bool Takes(std::span<const LocalErasure> erasures, const Revision& rev, std::string_view document) {
+  return std::ranges::any_of(erasures, [&](const LocalErasure& local) {
+    const bool is_later = local.is_late && rev > NewestErased(local.erasure);
+    return !is_later && Covers(local.erasure, document);
+  });
+}
+
+void NoteErased(const Revision& erased, Erasure& erasure) {
+  if (!erasure.filters.empty() && erased > NewestErased(erasure)) erasure.newest = erased;
+}
+
+Revision NewestErasedIn(std::string_view document) {
+  return RevisionIn(document, kNewestErasedField);
+}
+
 bool Includes(const Erasure& wide, const Erasure& narrow) {
   if (wide.filters.empty()) return true;
   return !narrow.filters.empty() && std::ranges::all_of(narrow.filters, [&](const Document& one) {
     return std::ranges::contains(wide.filters, one);
+  });
+}
+
+bool IsSurpassed(const Erasure& erasure, std::span<const Erasure> others) {
+  return std::ranges::any_of(others, [&](const Erasure& other) {
+    return other.rev >= erasure.rev && Includes(other, erasure);
   });
 }
 
@@ -62,12 +89,14 @@ void AddErasure(Erasure erasure, std::vector<Erasure>& erasures) {
       if (!std::ranges::contains(part->filters, filter)) part->filters.push_back(std::move(filter));
     }
     part->is_shared = part->is_shared || erasure.is_shared;
+    NoteErased(erasure.newest, *part);
     erasure = std::move(*part);
     erasures.erase(part);
   }
   std::erase_if(erasures, [&](const Erasure& earlier) {
     if (!Includes(erasure, earlier)) return false;
     erasure.is_shared = erasure.is_shared || earlier.is_shared;
+    NoteErased(NewestErased(earlier), erasure);
     return true;
   });
   erasures.push_back(std::move(erasure));
@@ -91,7 +120,7 @@ std::optional<std::vector<Document>> DecodeFilters(ValueRef array) {
   ElementReader reader(array);
   for (Element element; reader.Next(&element);) {
     if (!element.value.is(Type::kBinary)) return std::nullopt;
-    auto filter = ParseDocument(element.value.bytes.substr(kLengthAndSubtypeBytes));
+    auto filter = ParseDocument(BinaryContent(element.value));
     if (!filter.ok()) return std::nullopt;
     filters.push_back(*std::move(filter));
   }
@@ -130,6 +159,18 @@ absl::StatusOr<std::vector<Erasure>> ReadErasures(Fiber& fiber, const machine::S
   auto filtered = ParseDocument(*row).ok() ? DecodeErasures({Type::kArray, *row}) : std::nullopt;
   if (!filtered) return absl::DataLossError("documents: a list of purges is corrupt");
   return JoinErasures(unfiltered, *std::move(filtered));
+}
+
+absl::StatusOr<std::set<std::string>> ReadErasedIds(Fiber& fiber, const machine::StoreView& view,
+                                                    uint32_t collection) {
+  std::set<std::string> ids;
+  const auto row = view.NewIterator(machine::Column::kHistory);
+  for (const std::string& prefix : {ErasedKey(collection, ""), FilteredPurgesKey(collection, "")}) {
+    for (row->Seek(fiber, prefix); row->Valid() && row->key().starts_with(prefix); row->Next(fiber))
+      ids.emplace(row->key().substr(prefix.size()));
+    RETURN_IF_ERROR(row->status());
+  }
+  return ids;
 }
 
 absl::StatusOr<Erasure> ReadLastErasure(Fiber& fiber, const machine::StoreView& view,

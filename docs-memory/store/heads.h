@@ -39,6 +39,8 @@ struct Erasure final {
   std::vector<Document> filters = {};
   // At the hub: an erased version may also have matched another user's filter.
   bool is_shared = false;
+  // Of a filtered purge: the greatest revision that the hub has erased, if that is above `rev`.
+  Revision newest = {};
 
   bool operator==(const Erasure&) const = default;
 };

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "docs-memory/bson/binary.h"
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/bson/document_builder.h"
 #include "docs-memory/bson/parse.h"
@@ -20,10 +21,9 @@ FieldDigest DigestOnWire(MergeRules rules, Head version) {
 
 std::optional<FieldDigest> DecodeDigest(const Document& request, const Head& edited,
                                         const std::optional<ValueRef>& hashes) {
-  constexpr size_t kBinaryHeaderBytes = 5;
   const auto rules = RulesOfRequest(request);
   if (!rules || !hashes || !hashes->is(Type::kBinary)) return std::nullopt;
-  return FieldDigest(*rules, edited).DecodeBase(hashes->bytes.substr(kBinaryHeaderBytes));
+  return FieldDigest(*rules, edited).DecodeBase(BinaryContent(*hashes));
 }
 
 }  // namespace

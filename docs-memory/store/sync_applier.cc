@@ -27,8 +27,6 @@ using machine::Column;
 constexpr limits::Tunable<size_t> kEnqueueChunk{"sync.enqueue_chunk", 500, 1, 4};
 // After a refusal for a limit, a sync may read its whole queue.
 constexpr size_t kChangesPerYield = 1000;
-// In the merge request of a queued change that may quote a purged version. Only the store reads it.
-constexpr char kPurgeArrivedField[] = "purge_arrived";
 
 absl::StatusOr<std::optional<Mutation>> QueuedAt(Fiber& fiber, const machine::StoreView& view,
                                                  uint64_t number) {
@@ -218,8 +216,10 @@ Document DescribeUpload(const Mutation& version, const std::vector<Erasure>& era
     request.Add("erased", erasures.back().rev.ToText());
   // A repeated purge must erase no more than it first did, whichever token this store has.
   const auto purge = std::ranges::find(erasures, version.rev, &Erasure::rev);
-  if (purge != erasures.end() && !purge->filters.empty())
+  if (purge != erasures.end() && !purge->filters.empty()) {
     request.Add(kRepeatedFiltersField, EncodeFilters(purge->filters));
+    if (!purge->newest.none()) request.Add(kNewestErasedField, purge->newest.ToText());
+  }
   return request.Build();
 }
 
@@ -287,13 +287,13 @@ void DropBody(RejectedChange& rejected) {
 
 absl::Status DropBodiesOfDeadLetters(Fiber& fiber, const machine::StoreView& view,
                                      uint32_t collection, const std::string& id,
-                                     const std::vector<Erasure>& erasures, Change& change) {
+                                     const std::vector<LocalErasure>& erasures, Change& change) {
   const auto row = view.NewIterator(Column::kHistory);
   for (row->Seek(fiber, kRejectedPrefix); row->Valid() && row->key().starts_with(kRejectedPrefix);
        row->Next(fiber)) {
     ASSIGN_OR_RETURN(RejectedChange rejected, DecodeRejected(row->value()));
     if (rejected.mutation.collection != collection || KeyOf(rejected.mutation.id) != id) continue;
-    if (!Covers(erasures, rejected.mutation.document)) continue;
+    if (!Takes(erasures, rejected.mutation.rev, rejected.mutation.document)) continue;
     DropBody(rejected);
     rejected.why.detail = "the document was erased";
     change.writes.push_back({Column::kHistory, std::string(row->key()), EncodeRejected(rejected)});
@@ -313,38 +313,56 @@ void EraseQueued(uint64_t number, Mutation& queued, Change& change, std::string 
   PutQueued(number, queued, change, std::move(note));
 }
 
-// The erasures of a kPull that the store has yet to carry out. The mutation resolves the filtered
-// ones, which are in their row by now.
-absl::StatusOr<std::vector<Erasure>> ReadNewErasures(Fiber& fiber, const machine::StoreView& view,
-                                                     const Mutation& pull, Revision unfiltered) {
-  if (unfiltered.none() && pull.resolves.empty()) return std::vector<Erasure>();
-  ASSIGN_OR_RETURN(auto erasures, ReadErasures(fiber, view, pull.collection, KeyOf(pull.id)));
-  if (std::ranges::contains(erasures, Erasure{unfiltered})) unfiltered = Revision();
-  std::erase_if(erasures, [&](const Erasure& erasure) {
-    return erasure.filters.empty() || !std::ranges::contains(pull.resolves, erasure.rev);
-  });
-  return JoinErasures(unfiltered, std::move(erasures));
+// The revision of the document as a hub last reported it, or none.
+absl::StatusOr<Revision> ReadConfirmedRevision(Fiber& fiber, const machine::StoreView& view,
+                                               uint32_t collection, const std::string& id) {
+  ASSIGN_OR_RETURN(const auto base, view.Get(fiber, Column::kHistory, BaseKey(collection, id)));
+  if (base) {
+    ASSIGN_OR_RETURN(const Heads heads, DecodeHeads(*base));
+    return heads.all.empty() ? Revision() : heads.winner()->rev;
+  }
+  ASSIGN_OR_RETURN(const auto row, view.Get(fiber, Column::kPrimary, DocumentKey(collection, id)));
+  if (!row) return Revision();
+  ASSIGN_OR_RETURN(const Record record, DecodeRecord(*row));
+  return record.meta.rev;
 }
 
-struct ErasedChanges final {
-  uint64_t last = 0;  // the number of the last one; 0: there is none
-  // The hub may have withheld a filtered purge from this store's former program or token. The store
-  // may then have the document that was inserted since, and only the hub can judge an edit of that.
-  bool is_for_hub_to_judge = false;
-};
+// The erasures of a kPull that the store has yet to carry out. The mutation resolves the filtered
+// ones, which are in their row by now.
+absl::StatusOr<std::vector<LocalErasure>> ReadNewErasures(Fiber& fiber,
+                                                          const machine::StoreView& view,
+                                                          const Mutation& pull,
+                                                          const Heads& pulled) {
+  std::vector<LocalErasure> erasures;
+  if (pulled.erased.none() && pull.resolves.empty()) return erasures;
+  const std::string id = KeyOf(pull.id);
+  ASSIGN_OR_RETURN(std::vector<Erasure> known, ReadErasures(fiber, view, pull.collection, id));
+  const Erasure unfiltered{pulled.erased};
+  if (!unfiltered.rev.none() && !std::ranges::contains(known, unfiltered))
+    erasures.push_back({unfiltered});
+  if (pull.resolves.empty()) return erasures;
+  ASSIGN_OR_RETURN(const Revision confirmed,
+                   ReadConfirmedRevision(fiber, view, pull.collection, id));
+  for (Erasure& purge : known) {
+    if (purge.filters.empty() || !std::ranges::contains(pull.resolves, purge.rev)) continue;
+    // While the purge is the hub's last word, a newer version here is one that a restore has lost.
+    const bool is_last_word = pulled.winner() != nullptr && pulled.winner()->rev == purge.rev;
+    const bool is_late = !is_last_word && confirmed > NewestErased(purge);
+    erasures.push_back({std::move(purge), is_late});
+  }
+  return erasures;
+}
 
 // The pulled heads may bring an erasure for which the hub will reject queued changes of the
 // document. A store that cannot push never hears that verdict, and would keep showing the text.
-absl::StatusOr<ErasedChanges> FindErasedChanges(Fiber& fiber, const machine::StoreView& view,
-                                                const Mutation& pull, const Heads& pulled,
-                                                const std::vector<Erasure>& erasures,
-                                                bool is_hub_restored) {
-  ErasedChanges found;
-  if (erasures.empty()) return found;
-  const std::string id = KeyOf(pull.id);
-  const bool may_be_old_news =
-      !erasures.back().filters.empty() && pulled.winner() != nullptr && !pulled.winner()->deleted;
-  const std::string prefix = QueuedOfPrefix(pull.collection, id);
+// Returns the number of the last such change, or 0.
+absl::StatusOr<uint64_t> FindErasedChanges(Fiber& fiber, const machine::StoreView& view,
+                                           const Mutation& pull, const Heads& pulled,
+                                           const std::vector<LocalErasure>& erasures,
+                                           bool is_hub_restored) {
+  uint64_t last = 0;
+  if (erasures.empty()) return last;
+  const std::string prefix = QueuedOfPrefix(pull.collection, KeyOf(pull.id));
   const auto queue = view.NewIterator(Column::kHistory);
   for (queue->Seek(fiber, prefix); queue->Valid() && queue->key().starts_with(prefix);
        queue->Next(fiber)) {
@@ -357,58 +375,29 @@ absl::StatusOr<ErasedChanges> FindErasedChanges(Fiber& fiber, const machine::Sto
       return !queue->value().empty() && FindField(queue->value(), field).has_value();
     };
     Revision erased;
-    for (const Erasure& erasure : erasures) {
-      if (Covers(erasure, edit.head.document)) erased = erasure.rev;
+    for (const auto& [erasure, is_late] : erasures) {
+      if (!is_late && Covers(erasure, edit.head.document)) erased = erasure.rev;
     }
     const bool is_new = (edit.base.none() || says(kInsertsField)) && !says(kRestoresField);
-    if (erased.none() || (is_new && edit.head.rev > erased)) return found;
-    const bool is_base_later = found.last == 0 && edit.base > erased;
+    if (erased.none() || (is_new && edit.head.rev > erased)) return last;
     // A restored hub may have repeated a purge that is older than the edited version.
-    if ((is_hub_restored && is_base_later) || says("upload") || IsPurge(edit) ||
-        pulled.Find(edit.head.rev) != nullptr || pulled.Find(edit.base) != nullptr)
-      return ErasedChanges();
-    if (may_be_old_news && is_base_later) found.is_for_hub_to_judge = true;
-    found.last = number;
+    const bool may_follow = is_hub_restored && last == 0 && edit.base > erased;
+    if (may_follow || says("upload") || IsPurge(edit) || pulled.Find(edit.head.rev) != nullptr ||
+        pulled.Find(edit.base) != nullptr)
+      return 0;
+    last = number;
   }
   RETURN_IF_ERROR(queue->status());
-  return found;
-}
-
-bool HasPurgeArrived(std::string_view merge_request) {
-  return !merge_request.empty() && FindField(merge_request, kPurgeArrivedField).has_value();
-}
-
-// Of the document's queued changes up to `last`. The hub's verdict tells only of its last purge,
-// which may be another user's.
-absl::Status NotePurgeArrived(Fiber& fiber, const machine::StoreView& view, uint64_t last,
-                              Change& change) {
-  const uint32_t collection = change.mutation.collection;
-  const std::string id = KeyOf(change.mutation.id);
-  const std::string last_key = QueuedOfKey(collection, id, last);
-  const auto queue = view.NewIterator(Column::kHistory);
-  for (queue->Seek(fiber, QueuedOfPrefix(collection, id));
-       queue->Valid() && queue->key() <= last_key; queue->Next(fiber)) {
-    const std::string request(queue->value());
-    if (IsErasedChange(request) || HasPurgeArrived(request)) continue;
-    DocumentBuilder noted;
-    if (!request.empty()) noted.AddAll(Document::FromBytes(request));
-    noted.Add(kPurgeArrivedField, true);
-    change.writes.push_back({Column::kHistory, std::string(queue->key()), noted.Build().bytes()});
-  }
-  return queue->status();
+  return last;
 }
 
 // The erasure whose text a change that the hub has rejected as late may quote, or null.
 const Erasure* FindQuotedErasure(const std::vector<Erasure>& erasures,
-                                 const RejectedChange& rejected, std::string_view merge_request) {
+                                 const RejectedChange& rejected) {
   if (erasures.empty() || rejected.mutation.op != MutationOp::kPut) return nullptr;
-  const auto covers = [&](const Erasure& one) { return Covers(one, rejected.mutation.document); };
-  const bool is_deleted = rejected.why.code == "E_DELETED";
-  if (is_deleted && covers(erasures.back())) return &erasures.back();
-  const bool is_late = is_deleted || rejected.why.code == "E_FORGOTTEN";
-  if (!is_late || !HasPurgeArrived(merge_request)) return nullptr;
-  const auto quoted = std::find_if(erasures.rbegin(), erasures.rend(), covers);
-  return quoted == erasures.rend() ? nullptr : &*quoted;
+  const bool is_quoted =
+      rejected.why.code == "E_DELETED" && Covers(erasures.back(), rejected.mutation.document);
+  return is_quoted ? &erasures.back() : nullptr;
 }
 
 }  // namespace
@@ -481,7 +470,7 @@ absl::Status PurgeSyncRows(Fiber& fiber, const machine::StoreView& view, Change&
   std::string row;
   EncodeHeads(base, row);
   change.writes.push_back({Column::kHistory, BaseKey(collection, id), std::move(row)});
-  return DropBodiesOfDeadLetters(fiber, view, collection, id, {Erasure()}, change);
+  return DropBodiesOfDeadLetters(fiber, view, collection, id, {LocalErasure()}, change);
 }
 
 absl::Status Applier::PrepareSync(Fiber& fiber, const machine::StoreView& view,
@@ -643,14 +632,11 @@ absl::Status Applier::PreparePull(Fiber& fiber, const machine::StoreView& view,
   change.sync = state_.sync;
   for (const Head& head : pulled.heads.all)
     change.sync->seen = std::max(change.sync->seen, head.rev);
-  ASSIGN_OR_RETURN(const std::vector<Erasure> erasures,
-                   ReadNewErasures(fiber, view, change.mutation, pulled.heads.erased));
-  ASSIGN_OR_RETURN(const ErasedChanges erased,
+  ASSIGN_OR_RETURN(const std::vector<LocalErasure> erasures,
+                   ReadNewErasures(fiber, view, change.mutation, pulled.heads));
+  ASSIGN_OR_RETURN(const uint64_t last_erased,
                    FindErasedChanges(fiber, view, change.mutation, pulled.heads, erasures,
                                      state_.sync.lineage.is_broken));
-  if (erased.is_for_hub_to_judge)
-    RETURN_IF_ERROR(NotePurgeArrived(fiber, view, erased.last, change));
-  const uint64_t last_erased = erased.is_for_hub_to_judge ? 0 : erased.last;
   RETURN_IF_ERROR(Rebase(fiber, view, *info, change.mutation.id, pulled.heads, pulled.dropped,
                          change, last_erased));
   change.erases = change.erases || last_erased != 0;
@@ -669,10 +655,11 @@ absl::Status Applier::PreparePull(Fiber& fiber, const machine::StoreView& view,
 // as there is one: who was away then may hear of it now.)
 absl::Status Applier::CarryOutErasure(Fiber& fiber, const machine::StoreView& view,
                                       uint32_t collection, const std::string& id,
-                                      const std::vector<Erasure>& erasures, Change& change) const {
-  if (erasures[0].filters.empty()) {
+                                      const std::vector<LocalErasure>& erasures,
+                                      Change& change) const {
+  if (const Erasure& first = erasures[0].erasure; first.filters.empty()) {
     std::string row;
-    erasures[0].rev.AppendTo(row);
+    first.rev.AppendTo(row);
     change.writes.push_back({Column::kHistory, ErasedKey(collection, id), std::move(row)});
   }
   // A write that raced with an earlier erasure has left a document without versions.
@@ -800,7 +787,7 @@ absl::Status Applier::PrepareReject(Fiber& fiber, const machine::StoreView& view
   ASSIGN_OR_RETURN(
       const auto note,
       view.Get(fiber, Column::kHistory, QueuedOfKey(queued->collection, id, rejected.why.number)));
-  const Erasure* const quoted = FindQuotedErasure(erasures, rejected, note.value_or(""));
+  const Erasure* const quoted = FindQuotedErasure(erasures, rejected);
   const bool was_edit = note == NoteOfErasedChange(/*was_edit=*/true);
   if (was_edit) rejected.mutation.op = MutationOp::kPut;
   if (was_edit || quoted != nullptr) DropBody(rejected);
@@ -823,8 +810,8 @@ absl::Status Applier::PrepareReject(Fiber& fiber, const machine::StoreView& view
   change.erases = !erasures.empty();
   // For other changes, the history may by now be that of a new document with this id.
   if (quoted == nullptr || is_purged) return absl::OkStatus();
-  return EraseVersions(fiber, view, info->id, id, {Erasure{.rev = {}, .filters = quoted->filters}},
-                       change);
+  const LocalErasure of_quotes{{.rev = {}, .filters = quoted->filters}};
+  return EraseVersions(fiber, view, info->id, id, {of_quotes}, change);
 }
 
 // Nobody has seen these revisions: they were ahead of the hub's clock, and refused for that.

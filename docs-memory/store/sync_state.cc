@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "docs-memory/bson/binary.h"
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/store/mutants.h"
@@ -101,14 +102,14 @@ absl::StatusOr<SyncState> DecodeSyncState(std::string_view row) {
   state.queued = static_cast<uint64_t>(IntegerIn(bytes, "queued"));
   state.rejected = static_cast<uint64_t>(IntegerIn(bytes, "rejected"));
   state.enqueued = FindField(bytes, "enqueued")->boolean();
-  state.enqueue_cursor = FindField(bytes, "cursor")->bytes.substr(5);
+  state.enqueue_cursor = BinaryContent(*FindField(bytes, "cursor"));
   state.epoch = static_cast<uint64_t>(IntegerIn(bytes, "epoch"));
   state.checkpoint = static_cast<uint64_t>(IntegerIn(bytes, "checkpoint"));
   // Planted bug M63: whoever was comparing with the hub begins without.
   const bool forgets = mutant::Enabled(mutant::kM63ComparingForgotten);
   state.reconciling = FindField(bytes, "reconciling")->boolean() && !forgets;
   state.clock_offset_ms = IntegerIn(bytes, "offset");
-  state.seen = Revision::FromBytes(FindField(bytes, "seen")->bytes.substr(5));
+  state.seen = Revision::FromBytes(BinaryContent(*FindField(bytes, "seen")));
   if (const auto lineage = FindField(bytes, "lineage"))
     state.lineage = HubLineage::FromDocument(lineage->bytes);
   return state;
@@ -175,7 +176,7 @@ absl::StatusOr<RejectedChange> DecodeRejected(std::string_view row) {
   rejected.why.number = static_cast<uint64_t>(IntegerIn(document->view(), "number"));
   rejected.why.code = document->Find("code")->string();
   rejected.why.detail = document->Find("detail")->string();
-  ASSIGN_OR_RETURN(rejected.mutation, DecodeMutation(document->Find("change")->bytes.substr(5)));
+  ASSIGN_OR_RETURN(rejected.mutation, DecodeMutation(BinaryContent(*document->Find("change"))));
   return rejected;
 }
 

@@ -261,6 +261,9 @@ absl::Status SyncWriter::Pull(Fiber& fiber, const PulledDocument& pulled, WriteR
       winner != nullptr && !winner->deleted && !info->schema->Check(winner->document).ok())
     return absl::OkStatus();
   for (const Head& head : pulled.heads.all) work_.clock().Receive(head.rev, work_.hub_now_ms());
+  // A store that hears of the purge late tells the writes that followed it by their revisions.
+  for (const Erasure& purge : pulled.filtered_purges)
+    work_.clock().Receive(NewestErased(purge), work_.hub_now_ms());
   if (!pulled.lost.empty()) RETURN_IF_ERROR(Requeue(fiber, info->id, pulled));
   Mutation pull;
   pull.op = MutationOp::kPull;

@@ -18,14 +18,6 @@ namespace {
 // stores that are further behind do not upload them as conflicts.
 constexpr size_t kAncestorsMax = 32;
 
-// Whether one of `others` is the same erasure or a later one, and makes it needless. A token with
-// narrower filters repeats only a part of a purge.
-bool IsSurpassed(const Erasure& erasure, const std::vector<Erasure>& others) {
-  return absl::c_any_of(others, [&](const Erasure& other) {
-    return other.rev >= erasure.rev && Includes(other, erasure);
-  });
-}
-
 class VersionComparison final {
  public:
   VersionComparison(const RefillRules& rules, const KnownVersions& known, const DocumentPast& past,
@@ -34,8 +26,8 @@ class VersionComparison final {
     for (const Revision& rev : known.revs) {
       if (rev.node != kPurgeMark.node) {
         at_hub_.insert(rev);
-      } else if (!known.is_taken) {
-        erased_before_ = std::max(erased_before_, rev);
+      } else {
+        reported_erasure_ = std::max(reported_erasure_, rev);
       }
     }
     for (const Head& head : pulled.heads.all) at_hub_.insert(head.rev);
@@ -111,8 +103,11 @@ class VersionComparison final {
       const bool is_visible = &head == past_.confirmed.winner() && !IsHiddenByQueue(head);
       const bool expires_early = is_visible && HubExpiredAnOlderVersion(head);
       const bool is_displaced = IsDisplaced(head);
-      // A conflict cannot be written again. If the hub rejects it, its dead letter keeps it.
-      const bool must_try = is_displaced && &head != past_.confirmed.winner();
+      // A conflict cannot be written again. Nor may a version that a store reports as purged, even
+      // if its token could not repeat the whole purge: a new revision would bring the text back for
+      // good. If the hub rejects the version, its dead letter keeps it, until a purge covers that.
+      const bool must_try =
+          is_displaced && (&head != past_.confirmed.winner() || head.rev < reported_erasure_);
       if (rules_.may_push && (must_try || (!MayHaveBeenForgotten(edit) && !expires_early))) {
         pulled_.lost.push_back(std::move(edit));
         continue;
@@ -137,7 +132,8 @@ class VersionComparison final {
 
  private:
   bool IsMissing(const Revision& rev) const {
-    return !at_hub_.contains(rev) && rev > erased_before_ && !IsQueued(rev);
+    const bool was_erased = !known_.is_taken && rev <= reported_erasure_;
+    return !at_hub_.contains(rev) && !was_erased && !IsQueued(rev);
   }
 
   bool WasErased(const Head& head) const {
@@ -266,7 +262,7 @@ class VersionComparison final {
       JoinErasures(pulled_.heads.erased, pulled_.filtered_purges);
   std::set<Revision> at_hub_;  // versions that the hub has, or knows to be replaced
   Revision newest_;
-  Revision erased_before_;
+  Revision reported_erasure_;  // the greatest MarkOfErasure among the uploads
   bool repeats_purge_ = false;
 };
 

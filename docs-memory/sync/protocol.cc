@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "docs-memory/bson/binary.h"
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/bson/utf8.h"
 #include "docs-memory/store/erasure.h"
@@ -71,8 +72,8 @@ void TakeMeta(Fields& fields, Head& head) {
 
 std::string TakeOmittedHash(Fields& fields) {
   const Value hash = fields.Any("omitted");
-  if (hash.type() == Type::kBinary && hash.ref().bytes.substr(5).size() == kHashBytes)
-    return std::string(hash.ref().bytes.substr(5));
+  if (hash.type() == Type::kBinary && BinaryContent(hash.ref()).size() == kHashBytes)
+    return std::string(BinaryContent(hash.ref()));
   fields.Fail("omitted", "is not a hash");
   return "";
 }
@@ -85,7 +86,7 @@ bool TakeBody(Fields& fields, Head& head) {
   head.document = fields.DocumentOr("doc", {}).bytes();
   if (!fields.Has("h")) return true;
   const Value hash = fields.Any("h");
-  return hash.type() == Type::kBinary && hash.ref().bytes.substr(5) == BodyHash(head.document);
+  return hash.type() == Type::kBinary && BinaryContent(hash.ref()) == BodyHash(head.document);
 }
 
 void Append(Writer& writer, const ChangeVerdict& verdict) {

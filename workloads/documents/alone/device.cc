@@ -1,6 +1,7 @@
 #include "workloads/documents/alone/device.h"
 
 #include "absl/strings/str_join.h"
+#include "absl/strings/str_replace.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/hub/hub_request.h"
 #include "docs-memory/store/offline.h"
@@ -21,7 +22,11 @@ Wire::Wire(Turns& turns, LoneHub& hub)
 
 edge::HttpResponse Wire::Handle(Fiber& fiber, const edge::HttpRequest& request) {
   hub_.now_ms = turns_.environment.clock.Wall().ns / 1'000'000;
-  edge::HttpResponse response = hub_.handler().Handle(fiber, request);
+  edge::HttpRequest sent = request;
+  // The hub ignores an unknown field. A name of the same length keeps the BSON valid.
+  if (hides_filtered_purges)
+    absl::StrReplaceAll({{"filtered_purges", "unknown_purpose"}}, &sent.body);
+  edge::HttpResponse response = hub_.handler().Handle(fiber, sent);
   turns_.Note(response.body);
   if (--answers_to_fault != 0) return response;
   ++faults;

@@ -23,6 +23,8 @@ class Wire final : private edge::HttpHandler {
 
   int answers_to_fault = 0;  // that answer is malformed, or replaced with a passing error
   int faults = 0;
+  // Pulls do not ask for filtered purges, like those of release 0.5.0.
+  bool hides_filtered_purges = false;
 
  private:
   edge::HttpResponse Handle(Fiber& fiber, const edge::HttpRequest& request) override;

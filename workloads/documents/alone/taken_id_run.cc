@@ -1,6 +1,7 @@
 // RunTakenIds of runs.h. Bob's token has the filter {mine: true}, and Ann's documents are outside
-// it. No store may lose one of her versions, and Bob's purge must still reach his stores.
+// it. No store may lose one of her versions, and a purge of Bob's must still reach his stores.
 #include <array>
+#include <set>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
@@ -19,6 +20,8 @@ class TakenId final {
  public:
   TakenId(Turns& turns, int number)
       : turns_(turns),
+        number_(number),
+        merges_(turns.OneIn(2)),
         hub_(turns, turns.OneIn(6) ? 4 : 5),
         ann_(turns, wire_, absl::StrCat("ann", number), token_, "n"),
         anns_other_(turns, wire_, absl::StrCat("anns", number), token_, "n"),
@@ -29,9 +32,8 @@ class TakenId final {
     for (Device* const device : {&ann_, &anns_other_}) {
       if (turns_.OneIn(2)) Limit(*device, {{"mine", false}});
     }
-    const bool merges = turns_.OneIn(2);
     for (Device* const device : devices_) {
-      device->Write(*SetPolicyOp("c", {.schema = {}, .merge_fields = merges}));
+      device->Write(*SetPolicyOp("c", {.schema = {}, .merge_fields = merges_}));
       Sync(*device);
     }
   }
@@ -84,6 +86,119 @@ class TakenId final {
     ExpectPurged();
   }
 
+  // A token without filters has purged Bob's document. Ann's stores repeat only a part of that.
+  void AfterLostWidePurge() {
+    if (hub_.version() < 5) hub_.Upgrade();
+    Device owner(turns_, wire_, absl::StrCat("owner", number_), token_, "n");
+    const AllRows backup = hub_.Rows();
+    WriteAsBob();
+    Sync(owner);
+    Pause();
+    owner.Write(PurgeOp("c", Value(kId)));
+    Sync(owner);
+    std::set<Device*> informed;
+    for (Device* const device : {&ann_, &anns_other_, &bob_}) {
+      if (turns_.OneIn(2)) continue;
+      Sync(*device);
+      informed.insert(device);
+    }
+    const bool has_edit = turns_.OneIn(3);
+    if (has_edit) EditIfPresent(bobs_other_, "secret, edited");
+    Restore(backup);
+    bool is_repeated = false;
+    const int first = turns_.Below(devices_.size());
+    for (int i = 0; i < 4; ++i) {
+      Device& device = *devices_[(first + i) % devices_.size()];
+      device.sync.missing = MissingAtHub::kUpload;
+      Sync(device);
+      // The hub refuses a purge that would erase a later edit.
+      if (has_edit && &device == &bobs_other_ && !is_repeated) return;
+      is_repeated = is_repeated || informed.contains(&device);
+    }
+    Sync(owner);
+    turns_.Same(Show(owner.Read()), "", "documents of the store that has purged");
+    turns_.Same(owner.CountDeadLetters(), 0U, "number of dead letters");
+    for (Device* const device : devices_) Sync(*device);
+    ExpectNoSecret();
+  }
+
+  // Ann has taken the id since Bob's purge, and her upload may precede his repetition.
+  void AfterReuse() {
+    if (hub_.version() < 5) hub_.Upgrade();
+    AllRows backup = hub_.Rows();
+    WriteAsBob();
+    if (turns_.OneIn(3)) {
+      bob_.Delete(kId);
+      Sync(bob_);
+      backup = hub_.Rows();
+    }
+    PurgeAsBob();
+    Sync(ann_);
+    Put(ann_, "work");
+    Sync(ann_);
+    // This takes the purge's tombstone out of Bob's store.
+    if (turns_.OneIn(2)) Sync(bob_);
+    Restore(backup);
+    Settle();
+    turns_.Expect(Shows(ann_, "work"), "a repeated purge hides another's document");
+    // An upload of the secret may have been merged with her document. The purge then says so.
+    const bool may_be_merged = merges_ && bobs_other_.sync.scope.filter.empty();
+    if (may_be_merged) return ExpectPurged();
+    ExpectNoSecret();
+  }
+
+  // The hub withholds the purge from a store of 0.5.0, which hears of it after its upgrade.
+  void AfterUpgradeOfStore() {
+    if (hub_.version() < 5) hub_.Upgrade();
+    Device old(turns_, wire_, absl::StrCat("old", number_), token_, "n");
+    const auto sync_as_old = [&] {
+      wire_.hides_filtered_purges = true;
+      Sync(old);
+      wire_.hides_filtered_purges = false;
+    };
+    WriteAsBob();
+    sync_as_old();
+    PurgeAsBob();
+    if (turns_.OneIn(2)) sync_as_old();
+    for (const char* text : {"first of the new", "second of the new"}) {
+      Put(bob_, text);
+      Sync(bob_);
+      sync_as_old();
+    }
+    Pause();
+    old.Put(kId, "unpushed");
+    turns_.OneIn(2) ? bob_.Delete(kId) : Put(bob_, "third of the new");
+    Sync(bob_);
+    if (turns_.OneIn(2)) PullOnly(old);
+    Sync(old);
+    turns_.Same(RowWith(old.Rows(), "secret"), "", "row of a purged document");
+    turns_.Expect(!RowWith(old.Rows(), "first of the new").empty(),
+                  "a late purge erases the history of a new document");
+    turns_.Expect(!RowWith(hub_.Rows(), "unpushed").empty(), "a late purge erases an edit");
+  }
+
+  // A version that is newer than the purge does not make the purge late.
+  void BesideNewerVersion() {
+    if (hub_.version() < 5) hub_.Upgrade();
+    WriteAsBob();
+    Sync(bobs_other_);
+    Pause();
+    bob_.Write(PurgeOp("c", Value(kId)));
+    EditIfPresent(bobs_other_, "secret, edited");
+    Sync(bobs_other_);
+    const bool has_unpushed = turns_.OneIn(2);
+    if (has_unpushed) EditIfPresent(bobs_other_, "secret, unpushed");
+    Sync(bob_);
+    Put(bob_, "anew");
+    Sync(bob_);
+    if (has_unpushed && bobs_other_.sync.scope.filter.empty()) {
+      PullOnly(bobs_other_);
+      turns_.Same(RowWith(bobs_other_.Rows(), "secret"), "", "row of a purged document");
+    }
+    Settle();
+    ExpectNoSecret();
+  }
+
   // The hub has never had Ann's document.
   void BesideUnpushedInsertion() {
     if (hub_.version() < 5) hub_.Upgrade();
@@ -92,13 +207,7 @@ class TakenId final {
     if (turns_.OneIn(2)) Put(ann_, "work, edited");
     WriteAsBob();
     PurgeAsBob();
-    if (turns_.OneIn(2)) {
-      // It hears of the purge before it hears the verdicts.
-      const std::string token =
-          std::exchange(ann_.sync.hub.token, hub_.MakeToken({{"perms", Value::Array({"pull"})}}));
-      turns_.Same(ann_.Sync(), "E_FORBIDDEN", "outcome of a sync that cannot push");
-      ann_.sync.hub.token = token;
-    }
+    if (turns_.OneIn(2)) PullOnly(ann_);
     Settle();
     ExpectPurged();
   }
@@ -127,6 +236,19 @@ class TakenId final {
   }
 
   void Sync(Device& device) { turns_.Same(device.Sync(), "", "outcome of a sync"); }
+
+  // The store hears of a purge before it hears the verdicts of its queued changes.
+  void PullOnly(Device& device) {
+    const std::string token =
+        std::exchange(device.sync.hub.token, hub_.MakeToken({{"perms", Value::Array({"pull"})}}));
+    turns_.Same(device.Sync(), "E_FORBIDDEN", "outcome of a sync that cannot push");
+    device.sync.hub.token = token;
+  }
+
+  void EditIfPresent(Device& device, const std::string& text) {
+    Pause();
+    if (device.Read().contains(kId)) device.Put(kId, text);
+  }
 
   void Pause() {
     turns_.fiber.SleepFor(Milliseconds(5));
@@ -239,6 +361,10 @@ class TakenId final {
         if (IsPurge(EditOf(letter.mutation))) return;
       }
     }
+    ExpectNoSecret();
+  }
+
+  void ExpectNoSecret() {
     marks::Reach({"sync.taken_id_purged"});
     turns_.Same(RowWith(hub_.Rows(), "secret"), "", "row of a purged document at the hub");
     for (Device* const device : devices_)
@@ -246,6 +372,8 @@ class TakenId final {
   }
 
   Turns& turns_;
+  const int number_;
+  const bool merges_;
   LoneHub hub_;
   Wire wire_{turns_, hub_};
   const std::string token_ = hub_.MakeToken();
@@ -263,6 +391,10 @@ void RunTakenIds(Turns& turns) {
   turns.Take(4, {{"freed id", 4, [&] { TakenId(turns, ++number).AfterRestore(); }},
                  {"unpushed id", 1, [&] { TakenId(turns, ++number).BesideUnpushedInsertion(); }},
                  {"lost purge", 1, [&] { TakenId(turns, ++number).AfterLostPurge(); }},
+                 {"lost wide purge", 2, [&] { TakenId(turns, ++number).AfterLostWidePurge(); }},
+                 {"reused id", 2, [&] { TakenId(turns, ++number).AfterReuse(); }},
+                 {"late purge", 1, [&] { TakenId(turns, ++number).AfterUpgradeOfStore(); }},
+                 {"overtaken purge", 1, [&] { TakenId(turns, ++number).BesideNewerVersion(); }},
                  {"trimmed id", 1, [&] { TakenId(turns, ++number).AfterTrimming(); }}});
 }
 
