@@ -7,9 +7,9 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { randomUUID } from "node:crypto";
 import type { AgentInputItem, Session, SessionHistoryRewriteArgs } from "@openai/agents-core";
 import type { Document } from "bson";
-import { digest, ignoreUnreadable, Records } from "./records";
+import { byIds, digest, Records } from "./records";
 import type { Store } from "./store";
-import { type Basis, WrapperView } from "./wrapper_view";
+import { Caller, type Covered, WrapperView } from "./wrapper_view";
 
 // Images and files in a tool's output may be bytes, which JSON lacks.
 const BYTES = "\0bytes";
@@ -33,20 +33,10 @@ const START = `${padded(0)} !`;
 /** The summaries of runs come first, because the SDK shows the model nothing before the last one. A space sorts before "!". */
 const SUMMARIES = `${START}  `;
 
-/** After all summaries, also those of another store, and before every turn. */
-const AFTER_SUMMARIES = `${START}~`;
-
 const isSummary = (item: AgentInputItem) => item.type === "compaction";
 const summaryKey = (summary: Document): string => digest("summary", summary.encrypted_content);
 
-/** What a clearSession has deleted, in case the next call turns it into a wrapper's compaction. */
-interface Cleared {
-  basis: Basis;
-  /** The items that the summary does not cover, oldest first, and their chunks. */
-  uncovered: Document[];
-  /** Someone else has compacted or removed items meanwhile. All items then count as uncovered. */
-  isOutdated: boolean;
-}
+const endsRun = (items: Document[]) => items.at(-1)?.role === "assistant";
 
 /** What one run has read or written. The SDK keeps it until the run ends, unless the run's state is serialized. */
 class Receipt {
@@ -109,8 +99,9 @@ export class LockstepSession implements Session {
   private readonly addingFor = new AsyncLocalStorage<Receipt | undefined>();
   /** Follows the calls without a receipt, because a wrapper passes none. */
   private readonly wrapper = new WrapperView();
-  /** From the end of a clearSession until the caller's next call. */
-  private clearing?: { cleared?: Cleared };
+  /** From the end of a clearSession that has cleared until the next call. */
+  private hasJustCleared = false;
+  private hasUnwrappedRuns = false;
   private readonly warned = new Set<string>();
 
   constructor(store: Store, options: { sessionId?: string; collection?: string } = {}) {
@@ -129,8 +120,9 @@ export class LockstepSession implements Session {
   /** The newest `limit` items, oldest first. */
   getItems(limit = Infinity): Promise<AgentInputItem[]> {
     const receipt = this.readingFor.getStore();
+    if (!receipt) return this.readWithoutReceipt(limit);
+    this.hasUnwrappedRuns = true;
     return this.inOrder(async () => {
-      if (!receipt) return this.readWithoutReceipt(limit);
       // What a subclass's limit hides counts as read. It would otherwise come back after the summary.
       const { records, items } = await this.read();
       const summary = items.findLast(isSummary);
@@ -149,25 +141,26 @@ export class LockstepSession implements Session {
   /** Adds all items or none. */
   async addItems(items: AgentInputItem[]): Promise<void> {
     const [serialized, hasSummary, receipt] = [items.map(serialize), items.some(isSummary), this.addingFor.getStore()];
-    const clearing = receipt ? undefined : this.clearing;
-    // The API has described its output as user messages and then one summary. A saved history usually goes on after its summary.
-    const [finalSummary] = items.slice(-1).filter(isSummary).map(summaryKey);
+    const [caller, isFinal, followsClearing] = [receipt ? undefined : new Caller(), endsRun(items), !receipt && this.hasJustCleared];
+    if (caller && this.wrapper.isRollback(caller) && !followsClearing) return;
+    const replacement = caller && this.wrapper.replacementOf(caller);
     await this.inOrder(async () => {
-      // The clearing looked like any other, so only now does it turn out to be a compaction.
-      if (clearing && hasSummary) {
-        this.warnOnce("was compacted with clearSession and addItems, as by OpenAIResponsesCompactionSession. A crash between these calls "
-          + "leaves it empty; pass the session itself to run, and set modelSettings.contextManagement");
+      if (replacement) {
+        const { byRun, covered } = replacement;
+        const records = await (byRun ? this.storeWrappedRun(serialized, covered) : this.storeCompaction(serialized, covered));
+        return this.wrapper.noteReplaced(caller, replacement, records, isFinal);
       }
-      const cleared = clearing?.cleared;
-      if (cleared && finalSummary && !cleared.basis.summaries.includes(finalSummary)) return this.finishCompaction(serialized, cleared);
+      if (followsClearing && hasSummary) {
+        this.warnOnce("was compacted with clearSession and addItems. A crash between these calls leaves it empty; "
+          + "call replaceHistoryWithCompaction, or pass the session itself to run instead of an OpenAIResponsesCompactionSession");
+      }
       const records = await this.nextRecords(serialized);
       await this.records.write(records);
-      if (receipt) {
-        receipt.add(records.map(({ key }) => key), this.calls);
-        this.wrapper.noteUnwrapped();
-      } else {
-        this.wrapper.noteAdded();
-      }
+      receipt?.add(records.map(({ key }) => key), this.calls);
+      if (caller) this.wrapper.noteAdded(caller, records, isFinal);
+    }).catch((error) => {
+      if (caller) this.wrapper.noteFailed(caller);
+      throw error;
     });
   }
 
@@ -177,24 +170,25 @@ export class LockstepSession implements Session {
   }
 
   popItem(): Promise<AgentInputItem | undefined> {
+    if (this.wrapper.isRollback(new Caller())) return Promise.resolve(undefined);
     return this.inOrder(async () => {
       const collection = await this.records.collection();
       const record = await collection.findOneAndDelete(this.filter, { sort: { position: -1 } });
       if (!record) return undefined;
-      this.wrapper.forget();
       const item = await this.itemOf(record);
       if (record.payload.chunks) await collection.deleteMany(this.chunksOf(record));
       return item;
     });
   }
 
+  /** When the SDK replaces the history, this writes nothing, and its addItems does both in one step. */
   clearSession(): Promise<void> {
-    const { hasJustRead } = this.wrapper;
+    const caller = new Caller();
+    if (this.wrapper.beginReplacement(caller)) return this.inOrder(async () => {});
     return this.inOrder(async () => {
-      const basis = hasJustRead ? this.wrapper.basisOfClearing() : undefined;
-      this.wrapper.forget();
-      if (!basis) await this.records.deleteThread(this.thread, "item");
-      this.clearing = { cleared: basis && (await this.clearBeforeSummary(basis)) };
+      await this.records.deleteThread(this.thread, "item");
+      this.wrapper.noteCleared(caller);
+      this.hasJustCleared = true;
     });
   }
 
@@ -254,9 +248,9 @@ export class LockstepSession implements Session {
   }
 
   private inOrder<R>(call: () => Promise<R>): Promise<R> {
-    this.clearing = undefined;
+    this.hasJustCleared = false;
     const counted = () => {
-      this.clearing = undefined; // the caller may not have waited for its clearSession
+      this.hasJustCleared = false; // the caller may not have waited for its clearSession
       this.calls++;
       return call();
     };
@@ -282,47 +276,42 @@ export class LockstepSession implements Session {
     return { records, items };
   }
 
-  private async readWithoutReceipt(limit: number): Promise<AgentInputItem[]> {
-    const { records, items } = await this.read(limit);
-    if (limit > 0) this.wrapper.noteRead(records, items.filter(isSummary).map(summaryKey), limit);
-    return items;
+  private readWithoutReceipt(limit: number): Promise<AgentInputItem[]> {
+    const noteRead = this.wrapper.beginRead(new Caller(), limit);
+    return this.inOrder(async () => {
+      const { records, items } = await this.read(limit);
+      const [shown, lastSummary] = [new Set(shownOf(items)), items.findLastIndex(isSummary)];
+      // The last summary stands for the items before it, but not for another summary.
+      const replaceable = records.filter((_, at) => shown.has(at) || (at < lastSummary && !isSummary(items[at])));
+      if (!noteRead(records, replaceable, shown.size === items.length) && !this.hasUnwrappedRuns) {
+        throw new Error(`the run was not stored, because its summary would delete turns that others have added to the session "${this.thread}"; `
+          + "pass the session itself to run instead of an OpenAIResponsesCompactionSession, or await nothing before its getItems");
+      }
+      return items;
+    });
   }
 
-  /** Deletes only the records that it has listed. One that arrives later follows the clearing. */
-  private async clearBeforeSummary(basis: Basis): Promise<Cleared> {
-    const all = await this.records.find({ thread: this.thread }, "key", "kind", "position", "owner");
-    const items = all.filter(({ kind }) => kind === "item");
-    // What a subclass's limit hides counts as covered. It would otherwise come back after the summary.
-    const covered = new Set(items.filter(({ key, position }) => basis.keys.has(key) || position < basis.from).map(({ key }) => key));
-    const load = (records: Document[]) => this.records.getMany(this.thread, records.map(({ key }) => key));
-    let uncovered = await load(all.filter(({ key, owner }) => !covered.has(owner ?? key)));
-    let isOutdated = !basis.keys.isSubsetOf(covered);
-    for (const record of uncovered.filter(({ kind }) => kind === "item")) {
-      // A session with missing chunks can still be cleared.
-      const item = await this.itemOf(record).catch(ignoreUnreadable);
-      if (item && isSummary(item)) isOutdated = true;
+  /** Puts the output of the wrapper's model call in place of what it covers. Returns its records, unless it is outdated. */
+  private async storeCompaction(items: Buffer[], covered: Covered): Promise<Document[] | undefined> {
+    const all = await this.records.newest(this.filter);
+    const old = all.filter((record) => covered.has(record));
+    const others = await Promise.all(all.filter((record) => !covered.has(record)).map((record) => this.itemOf(record)));
+    // An outdated summary would hide another, or bring back removed items.
+    if (covered.keys.isSubsetOf(new Set(old.map(({ key }) => key))) && !others.some(isSummary)) {
+      const call = randomUUID();
+      const records = await Promise.all(items.map((json, at) => this.recordOf(`${START} ${call} ${padded(at)}`, json)));
+      // A clearing, popItem or compaction that comes just now removes the newest or the oldest.
+      if (await this.replace(old, records, old.length ? [old[0], old.at(-1)!] : [])) return records;
     }
-    if (isOutdated) uncovered = await load(all);
-    uncovered.sort((a, b) => ((a.position ?? "") < (b.position ?? "") ? -1 : 1));
-    await this.records.deleteAtomically(all.map(({ _id }) => _id));
-    return { basis, uncovered, isOutdated };
+    this.warnOnce("did not store a summary of OpenAIResponsesCompactionSession, because someone else had compacted or removed items "
+      + "since the wrapper read them. The history is unchanged; the next run or a new wrapper reads it again");
+    return undefined;
   }
 
-  /** Writes the wrapper's items and the uncovered turns. All come before a turn that arrived after the clearing. */
-  private async finishCompaction(items: Buffer[], { uncovered, isOutdated }: Cleared): Promise<void> {
-    for (const record of uncovered) delete record._id;
-    // The summary has nothing new, and would hide another or bring back removed items.
-    if (isOutdated) {
-      this.warnOnce("did not store a summary that followed clearSession, because someone else had compacted or removed items meanwhile. "
-        + "The cleared items are back. To replace a history in any case, call replaceHistoryWithCompaction");
-      return this.records.writeInParts([], uncovered);
-    }
-    const call = randomUUID();
-    const records = await Promise.all(items.map((json, at) => this.recordOf(`${START} ${call} ${padded(at)}`, json)));
-    for (const [at, record] of uncovered.entries()) {
-      if (record.kind === "item") record.position = `${AFTER_SUMMARIES}${call} ${padded(at)}`;
-    }
-    await this.records.writeInParts(records, uncovered);
+  /** Unlike a compaction's output, these items are never outdated: they are all that is stored of the run. */
+  private async storeWrappedRun([summary, ...after]: Buffer[], covered: Covered): Promise<Document[]> {
+    const old = (await this.records.newest(this.filter)).filter((record) => covered.has(record));
+    return this.writeSummary(randomUUID(), summary, after, old);
   }
 
   /** The records of the summaries, oldest first: all, or those with one of these summaryKeys. */
@@ -340,21 +329,26 @@ export class LockstepSession implements Session {
     this.warned.add(problem);
   }
 
-  /** The summary follows all others, and the items after it are an ordinary turn. */
   private async addSummary(key: string, [summary, ...after]: Buffer[]): Promise<void> {
+    const records = await this.writeSummary(key, summary, after, []);
+    // If two runs store one summary, nothing says which of them wrote what.
+    const twin = this.unsettled.get(key);
+    this.unsettled.set(key, twin ? { ...twin, keys: [] } : { call: this.calls, keys: records.map((record) => record.key) });
+  }
+
+  /** The summary replaces `old` and follows all other summaries. The items after it are an ordinary turn. */
+  private async writeSummary(key: string, summary: Buffer, after: Buffer[], old: Document[]): Promise<Document[]> {
     const [last] = await this.records.newest({ ...this.filter, position: { $gte: SUMMARIES, $lt: `${START} !` } }, 1, { position: 1 });
     let number = last ? parseInt(last.position.slice(SUMMARIES.length), 10) + 1 : 0;
     // A summary of the caller or of release 0.5.0 lies among the turns, where it would hide the new one for as long as it stays.
     for (const other of await this.summaries()) {
-      if (other.position.startsWith(SUMMARIES)) continue;
+      if (other.position.startsWith(SUMMARIES) || old.some((record) => record.key === other.key)) continue;
       const position = `${SUMMARIES}${padded(number++)} ${other.key}`;
       await (await this.records.collection()).updateOne({ _id: other._id }, { $set: { position } });
     }
     const records = [await this.recordOf(`${SUMMARIES}${padded(number)} ${key}`, summary, key), ...(await this.nextRecords(after))];
-    await this.records.write(records);
-    // If two runs store one summary, nothing says which of them wrote what.
-    const twin = this.unsettled.get(key);
-    this.unsettled.set(key, twin ? { ...twin, keys: [] } : { call: this.calls, keys: records.map((record) => record.key) });
+    await this.replace(old, records);
+    return records;
   }
 
   /** Returns false if `items` cannot be placed around those that are kept. */
@@ -378,11 +372,12 @@ export class LockstepSession implements Session {
     return true;
   }
 
-  private replace(old: Document[], records: Document[]): Promise<void> {
-    this.wrapper.noteUnwrapped();
+  /** One atomic write. Returns false and writes nothing if one of `required` is gone. */
+  private replace(old: Document[], records: Document[], required: Document[] = []): Promise<boolean> {
     const [keys, used] = [new Set(records.map(({ key }) => key)), records.flatMap(({ payload }) => payload.chunks ?? [])];
     const chunks = old.filter((record) => record.payload.chunks).map((record) => ({ ...this.chunksOf(record), key: { $nin: used } }));
-    return this.records.write(records, [], [...old.filter(({ key }) => !keys.has(key)).map(({ _id }) => ({ _id })), ...chunks]);
+    const ids = old.filter(({ key }) => !keys.has(key)).map(({ _id }) => _id);
+    return this.records.swap([...byIds(ids), ...chunks], records, required.map(({ _id }) => _id));
   }
 
   private async jsonOf(record: Document): Promise<Buffer> {

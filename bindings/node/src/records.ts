@@ -34,7 +34,7 @@ export function ignorePruned(error: unknown): undefined {
 
 export const ignoreUnreadable = (error: unknown): undefined => (error instanceof LockstepError ? undefined : ignorePruned(error));
 
-function* byIds(ids: unknown[]): Generator<Document> {
+export function* byIds(ids: unknown[]): Generator<Document> {
   for (let start = 0; start < ids.length; start += RECORDS_PER_COMMAND) yield { _id: { $in: ids.slice(start, start + RECORDS_PER_COMMAND) } };
 }
 
@@ -192,21 +192,22 @@ export class Records {
     await refuseIfDeleted(); // it may have been written and deleted meanwhile
   }
 
-  /** For more records than one transaction takes. `replacing` is written with the first of them. */
-  async writeInParts(replacing: Document[], ifAbsent: Document[]): Promise<void> {
-    await this.write(replacing, ifAbsent.slice(0, RECORDS_PER_COMMAND));
-    for (let start = RECORDS_PER_COMMAND; start < ifAbsent.length; start += RECORDS_PER_COMMAND) {
-      await this.write([], ifAbsent.slice(start, start + RECORDS_PER_COMMAND));
-    }
+  /** Deletes and writes in one step, unless a record with one of the ids `required` is missing. Returns whether it did. */
+  async swap(deleting: Document[], records: Document[], required: unknown[]): Promise<boolean> {
+    await this.collection();
+    return this.store.withTransaction(async (transaction) => {
+      for (const id of required) {
+        if (!(await transaction.get(this.name, id))) return false;
+      }
+      for (const filter of deleting) transaction.deleteMany(this.name, filter);
+      for (const record of records) transaction.updateOne(this.name, { _id: digest(record.thread, record.key) }, { $set: record }, { upsert: true });
+      return true;
+    });
   }
 
   async delete(ids: unknown[]): Promise<void> {
     const collection = await this.collection();
     for (const filter of byIds(ids)) await collection.deleteMany(filter);
-  }
-
-  deleteAtomically(ids: unknown[]): Promise<void> {
-    return this.write([], [], [...byIds(ids)]);
   }
 
   /** The records of `kind` go first, so that a crash leaves none without its parts. */

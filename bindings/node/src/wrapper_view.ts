@@ -1,66 +1,235 @@
-// OpenAIResponsesCompactionSession wraps a session. It compacts by calling getItems, the model, getItems, clearSession and addItems.
-// Its summary cannot cover a turn that arrived during these calls, so the session puts such a turn back.
-// An application may replace a history with similar calls, and must get nothing back. So only the wrapper's exact calls count.
+// OpenAIResponsesCompactionSession wraps a session, and replaces its history with clearSession and addItems.
+// These calls say neither who makes them nor what the summary covers. The call stack does: docs/decisions/0152 of Lockstep.
+import { AsyncLocalStorage } from "node:async_hooks";
 import type { Document } from "bson";
 
-/** What a getItems without a receipt has returned. */
-interface Read {
-  keys: Set<string>;
-  /** The lowest position that the limit let through. */
-  from: string;
+const RUNNER_REPLACES = ["persistRunItemsToSession", "saveStreamInputToSession", "reconcileLegacyCompactionSessionItems"];
+const RUNNER_RESTORES = "restoreSessionItemsAfterFailedReplacement";
+/** These can lie between a getItems and a function that replaces. */
+const RUNNER_ONLY_READS = ["appendPreparedResumedSessionWrite", "replaceSessionItemsWithRecovery", "addSessionItems", "runCompactionOnSession"];
+
+/** In the name of the wrapper's file, and in that of its class, which a bundler keeps. */
+const WRAPPER = "ResponsesCompactionSession";
+
+/** Enough for the SDK's frames below those of several subclasses. */
+const FRAMES = 50;
+
+/** Empty if Error is frozen. util.getCallSites lacks the functions that wait in an `await`. */
+function callSites(): NodeJS.CallSite[] {
+  const { prepareStackTrace, stackTraceLimit } = Error;
+  try {
+    Reflect.set(Error, "prepareStackTrace", (_: Error, sites: NodeJS.CallSite[]) => sites);
+    Reflect.set(Error, "stackTraceLimit", FRAMES);
+    const { stack } = new Error();
+    return Array.isArray(stack) ? stack : [];
+  } finally {
+    Reflect.set(Error, "prepareStackTrace", prepareStackTrace);
+    Reflect.set(Error, "stackTraceLimit", stackTraceLimit);
+  }
 }
 
-/** What a wrapper's summary would rest on, if one followed the clearSession. */
-export interface Basis extends Read {
-  /** The keys of the summaries in the last read. A caller who adds one of them again edits the history, and does not compact it. */
-  summaries: string[];
+/** Who calls the session. Construct it before the call's first `await`. */
+export class Caller {
+  /** The wrapper queues each operation as an anonymous function, at which the stack ends. */
+  readonly queued?: { file: string; place: string };
+  private readonly sites = callSites();
+
+  constructor() {
+    const last = this.sites.findLast((site) => site.getFileName()?.startsWith("node:") === false);
+    if (last && !last.getFunctionName()) {
+      this.queued = { file: last.getFileName()!, place: `${last.getEnclosingLineNumber()}:${last.getEnclosingColumnNumber()}` };
+    }
+  }
+
+  /** The innermost of the functions with these names. */
+  innermost(...names: string[]): NodeJS.CallSite | undefined {
+    return this.sites.find((site) => names.includes(site.getFunctionName() ?? ""));
+  }
+
+  isIn(name: string): boolean {
+    return Boolean(this.innermost(name));
+  }
+
+  get isThroughWrapper(): boolean {
+    return this.sites.some((site) => `${site.getFileName()} ${site.getTypeName()}`.includes(WRAPPER));
+  }
+
+  /** The runner's function that has called getItems, also through a subclass's `await`. */
+  get runnerStep(): NodeJS.CallSite | undefined {
+    return this.innermost(...RUNNER_REPLACES, RUNNER_RESTORES, ...RUNNER_ONLY_READS);
+  }
 }
 
-/** Recognizes the two ways in which the wrapper comes to its clearSession: after a run, and in a runCompaction that reads first. */
+/** Records that a summary would cover. */
+export class Covered {
+  /** What a subclass's limit hides lies before `from`. It would otherwise come back after the summary. */
+  constructor(readonly keys = new Set<string>(), readonly from = "") {}
+
+  has({ key, position }: Document): boolean {
+    return this.keys.has(key) || position < this.from;
+  }
+
+  add(records: Document[]): this {
+    for (const { key } of records) this.keys.add(key);
+    return this;
+  }
+}
+
+/** A clearSession that has written nothing, and the addItems that follows it. */
+export interface Replacement {
+  covered: Covered;
+  /** The summary is a run's, and not from the wrapper's own model call. */
+  byRun: boolean;
+  step: "read" | "cleared" | "stored";
+}
+
+/** What the wrapper's queued operations have read and added. */
+class Knowledge {
+  /** The wrapper's cache, which a runCompaction of the application summarizes. */
+  cache = new Covered();
+  /** After a failed write the wrapper fills its cache again, but may summarize the responseId that it still has. */
+  hasFailed = false;
+  /** What the run that began last has read, and what was added since. */
+  latest = new Covered();
+  /** No call says which run it belongs to. So a run's summary covers only what the oldest open run had. */
+  oldest = new Covered();
+  openRuns = 0;
+  hasJustAdded = false;
+  replacement?: Replacement;
+
+  beginRun(read: Covered, shown: Covered): void {
+    this.latest = read;
+    if (!this.openRuns++) this.oldest = shown;
+  }
+
+  add(records: Document[], endsRun: boolean): void {
+    this.hasJustAdded = true;
+    this.cache.add(records);
+    this.latest.add(records);
+    if (this.openRuns === 1) this.oldest.add(records);
+    if (endsRun && this.openRuns && !--this.openRuns) this.oldest = new Covered();
+  }
+}
+
+/**
+ * Carries a replacement from the SDK's getItems to its next calls, so that operations on one session object cannot be confused.
+ * It is lost if a subclass awaits something before it calls getItems.
+ */
+const flow = new AsyncLocalStorage<{ view: WrapperView; place?: string; replacement: Replacement | "rollback" }>();
+
+/** Follows the calls that come without a run's receipt. */
 export class WrapperView {
-  private lastCallAdded = false;
-  /** Right after it has added a run's items, the wrapper reads with a limit that is too high to cut. It summarizes that read. */
-  private afterRun?: Read;
-  /** The last two reads. A runCompaction that the application calls summarizes the first. */
-  private previous?: Read;
-  private last?: Basis;
-  private readInThisTick = false;
+  /** By the file of the queued function, because an application has anonymous functions too. */
+  private readonly files = new Map<string | undefined, Knowledge>();
 
-  /** The wrapper clears right after its last read, which only serves a rollback. A model call would have let the event loop turn. */
-  get hasJustRead(): boolean {
-    return this.readInThisTick;
+  /**
+   * Returns a function that takes the result: the records, oldest first, and those that a run's summary would replace.
+   * That function returns false if the runner is about to delete others' turns, and its clearSession would not be recognized.
+   */
+  beginRead(caller: Caller, limit: number): (records: Document[], replaceable: Document[], areAllShown: boolean) => boolean {
+    const step = caller.runnerStep;
+    if (step) return this.beginRunnerRead(caller, step);
+    const fillsCache = caller.isIn("ensureCompactionCandidates");
+    // Other reads during a compaction serve the rollback, or come from the application's callbacks.
+    if (!caller.queued || limit <= 0 || (!fillsCache && caller.isIn("runCompactionOperation"))) return () => true;
+    const known = this.knowledge(caller);
+    const replacement: Replacement = { covered: new Covered(), byRun: false, step: "read" };
+    if (fillsCache || limit !== Infinity) flow.enterWith({ view: this, place: caller.queued.place, replacement });
+    return (records, replaceable, areAllShown) => {
+      const from = records.length === limit ? records[0].position : "";
+      const coveredOf = (some: Document[]) => new Covered(new Set(), from).add(some);
+      replacement.covered = coveredOf(fillsCache && known.hasFailed ? records.filter((record) => known.cache.has(record)) : records);
+      // After a run the wrapper reads with a limit, and caches the result only if the run's model has seen all of it.
+      const followsRun = limit !== Infinity && known.hasJustAdded;
+      known.hasJustAdded = false;
+      if (fillsCache || (followsRun && areAllShown && records.every((record) => known.latest.has(record)))) {
+        known.cache = new Covered(new Set(replacement.covered.keys), from);
+        known.hasFailed = false;
+      } else if (!followsRun) {
+        known.beginRun(coveredOf(records), coveredOf(replaceable));
+      }
+      return true;
+    };
   }
 
-  /** `records` are oldest first. */
-  noteRead(records: Document[], summaries: string[], limit: number): void {
-    const isCut = records.length === limit;
-    const read = { keys: new Set<string>(records.map(({ key }) => key)), from: isCut ? records[0].position : "", summaries };
-    if (this.lastCallAdded && limit !== Infinity && !isCut) this.afterRun = read;
-    this.previous = this.last;
-    this.last = read;
-    this.lastCallAdded = false;
-    this.readInThisTick = true;
-    setImmediate(() => (this.readInThisTick = false));
+  /** Whether the SDK calls to undo a replacement. A replacement is atomic, so there is nothing to undo. */
+  isRollback(caller: Caller): boolean {
+    return caller.isIn("restoreUnderlyingSessionItems") || this.carried(caller) === "rollback";
   }
 
-  /** An addItems without a receipt, as the wrapper makes it. */
-  noteAdded(): void {
-    this.forget();
-    this.lastCallAdded = true;
+  /** Returns true if this clearSession begins a replacement or its rollback. */
+  beginReplacement(caller: Caller): boolean {
+    const [carried, known] = [this.carried(caller), this.knowledge(caller)];
+    if (this.isRollback(caller)) {
+      if (known.replacement?.step === "cleared") known.cache = known.replacement.covered;
+      this.noteFailed(caller);
+      return true;
+    }
+    let replacement = carried !== "rollback" && carried?.step === "read" ? carried : undefined;
+    if (caller.isIn("replaceUnderlyingSessionItems")) replacement ??= { covered: known.cache, byRun: false, step: "read" };
+    else if (replacement?.byRun) replacement.covered = known.oldest;
+    else return false;
+    replacement.step = "cleared";
+    known.replacement = replacement;
+    // If the model's output is empty, no addItems follows.
+    known.cache = new Covered();
+    return true;
   }
 
-  /** A write that no wrapper makes. Only a read after a run is proof enough that the session is wrapped all the same. */
-  noteUnwrapped(): void {
-    if (!this.afterRun) this.forget();
+  /** The replacement that this addItems finishes, if any. */
+  replacementOf(caller: Caller): Replacement | undefined {
+    const carried = this.carried(caller);
+    if (carried === "rollback") return undefined;
+    const byWrapper = caller.isIn("replaceUnderlyingSessionItems");
+    const replacement = carried ?? (byWrapper ? this.knowledge(caller).replacement : undefined);
+    return replacement?.step === "cleared" && replacement.byRun !== byWrapper ? replacement : undefined;
   }
 
-  basisOfClearing(): Basis | undefined {
-    const read = this.afterRun ?? this.previous;
-    return read && this.last && read !== this.last ? { ...read, summaries: this.last.summaries } : undefined;
+  /** `records` is undefined if the summary was dropped. The wrapper caches it all the same, so its next one is outdated too. */
+  noteReplaced(caller: Caller, replacement: Replacement, records: Document[] | undefined, endsRun: boolean): void {
+    const known = this.knowledge(caller);
+    known.cache = records ? new Covered() : replacement.covered;
+    if (!records) return;
+    replacement.step = "stored";
+    // A run that has failed never ends, and must not hold back every later summary.
+    known.openRuns = replacement.byRun ? 1 : 0;
+    known.oldest = new Covered();
+    known.add(records, endsRun);
+    known.hasJustAdded = false;
   }
 
-  forget(): void {
-    this.afterRun = this.previous = this.last = undefined;
-    this.lastCallAdded = false;
+  noteAdded(caller: Caller, records: Document[], endsRun: boolean): void {
+    const isCallback = caller.isIn("runCompactionOperation") && !caller.isIn("replaceUnderlyingSessionItems");
+    if (caller.queued && !isCallback) this.knowledge(caller).add(records, endsRun);
+  }
+
+  noteFailed(caller: Caller): void {
+    this.knowledge(caller).hasFailed = true;
+  }
+
+  /** After a clearSession of the application. If it has bypassed the wrapper, the wrapper's cache is now outdated. */
+  noteCleared(caller: Caller): void {
+    this.files.delete(caller.queued?.file);
+  }
+
+  /** The runner reads just before it replaces. Its clearSession then passes the wrapper's queue, where the stack ends. */
+  private beginRunnerRead(caller: Caller, step: NodeJS.CallSite): (records: Document[]) => boolean {
+    const name = step.getFunctionName()!;
+    const replaces = RUNNER_REPLACES.includes(name);
+    if (!step.isAsync() && caller.isThroughWrapper && (replaces || name === RUNNER_RESTORES)) {
+      flow.enterWith({ view: this, replacement: replaces ? { covered: new Covered(), byRun: true, step: "read" } : "rollback" });
+    }
+    if (!replaces || !step.isAsync()) return () => true;
+    const [, known] = [...this.files].find(([file]) => file?.includes(WRAPPER)) ?? [];
+    return (records) => !known?.openRuns || records.every((record) => known.latest.has(record));
+  }
+
+  private carried({ queued }: Caller): Replacement | "rollback" | undefined {
+    const carried = flow.getStore();
+    return queued && carried?.view === this && (carried.place ?? queued.place) === queued.place ? carried.replacement : undefined;
+  }
+
+  private knowledge({ queued }: Caller): Knowledge {
+    return this.files.getOrInsertComputed(queued?.file, () => new Knowledge());
   }
 }

@@ -1,12 +1,13 @@
 // Runs of the OpenAI Agents SDK that compact one session at the same time. The model is a fake whose summary lists the facts that it saw.
 // LOCKSTEP_SEEDS=FIRST-LAST chooses the seeds of the random interleavings.
 import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
 import { createHash, randomUUID } from "node:crypto";
 import { once } from "node:events";
-import { mkdtempSync } from "node:fs";
+import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { Agent, RunContext, Runner, RunState, setTracingDisabled, tool, Usage } from "@openai/agents-core";
+import { Agent, MemorySession, RunContext, Runner, RunState, setTracingDisabled, tool, Usage } from "@openai/agents-core";
 import { OpenAIResponsesCompactionSession } from "@openai/agents-openai";
 import { open } from "lockstep-docs";
 import { LockstepSession } from "lockstep-docs/openai-agents";
@@ -196,13 +197,13 @@ test("a compaction by clearSession and addItems is reported, and a plain clearSe
 });
 
 /** The SDK's wrapper, which compacts after every run. Its model first waits for `meanwhile`. */
-function wrapped(session, meanwhile, options) {
+function wrapped(session, meanwhile, { Wrapper = OpenAIResponsesCompactionSession, ...options } = {}) {
   async function compact({ input }) {
     await meanwhile?.();
     return { output: [{ type: "compaction", encrypted_content: `${randomUUID()} ${factsIn(input)}` }] };
   }
   const client = { responses: { compact } };
-  return new OpenAIResponsesCompactionSession({ underlyingSession: session, client, compactionMode: "input", shouldTriggerCompaction: () => true, ...options });
+  return new Wrapper({ underlyingSession: session, client, compactionMode: "input", shouldTriggerCompaction: () => true, ...options });
 }
 
 async function twoSessions(t) {
@@ -226,11 +227,7 @@ test("the SDK's wrapper keeps a turn that arrives while its model compacts, and 
   }
 });
 
-/** Other processes can write between two calls of the wrapper without a turn of its event loop. Here they share that loop. */
-const hideEventLoop = (t) => t.mock.timers.enable({ apis: ["setImmediate"] });
-
 test("the wrapper keeps a turn that arrives just before or after its clearSession", async (t) => {
-  hideEventLoop(t);
   const [session, other] = await twoSessions(t);
   const large = { role: "user", content: `fact-2 ${"x".repeat(600_000)}` };
   const clear = session.clearSession.bind(session);
@@ -247,8 +244,18 @@ test("the wrapper keeps a turn that arrives just before or after its clearSessio
 });
 
 const NEVER = { shouldTriggerCompaction: () => false };
+const said = (name) => ({ role: "user", content: `fact-${name}` });
 
-test("a new wrapper's runCompaction gets back only the turns that arrive meanwhile", async (t) => {
+/** The next call of this method fails, after `first`. */
+function failOnce(session, method, first) {
+  session[method] = async (...given) => {
+    delete session[method];
+    await first?.(...given);
+    throw new Error("the disk is full");
+  };
+}
+
+test("a new wrapper's runCompaction keeps only the turns that arrive meanwhile", async (t) => {
   for (const options of [{}, { maxRollbackItems: 100 }]) {
     const [session, other] = await twoSessions(t);
     const compact = (meanwhile) => wrapped(session, meanwhile, options).runCompaction({ force: true });
@@ -321,12 +328,17 @@ test("nothing comes back after a deliberate clearSession", async (t) => {
   }
 });
 
-test("more items than one filter or transaction takes are cleared and put back", async (t) => {
+test("a wrapper replaces and keeps more items than one filter or transaction takes", async (t) => {
   const [session, other] = await twoSessions(t);
-  await turn(wrapped(session, async () => {
+  const fill = async () => {
     for (const half of [1, 2]) await other.addItems(Array(5001).fill({ role: "user", content: `half ${half}` }));
-  }), "1", REPLY);
+  };
+  await turn(wrapped(session, fill), "1", REPLY);
+  failOnce(session, "addItems");
+  await assert.rejects(wrapped(session).runCompaction({ force: true }), /disk is full/);
   assert.equal((await other.getItems()).length, 1 + 2 * 5001);
+  await wrapped(session, () => other.addItems([said("2")])).runCompaction({ force: true });
+  assert.equal(outline(await other.getItems()), "(1,1a) 2");
 });
 
 test("a wrapped run's summary does not bring back a turn that it covers", async (t) => {
@@ -389,6 +401,214 @@ test("another process's summary does not hide that of a wrapped run", async (t) 
     await turn(wrapped(other), "2", REPLY);
     await turn(wrapper, "3", COMPACT);
     assert.equal(outline(visible(await other.getItems())), "(1,1a,2,2a,3) 3a");
+  }
+});
+
+test("an application that makes the wrapper's calls gets nothing back", async (t) => {
+  for (const throughWrapper of [false, true]) {
+    const [inner, other] = await twoSessions(t);
+    const session = throughWrapper ? wrapped(inner, undefined, NEVER) : inner;
+    await turn(session, "1", REPLY);
+    await session.getItems(50);
+    await turn(other, "secret", REPLY);
+    await session.getItems();
+    await session.clearSession();
+    assert.deepEqual(await other.getItems(), []);
+    await session.addItems([summaryOf("new")]);
+    assert.equal(outline(await other.getItems()), "(new)");
+  }
+});
+
+test("a clearSession during a compaction clears, and the summary does not undo it", async (t) => {
+  const [session, other] = await twoSessions(t);
+  await turn(wrapped(session, async () => {
+    await session.clearSession();
+    assert.deepEqual(await other.getItems(), []);
+  }), "secret", REPLY);
+  assert.deepEqual(await other.getItems(), []);
+});
+
+/** The two replacements that go through a wrapper: its own, and the runner's for a run with a summary. */
+const REPLACEMENTS = {
+  wrapper: (wrapper) => wrapper.runCompaction({ force: true }),
+  runner: (wrapper) => turn(wrapper, "new", COMPACT),
+};
+
+test("a replacement that fails leaves the history whole", async (t) => {
+  for (const [name, replace] of Object.entries(REPLACEMENTS)) {
+    for (const method of ["clearSession", "addItems"]) {
+      const [session, other] = await twoSessions(t);
+      const wrapper = wrapped(session, undefined, NEVER);
+      await turn(wrapper, "1", REPLY);
+      failOnce(session, method, () => turn(other, "2", REPLY));
+      await assert.rejects(replace(wrapper), /disk is full/);
+      assert.equal(outline(await other.getItems()), "1 1a 2 2a", `${name} ${method}`);
+    }
+  }
+});
+
+test("a rollback does not undo a replacement that was stored", async (t) => {
+  for (const [name, expected] of [["wrapper", "(1,1a) 2"], ["runner", "(1,1a,new) newa 2"]]) {
+    const [session, other] = await twoSessions(t);
+    const wrapper = wrapped(session, undefined, NEVER);
+    await turn(wrapper, "1", REPLY);
+    failOnce(session, "addItems", async (items) => {
+      await session.addItems(items);
+      await other.addItems([said("2")]);
+    });
+    await assert.rejects(REPLACEMENTS[name](wrapper), /disk is full/);
+    assert.equal(outline(await other.getItems()), expected);
+  }
+});
+
+test("a process that is killed between the SDK's clearSession and addItems leaves the history whole", async (t) => {
+  const program = `
+    import { Agent, Runner, Usage } from "@openai/agents-core";
+    import { OpenAIResponsesCompactionSession } from "@openai/agents-openai";
+    import { open } from "lockstep-docs";
+    import { LockstepSession } from "lockstep-docs/openai-agents";
+
+    class Dying extends LockstepSession {
+      async clearSession() {
+        await super.clearSession();
+        process.kill(process.pid, "SIGKILL");
+      }
+    }
+    const [directory, who] = process.argv.slice(1);
+    const summary = { type: "compaction", encrypted_content: "all" };
+    const reply = { type: "message", role: "assistant", status: "completed", content: [{ type: "output_text", text: "Hi" }] };
+    const underlyingSession = new Dying(await open(directory), { sessionId: "killed" });
+    const client = { responses: { compact: () => ({ output: [summary] }) } };
+    const session = new OpenAIResponsesCompactionSession({ underlyingSession, client });
+    const agent = new Agent({ name: "a", model: { getResponse: () => ({ usage: new Usage(), output: [summary, reply] }) } });
+    if (who === "wrapper") await session.runCompaction({ force: true });
+    if (who === "runner") await new Runner({ tracingDisabled: true }).run(agent, "Hi", { session });
+    if (who === "application") await session.clearSession();
+  `;
+  const directory = mkdtempSync("runs-");
+  const store = await open(directory);
+  t.after(() => store.close());
+  const session = new LockstepSession(store, { sessionId: "killed" });
+  await turn(session, "1", REPLY);
+  for (const [who, expected] of [["wrapper", "1 1a"], ["runner", "1 1a"], ["application", ""]]) {
+    const env = { ...process.env, OPENAI_AGENTS_DISABLE_TRACING: "1" };
+    const { signal, stderr } = spawnSync(process.execPath, ["--input-type=module", "--eval", program, directory, who], { env });
+    assert.equal(signal, "SIGKILL", `${stderr}`);
+    assert.equal(outline(await session.getItems()), expected, who);
+  }
+});
+
+test("an empty output of the wrapper's model deletes nothing, also in the next compaction", async (t) => {
+  const [session, other] = await twoSessions(t);
+  const outputs = [[], [summaryOf("2")]];
+  const wrapper = wrapped(session, undefined, { client: { responses: { compact: () => ({ output: outputs.shift() }) } } });
+  await turn(wrapper, "1", REPLY);
+  await wrapper.addItems([said("2")]);
+  assert.equal(outline(await other.getItems()), "1 1a 2");
+  await wrapper.runCompaction({ force: true });
+  assert.equal(outline(await other.getItems()), "(2) 1 1a");
+});
+
+test("a runCompaction from the wrapper's cache replaces only what is in that cache", async (t) => {
+  const [session, other] = await twoSessions(t);
+  const wrapper = wrapped(session, () => session.addItems([said("late")]), NEVER);
+  await turn(wrapper, "1", REPLY);
+  await turn(other, "2", REPLY);
+  await turn(wrapper, "3", [{ meanwhile: () => turn(other, "4", REPLY) }]);
+  await wrapper.addItems([said("5")]);
+  await session.addItems([said("6")]);
+  await wrapper.runCompaction({ force: true });
+  assert.equal(outline(await other.getItems()), "(1,1a,3,3a,5) 2 2a 4 4a 6 late");
+});
+
+test("a summary of the last response does not replace the turns that the wrapper reads after a failure", async (t) => {
+  const [session, other] = await twoSessions(t);
+  const client = { responses: { compact: () => ({ output: [summaryOf("1")] }) } };
+  const wrapper = wrapped(session, undefined, { ...NEVER, client, compactionMode: "previous_response_id" });
+  await turn(wrapper, "1", REPLY, { stream: true });
+  await turn(other, "2", REPLY);
+  failOnce(session, "addItems");
+  await assert.rejects(wrapper.runCompaction({ force: true }), /disk is full/);
+  await wrapper.runCompaction({ force: true });
+  assert.equal(outline(await other.getItems()), "(1) 2 2a");
+});
+
+test("two wrappers of one session object each replace what they have read", async (t) => {
+  const [session, other] = await twoSessions(t);
+  await turn(wrapped(session, () => turn(wrapped(session, undefined, NEVER), "2", REPLY)), "1", REPLY);
+  assert.equal(outline(await other.getItems()), "(1,1a) 2 2a");
+});
+
+test("a wrapped run's summary keeps the turns that arrive during the run", async (t) => {
+  for (const stream of [false, true]) {
+    for (const writer of ["other", "session", "wrapper"]) {
+      const [session, other] = await twoSessions(t);
+      const wrapper = wrapped(session, undefined, NEVER);
+      await turn(wrapper, "1", REPLY);
+      await turn(wrapper, "2", [{ compacts: true, meanwhile: () => turn({ other, session, wrapper }[writer], "3", REPLY) }], { stream });
+      assert.equal(outline(await other.getItems()), "(1,1a,2) 3 3a 2a");
+    }
+  }
+});
+
+class Slow extends LockstepSession {
+  async getItems(limit) {
+    await nextTurn();
+    return super.getItems(limit);
+  }
+
+  async clearSession() {
+    await nextTurn();
+    await super.clearSession();
+  }
+
+  async addItems(items) {
+    await super.getItems();
+    for (const item of items) await super.addItems([item]);
+  }
+}
+
+test("a subclass that awaits before each call loses no turn", async (t) => {
+  t.mock.method(process, "emitWarning", () => {});
+  const store = await fresh(t);
+  const [session, other] = [Slow, LockstepSession].map((Session) => new Session(store, { sessionId: "slow" }));
+  await turn(wrapped(session, () => turn(other, "2", REPLY)), "1", REPLY);
+  assert.equal(outline(await other.getItems()), "(1,1a) 2 2a");
+  const wrapper = wrapped(session, undefined, NEVER);
+  await assert.rejects(turn(wrapper, "3", [{ compacts: true, meanwhile: () => turn(other, "4", REPLY) }]), /pass the session itself/);
+  assert.equal(outline(await other.getItems()), "(1,1a) 2 2a 4 4a");
+  await turn(wrapper, "5", COMPACT);
+  assert.equal(outline(await other.getItems()), "(1,1a,2,2a,4,4a,5) 5a");
+});
+
+test("the wrapper is recognized whatever the application has set on Error", async (t) => {
+  const [session, other] = await twoSessions(t);
+  const { prepareStackTrace, stackTraceLimit } = Error;
+  t.after(() => Object.assign(Error, { prepareStackTrace, stackTraceLimit }));
+  const own = () => "no stack";
+  Object.assign(Error, { prepareStackTrace: own, stackTraceLimit: 0 });
+  await turn(wrapped(session, () => turn(other, "2", REPLY)), "1", REPLY);
+  assert.equal(outline(await other.getItems()), "(1,1a) 2 2a");
+  assert.deepEqual([Error.prepareStackTrace, Error.stackTraceLimit], [own, 0]);
+});
+
+/** The wrapper's class from a copy of its source with another name, as in a bundle. */
+async function copyOfWrapper(edit) {
+  const url = new URL("memory/openaiResponsesCompactionSession.mjs", import.meta.resolve("@openai/agents-openai"));
+  const resolve = (name) => (name.startsWith(".") ? new URL(name, url) : import.meta.resolve(name === "openai" ? "node:events" : name));
+  const source = readFileSync(url, "utf8").replaceAll(/ from ['"](.+)['"];/g, (_, name) => ` from "${resolve(name)}";`);
+  const path = `${process.cwd()}/${mkdtempSync("runs-")}/bundle.mjs`;
+  writeFileSync(path, edit(source.replace("export class OpenAIResponsesCompactionSession", "export default class a")));
+  return (await import(path)).default;
+}
+
+test("a bundled wrapper is recognized, and one with other method names gets a plain clearing and a warning", async (t) => {
+  const renamed = (source) => source.replaceAll("replaceUnderlyingSessionItems", "replaceItems");
+  for (const [edit, expected, warnings] of [[(source) => source, "(1,1a) 2 2a", 0], [renamed, "(1,1a)", 1]]) {
+    const [session, other] = await twoSessions(t);
+    await turn(wrapped(session, () => turn(other, "2", REPLY), { Wrapper: await copyOfWrapper(edit) }), "1", REPLY);
+    assert.equal(outline(await other.getItems()), expected);
+    assert.equal(process.emitWarning.mock.callCount(), warnings);
   }
 });
 
@@ -484,41 +704,69 @@ test("every acknowledged item is in the session or in one of its summaries, in a
 });
 
 test("two wrappers and an unwrapped run lose no acknowledged item, in any interleaving", async (t) => {
-  hideEventLoop(t);
   t.mock.method(process, "emitWarning", () => {});
   const store = await fresh(t);
   const [first, last] = (process.env.LOCKSTEP_SEEDS ?? "1-90").split("-").map(Number);
   for (let seed = first; seed <= (last ?? first); seed++) {
     const scheduler = new Scheduler(seed);
     const { draw, pause } = scheduler;
-    // If both wrappers are between their clearSession and addItems, neither sees the other's summary, and both summaries stay.
-    const clearing = new Set();
-    let overlapped = false;
-    class Watched extends LockstepSession {
-      clearSession() {
-        overlapped ||= clearing.add(this).size > 1;
-        return super.clearSession();
-      }
-
-      addItems(items) {
-        clearing.delete(this);
-        return super.addItems(items);
-      }
-    }
-    const another = () => new Watched(store, { sessionId: `${seed}` });
+    const another = () => new LockstepSession(store, { sessionId: `${seed}` });
     const acknowledged = [];
     const user = (letter, session) => async () => {
       for (const name of [1, 2, 3].map((number) => letter + number)) {
         await turn(session, name, [...(draw(2) ? [{ calls: "look", meanwhile: pause }] : []), { meanwhile: pause }]);
         acknowledged.push(`fact-${name}`, `fact-${name}a`);
+        if (letter !== "z" && !draw(4)) await session.runCompaction({ force: true });
       }
     };
     const wrapper = () => wrapped(pausing(another(), pause), pause, { shouldTriggerCompaction: () => draw(4) > 0 });
     await scheduler.run([user("x", wrapper()), user("y", wrapper()), user("z", pausing(another(), pause))].slice(0, 2 + draw(2)));
     const items = await another().getItems();
-    const shown = factsIn(overlapped ? items : visible(items));
+    const shown = factsIn(visible(items));
     assert.deepEqual(acknowledged.filter((fact) => !shown.includes(fact)), [], `seed ${seed} lost or hid facts: ${outline(items)}`);
     const ordinary = items.filter((item) => !isSummary(item));
     assert.equal(factsIn(ordinary).length, ordinary.length, `seed ${seed} doubled an item: ${outline(items)}`);
   }
+});
+
+/** Sequential calls of one process, chosen by the seed. Returns the history after each. */
+async function ordinaryProgram(seed, session) {
+  const { draw } = new Scheduler(seed);
+  let compactions = 0;
+  function compact({ input }) {
+    const kept = draw(3) ? [] : [{ type: "message", role: "user", content: [{ type: "input_text", text: `fact-kept${compactions}` }] }];
+    return { output: [...kept, { type: "compaction", encrypted_content: `${compactions++} ${factsIn(input)}` }] };
+  }
+  const options = { client: { responses: { compact } }, shouldTriggerCompaction: () => !draw(3), maxRollbackItems: draw(2) ? 100 : undefined };
+  let wrapper = wrapped(session, undefined, options);
+  function run(name) {
+    const steps = [...Array.from({ length: draw(2) }, () => ({ calls: draw(2) ? "pay" : "look" })), {}];
+    for (const step of steps) step.compacts = !draw(4);
+    return turn(wrapper, name, steps, { stream: !draw(3) });
+  }
+  const actions = [
+    run,
+    run,
+    run,
+    (name) => wrapper.addItems([said(name)]),
+    () => wrapper.runCompaction({ force: true }),
+    () => wrapper.getItems(1 + draw(5)),
+    () => (draw(3) ? wrapper.popItem() : wrapper.clearSession()),
+    () => (wrapper = wrapped(session, undefined, options)),
+  ];
+  const histories = [];
+  for (let at = 0; at < 12; at++) {
+    await actions[draw(actions.length)](`n${at}x`);
+    histories.push(outline(await wrapper.getItems()));
+  }
+  return histories;
+}
+
+test("a wrapped program in one process has the items that it would have with MemorySession", async (t) => {
+  const [store, { mock }] = [await fresh(t), t.mock.method(process, "emitWarning", () => {})];
+  const [first, last] = (process.env.LOCKSTEP_SEEDS ?? "1-40").split("-").map(Number);
+  for (let seed = first; seed <= (last ?? first); seed++) {
+    assert.deepEqual(await ordinaryProgram(seed, new LockstepSession(store)), await ordinaryProgram(seed, new MemorySession()), `seed ${seed}`);
+  }
+  assert.equal(mock.callCount(), 0);
 });
