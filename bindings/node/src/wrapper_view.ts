@@ -91,23 +91,23 @@ class Knowledge {
   hasFailed = false;
   /** What the run that began last has read, and what was added since. */
   latest = new Covered();
-  /** No call says which run it belongs to. So a run's summary covers only what the oldest open run had. */
-  oldest = new Covered();
+  /** No call says which run it belongs to. So a run's summary covers only what all open runs had. */
+  common = new Covered();
   openRuns = 0;
   hasJustAdded = false;
   replacement?: Replacement;
 
   beginRun(read: Covered, shown: Covered): void {
     this.latest = read;
-    if (!this.openRuns++) this.oldest = shown;
+    this.common = this.openRuns++ ? new Covered(this.common.keys.intersection(shown.keys), this.common.from) : shown;
   }
 
   add(records: Document[], endsRun: boolean): void {
     this.hasJustAdded = true;
     this.cache.add(records);
     this.latest.add(records);
-    if (this.openRuns === 1) this.oldest.add(records);
-    if (endsRun && this.openRuns && !--this.openRuns) this.oldest = new Covered();
+    if (this.openRuns === 1) this.common.add(records);
+    if (endsRun && this.openRuns && !--this.openRuns) this.common = new Covered();
   }
 }
 
@@ -167,7 +167,7 @@ export class WrapperView {
     }
     let replacement = carried !== "rollback" && carried?.step === "read" ? carried : undefined;
     if (caller.isIn("replaceUnderlyingSessionItems")) replacement ??= { covered: known.cache, byRun: false, step: "read" };
-    else if (replacement?.byRun) replacement.covered = known.oldest;
+    else if (replacement?.byRun) replacement.covered = known.common;
     else return false;
     replacement.step = "cleared";
     known.replacement = replacement;
@@ -191,10 +191,11 @@ export class WrapperView {
     known.cache = records ? new Covered() : replacement.covered;
     if (!records) return;
     replacement.step = "stored";
-    // A run that has failed never ends, and must not hold back every later summary.
-    known.openRuns = replacement.byRun ? 1 : 0;
-    known.oldest = new Covered();
-    known.add(records, endsRun);
+    // The wrapper also compacts while a run waits for an approval. Other open runs may have failed, and must not hold back every later summary.
+    const goesOn = replacement.byRun || (known.openRuns === 1 && replacement.covered.keys.isSubsetOf(known.common.keys));
+    known.openRuns = goesOn ? 1 : 0;
+    known.common = new Covered();
+    known.add(records, replacement.byRun && endsRun);
     known.hasJustAdded = false;
   }
 

@@ -551,6 +551,15 @@ test("a wrapped run's summary keeps the turns that arrive during the run", async
   }
 });
 
+test("a wrapped run's summary keeps a call that waits for its approval", async (t) => {
+  for (const sharesWrapper of [false, true]) {
+    const [session, other] = await twoSessions(t);
+    const wrapper = wrapped(session, undefined, NEVER);
+    await turn(sharesWrapper ? wrapper : other, "1", [{ calls: "pay" }, {}], { waiting: () => turn(wrapper, "2", COMPACT) });
+    assert.equal(outline(await other.getItems()), "(1,2) 1c0 2a 1r0 1a");
+  }
+});
+
 class Slow extends LockstepSession {
   async getItems(limit) {
     await nextTurn();
@@ -639,12 +648,13 @@ class Scheduler {
   }
 }
 
-/** The session, with a pause before each call that reads or writes. */
-function pausing(session, pause) {
+/** The session, with a pause before each call that reads or writes. `readsFirst` moves the pause of getItems after the call. */
+function pausing(session, pause, readsFirst) {
   return new Proxy(session, {
     get(_, name) {
       if (typeof session[name] !== "function") return session[name];
       return async (...given) => {
+        if (name === "getItems" && readsFirst) return session.getItems(...given).finally(pause);
         if (name !== "getSessionId") await pause();
         return session[name](...given);
       };
@@ -711,18 +721,19 @@ test("two wrappers and an unwrapped run lose no acknowledged item, in any interl
     const scheduler = new Scheduler(seed);
     const { draw, pause } = scheduler;
     const another = () => new LockstepSession(store, { sessionId: `${seed}` });
-    const acknowledged = [];
+    const [acknowledged, runsCompact] = [[], !draw(3)];
     const user = (letter, session) => async () => {
       for (const name of [1, 2, 3].map((number) => letter + number)) {
-        await turn(session, name, [...(draw(2) ? [{ calls: "look", meanwhile: pause }] : []), { meanwhile: pause }]);
+        await turn(session, name, [...(draw(2) ? [{ calls: "look", meanwhile: pause }] : []), { meanwhile: pause, compacts: runsCompact && !draw(2) }]);
         acknowledged.push(`fact-${name}`, `fact-${name}a`);
         if (letter !== "z" && !draw(4)) await session.runCompaction({ force: true });
       }
     };
-    const wrapper = () => wrapped(pausing(another(), pause), pause, { shouldTriggerCompaction: () => draw(4) > 0 });
+    const wrapper = () => wrapped(pausing(another(), pause, runsCompact), pause, { shouldTriggerCompaction: () => draw(4) > 0 });
     await scheduler.run([user("x", wrapper()), user("y", wrapper()), user("z", pausing(another(), pause))].slice(0, 2 + draw(2)));
     const items = await another().getItems();
-    const shown = factsIn(visible(items));
+    // The summaries of simultaneous runs all stay, and only the last is shown.
+    const shown = factsIn(runsCompact ? items : visible(items));
     assert.deepEqual(acknowledged.filter((fact) => !shown.includes(fact)), [], `seed ${seed} lost or hid facts: ${outline(items)}`);
     const ordinary = items.filter((item) => !isSummary(item));
     assert.equal(factsIn(ordinary).length, ordinary.length, `seed ${seed} doubled an item: ${outline(items)}`);
@@ -751,7 +762,8 @@ async function ordinaryProgram(seed, session) {
     (name) => wrapper.addItems([said(name)]),
     () => wrapper.runCompaction({ force: true }),
     () => wrapper.getItems(1 + draw(5)),
-    () => (draw(3) ? wrapper.popItem() : wrapper.clearSession()),
+    // A call without its result would outlive a run's summary, because it may be waiting for an approval.
+    async () => (draw(3) && !(await wrapper.getItems(1))[0]?.callId ? wrapper.popItem() : wrapper.clearSession()),
     () => (wrapper = wrapped(session, undefined, options)),
   ];
   const histories = [];
