@@ -1,7 +1,8 @@
 // RunTakenIds of runs.h. Bob's token has the filter {mine: true}, and Ann's documents are outside
 // it. No store may lose one of her versions, and a purge of Bob's must still reach his stores.
+#include <algorithm>
 #include <array>
-#include <set>
+#include <vector>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
@@ -96,11 +97,11 @@ class TakenId final {
     Pause();
     owner.Write(PurgeOp("c", Value(kId)));
     Sync(owner);
-    std::set<Device*> informed;
+    std::vector<Device*> informed;
     for (Device* const device : {&ann_, &anns_other_, &bob_}) {
       if (turns_.OneIn(2)) continue;
       Sync(*device);
-      informed.insert(device);
+      informed.push_back(device);
     }
     const bool has_edit = turns_.OneIn(3);
     if (has_edit) EditIfPresent(bobs_other_, "secret, edited");
@@ -113,7 +114,7 @@ class TakenId final {
       Sync(device);
       // The hub refuses a purge that would erase a later edit.
       if (has_edit && &device == &bobs_other_ && !is_repeated) return;
-      is_repeated = is_repeated || informed.contains(&device);
+      is_repeated = is_repeated || std::ranges::contains(informed, &device);
     }
     Sync(owner);
     turns_.Same(Show(owner.Read()), "", "documents of the store that has purged");
