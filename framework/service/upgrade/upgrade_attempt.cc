@@ -48,8 +48,12 @@ std::string UpgradeAttempt::Standing(Fiber& fiber) const {
         has_decided ? "The cluster has decided on version " : "The cluster is at version ",
         version_, ", ", kUpgradeMayGoOn);
   }
-  if (has_decided) {
-    return absl::StrCat("The cluster has decided on version ", version_,
+  // Such an attempt may also have succeeded since this one read the version.
+  const UpgradeState main = AskUpgradeState(fiber, groups_.main(), fiber.now() + kShortestTimeout)
+                                .value_or(UpgradeState());
+  const uint32_t version = std::max({version_, main.version, main.pause.decided_version});
+  if (has_decided || version > version_) {
+    return absl::StrCat("The cluster has decided on version ", version,
                         ", so keep this program, and run the command again after the repair");
   }
   return absl::StrCat("The cluster stays at version ", version_,
