@@ -101,7 +101,10 @@ std::set<std::string> StoppedIndexes(const Rows& own) {
 
 absl::StatusOr<uint32_t> TryMigrations(Fiber& fiber, const machine::StoreView& view,
                                        const RunContext& context, const MigrationTrial& trial) {
-  ASSIGN_OR_RETURN(const uint32_t from, machine::ReadMachineVersion(fiber, view));
+  const absl::StatusOr<uint32_t> stored = machine::ReadMachineVersion(fiber, view);
+  // A returned error would be the group's vote, which it repeats to the coordinator's next try.
+  if (!stored.ok()) throw StoreFailed{stored.status()};  // lint: allow(throw) see StoreFailed
+  const uint32_t from = *stored;
   const Rows own(fiber, view);
   TrialEntry entry(view, context, trial, from);
   if (trial.attempt != 0) {
