@@ -36,7 +36,9 @@ void Receivers::Pause(Key key, MonoTime until) {
 }
 
 void Receivers::AddWaiting(Key key, uint64_t position) {
-  if (states_[key].waiting.insert(position).second) ++waiting_;
+  const bool is_new = states_[key].waiting.insert(position).second;
+  CHECK(is_new) << "a message waits twice";
+  ++waiting_;
   Update(key);
 }
 

@@ -93,8 +93,7 @@ std::vector<std::string> UncheckedDeclarations(const Handlers& handlers) {
   std::vector<std::string> names;
   for (const Handlers::Kind kind : {kTable, kTimer, kOutbox, kInbox}) {
     for (const auto& [name, versions] : handlers.all(kind)) {
-      const bool is_in_use = handlers.Find(kind, name) != nullptr;
-      if (is_in_use && handlers.IgnoresType(name)) names.push_back(Quoted(name));
+      if (handlers.IgnoresType(name)) names.push_back(Quoted(name));
     }
   }
   return names;
