@@ -4,6 +4,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
 #include "framework/runtime/timeline.h"
 #include "framework/service/rows.h"
 #include "framework/service/service_format.h"
@@ -17,6 +18,7 @@ constexpr Duration kQuorumCheckInterval = Seconds(1);
 constexpr Duration kQuorumCheckTimeout = Seconds(3);
 // Several times what it takes to read a row, which bounds the watcher's share of the CPU.
 constexpr Duration kPausePerBucket = Microseconds(20);
+constexpr limits::TunableCap kWaitersCap{"service.waiters", 64, 128};
 
 }  // namespace
 
@@ -24,9 +26,9 @@ absl::StatusOr<bool> EventWaits::Await(Fiber& fiber, const Wait& wait, MonoTime 
                                        absl::FunctionRef<void()> retry) {
   if (fiber.now() >= until) return false;
   const runtime::StageTimer long_poll(fiber, runtime::Stage::kWait);
-  if (waiters_ == kWaitersMax) {
+  if (waiters_ == kWaitersCap(kWaitersMax)) {
     return absl::ResourceExhaustedError(
-        absl::StrCat(kWaitersMax, " calls already wait for events on this node"));
+        absl::StrCat(waiters_, " calls already wait for events on this node"));
   }
   Bucket& bucket = buckets_[wait.bucket];
   ++waiters_;

@@ -80,6 +80,10 @@ sim::RunOptions ServiceApiRun(uint64_t seed) {
   profile.link_delay_ns = {.on_ppm = sim::kMillion, .low = 50'000, .high = 3'000'000};
   if (base::KeyedDraw(seed, "service_api.repairs", 0, 0) % 6 == 0)
     return sim::Directed("repair model", profile, DirectRepairs);
+  const uint64_t trouble = base::KeyedDraw(seed, "service_api.troubles", 0, 0) % 16;
+  if (trouble < 5)
+    return sim::Directed("service model", profile,
+                         trouble == 0 ? DirectDeliveries : DirectTroubles);
   const uint64_t kind = base::KeyedDraw(seed, "service_api.kind", 0, 0) % 16;
   if (kind >= 11 && base::KeyedDraw(seed, "service_api.redeploys", 0, 0) % 3 == 0) {
     profile.unsynced_lost_percent = {.on_ppm = sim::kMillion, .low = 50, .high = 100};

@@ -7,6 +7,7 @@
 #include "framework/calls/call_format.h"
 #include "framework/machine/forwarding.h"
 #include "framework/machine/migration.h"
+#include "framework/replica/apply_failure.h"
 #include "framework/service/service_format.h"
 #include "framework/service/typed_machine.h"
 #include "sim/failing_rows.h"
@@ -171,6 +172,11 @@ LoneMachine::Result LoneMachine::RunOnCorruptRow(Call call) {
   std::erase_if(own, [](const auto& row) { return row.key.starts_with(service::kFailingTimers); });
   if (!own.empty()) copy->Put(machine::Column::kIndex, dice_.From(own).key, "\xff");
   return RunOn(*Make(*service_), *copy, call);
+}
+
+std::optional<std::string> LoneMachine::BeginStep(const machine::Step& step) {
+  if (skipped_ != step.input) return std::nullopt;
+  return replica::CrashRefusal("1/1");
 }
 
 void LoneMachine::Emit(runtime::TraceLevel /*level*/, std::string_view name,

@@ -4,10 +4,12 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
 #include "absl/functional/function_ref.h"
+#include "framework/machine/apply_step.h"
 #include "framework/machine/state_machine.h"
 #include "framework/runtime/trace.h"
 #include "framework/store/memory_store.h"
@@ -19,7 +21,7 @@ namespace lockstep::services {
 // Some calls first run on twins: new machines on a copy of the state, in which each read fails in
 // turn, or one of the framework's rows is corrupt. A twin must fail or give the machine's answer.
 // Otherwise the call returns INTERNAL.
-class LoneMachine final : private machine::ApplyContext, private runtime::Trace {
+class LoneMachine final : private machine::ContextWithSteps, private runtime::Trace {
  public:
   using Result = absl::StatusOr<std::string>;
   using Dump = std::map<std::pair<machine::Column, std::string>, std::string>;
@@ -48,6 +50,8 @@ class LoneMachine final : private machine::ApplyContext, private runtime::Trace 
   absl::Status TryMigration();
   absl::Status CheckInvariants();
   std::string Describe(const machine::AppliedCommand& applied);
+  // As `lockstep entry skip` after a crash: refuses the steps with this input from now on.
+  void Skip(std::string input) { skipped_ = std::move(input); }
 
   // All rows but those of Column::kSystem.
   Dump Rows();
@@ -74,6 +78,9 @@ class LoneMachine final : private machine::ApplyContext, private runtime::Trace 
   void Publish(std::string /*event*/) override {}
   uint32_t machine_version() const override { return position_.version; }
   uint32_t protocol_version() const override { return position_.protocol; }
+  std::optional<std::string> BeginStep(const machine::Step& step) override;
+  void EndStep(bool /*has_thrown*/) override {}
+  void NoteNewType() override {}
   bool enabled(runtime::TraceLevel /*level*/) const override { return true; }
   void Emit(runtime::TraceLevel level, std::string_view name,
             absl::Span<const runtime::TraceField> fields) override;
@@ -88,6 +95,7 @@ class LoneMachine final : private machine::ApplyContext, private runtime::Trace 
   std::shared_ptr<const Service> service_;
   std::unique_ptr<machine::StateMachine> machine_;
   Position position_;
+  std::optional<std::string> skipped_;
   std::string log_;
 };
 

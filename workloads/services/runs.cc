@@ -4,6 +4,7 @@
 #include "framework/base/marks.h"
 #include "framework/fiber/scheduler.h"
 #include "workloads/services/part_steps.h"
+#include "workloads/services/sketch.h"
 
 namespace lockstep::services {
 namespace {
@@ -22,7 +23,9 @@ constexpr StepKind kStepKinds[] = {
     {"gateway", MakeGatewaySteps, 30},   {"waits", MakeWaitSteps, 60},
     {"test kit", MakeTestKitSteps, 2},   {"manifest", MakeManifestSteps, 3},
     {"restores", MakeRestoreSteps, 40},  {"deploys", MakeDeploySteps, 5},
-    {"call keys", MakeCallKeySteps, 40}, {"quiet streams", MakeQuietStreamSteps, 30}};
+    {"call keys", MakeCallKeySteps, 40}, {"quiet streams", MakeQuietStreamSteps, 30},
+    {"damage", MakeDamageSteps, 24},     {"pairs", MakePairSteps, 20},
+    {"inputs", MakeInputSteps, 24}};
 
 void RunSteps(Fiber& fiber, const StepKind& kind, sim::Draws& draws, sim::RunResult& result) {
   Dice dice(base::KeyedDraw(result.seed, kind.name, 0, 0));

@@ -20,6 +20,11 @@ sim::RunResult RunServiceMachine(uint64_t seed, sim::Draws& draws);
 sim::RunOptions ServiceApiRun(uint64_t seed);
 // A leader's ticker, couriers and backfills over an hour, without Raft.
 void DirectDuties(sim::Stage& stage);
+// A leader's couriers with real requests, failing reads, pauses, orphaned messages and a flood.
+void DirectDeliveries(sim::Stage& stage);
+// One or two members whose calls to their own groups fail or stall, from the first start through
+// several upgrades.
+void DirectTroubles(sim::Stage& stage);
 // Authorization and quota of a service without handlers.
 void DirectPlainService(sim::Stage& stage);
 // One member gets a program with another key function or inbox, and the operator follows its
