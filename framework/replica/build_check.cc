@@ -723,6 +723,13 @@ BuildReport BuildCheck::MakeReport() {
   report.last_claim = claims_.last_index();
   report.has_state = parts_.replica.CheckReadable().ok();
   report.fetches_state = wanted_state_.has_value() && !parts_.replica.is_dormant();
+  // It has refused its replay, and still votes for a moment. Without a state it reports no
+  // outcomes, so a leader with another build must wait for the entries that it has applied.
+  const std::optional<Divergence>& stop = parts_.replica.divergence();
+  if (stop && !stop->is_serving && !stop->is_conflict && !parts_.known->outcomes.empty()) {
+    report.unverified = {std::max(past_.unverified.index, parts_.known->end() - 1),
+                         std::max(past_.unverified.term, report.last_term), /*is_refused=*/true};
+  }
   if (!report.has_state) return report;
   report.is_held = IsHeld();
   report.group_build = group_build_;

@@ -126,9 +126,11 @@ bool BuildCheck::MayHaveApplied(NodeId voter, const HeldEntry& entry, MonoTime s
   // It hangs, and its connection has not timed out yet.
   if (CanReach(voter))
     return peer != nullptr && peer->heard_at < since && peer->last.WillApplyWith(entry.group_build);
-  // It would compute the same as this replica.
-  if (peer != nullptr && peer->last.build == parts_.build && peer->last.applied < entry.index)
+  // It would compute the same as this replica, unless its previous program has left an outcome.
+  if (peer != nullptr && peer->last.build == parts_.build && peer->last.applied < entry.index &&
+      !peer->last.Keeps(entry.index)) {
     return false;
+  }
   return MayHaveReceived(voter, entry.index);
 }
 
