@@ -190,7 +190,7 @@ absl::Status SegmentKeeper::FillSpare(Fiber& fiber) {
 }
 
 absl::Status SegmentKeeper::NameSpare(Fiber& fiber) {
-  if (!wanted_) return absl::OkStatus();  // taken meanwhile; the spare is for the next one
+  CHECK(wanted_.has_value()) << "the keeper works although nothing is due";
   const uint64_t sequence = *wanted_;
   wanted_.reset();
   prepared_ = Prepared{sequence, nullptr};

@@ -30,7 +30,7 @@ void Raft::Core::OnAppendRequest(const Envelope& envelope, AppendRequest& reques
     SendAfterPersist(envelope.from, RefuseAppend(request.prev_index, request.prev_term));
     return;
   }
-  if (!slice->empty()) log_.Append(*std::move(slice));
+  log_.Append(*std::move(slice));
   // Only up to the end of what was just compared: behind it the log may still hold entries of an
   // old leader.
   log_.CommitTo(std::min({request.commit, last, log_.last_index()}));

@@ -93,7 +93,6 @@ void BuildCheck::Start(const Past& past) {
 }
 
 absl::Status BuildCheck::Load(Fiber& fiber, const machine::StoreView& view) {
-  if (!is_on()) return absl::OkStatus();
   ASSIGN_OR_RETURN(const auto row, view.Get(fiber, machine::Column::kSystem, kGroupBuildKey));
   const uint64_t before = group_build_;
   group_build_ = row && row->size() == sizeof(uint64_t) ? base::ReadBigEndian(*row) : 0;
@@ -114,7 +113,6 @@ absl::Status BuildCheck::Load(Fiber& fiber, const machine::StoreView& view) {
 
 void BuildCheck::Note(const raft::Entry& entry, EntryOutcome outcome, bool needs_peer,
                       std::string_view agreed) {
-  if (!is_on()) return;
   if (!own_from_) own_from_ = entry.index;
   refuses_state_ = false;
   if (base::AreCostlyChecksOn())

@@ -60,7 +60,7 @@ raft::Index ReplayCheck::Start(raft::Index applied, const std::vector<raft::Entr
   unrecorded_from_ = std::max(known_->end(), applied + 1);
   if (builds_ != nullptr) {
     BuildCheck::Past past = PastOf(parts_, applied, !log.empty());
-    if (builds_->is_on()) parts_.journal->TrackLength();
+    parts_.journal->TrackLength();
     if (!parts_.journal->HasWholeRun(parts_.group))
       past.unverified = {log_end_, log_end_term_, IsUnacceptedChange(known_->run)};
     builds_->Start(past);
