@@ -19,9 +19,13 @@ lockstep_library(store_trials
   LIBS RocksDB::rocksdb-shared)
 
 lockstep_library(record_trials
-  SOURCES crashes_trial.cc records_trial.cc skips_trial.cc
+  SOURCES crashes_trial.cc log_files_trial.cc records_trial.cc replica_files_trial.cc requests_trial.cc skips_trial.cc
   DEPS lockstep_node lockstep_replication_models)
+
+lockstep_library(group_trial
+  SOURCES bare_group.cc chain_machine.cc group_trial.cc group_trial_clients.cc group_trial_operators.cc
+  DEPS lockstep_log lockstep_replication_models)
 
 lockstep_library(replication_sim
   SOURCES applier_trial.cc calm_cluster_trial.cc replication_run.cc divergence_trial.cc offline_trial.cc recovery_trial.cc
-  DEPS lockstep_consensus_trials lockstep_node lockstep_record_trials lockstep_recovery lockstep_store_trials)
+  DEPS lockstep_consensus_trials lockstep_group_trial lockstep_node lockstep_record_trials lockstep_recovery lockstep_store_trials)

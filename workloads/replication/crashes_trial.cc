@@ -6,6 +6,7 @@
 
 #include "framework/replica/crash_report.h"
 #include "framework/replica/crashed_queries.h"
+#include "framework/replica/skipped_entries.h"
 #include "sim/failing_disk.h"
 #include "workloads/replication/trial.h"
 #include "workloads/replication/trials.h"
@@ -44,10 +45,14 @@ class CrashingProcess final {
         CrashCause::kSilentEnd, CrashCause::kTrap, CrashCause::kExit};
     const CrashCause end = trial_.OneOf(kEnds);
     const bool is_refused = IsRefused(call, kind);
+    // A call in which a process has ended stays watched after the time for all calls is over.
+    const bool is_suspect = can_record_ && stored_.contains(call) && stored_[call].are_silent;
+    file_->WatchCalls(is_suspect && trial_.OneIn(2) ? MonoTime() : kNoDeadline);
     const bool has_run = Run(call, kind, end);
     trial_.Expect(has_run != is_refused, "a call of kind ", static_cast<int>(kind),
                   has_run ? " runs again" : " is refused");
     if (has_run) NoteEnd(call, end);
+    if (trial_.OneIn(20)) CheckNothingIsRefusedWithoutFile(call);
   }
 
  private:
@@ -75,11 +80,36 @@ class CrashingProcess final {
     file.Maintain(fiber_);
     disk_.FailAfter(sim::FailingDisk::kNever);
     file.Sync(fiber_);
-    file.WatchCalls(kNoDeadline);
+    if (can_record_ && trial_.OneIn(10)) AddUnrelatedCrash(file);
     queries_.emplace(kGroup, nullptr, &file, program_).Load(fiber_.now(), environment_.trace);
     started_ = fiber_.now();
     known_ = stored_;
     loaded_ = stored_;
+  }
+
+  // The same handler in Apply, or in another program's group, refuses nothing here.
+  void AddUnrelatedCrash(replica::CrashFile& file) {
+    replica::CrashRecord record{.program = program_, .group = kGroup.value()};
+    record.cause = CrashCause::kAbort;
+    record.culprit = replica::CulpritOfStep({"the outbox", "send", "1"});
+    if (trial_.OneIn(2)) {
+      record.index = 1 + trial_.Below(3);
+    } else {
+      record.program = 0;
+      ++record.group;
+    }
+    file.Add(record);
+    file.Maintain(fiber_);
+  }
+
+  void CheckNothingIsRefusedWithoutFile(const Call& call) {
+    replica::CrashedQueries queries(kGroup, nullptr, nullptr, program_);
+    const auto crash = [] { replica::RecordCrashOfRunningCall(CrashCause::kAbort); };
+    for (int process = 0; process < 2; ++process) {
+      queries.Load(fiber_.now(), environment_.trace);
+      trial_.ExpectOk(queries.RunDutyStep(fiber_, {"the outbox", call.first, call.second}, crash),
+                      "a handler without a file of crashes");
+    }
   }
 
   void DeployCorrection() {
@@ -110,6 +140,8 @@ class CrashingProcess final {
     const auto handler = [&] {
       has_run = true;
       if (end != CrashCause::kNone && end != CrashCause::kSilentEnd)
+        replica::RecordCrashOfRunningCall(end);
+      if (end == CrashCause::kEndlessLoop && trial_.OneIn(2))
         replica::RecordCrashOfRunningCall(end);
       if (Dies(end)) at_end = ReadNow();
     };

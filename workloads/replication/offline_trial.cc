@@ -15,6 +15,9 @@
 #include "framework/members/envelope.h"
 #include "framework/members/keys.h"
 #include "framework/recovery/combined_backup.h"
+#include "framework/recovery/force_new_cluster.h"
+#include "framework/recovery/kept_files.h"
+#include "framework/recovery/loaded_backup.h"
 #include "framework/recovery/log_tail.h"
 #include "framework/recovery/offline_context.h"
 #include "framework/recovery/recording_context.h"
@@ -26,6 +29,7 @@
 #include "framework/wire/codec.h"
 #include "lockstep/module.h"
 #include "sim/cluster/exemptions.h"
+#include "sim/failing_disk.h"
 #include "workloads/replication/failing_store.h"
 #include "workloads/replication/tally_machine.h"
 #include "workloads/replication/trials.h"
@@ -306,6 +310,8 @@ class RestoreStep final {
       if (is_missed || (is_in_backup && !is_listed)) ++expected_reports_;
     }
     if (options_.make_machine) finished_.push_back(kMainGroup);
+    // The backup is from before the program had this group.
+    if (options_.make_machine && trial_.OneIn(3)) expected_[options_.more_groups.emplace_back(7)];
     for (const replica::HostedGroup& hosted : listed_) finished_.push_back(hosted.group);
     for (const GroupId group : finished_) expected_[group].Apply(kFinishingCommand);
   }
@@ -372,7 +378,8 @@ class RestoreStep final {
     const replica::RestoredGroups::Parts parts{environment_, options_,          stores, backup,
                                                ClusterId(8), manifest_.members, report};
     ASSIGN_OR_RETURN(const auto seeds, replica::RestoredGroups::Restore(fiber_, parts));
-    trial_.Expect(seeds.size() == 1 + listed_.size(), "a restore has the wrong groups");
+    trial_.Expect(seeds.size() == 1 + options_.more_groups.size() + listed_.size(),
+                  "a restore has the wrong groups");
     return absl::OkStatus();
   }
 
@@ -417,6 +424,129 @@ class RestoreStep final {
   size_t expected_reports_ = 0;
   size_t reports_ = 0;
 };
+
+// Two members' backups of a plain and a hosted group. The result has the newer copy of each.
+class CombineStep final {
+ public:
+  CombineStep(Trial& trial, Fiber& fiber, runtime::Environment& environment)
+      : trial_(trial), fiber_(fiber), environment_(environment) {}
+
+  void Run() {
+    const std::vector<replica::BackupSource> sources = {SourceOf(1), SourceOf(2)};
+    replica::LoadedBackup loaded;
+    const absl::Status status = replica::CombineBackups(
+        fiber_, sources,
+        [&](replica::BackupReader& backup) { return loaded.Load(fiber_, backup); });
+    if (mistake_ < kNone) {
+      trial_.Expect(!status.ok(), "backups with mistake ", mistake_, " are combined");
+      return;
+    }
+    if (!trial_.ExpectOk(status, "combining backups")) return;
+    trial_.Expect(loaded.manifest().members.version == 2, "the older list of members is restored");
+    replica::NodeOptions options;
+    options.make_machine = MakeTallyMachine;
+    if (trial_.OneIn(2)) options.describe_hosted = DescribeHosted;
+    if (trial_.OneIn(4)) options.more_groups = {kMainGroup};
+    for (auto& [id, group] : loaded.groups()) {
+      trial_.Expect(replica::ReadApplied(fiber_, *group.rows).value().index == raft::Index(9),
+                    "the older copy of a group is restored");
+      const bool is_known = group.hosted ? options.describe_hosted && spec_ != "unknown"
+                                         : options.more_groups.empty();
+      trial_.Expect(loaded.MakeMachine(environment_, options, id).ok() == is_known,
+                    "the machine of a loaded group is misjudged");
+    }
+  }
+
+ private:
+  enum Mistake : uint8_t { kOtherService, kOtherHistory, kReplaced, kMalformedRow, kCut, kNone };
+
+  std::string BackupOf(uint64_t node, bool is_second_reading) {
+    const auto errs = [&](Mistake mistake) { return node == 2 && mistake_ == mistake; };
+    replica::BackupManifest manifest;
+    manifest.id = node + (errs(kReplaced) && is_second_reading ? 9 : 0);
+    manifest.service = errs(kOtherService) ? "another" : "";
+    manifest.node = NodeId(node);
+    manifest.is_offline = true;
+    manifest.members = replica::InitialList(
+        {{NodeId(1), "n1", {"n1:2380"}, {}, false, {errs(kOtherHistory) ? 5U : 4U}}});
+    manifest.members.version = node;
+    manifest.groups = {{kMainGroup, std::nullopt},
+                       {GroupId(2), replica::HostedGroup{GroupId(2), {NodeId(1)}, spec_}}};
+    std::string bytes;
+    replica::BackupWriter writer([&](Fiber&, std::string_view more) {
+      bytes += more;
+      return absl::OkStatus();
+    });
+    CHECK_OK(writer.Begin(fiber_, manifest));
+    for (const replica::BackupGroup& group : manifest.groups) {
+      const raft::SnapshotMeta applied{
+          raft::Index(group.id.value() == node ? 9 : 8), raft::Term(1), {}};
+      const std::string row = errs(kMalformedRow) ? "?" : wire::EncodeSnapshotMeta(applied);
+      CHECK_OK(writer.Add(
+          fiber_, replica::EncodeBackupChunk({group.id, {SystemRow(replica::kAppliedKey, row)}})));
+    }
+    CHECK_OK(writer.Finish(fiber_));
+    if (errs(kCut) && is_second_reading == is_cut_late_) bytes.pop_back();
+    return bytes;
+  }
+
+  replica::BackupSource SourceOf(uint64_t node) {
+    return [this, node](Fiber& fiber, const replica::BackupUse& use) -> absl::Status {
+      std::string bytes = BackupOf(node, !read_.insert(node).second);
+      ASSIGN_OR_RETURN(
+          replica::BackupReader backup,
+          replica::BackupReader::Open(fiber, [&](Fiber&) { return std::exchange(bytes, ""); }));
+      return use(backup);
+    };
+  }
+
+  Trial& trial_;
+  Fiber& fiber_;
+  runtime::Environment& environment_;
+  const uint64_t mistake_ = trial_.Below(2 * kNone);
+  const bool is_cut_late_ = trial_.OneIn(2);
+  const std::string spec_ = trial_.OneIn(3) ? "unknown" : "plain";
+  std::set<uint64_t> read_;
+};
+
+// A restore must take only a directory without a member's data, and keep what is not its own.
+void CheckDataDirectory(Trial& trial, Fiber& fiber, runtime::Environment& environment) {
+  runtime::Disk& disk = environment.disk;
+  const auto add = [&](const std::string& path) {
+    const bool is_added = trial.OneIn(3);
+    if (is_added) CHECK_OK(disk.CreateDirectory(fiber, path));
+    return is_added;
+  };
+  for (const char* path : {"shard-0", "lost+found", replica::kRescueFileName})
+    CHECK_OK(disk.RemoveDirectory(fiber, path));
+  for (const char* path : {"shard-0", "shard-0/log"}) CHECK_OK(disk.CreateDirectory(fiber, path));
+  add("lost+found");
+  const bool has_mount = add("shard-0/log/lost+found");
+  const std::string backups = absl::StrCat("shard-0/", replica::kBackupMountPrefix, "1");
+  const bool has_backups = add(backups);
+  const bool has_store = add("shard-0/db");
+  const bool is_rescuing = add(replica::kRescueFileName);
+  replica::NodeOptions options;
+  const auto forced =
+      replica::ForceNewCluster(fiber, environment, options, [](const std::string&) {});
+  trial.Expect(forced.ok() && !*forced, "a directory without a member is made a cluster");
+  if (trial.OneIn(2))
+    CHECK_OK(disk.CreateDirectory(fiber, absl::StrCat("shard-0/", replica::kIdentityName, ".new")));
+  for (int64_t good_calls = 0;; ++good_calls) {
+    sim::FailingDisk failing(disk, good_calls);
+    const absl::Status status = replica::CheckHasNoMember(fiber, failing);
+    const bool has_data = has_backups || has_store || is_rescuing;
+    trial.Expect(status.ok() ? !has_data : has_data || failing.has_failed(),
+                 "a data directory is judged as ", status.ToString());
+    if (!failing.has_failed()) break;
+  }
+  options.store_name = "db";
+  trial.ExpectOk(replica::ClearUnfinishedDirectory(fiber, disk, options, 1),
+                 "clearing a directory");
+  trial.Expect(disk.Exists(fiber, "shard-0/log/lost+found").value() == has_mount &&
+                   disk.Exists(fiber, backups).value() == has_backups,
+               "a restore removes a mount point");
+}
 
 // After the cut, only the skips of earlier entries may reach the applier.
 void CutTail(Trial& trial) {
@@ -478,6 +608,8 @@ void TryOfflineTools(Trial& trial) {
     while (trial.NextStep(last)) {
       RehearsalStep(trial, fiber).Run();
       if (trial.OneIn(2)) RestoreStep(trial, fiber, environment).Run();
+      CombineStep(trial, fiber, environment).Run();
+      CheckDataDirectory(trial, fiber, environment);
       CutTail(trial);
       RecordChanges(trial, fiber);
     }

@@ -26,9 +26,10 @@ class CoresTrial final {
     while (trial_.NextStep(last_step)) {
       for (uint64_t count = trial_.Below(40); count > 0; --count)
         schedule_.Play(static_cast<uint32_t>(trial_.Number()));
+      KeepOldMessages();
       const uint64_t id = 1 + trial_.Below(size_);
       cluster_.is_up(id) ? Disturb(id) : cluster_.Restart(id);
-      trial_.AddToHash(cluster_.raft(id).commit().value());
+      if (cluster_.is_up(id)) trial_.AddToHash(cluster_.raft(id).commit().value());
       CheckSafety();
     }
     // The longest log may then have no state, and begin after the end of the others.
@@ -52,7 +53,7 @@ class CoresTrial final {
 
   void Disturb(uint64_t id) {
     raft::Raft& core = cluster_.raft(id);
-    switch (trial_.Below(16)) {
+    switch (trial_.Below(24)) {
       case 0:
         return cluster_.Campaign(id);
       case 1:
@@ -74,9 +75,143 @@ class CoresTrial final {
         if (trial_.OneIn(2)) cluster_.Isolate(id);
         cluster_.RunTicks(trial_.Below(30));
         return cluster_.Heal();
+      case 10:
+        return SendInvalidReply();
+      case 11:
+        return AskToQuiesce(id);
+      case 12:
+        return SendOldMessage();
+      case 13:
+        return SendUnaskedSnapshot(id);
+      case 14:
+        return StallApplier(id);
+      case 15:
+        return RestartChanged(id);
+      case 16:
+        return LeaveBehind(id);
+      case 17:
+        return trial_.OneIn(10) ? FloodWithReads() : RepeatApplied(id);
       default:
         return;
     }
+  }
+
+  void KeepOldMessages() {
+    for (const raft::Message& message : cluster_.network()) {
+      if (std::holds_alternative<raft::InstallSnapshot>(message.body) || trial_.OneIn(30))
+        old_messages_.push_back(message);
+    }
+  }
+
+  void SendOldMessage() {
+    if (!old_messages_.empty()) cluster_.network().push_back(trial_.OneOf(old_messages_));
+  }
+
+  // As if the transfer had taken so long that the entries came first.
+  void SendUnaskedSnapshot(uint64_t id) {
+    const uint64_t leader = cluster_.leader();
+    if (leader == 0 || leader == id) return;
+    const raft::Raft& core = cluster_.raft(leader);
+    if (core.applied() > Index(0) && core.applied() >= core.snapshot().index)
+      cluster_.node(leader).send_snapshot_to.emplace_back(id);
+  }
+
+  // It applies nothing until the next stall or calm phase, and hears nothing for some timeouts.
+  void StallApplier(uint64_t id) {
+    schedule_.Hold(trial_.OneIn(3) ? std::set<uint64_t>() : std::set{id});
+    for (uint64_t count = trial_.Below(200); count > 0; --count)
+      schedule_.Play(static_cast<uint32_t>(trial_.Number()));
+    if (cluster_.is_up(id)) cluster_.Tick(id, trial_.Below(70));
+  }
+
+  // It lags sooner, or abstains as after a repair that has cost it nothing.
+  void RestartChanged(uint64_t id) {
+    cluster_.Crash(id);
+    raft::testing::Node& node = cluster_.node(id);
+    node.options.unapplied_max = trial_.OneIn(2) ? 1 : raft::Options().unapplied_max;
+    if (id == size_ && size_ > 2 && victims_ == 0 && !changes_members_)
+      node.disk.hard_state.abstains = true;
+    cluster_.Restart(id);
+  }
+
+  // The others cut their logs while it is away, and then some of them lose their states.
+  void LeaveBehind(uint64_t id) {
+    cluster_.Isolate(id);
+    cluster_.RunTicks(25);
+    for (int round = 0; round < 2 && cluster_.leader() != 0; ++round) {
+      cluster_.Propose(cluster_.leader(), "while away");
+      cluster_.Settle();
+      for (const uint64_t other : cluster_.ids()) {
+        if (cluster_.is_up(other) && trial_.OneIn(2)) cluster_.Compact(other);
+      }
+    }
+    for (const uint64_t other : cluster_.ids()) {
+      if (other != id) LoseState(other);
+    }
+    cluster_.Heal();
+    cluster_.RunTicks(trial_.Below(70));
+  }
+
+  void RepeatApplied(uint64_t id) {
+    raft::Raft& core = cluster_.raft(id);
+    const Index applied = core.applied();
+    cluster_.Handle(id, core.Applied(Index(trial_.Below(applied.value() + 1))));
+    trial_.Expect(core.applied() == applied, "the applied index goes back");
+  }
+
+  // Their rounds are lost, and must not pile up without a bound.
+  void FloodWithReads() {
+    const uint64_t leader = cluster_.leader();
+    if (leader == 0) return;
+    uint64_t rounds = 0;
+    for (int read = 0; read < 1100; ++read) {
+      raft::Effects effects = cluster_.raft(leader).Read(raft::ReadId(trial_.Number() | 1 << 30));
+      rounds += std::exchange(effects.send_now, {}).empty() ? 0 : 1;
+      effects.reads.clear();
+      if (!effects.empty()) cluster_.Handle(leader, std::move(effects));
+    }
+    trial_.Expect(rounds <= 1024, "a leader keeps ", rounds, " rounds of reads");
+  }
+
+  // Such an answer must commit nothing, confirm no read and grant no lease.
+  void SendInvalidReply() {
+    const uint64_t leader = cluster_.leader();
+    if (leader == 0) return;
+    raft::Raft& core = cluster_.raft(leader);
+    const Index beyond = core.last_index() + 5;
+    constexpr int64_t kLong = 1'000'000'000;
+    const std::array<raft::MessageBody, 7> bodies = {
+        raft::AppendReply{false, beyond, {}, {}},
+        raft::AppendReply{true, beyond, {}, {}},
+        raft::AppendReply{true, beyond, beyond + 1, {}},
+        raft::HeartbeatReply{.read = UINT64_MAX},
+        raft::HeartbeatReply{.stamp_ns = 0, .promise_ns = kLong},
+        raft::HeartbeatReply{.stamp_ns = INT64_MAX / 2, .promise_ns = kLong},
+        raft::HeartbeatReply{.stamp_ns = 1, .promise_ns = INT64_MAX}};
+    const raft::MessageBody& body = trial_.OneOf(bodies);
+    const auto before = std::pair(core.commit(), core.has_lease());
+    for (const raft::PeerStatus& peer : core.Peers()) {
+      raft::Effects effects = core.Step({peer.id, NodeId(leader), core.term(), body});
+      trial_.Expect(effects.reads.empty(), "an invalid reply confirms a read");
+      cluster_.Handle(leader, std::move(effects));
+    }
+    trial_.Expect(before == std::pair(core.commit(), core.has_lease()), "an invalid reply counts");
+  }
+
+  // Only a follower that has everything, and nothing to do, may fall silent.
+  void AskToQuiesce(uint64_t id) {
+    raft::Raft& core = cluster_.raft(id);
+    if (core.role() != raft::Role::kFollower || core.leader() == NodeId(0)) return;
+    const std::array ends = {core.last_index(), core.last_index(), core.last_index() + 1, Index(0)};
+    // An abstaining follower would wait for the entry that does not exist.
+    const Index end = core.hard_state().abstains ? Index(0) : trial_.OneOf(ends);
+    const raft::Heartbeat heartbeat{Index(0), 0, end, 0, /*quiesce=*/true};
+    for (int copy = 0; copy < 2; ++copy)
+      cluster_.Handle(id, core.Step({core.leader(), NodeId(id), core.term(), heartbeat}));
+    const bool is_idle = core.last_index() == end && core.commit() == end && !core.state_lost() &&
+                         !core.hard_state().abstains && cluster_.node(id).writes.empty();
+    trial_.Expect(is_idle || !core.quiesced(), "a busy follower falls silent");
+    cluster_.Handle(id, core.Wake());
   }
 
   void LoseState(uint64_t id) {
@@ -143,12 +278,13 @@ class CoresTrial final {
 
   Trial& trial_;
   const uint64_t size_ = trial_.OneIn(2) ? 3 : 1 + trial_.Below(5);
-  const uint64_t victims_ = trial_.Below(size_);
+  const uint64_t victims_ = trial_.OneIn(4) ? 0 : trial_.Below(size_);
   const bool changes_members_ = trial_.OneIn(2);
   Schedule schedule_{size_, trial_.Below(1000),
                      changes_members_ ? Schedule::Members::kChanging : Schedule::Members::kFixed};
   raft::testing::Cluster& cluster_ = schedule_.cluster();
   std::set<uint64_t> lost_states_;
+  std::vector<raft::Message> old_messages_;
 };
 
 }  // namespace

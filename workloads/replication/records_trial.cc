@@ -13,10 +13,12 @@
 #include "framework/replica/apply_failure.h"
 #include "framework/replica/build_report.h"
 #include "framework/replica/client_sessions.h"
+#include "framework/replica/crashed_queries.h"
 #include "framework/replica/entry_digest.h"
 #include "framework/replica/group_build.h"
 #include "framework/replica/held_entry.h"
 #include "framework/replica/keyed_results.h"
+#include "framework/replica/replay_check.h"
 #include "framework/replica/row_segments.h"
 #include "framework/replica/skipped_entries.h"
 #include "framework/replica/snapshot_store.h"
@@ -54,7 +56,7 @@ class Records final {
          {&Records::CheckReports, &Records::CheckDecisions, &Records::CheckTokens,
           &Records::CheckEnvelopes, &Records::CheckEntries, &Records::CheckMemberBytes,
           &Records::CheckKeyLists, &Records::CheckSessionRows, &Records::CheckKeyedRows,
-          &Records::CheckTermHistory})
+          &Records::CheckTermHistory, &Records::CheckOutcomes})
       (this->*check)();
   }
 
@@ -134,6 +136,10 @@ class Records final {
                   "a crashed command ends with ", refusal.ToString());
     trial_.ExpectOk(replica::CheckWasApplied(result, SessionId(session.value() + 1)),
                     "a result that only looks like a refusal");
+
+    trial_.Expect(
+        !replica::IsCrashedQuery(refusal) && !replica::IsRefusedReplay(absl::AbortedError("?")),
+        "another error passes for a refusal");
 
     const uint64_t sequence = trial_.Number();
     std::string name = replica::SegmentName(sequence);
@@ -224,6 +230,24 @@ class Records final {
     trial_.Expect(
         replica::DifferingKey(one.keys.substr(0, trial_.Below(one.keys.size())), "").empty(),
         "a truncated list names a key");
+  }
+
+  // A result that one replica has refused to compute matches any other.
+  void CheckOutcomes() {
+    std::array<replica::EntryDigest, 2> digests;
+    std::array<replica::EntryOutcome, 2> outcomes;
+    for (size_t side = 0; side < 2; ++side) {
+      const auto result = static_cast<uint32_t>(trial_.Below(3));
+      outcomes.at(side) = {static_cast<uint32_t>(trial_.Below(2)), result};
+      digests.at(side).writes = outcomes.at(side).writes;
+      digests.at(side).result = result;
+      digests.at(side).is_refused = result == 0;
+    }
+    const bool differ =
+        outcomes[0].writes != outcomes[1].writes || outcomes[0].result * outcomes[1].result == 2;
+    trial_.Expect(
+        outcomes[0].Matches(outcomes[1]) != differ && digests[0].Matches(digests[1]) != differ,
+        "two outcomes are compared wrongly");
   }
 
   // docs/formats.md has the layout.

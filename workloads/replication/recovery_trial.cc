@@ -8,6 +8,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/log/log_names.h"
 #include "framework/node/backup/online_backup.h"
+#include "framework/node/encryption/node_cipher.h"
 #include "framework/recovery/combined_backup.h"
 #include "framework/recovery/force_new_cluster.h"
 #include "framework/recovery/loaded_backup.h"
@@ -122,11 +123,13 @@ class RecoveryTrial final {
   // Fails calls of either the disk, or the stores and backup streams.
   void Sweep(const char* what, uint64_t stride, const Work& work) {
     const bool fails_disk = trial_.OneIn(2);
+    const StatusCode code =
+        trial_.OneIn(3) ? StatusCode::kResourceExhausted : StatusCode::kUnavailable;
     for (int64_t good_calls = -1; !trial_.has_failed(); ++stride) {
       good_calls += static_cast<int64_t>(1 + trial_.Below(stride));
       if (!fails_disk) calls_.good_calls = good_calls;
-      sim::FailingDisk disk(host_.node().environment(ShardId(0)).disk,
-                            fails_disk ? good_calls : sim::FailingDisk::kNever);
+      sim::FailingDisk disk(host_.node().environment(ShardId(0)).disk);
+      if (fails_disk) disk.FailAfter(good_calls, code);
       const absl::Status status = RunTool([&](Fiber& fiber, Environment& real) {
         Environment environment{real.node,    real.shard,        real.scheduler, real.clock,
                                 real.random,  real.network,      disk,           real.offload,
@@ -238,8 +241,15 @@ class RecoveryTrial final {
     sim::SimDiskCore& disk = host_.node().disk();
     const std::string shard =
         absl::StrCat("shard-", options_.group.value() % host_.node().shard_count());
+    std::string bytes;
+    const Work back_up = [&](Fiber& fiber, Environment& environment) {
+      return BackUp(fiber, environment, bytes);
+    };
+    ExpectOtherFormatsRefused(back_up);
     if (trial_.OneIn(2)) {
       CHECK_OK(disk.RemoveDirectory(shard + "/db"));
+      if (options_.store_reader.open)
+        trial_.ExpectCode(RunTool(back_up), StatusCode::kDataLoss, "a backup without the store");
       trial_.ExpectCode(Serve(), StatusCode::kDataLoss, "a start without the store");
       return;
     }
@@ -248,14 +258,41 @@ class RecoveryTrial final {
           return replica::SequenceOf(entry.first).has_value();
         })->second;
     segment->damage.MakeUnreadable(0);
-    std::string bytes;
-    trial_.ExpectCode(RunTool([&](Fiber& fiber, Environment& environment) {
-                        return BackUp(fiber, environment, bytes);
-                      }),
-                      StatusCode::kDataLoss, "a backup of a corrupt log");
+    trial_.ExpectCode(RunTool(back_up), StatusCode::kDataLoss, "a backup of a corrupt log");
+    // The store may be the best copy that is left.
+    CHECK_OK(disk.RemoveDirectory(shard + "/log"));
+    CHECK_OK(disk.CreateDirectory(shard + "/log"));
+    trial_.ExpectOk(RunTool(back_up), "a backup without the log");
+  }
+
+  // The directory is of an older or a newer program, or is encrypted.
+  void ExpectOtherFormatsRefused(const Work& back_up) {
+    const absl::Status status =
+        RunTool([&](Fiber& fiber, Environment& environment) -> absl::Status {
+          ASSIGN_OR_RETURN(const replica::Identity own,
+                           replica::ReadIdentity(fiber, environment.disk, "shard-0"));
+          for (const uint32_t format : {replica::Identity::kFormatVersionMin - 1,
+                                        replica::FormatOf(wire::kProtocolVersion) + 1,
+                                        replica::FormatWithEncryption(own.format_version, true)}) {
+            replica::Identity other = own;
+            other.format_version = format;
+            RETURN_IF_ERROR(replica::ReplaceIdentity(fiber, environment.disk, "shard-0", other));
+            trial_.ExpectCode(back_up(fiber, environment), StatusCode::kFailedPrecondition,
+                              "a backup of another format");
+          }
+          return replica::ReplaceIdentity(fiber, environment.disk, "shard-0", own);
+        });
+    trial_.ExpectOk(status, "changing the format");
   }
 
   void Force() {
+    const auto keep = [&](Fiber& fiber, Environment& environment) -> absl::Status {
+      ASSIGN_OR_RETURN(const bool is_rebuilt,
+                       replica::ForceNewCluster(fiber, environment, options_, IgnoreReport));
+      trial_.Expect(is_rebuilt == options_.backup.holds_outbox, "a lone member is misjudged");
+      return absl::OkStatus();
+    };
+    if (trial_.OneIn(3)) trial_.ExpectOk(RunTool(keep), "forcing a lone member");
     Sweep("forcing a new cluster", 24, [&](Fiber& fiber, Environment& environment) -> absl::Status {
       ASSIGN_OR_RETURN(const bool is_rebuilt,
                        replica::ForceNewCluster(fiber, environment, options_, IgnoreReport,
@@ -330,7 +367,7 @@ class RecoveryTrial final {
     if (mistake == 0) {
       options.backup.service = "another";
     } else if (mistake == 1) {
-      options.members.clear();
+      trial_.OneIn(2) ? options.members.clear() : options.members.begin()->second.clear();
       code = StatusCode::kInvalidArgument;
     } else if (mistake == 2) {
       backups[0].resize(backup.size() - 1 - trial_.Below(backup.size() / 2));

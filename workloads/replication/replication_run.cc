@@ -16,14 +16,15 @@ struct Component final {
 
 // These are too short for seeds of their own.
 void TryReplicaParts(Trial& trial) {
-  for (const auto run : {TryRecords, TrySkips, TryCrashes}) run(trial);
+  for (const auto run : {TryRecords, TrySkips, TryCrashes, TryReplicaFiles, TryRequests})
+    run(trial);
 }
 
 void TryWholeStore(Trial& trial) {
   for (const auto run : {TryStore, TryStoreDamage, TryStoreFaults}) run(trial);
 }
 
-// Those with more situations come twice.
+// Those with more situations come more often.
 constexpr auto kComponents = std::to_array<Component>({{"applier", TryApplier},
                                                        {"applier", TryApplier},
                                                        {"calm_cluster", TryCalmCluster},
@@ -32,6 +33,12 @@ constexpr auto kComponents = std::to_array<Component>({{"applier", TryApplier},
                                                        {"encodings", TryEncodings},
                                                        {"file_contents", TryFileContents},
                                                        {"file_errors", TryFileErrors},
+                                                       {"groups", TryGroups},
+                                                       {"groups", TryGroups},
+                                                       {"groups", TryGroups},
+                                                       {"groups", TryGroups},
+                                                       {"groups", TryGroups},
+                                                       {"log_files", TryLogFiles},
                                                        {"members", TryMembers},
                                                        {"policies", TryPolicies},
                                                        {"raft", TryRaftCores},

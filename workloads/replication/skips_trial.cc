@@ -21,11 +21,11 @@ class SkipLog final {
 
   void Step() {
     if (trial_.OneIn(10)) Restart();
-    if (trial_.OneIn(60)) {
+    if (trial_.OneIn(30 * in_force_max_)) {
       skips_->OnMachineVersionRaised(*rows_);
       in_force_.clear();
     }
-    in_force_.size() > 2 || (!in_force_.empty() && trial_.OneIn(3)) ? Lift() : Skip();
+    in_force_.size() > in_force_max_ || (!in_force_.empty() && trial_.OneIn(3)) ? Lift() : Skip();
     Check();
   }
 
@@ -79,6 +79,7 @@ class SkipLog final {
                       skips_->LastDecision() == last_,
                   "a skip is not known exactly once");
     in_force_[crashed.index] = command;
+    most_in_force_ = std::max(most_in_force_, in_force_.size());
   }
 
   void Lift() {
@@ -104,8 +105,9 @@ class SkipLog final {
         "a wrong skip refuses the command ", command);
     trial_.Expect(skips_->IsSureToRun(command) == !refusing, "a refused command is predicted");
     for (const machine::Row& row : Stored())
-      trial_.Expect(replica::DecodeEntrySkips(row.value).value().size() <= kKeptMax,
-                    "the row of skips grows without a bound");
+      trial_.Expect(
+          replica::DecodeEntrySkips(row.value).value().size() <= std::max(kKeptMax, most_in_force_),
+          "the row of skips grows without a bound");
   }
 
   Trial& trial_;
@@ -116,6 +118,8 @@ class SkipLog final {
   const std::unique_ptr<machine::StoreTransaction> rows_ = group_->Begin();
   std::optional<replica::SkippedEntries> skips_;
   std::map<Index, std::string> in_force_;  // the commands, by their skipped entries
+  const size_t in_force_max_ = trial_.OneIn(3) ? kKeptMax + 2 : 2;
+  size_t most_in_force_ = 0;
   Index last_;
 };
 

@@ -13,6 +13,8 @@ void TryDivergence(Trial& trial);
 void TryEncodings(Trial& trial);
 void TryFileContents(Trial& trial);
 void TryFileErrors(Trial& trial);
+void TryGroups(Trial& trial);
+void TryLogFiles(Trial& trial);
 void TryMembers(Trial& trial);
 // TryRecovery ends with it.
 void TryOfflineTools(Trial& trial);
@@ -20,6 +22,8 @@ void TryPolicies(Trial& trial);
 void TryRaftCores(Trial& trial);
 void TryRecords(Trial& trial);
 void TryRecovery(Trial& trial);
+void TryReplicaFiles(Trial& trial);
+void TryRequests(Trial& trial);
 void TrySkips(Trial& trial);
 void TryStore(Trial& trial);
 void TryStoreDamage(Trial& trial);
