@@ -93,7 +93,6 @@ void BuildCheck::Start(const Past& past) {
 }
 
 absl::Status BuildCheck::Load(Fiber& fiber, const machine::StoreView& view) {
-  if (!is_on()) return absl::OkStatus();
   ASSIGN_OR_RETURN(const auto row, view.Get(fiber, machine::Column::kSystem, kGroupBuildKey));
   const uint64_t before = group_build_;
   group_build_ = row && row->size() == sizeof(uint64_t) ? base::ReadBigEndian(*row) : 0;
@@ -114,7 +113,6 @@ absl::Status BuildCheck::Load(Fiber& fiber, const machine::StoreView& view) {
 
 void BuildCheck::Note(const raft::Entry& entry, EntryOutcome outcome, bool needs_peer,
                       std::string_view agreed) {
-  if (!is_on()) return;
   if (!own_from_) own_from_ = entry.index;
   refuses_state_ = false;
   if (base::AreCostlyChecksOn())
@@ -723,6 +721,13 @@ BuildReport BuildCheck::MakeReport() {
   report.last_claim = claims_.last_index();
   report.has_state = parts_.replica.CheckReadable().ok();
   report.fetches_state = wanted_state_.has_value() && !parts_.replica.is_dormant();
+  // It has refused its replay, and still votes for a moment. Without a state it reports no
+  // outcomes, so a leader with another build must wait for the entries that it has applied.
+  const std::optional<Divergence>& stop = parts_.replica.divergence();
+  if (stop && !stop->is_serving && !stop->is_conflict && !parts_.known->outcomes.empty()) {
+    report.unverified = {std::max(past_.unverified.index, parts_.known->end() - 1),
+                         std::max(past_.unverified.term, report.last_term), /*is_refused=*/true};
+  }
   if (!report.has_state) return report;
   report.is_held = IsHeld();
   report.group_build = group_build_;
