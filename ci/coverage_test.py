@@ -140,6 +140,16 @@ class Choosing(unittest.TestCase):
         points = [Point("kv/a.cc", 1, 1, 0, TRUE, "F", "x")]
         self.assertEqual([one.seed for one in corpus.choose(runs, points, seconds_max=1)], [1, 8])
 
+    def test_the_corpus_grows_until_each_folder_has_its_floor(self) -> None:
+        def run(seed: int, reached: list[int], failure: str = "") -> Run:
+            return Run(seed, 0, seed, failure, "kv", frozenset(), numpy.packbits([reached, [0] * 4], axis=1).tobytes())
+
+        points = [Point(path, line, 1, 0, TRUE, "F", "x") for path in ("kv/a.cc", "server/a.cc") for line in (1, 2)]
+        runs = [run(1, [1, 0, 1, 0]), run(2, [1, 1, 1, 1], "liveness"), run(3, [0, 0, 0, 1]), run(5, [0, 1, 0, 0]), run(4, [0, 1, 0, 0])]
+        floors: report.Levels = {"all": (0, 0), "kv": (0, 100), "server": (0, 50)}
+        self.assertEqual([one.seed for one in corpus.with_floors(runs[:1], runs, points, floors)], [1, 4])
+        self.assertEqual([one.seed for one in corpus.with_floors(runs[:1], runs[:3], points, floors)], [1])
+
     def test_the_projects_excuses_name_tests_that_exist(self) -> None:
         self.assertTrue(read_excuses(ROOT / "ci/coverage_excuses.txt", ROOT).places)
 

@@ -92,6 +92,7 @@ def _run_corpus(measurement: Measurement) -> None:
 
 def _renew_corpus(measurement: Measurement, fresh: list[Run]) -> None:
     chosen = corpus.choose(measurement.runs, measurement.points.all)
+    chosen = corpus.with_floors(chosen, measurement.runs, measurement.points.all, report.read_floors(FLOORS))
     corpus.write(chosen)
     report.raise_floors(FLOORS, measurement.folders.levels(measurement.reached(fresh, FLOOR_SECONDS) & measurement.reached(chosen)))
     outcomes = measurement.reached(measurement.runs) & [point.kind in (TRUE, FALSE) for point in measurement.points.all]

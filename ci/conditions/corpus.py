@@ -6,6 +6,7 @@ import re
 import numpy
 
 from .points import LINE, Point
+from .report import Folders, Levels
 from .simulator import OFTEN, ROOT, Run
 
 PATH = ROOT / "workloads/simulator/corpus.inc"
@@ -55,6 +56,22 @@ def _with_all_marks(chosen: list[Run], runs: list[Run]) -> list[Run]:
             added.append(run)
             marks |= run.marks
     return chosen + added
+
+
+def with_floors(chosen: list[Run], runs: list[Run], points: list[Point], floors: Levels) -> list[Run]:
+    """Adds the cheapest runs that lift each folder to its floor. Otherwise CI would depend on lucky fresh seeds."""
+    folders, chosen = Folders(points), list(chosen)
+    passed = [run for run in runs if not run.failure]
+    reached = numpy.zeros(len(points), bool)
+    for run in chosen:
+        reached |= run.reached()[:len(points)]
+    while passed and len(lacking := numpy.flatnonzero(folders.lacking(reached, floors))):
+        best = max(passed, key=lambda run: run.reached()[lacking].sum() / run.seconds)
+        if not best.reached()[lacking].any():
+            break
+        chosen.append(best)
+        reached |= best.reached()[:len(points)]
+    return chosen
 
 
 def read() -> dict[int, int]:

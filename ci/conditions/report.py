@@ -14,6 +14,7 @@ from .llvm_formats import Refusal
 from .points import FALSE, LINE, SECOND_ROUND, TRUE, Point
 
 Levels = dict[str, tuple[float, float]]  # the percentages of lines and of outcomes, by folder
+GOAL = (95, 85)
 
 
 class Folders:
@@ -29,6 +30,14 @@ class Folders:
             return 100 * reached[indexes].mean() if indexes else 100
 
         return {folder: (percent(lines), percent(outcomes)) for folder, (lines, outcomes) in sorted(self._indexes.items())}
+
+    def lacking(self, reached: numpy.ndarray, floors: Levels) -> numpy.ndarray:
+        """Says for each point whether it was not reached, and counts toward a level that is below its floor."""
+        counts = numpy.zeros(len(reached), bool)
+        for folder, both in self.levels(reached).items():
+            for indexes, level, floor in zip(self._indexes[folder], both, floors.get(folder, GOAL)):
+                counts[indexes] |= level < floor
+        return counts & ~reached
 
     def table(self, reached: numpy.ndarray) -> str:
         rows = ["| Folder | Lines | Reached | Outcomes | Reached |", "|---|---:|---:|---:|---:|"]
@@ -94,4 +103,4 @@ def shortfalls(levels: Levels, floors: Levels) -> list[str]:
     """A folder without a floor must reach the goal of 95 % and 85 %."""
     return [f"{folder}: {level:.1f} % of {what} were reached, and the floor is {floor} %"
             for folder, both in levels.items()
-            for what, level, floor in zip(("lines", "outcomes"), both, floors.get(folder, (95, 85))) if level < floor]
+            for what, level, floor in zip(("lines", "outcomes"), both, floors.get(folder, GOAL)) if level < floor]
