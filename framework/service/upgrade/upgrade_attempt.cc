@@ -49,12 +49,17 @@ std::string UpgradeAttempt::Standing(Fiber& fiber) const {
         version_, ", ", kUpgradeMayGoOn);
   }
   // Such an attempt may also have succeeded since this one read the version.
-  const UpgradeState main = AskUpgradeState(fiber, groups_.main(), fiber.now() + kShortestTimeout)
-                                .value_or(UpgradeState());
-  const uint32_t version = std::max({version_, main.version, main.pause.decided_version});
+  const absl::StatusOr<UpgradeState> main =
+      AskUpgradeState(fiber, groups_.main(), fiber.now() + kShortestTimeout);
+  const uint32_t version =
+      main.ok() ? std::max({version_, main->version, main->pause.decided_version}) : version_;
   if (has_decided || version > version_) {
     return absl::StrCat("The cluster has decided on version ", version,
                         ", so keep this program, and run the command again after the repair");
+  }
+  if (!main.ok()) {
+    return absl::StrCat("This member cannot tell whether the cluster is still at version ",
+                        version_, ", so keep this program, and run the command again");
   }
   return absl::StrCat("The cluster stays at version ", version_,
                       has_raised_protocol_
