@@ -16,6 +16,7 @@
 #include "framework/base/random.h"
 #include "framework/raft/configuration.h"
 #include "framework/replica/apply_failure.h"
+#include "framework/replica/group_build.h"
 #include "framework/replica/malformed_row.h"
 #include "framework/replica/replay_check.h"
 
@@ -38,6 +39,13 @@ std::set<ReplicaId> MembersBefore(const raft::Raft& log, raft::Index entry) {
     if (earlier.kind == raft::EntryKind::kConfiguration) add(*earlier.configuration);
   }
   return members;
+}
+
+// Whether another build has run here last, and a power loss may have taken its last outcomes.
+bool FollowsCutRun(OutcomeJournal& journal, GroupId group, const ReplayOptions& options) {
+  const uint64_t previous = journal.Of(group).run.build;
+  return !journal.HasWholeRun(group) && previous != 0 && previous != options.build &&
+         std::ranges::count(options.accepted, BuildToken(options.build)) == 0;
 }
 
 }  // namespace
@@ -247,7 +255,10 @@ void EntryHold::Send(GroupId group, raft::Message message) {
 bool EntryHold::MustWaitAt(raft::Index index) {
   FollowLog();
   if (!held_ || held_->entry.index != index || fetches_from_) return false;
-  replica_.replay_->OnHeld();
+  // That build may have answered the entry, which the next process must still know.
+  const bool is_unverified = replica_.replay_->builds() != nullptr &&
+                             FollowsCutRun(*journal_, replica_.group(), replica_.options_.replay);
+  if (!is_unverified) replica_.replay_->OnHeld();
   return true;
 }
 

@@ -140,7 +140,8 @@ absl::Status ReplayCheck::OnDifference(const raft::Entry& entry, bool writes_dif
     return Refuse(absl::StrCat(
         finding,
         ". Go back to the previous program and its settings, and give "
-        "the change a new state machine version. If Apply is not deterministic, or to rewrite "
+        "the change a new state machine version. If that program is refused too, repair this "
+        "member (docs/operations/divergence.md). If Apply is not deterministic, or to rewrite "
         "acknowledged history from there on, add --accept-replay ",
         token));
   }
@@ -167,6 +168,7 @@ absl::Status ReplayCheck::OnUnverified(const raft::Entry& entry, const LastRun& 
         "the program has changed since an unclean stop, and ", Name(entry),
         " may have been acknowledged but has no recorded outcome. Nothing of it was stored. Run "
         "the previous program until `lockstep member check` passes, and stop it with SIGTERM. "
+        "If that program is refused too, repair this member (docs/operations/divergence.md). "
         "Or, if this program applies all commands as that one did or only corrects its crash, add "
         "--accept-replay ",
         BuildToken(parts_.options.build)));
@@ -263,6 +265,8 @@ void ReplayCheck::SetVerdict(bool is_serving, raft::Index confirmed, bool uphold
 
 void ReplayCheck::Stop() {
   if (!has_begun_run_) return;
+  // The outcomes that a power loss has taken still wait for a peer, so they are still missing.
+  if (builds_ != nullptr && is_serving_ && !parts_.journal->HasWholeRun(parts_.group)) return;
   LastRun run = known_->run;
   run.has_stopped = static_cast<uint16_t>(1 | (builds_ != nullptr ? builds_->Strangers() << 1 : 0));
   parts_.journal->SetRun(parts_.group, run);
