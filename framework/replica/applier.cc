@@ -484,8 +484,11 @@ absl::Status Applier::HashEntry(const Context& context, std::string_view result)
   absl::Status replayed;
   if (parts_.replay != nullptr) replayed = parts_.replay->Check(entry, digest, context.agreed);
   BuildCheck* const builds = BuildCheckOf(parts_);
-  if (hashes_ != nullptr && (builds == nullptr || !builds->HoldsBack(digest, context.agreed)))
+  // A refused outcome is never stored, so its hash must not make a peer stop serving.
+  if (hashes_ != nullptr && replayed.ok() &&
+      (builds == nullptr || !builds->HoldsBack(digest, context.agreed))) {
     hashes_->Add(digest, context.agreed);
+  }
   if (parts_.observer != nullptr && entry.kind == raft::EntryKind::kCommand) {
     parts_.observer->OnEntryDigest(parts_.group, entry.index, digest,
                                    [&] { return DescribeEntry(parts_.machine, entry); });
