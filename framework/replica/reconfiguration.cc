@@ -39,6 +39,14 @@ bool IsReady(ReplicaId replica, const raft::Raft& leader, const raft::Options& l
   return false;
 }
 
+bool HasUnappliedChange(const raft::Raft& raft) {
+  for (raft::Index index = std::max(raft.applied() + 1, raft.first_index());
+       index <= raft.last_index(); ++index) {
+    if (raft.EntryAt(index).kind == raft::EntryKind::kConfiguration) return true;
+  }
+  return false;
+}
+
 }  // namespace
 
 void Reconfiguration::KeepAsLearners(const raft::Configuration& current,
@@ -89,9 +97,7 @@ bool Reconfiguration::IsDone(const raft::Raft& raft) const {
   if (wanted_ == nullptr || raft.role() != raft::Role::kLeader ||
       raft.applied() < raft.snapshot().index)
     return false;
-  for (raft::Index index = raft.applied() + 1; index <= raft.last_index(); ++index) {
-    if (raft.EntryAt(index).kind == raft::EntryKind::kConfiguration) return false;
-  }
+  if (HasUnappliedChange(raft)) return false;
   const raft::Configuration current = ids_.NodesOf(raft.configuration());
   if (placement_.voters.empty()) return IsFinal(*wanted_, current);
   return !current.joint() && current.voters == placement_.voters;
@@ -100,7 +106,8 @@ bool Reconfiguration::IsDone(const raft::Raft& raft) const {
 Reconfiguration::Step Reconfiguration::Next(const raft::Raft& raft) {
   if (is_settled_ || wanted_ == nullptr || raft.role() != raft::Role::kLeader) return {};
   const raft::Configuration current = ids_.NodesOf(raft.configuration());
-  if (current.joint()) return {};
+  // A leader without a state hands over by itself, and tries each voter in turn.
+  if (current.joint() || raft.state_lost()) return {};
   const auto is_ready = [&](const Member& member) {
     return IsReady(ids_.ReplicaAt(member.id), raft, limits_);
   };
@@ -113,6 +120,9 @@ Reconfiguration::Step Reconfiguration::Next(const raft::Raft& raft) {
     return {};
   }
   if (!std::binary_search(wanted.voters.begin(), wanted.voters.end(), self_)) {
+    // No heir campaigns before it has applied that change. It may need this leader's claim to get
+    // there (build_check.h), and a leader that hands over appends nothing.
+    if (HasUnappliedChange(raft)) return {};
     // Whoever leads next removes this node: nobody waits for an election timeout.
     return {std::nullopt, BestHeir(raft, ids_.ReplicasAt(wanted))};
   }
