@@ -133,7 +133,8 @@ void BuildCheck::Note(const raft::Entry& entry, EntryOutcome outcome, bool needs
 
 bool BuildCheck::NeedsNoPeer(raft::Index index) const {
   if (group_build_ != parts_.build) return group_build_ == 0 && is_unnamed_;
-  return HasLease() && !IsOnProbation() && index >= std::max(disputed_to_, claims_.last_index());
+  return HasLease() && !IsOnProbation() && index >= std::max(disputed_to_, claims_.last_index()) &&
+         Votes(parts_.environment.node);
 }
 
 // Any claim stops the other builds, but only a committed one entitles this build.
@@ -222,6 +223,9 @@ absl::Status BuildCheck::AwaitOutcomes(Fiber& fiber) {
       marks::Reach({"builds.outcome_confirmed"});
       verdict = absl::OkStatus();
       since = now();
+    } else if (!HasReporterWithState(entry.index)) {
+      // No snapshot would come, and this replica may have the last state.
+      verdict = JudgeUnconfirmed(entry, since);
     } else {
       NoteDifferingPeers(entry);
       verdict = JudgeDifference(entry, since);
@@ -256,6 +260,13 @@ std::optional<EntryOutcome> BuildCheck::ReportedOutcome(raft::Index index) const
     if (const std::optional<EntryOutcome> outcome = peer.outcomes.At(index)) return outcome;
   }
   return std::nullopt;
+}
+
+bool BuildCheck::HasReporterWithState(raft::Index index) const {
+  return std::ranges::any_of(peers_, [index](const auto& one) {
+    const Peer& peer = one.second;
+    return peer.last.has_state && peer.outcomes.At(index);
+  });
 }
 
 absl::Status BuildCheck::Refusal(const HeldEntry& entry) const {
@@ -318,7 +329,20 @@ std::optional<absl::Status> BuildCheck::JudgeUnconfirmed(const HeldEntry& entry,
   }
   std::optional<absl::Status> verdict =
       HasLease() ? absl::OkStatus() : JudgeWithoutLease(entry, since);
-  return verdict && verdict->ok() && IsOnProbation() ? JudgeOnProbation(entry, since) : verdict;
+  if (!verdict || !verdict->ok()) return verdict;
+  if (MustAwaitAsLearner(entry, since)) return std::nullopt;
+  return IsOnProbation() ? JudgeOnProbation(entry, since) : verdict;
+}
+
+// All voters may restart with another build before they apply the entry, and would decide it anew.
+bool BuildCheck::MustAwaitAsLearner(const HeldEntry& entry, MonoTime since) const {
+  const Replica& replica = parts_.replica;
+  if (Votes(parts_.environment.node) || replica.is_dormant() || LeaderTakesNoPart()) return false;
+  if (LacksLeader(since) && VotesOrWill(replica.raft(), replica.id())) return false;
+  return std::ranges::none_of(OtherVoters(), [&](NodeId voter) {
+    const auto peer = peers_.find(voter);
+    return peer != peers_.end() && peer->second.last.applied >= entry.index;
+  });
 }
 
 std::optional<absl::Status> BuildCheck::JudgeUnreported(const HeldEntry& entry, MonoTime since) {
@@ -702,7 +726,7 @@ void BuildCheck::SendOutcomes(NodeId to, Subscriber& subscriber) {
   BuildReport report = MakeReport();
   report.answered = KnowsAllClaims() && !is_claiming_ ? subscriber.request : 0;
   report.first = subscriber.next;
-  while (subscriber.next < subscriber.end && report.Keeps(subscriber.next)) {
+  while (subscriber.next < subscriber.end && report.Remembers(subscriber.next)) {
     report.outcomes.push_back(parts_.known->outcomes[subscriber.next - parts_.known->first]);
     ++subscriber.next;
   }
@@ -721,19 +745,17 @@ BuildReport BuildCheck::MakeReport() {
   report.last_claim = claims_.last_index();
   report.has_state = parts_.replica.CheckReadable().ok();
   report.fetches_state = wanted_state_.has_value() && !parts_.replica.is_dormant();
-  // It has refused its replay, and still votes for a moment. Without a state it reports no
-  // outcomes, so a leader with another build must wait for the entries that it has applied.
-  const std::optional<Divergence>& stop = parts_.replica.divergence();
-  if (stop && !stop->is_serving && !stop->is_conflict && !parts_.known->outcomes.empty()) {
-    report.unverified = {std::max(past_.unverified.index, parts_.known->end() - 1),
-                         std::max(past_.unverified.term, report.last_term), /*is_refused=*/true};
+  // It may have answered these entries before it lost its state or refused its replay. But those of
+  // a conflicting log are other entries than the peers'.
+  const std::optional<Divergence>& divergence = parts_.replica.divergence();
+  if (!divergence || divergence->is_serving || !divergence->is_conflict) {
+    report.kept_from = parts_.known->first;
+    report.kept_end = parts_.known->end();
   }
   if (!report.has_state) return report;
   report.is_held = IsHeld();
   report.group_build = group_build_;
   report.applied = parts_.replica.raft().applied();
-  report.kept_from = parts_.known->first;
-  report.kept_end = parts_.known->end();
   report.own_from = own_from_.value_or(report.applied + 1);
   return report;
 }

@@ -7,7 +7,8 @@
 //
 // A leader that finds no voter with the group's build claims the entry (build_claims.h), unless an
 // absent one may have applied it (build_check_absence.cc). So a follower with that build applies
-// freely only under a lease, which ends before the leader can have passed it over.
+// freely only under a lease, which ends before the leader can have passed it over. The leader does
+// not wait for learners, so a learner stores only what a voter has applied.
 //
 // The same build may behave differently after a restart, with other flags, variables or libraries.
 // So a replica that has just started is on probation (build_check_probation.cc).
@@ -158,6 +159,8 @@ class BuildCheck final {
   bool KnowsAllClaims() const;
   absl::Status AwaitOutcomes(Fiber& fiber);
   std::optional<EntryOutcome> ReportedOutcome(raft::Index index) const;
+  // Whether one of the voters that have reported the outcome could also send its state.
+  bool HasReporterWithState(raft::Index index) const;
   // Each returns nothing while it must wait for more answers. `since`: when the wait began.
   std::optional<absl::Status> JudgeDifference(const HeldEntry& entry, MonoTime since) const;
   void NoteDifference(const HeldEntry& entry);
@@ -165,6 +168,7 @@ class BuildCheck final {
   std::optional<absl::Status> JudgeWithoutLease(const HeldEntry& entry, MonoTime since);
   std::optional<absl::Status> JudgeUnconfirmed(const HeldEntry& entry, MonoTime since);
   std::optional<absl::Status> JudgeBeforeClaim(const HeldEntry& entry, MonoTime since) const;
+  bool MustAwaitAsLearner(const HeldEntry& entry, MonoTime since) const;
   // Whether a peer knows a claim that may cover the entry, and that this replica's log lacks.
   bool MayLackClaim(const HeldEntry& entry) const;
   // Returns when the claim is committed, or this replica no longer leads.
@@ -217,6 +221,8 @@ class BuildCheck final {
   bool MayDecideAlone(const HeldEntry& entry) const;
   bool MustAwaitAbsentVoter(const HeldEntry& entry, MonoTime since);
   bool MustAwaitWithoutLeader(const HeldEntry& entry, MonoTime since);
+  // Empty if the voter is down or hangs.
+  std::string_view AdviceOnRunningVoter(NodeId voter, const HeldEntry& entry) const;
   void ReportAwaitedBuild(NodeId voter, const HeldEntry& entry);
   // `voter` is 0 if it is not known.
   void ReportAwaitedVoter(NodeId voter, const HeldEntry& entry, std::string_view other_way);

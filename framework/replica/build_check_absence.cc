@@ -100,9 +100,8 @@ bool BuildCheck::MayHaveReceived(NodeId absent, raft::Index index) const {
 // takes. A claim takes all of the log from the first held entry on.
 bool BuildCheck::MayHaveLostOutcome(const BuildReport& report) const {
   const HeldEntry& first = held_.front();
-  // It may need a snapshot for earlier entries first.
-  const bool will_apply =
-      report.WillApplyWith(first.group_build) || report.FetchesStateWith(first.group_build);
+  // It may need a snapshot first, for earlier entries or because it has lost its state.
+  const bool will_apply = report.build == first.group_build && !report.is_held;
   if (!report.unverified.is_refused && !will_apply) return false;
   const raft::Raft& log = parts_.replica.raft();
   const raft::Index last =
@@ -118,6 +117,11 @@ bool BuildCheck::MayHaveLostOutcome(const BuildReport& report) const {
 bool BuildCheck::MayHaveApplied(NodeId voter, const HeldEntry& entry, MonoTime since) const {
   const auto found = peers_.find(voter);
   const Peer* const peer = found != peers_.end() ? &found->second : nullptr;
+  // It has, even if its state no longer shows that.
+  if (peer != nullptr && peer->last.kept_end > entry.index) {
+    marks::Reach({"builds.recorded_entry_awaited"});
+    return true;
+  }
   // Its previous process may have.
   if (peer != nullptr && MayHaveLostOutcome(peer->last)) {
     marks::Reach({"builds.unverified_entry_awaited"});
@@ -126,11 +130,9 @@ bool BuildCheck::MayHaveApplied(NodeId voter, const HeldEntry& entry, MonoTime s
   // It hangs, and its connection has not timed out yet.
   if (CanReach(voter))
     return peer != nullptr && peer->heard_at < since && peer->last.WillApplyWith(entry.group_build);
-  // It would compute the same as this replica, unless its previous program has left an outcome.
-  if (peer != nullptr && peer->last.build == parts_.build && peer->last.applied < entry.index &&
-      !peer->last.Keeps(entry.index)) {
+  // It would compute the same as this replica.
+  if (peer != nullptr && peer->last.build == parts_.build && peer->last.applied < entry.index)
     return false;
-  }
   return MayHaveReceived(voter, entry.index);
 }
 
@@ -179,6 +181,19 @@ bool BuildCheck::MustAwaitWithoutLeader(const HeldEntry& entry, MonoTime since) 
   return true;
 }
 
+std::string_view BuildCheck::AdviceOnRunningVoter(NodeId voter, const HeldEntry& entry) const {
+  const auto peer = peers_.find(voter);
+  if (peer == peers_.end() || !CanReach(voter)) return {};
+  const BuildReport& report = peer->second.last;
+  if (report.is_held)
+    return "That member runs, but is held at an entry. Restart it with its previous program.";
+  if (report.has_state) return {};
+  return report.fetches_state && report.kept_end <= entry.index
+             ? "That member runs, and fetches a peer's state first. Wait for that."
+             : "That member runs, but has no state. If it gets none, restart it with its previous "
+               "program.";
+}
+
 void BuildCheck::ReportAwaitedBuild(NodeId voter, const HeldEntry& entry) {
   // After a rollback, the claim's program is the newer one.
   const bool is_claimed = entry.group_build != entry.named_build;
@@ -200,26 +215,23 @@ void BuildCheck::ReportAwaitedVoter(NodeId voter, const HeldEntry& entry,
       absl::StrCat("the group waits for ", member, ", which may have applied ", Name(entry),
                    " with another program");
   const std::string way_out = std::string(other_way) + " (docs/operations/replay.md)";
-  const auto peer = peers_.find(voter);
-  const bool is_fetching =
-      peer != peers_.end() && peer->second.last.fetches_state && CanReach(voter);
+  const std::string running(AdviceOnRunningVoter(voter, entry));
+  const std::string otherwise = "If the wait goes on, " + way_out;
   awaited_ = {Condition::Severity::kCritical,
               "member_awaited",
               problem,
-              {{is_fetching ? "That member runs, and fetches a peer's state first. Wait for that."
-                            : "Start that member, with either program. If it refuses the new one, "
-                              "follow its message."},
-               {"If it is lost, " + way_out + "."}}};
+              {{running.empty() ? "Start that member, with either program. If it refuses the new "
+                                  "one, follow its message."
+                                : running},
+               {(running.empty() ? "If it is lost, " + way_out : otherwise) + "."}}};
   awaited_at_ = now();
   if (now() < next_awaited_report_) return;
   next_awaited_report_ = now() + kAwaitedVoterReportPause;
-  parts_.environment.trace.Emit(
-      runtime::TraceLevel::kError, "replica.awaits_member",
-      {{"group", parts_.replica.group().value()},
-       {"error", problem},
-       {"advice", (is_fetching ? "wait until that member has fetched a peer's state, or "
-                               : "start that member, or ") +
-                      way_out}});
+  parts_.environment.trace.Emit(runtime::TraceLevel::kError, "replica.awaits_member",
+                                {{"group", parts_.replica.group().value()},
+                                 {"error", problem},
+                                 {"advice", running.empty() ? "start that member, or " + way_out
+                                                            : running + " " + otherwise}});
 }
 
 void BuildCheck::NoteDifference(const HeldEntry& entry) {

@@ -34,7 +34,8 @@ struct UnverifiedLog final {
 };
 
 struct BuildReport final {
-  bool Keeps(raft::Index index) const { return kept_from <= index && index < kept_end; }
+  bool Remembers(raft::Index index) const { return kept_from <= index && index < kept_end; }
+  bool Keeps(raft::Index index) const { return has_state && Remembers(index); }
   bool WillApplyWith(uint64_t wanted) const { return has_state && !is_held && build == wanted; }
   bool FetchesStateWith(uint64_t wanted) const { return fetches_state && build == wanted; }
 
@@ -45,7 +46,7 @@ struct BuildReport final {
   bool is_held = false;        // it applies nothing for now (entry_hold.h)
   bool differs = false;        // it has the receiver's build, and has computed another outcome
   raft::Index applied;
-  // The sender has the outcomes of the entries in [kept_from, kept_end).
+  // The sender has the outcomes of the entries in [kept_from, kept_end), even without a state.
   raft::Index kept_from;
   raft::Index kept_end;
   raft::Index own_from;  // its present process has computed those from this index on

@@ -80,6 +80,7 @@ bool DivergenceAlarm::Admits(const raft::Message& message, std::span<const raft:
   }
   // The core ignores these.
   if (message.to != replica_.id() || message.from == replica_.id()) return true;
+  NoteFollowerState(message);
   const std::optional<raft::Conflict> found =
       raft::FindConflict(replica_.raft(), message, applied_before_, covered);
   if (!found) return true;
@@ -167,6 +168,8 @@ void DivergenceAlarm::CompareStates(Fiber& fiber) {
   builds_.AnnounceNeed();
   if (replica_.is_dormant()) return;
   builds_.RunRound(fiber);
+  // That may have suspended, and the comparison must not clear what has stopped the replica since.
+  if (has_conflict() || !replay_.refusal().ok()) return;
   check_->RunRound();
   UpdateDivergence();
   const std::string_view restart = check_->TakeWantedRestart();

@@ -60,7 +60,10 @@ class DivergenceAlarm final {
   void OnReplayRefused(raft::Index index);
   // True: the snapshot is asked for again when this leader serves again.
   bool WithholdSnapshot(ReplicaId follower);
-  void OnRoleChanged() { withheld_snapshots_.clear(); }
+  void OnRoleChanged() {
+    withheld_snapshots_.clear();
+    stateless_followers_.clear();
+  }
 
   // divergence_alarm_rows.cc
   // Takes what Applier::Run returned. True: the replica waits for a peer's state, and must run its
@@ -71,6 +74,8 @@ class DivergenceAlarm final {
   void OnSnapshotRejected(const absl::Status& cause);
   void OnSnapshotInstalled() { malformed_rows_.reset(); }
   void OnStateDiscarded() { malformed_rows_.reset(); }
+  // As of its last reply to a heartbeat. False again once it has begun to install a snapshot.
+  bool LacksState(ReplicaId follower) const { return stateless_followers_.contains(follower); }
   // Whether the store still has the rows of a state that was given up.
   bool keeps_malformed_rows() const {
     return malformed_rows_ && malformed_rows_->sender == NodeId();
@@ -79,6 +84,7 @@ class DivergenceAlarm final {
 
  private:
   void UpdateDivergence();
+  void NoteFollowerState(const raft::Message& message);
   void ReportMalformed(const raft::Message& message);
   void AnnounceConflict(raft::Index index);
   void NotePeerConflict(NodeId peer, raft::Index index);
@@ -95,6 +101,7 @@ class DivergenceAlarm final {
   std::optional<Divergence> peer_conflict_;  // while that peer keeps announcing it
   MonoTime peer_conflict_until_;
   std::set<ReplicaId> withheld_snapshots_;
+  std::set<ReplicaId> stateless_followers_;
   std::optional<MalformedRows> malformed_rows_;
   raft::Index snapshot_index_min_;
   NodeId snapshot_sender_;

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <string>
 #include <utility>
+#include <variant>
 
 #include "framework/replica/divergence_alarm.h"
 #include "framework/replica/malformed_row.h"
@@ -26,8 +27,13 @@ raft::SnapshotMeta EarliestLogStart(const raft::Raft& core) {
 
 void ReportGivenUpState(runtime::Trace& trace, GroupId group, const absl::Status& failure) {
   if (!IsMalformedRow(failure)) {
-    return trace.Emit(runtime::TraceLevel::kWarning, "replica.state_given_up",
-                      {{"group", group.value()}, {"cause", failure.message()}});
+    return trace.Emit(
+        runtime::TraceLevel::kWarning, "replica.state_given_up",
+        {{"group", group.value()},
+         {"cause", failure.message()},
+         {"advice",
+          "this member keeps its rows until a peer sends its state; if no member serves the group, "
+          "restart this one with the previous program (docs/operations/replay.md)"}});
   }
   trace.Emit(
       runtime::TraceLevel::kError, "replica.state_malformed",
@@ -46,9 +52,12 @@ bool DivergenceAlarm::GiveUpState(const absl::Status& failure) {
   // A snapshot is on its way to the applier.
   if (core.applied() < core.snapshot().index) return true;
   const auto is_self = [this](ReplicaId voter) { return voter == replica_.id(); };
+  // If another member leads, the voters that this replica has applied are out of date.
+  const bool has_other_leader = core.leader() != NodeId(0) && !is_self(core.leader());
+  const bool is_sole_voter =
+      !has_other_leader && std::ranges::all_of(core.configuration().voters, is_self);
   // An empty state has no row to blame, and a sole voter has nobody to ask.
-  if (core.applied() == raft::Index(0) || std::ranges::all_of(core.configuration().voters, is_self))
-    return false;
+  if (core.applied() == raft::Index(0) || is_sole_voter) return false;
   ReportGivenUpState(replica_.environment_.trace, replica_.group(), failure);
   malformed_rows_ =
       MalformedRows{std::string(failure.message()), NodeId(), IsMalformedRow(failure)};
@@ -67,6 +76,16 @@ bool DivergenceAlarm::TakesSnapshot(const raft::Message& message, raft::Index in
   if (message.term >= replica_.raft().term())
     snapshot_sender_ = replica_.ids().NodeOf(message.from);
   return true;
+}
+
+void DivergenceAlarm::NoteFollowerState(const raft::Message& message) {
+  const auto* const reply = std::get_if<raft::HeartbeatReply>(&message.body);
+  if (reply == nullptr) return;
+  if (reply->wants_snapshot > raft::Index(0)) {
+    stateless_followers_.insert(message.from);
+  } else {
+    stateless_followers_.erase(message.from);
+  }
 }
 
 void DivergenceAlarm::OnSnapshotRejected(const absl::Status& cause) {

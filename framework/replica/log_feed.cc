@@ -9,6 +9,7 @@
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
+#include "framework/replica/divergence_alarm.h"
 #include "framework/replica/marks.h"
 
 namespace lockstep::replica {
@@ -165,7 +166,13 @@ class Feed final {
   // A follower takes few entries while it installs a snapshot. Another one would restart that.
   bool MayBeInstalling(MonoTime now) const {
     const auto seconds = static_cast<int64_t>(replica_.store_bytes() / kInstalledBytesPerSecond);
-    return now - active_at_ < kFollowerSilenceMax && now - stalled_since_ < Seconds(seconds);
+    if (now - active_at_ >= kFollowerSilenceMax || now - stalled_since_ >= Seconds(seconds))
+      return false;
+    // Such a follower applies nothing, so only a snapshot makes room in its log.
+    const bool lacks_state =
+        DivergenceAlarm::Of(replica_).LacksState(replica_.ids().ReplicaAt(to_));
+    marks::Sometimes(lacks_state, {"replica.stateless_follower_not_fed"});
+    return !lacks_state;
   }
 
   Replica& replica_;

@@ -10,7 +10,6 @@
 #include "framework/machine/apply_step.h"
 #include "framework/machine/changing_program.h"
 #include "framework/runtime/environment.h"
-#include "sim/cluster/exemptions.h"
 
 namespace lockstep::replication {
 namespace {
@@ -185,20 +184,11 @@ std::unique_ptr<machine::StateMachine> MakeChainMachine(Trial& trial, const Chai
   return std::make_unique<ChainMachine>(trial, program, conditions);
 }
 
-void ChainLedger::OnVisible(raft::Index index, const std::string& event, NodeId voter) {
+void ChainLedger::OnVisible(raft::Index index, const std::string& event) {
   const std::string& first = events_.try_emplace(index, event).first->second;
-  // See docs/operations/replay.md, "Limits".
-  was_overruled_ |= sim::Exempts(first != event && voter != NodeId(0) && witnesses_[index].empty(),
-                                 {"exemption.no_voter_had_entry"});
-  if (was_overruled_) return;
-  if (voter != NodeId(0)) witnesses_[index].insert(voter);
   trial_.Expect(first == event, "index ", index.value(), " is ", first, " and then ", event);
   const size_t equals = event.find('=');
   NoteResult(event.substr(0, equals), event.substr(equals + 1));
-}
-
-void ChainLedger::OnStateLost(NodeId voter) {
-  for (auto& [index, voters] : witnesses_) voters.erase(voter);
 }
 
 void ChainLedger::OnAnswered(const std::string& command, const std::string& result) {

@@ -59,9 +59,7 @@ class ChainLedger final {
  public:
   explicit ChainLedger(Trial& trial) : trial_(trial) {}
 
-  // `voter` is 0 for a learner.
-  void OnVisible(raft::Index index, const std::string& event, NodeId voter);
-  void OnStateLost(NodeId voter);
+  void OnVisible(raft::Index index, const std::string& event);
   void OnAnswered(const std::string& command, const std::string& result);
   // The error has promised that the command has no effect.
   void OnRefused(const std::string& command);
@@ -71,19 +69,15 @@ class ChainLedger final {
   // The length of the longest chain that a client has seen.
   uint64_t answered() const { return answered_; }
   bool IsVisible(raft::Index index) const { return events_.contains(index); }
-  // Another build has decided an entry anew that no voter's state had. The history may fork then.
-  bool was_overruled() const { return was_overruled_; }
 
  private:
   void NoteResult(const std::string& command, const std::string& result);
 
   Trial& trial_;
   std::map<raft::Index, std::string> events_;
-  std::map<std::string, std::string> results_;         // by command
-  std::map<uint64_t, std::string> states_;             // by length
-  std::map<raft::Index, std::set<NodeId>> witnesses_;  // the voters that have applied it
+  std::map<std::string, std::string> results_;  // by command
+  std::map<uint64_t, std::string> states_;      // by length
   std::set<std::string> refused_;
-  bool was_overruled_ = false;
   uint64_t answered_ = 0;
 };
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/match.h"
+#include "framework/base/marks.h"
 #include "framework/raft/configuration.h"
 #include "framework/replica/divergence_alarm.h"
 #include "framework/replica/entry_hold.h"
@@ -188,9 +189,8 @@ void GroupTrial::Deploy(BareMember& member, uint64_t build) {
 }
 
 void GroupTrial::OnOpened(BareMember& member, Fiber& fiber, Replica& replica) {
-  replica.SetSubscriber([this, &replica](raft::Index index, const std::string& event) {
-    const bool votes = raft::IsVoter(replica.raft().configuration(), replica.id());
-    if (is_one_history()) ledger_.OnVisible(index, event, votes ? replica.id() : NodeId(0));
+  replica.SetSubscriber([this](raft::Index index, const std::string& event) {
+    if (is_one_history()) ledger_.OnVisible(index, event);
   });
   if (is_hosted_) {
     for (replica.SetWanted(hosts_);; fiber.SleepFor(Seconds(1))) replica.SetPlacement(placement_);
@@ -282,9 +282,6 @@ void GroupTrial::Calm() {
     BareSettings& settings = member.settings();
     settings.conditions = {.is_calm = true};
     settings.store_calls = {};
-    // A leader feeds a follower that takes nothing for a second per MiB, before it sends a
-    // snapshot.
-    settings.claimed_store_bytes = 0;
     settings.store_lacks_space = settings.spoils_snapshots = false;
     settings.compaction_pause = BareSettings().compaction_pause;
     member.disk().FailAfter(sim::FailingDisk::kNever);
@@ -296,13 +293,7 @@ void GroupTrial::Calm() {
     for (const NodeId id : started_) Nurse(group_.member(id), round);
     if (Serves()) return;
   }
-  // If no member has recorded an outcome, one build may refuse its replay while the other gives up
-  // its state. Only an operator who knows that they are alike can accept the replay.
-  const bool is_without_build =
-      has_given_up_states_ && probed_.empty() &&
-      std::ranges::any_of(refusals_, [](const auto& one) { return one.second > kBuilds; });
-  trial_.Expect(sim::Exempts(is_lone_state_lost_, {"exemption.lone_state_lost"}) ||
-                    sim::Exempts(is_without_build, {"exemption.no_build_recovers"}),
+  trial_.Expect(sim::Exempts(is_lone_state_lost_, {"exemption.lone_state_lost"}),
                 "the group does not serve again", DescribeMembers());
 }
 
@@ -337,29 +328,37 @@ void GroupTrial::Nurse(BareMember& member, uint64_t round) {
       if (round > 8) Deploy(member, trial_.Below(kBuilds));
       member.Stop();
     }
-    // If all voters have given up their states, only a start reads them again.
-    const Replica* const replica = member.replica();
-    if (round % 6 != 5 || replica == nullptr || !replica->status().awaits_state) return;
-    if (!sim::Exempts(probed_.empty() && (has_malformed_rows_ || salts_ == Salts::kByBuild),
-                      {"exemption.all_states_given_up"}))
+    // If no member serves, one that has given up its state is told to restart with other code.
+    Replica* const replica = member.replica();
+    if (round % 6 != 5 || replica == nullptr || !probed_.empty() ||
+        !replica::DivergenceAlarm::Of(*replica).keeps_malformed_rows())
       return;
-    has_given_up_states_ = true;
+    marks::Reach({"groups.restarted_without_state"});
     Deploy(member, trial_.Below(kBuilds));
-    member.node().Kill();
+    member.Stop();
     return;
   }
   BareSettings& settings = member.settings();
   settings.options.protocol_version_max = wire::kProtocolVersion;
-  if (replica::IsRefusedReplay(member.ended())) {
-    const uint64_t build = settings.options.replay.build;
-    Deploy(member, build % kBuilds);
-    // A replay may meet the outcomes of several builds, after a lost store or a peer's notice.
-    if (sim::Exempts(++refusals_[member.id()] > kBuilds && !probed_.empty(),
-                     {"exemption.all_builds_refused"}))
-      Repair(member);
-  }
+  if (replica::IsRefusedReplay(member.ended())) FollowRefusal(member);
   settings.program.version = 2;
   member.Start();
+}
+
+// A replay may meet the outcomes of several builds, after a lost store or a peer's notice.
+void GroupTrial::FollowRefusal(BareMember& member) {
+  const uint64_t build = member.settings().options.replay.build;
+  std::set<uint64_t>& refused = refused_builds_[member.id()];
+  refused.insert(build);
+  if (absl::StrContains(member.ended().message(), "refused too, repair this member"))
+    told_to_repair_.insert(member.id());
+  Deploy(member, build % kBuilds);
+  // A repair needs another member's state.
+  if (refused.size() < kBuilds || probed_.empty() || told_to_repair_.erase(member.id()) == 0)
+    return;
+  marks::Reach({"groups.repaired_after_refusals"});
+  refused.clear();
+  Repair(member);
 }
 
 bool GroupTrial::AwaitsMember() {

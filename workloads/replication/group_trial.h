@@ -45,11 +45,12 @@ class GroupTrial final {
   void CheckStatus(BareMember& member);
   void Calm();
   void Nurse(BareMember& member, uint64_t round);
+  void FollowRefusal(BareMember& member);
   bool AwaitsMember();
   bool Serves();
   std::string DescribeMembers();
   void CheckOneStateServes();
-  bool is_one_history() const { return salts_ != Salts::kBySetting && !ledger_.was_overruled(); }
+  bool is_one_history() const { return salts_ != Salts::kBySetting; }
   bool BelongsToGroup(const BareMember& member) const;
 
   // group_trial_clients.cc
@@ -112,11 +113,12 @@ class GroupTrial final {
   replica::Placement placement_;
   std::set<NodeId> started_;
   std::set<NodeId> removed_;
-  bool has_given_up_states_ = false;
   std::set<NodeId> probed_;  // these have answered since the trial has become calm
   std::map<NodeId, replica::ProgramNeed> needs_;
   std::map<NodeId, bool> was_injected_;  // a failure of its disk or store
-  std::map<NodeId, uint64_t> refusals_;  // of replays, since the trial has become calm
+  // Since the trial has become calm, the builds whose replay a member has refused.
+  std::map<NodeId, std::set<uint64_t>> refused_builds_;
+  std::set<NodeId> told_to_repair_;  // if the other builds are refused too
   bool has_lost_data_ = false;
   bool has_conflict_ = false;
   bool has_malformed_rows_ = false;

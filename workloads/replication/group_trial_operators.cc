@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "absl/strings/match.h"
+#include "framework/raft/configuration.h"
 #include "framework/replica/entry_hold.h"
 #include "workloads/replication/group_trial.h"
 
@@ -93,10 +94,22 @@ void GroupTrial::RollOut(BareMember&) {
 }
 
 // The others may refuse to replay what the member has missed, and it must not decide that anew.
+// If it is a learner, the voters miss a command instead, and must not decide that anew either.
 void GroupTrial::RollOutPastLaggard(BareMember& member) {
-  Halt(member);
-  group_.world().RunFor(Seconds(1));
-  for (BareMember& other : group_.members()) Propose(other, NewCommand(Link::kSalted), Seconds(1));
+  const Replica* const replica = member.replica();
+  if (replica != nullptr && raft::IsLearner(replica->raft().configuration(), replica->id())) {
+    has_malformed_rows_ = true;
+    for (BareMember& other : group_.members())
+      other.settings().conditions.has_malformed_row |= &other != &member;
+    Propose(member, NewCommand(Link::kSalted), Seconds(1));
+    // Only the next leader may tell the learner that it is committed.
+    group_.world().RunFor(Seconds(3));
+  } else {
+    Halt(member);
+    group_.world().RunFor(Seconds(1));
+    for (BareMember& other : group_.members())
+      Propose(other, NewCommand(Link::kSalted), Seconds(1));
+  }
   group_.world().RunFor(Milliseconds(20));
   const uint64_t build = trial_.Below(kBuilds);
   for (BareMember& one : group_.members()) {
@@ -344,7 +357,6 @@ void GroupTrial::DisturbState(BareMember& member) {
   if (kind < 3) {
     has_malformed_rows_ = true;
     member.settings().conditions.has_malformed_row = kind < 2;
-    if (kind < 2) ledger_.OnStateLost(member.id());
     for (BareMember& one : group_.members()) one.settings().spoils_snapshots = kind == 1;
     return Write(member);
   }
@@ -359,7 +371,6 @@ void GroupTrial::DisturbState(BareMember& member) {
     return;
   has_lost_data_ = true;
   Halt(member);
-  ledger_.OnStateLost(member.id());
   sim::SimDiskCore& disk = member.node().disk();
   if (kind == 3) {
     member.LoseStore();

@@ -142,7 +142,8 @@ void StoreReturn::TellOperator() {
         "no member has sent the state for a minute: start those that are down; if all of them run "
         "and say this, no member has a whole state any more: restore the data of all members "
         "from a backup (docs/operations/storage.md, \"No member has a state\"); but after "
-        "replica.state_malformed the state is still there: follow lockstep doctor"}});
+        "replica.state_malformed or replica.state_given_up the state is still there: follow that "
+        "event's advice"}});
 }
 
 }  // namespace lockstep::replica
