@@ -112,16 +112,19 @@ class SealedWritableFile final : public rocksdb::FSWritableFile {
 
  private:
   IOStatus WritePending(const IOOptions& options, IODebugContext* debug) {
-    if (pending_.empty()) return IOStatus::OK();
+    if (pending_.empty()) return failure_;
     return Write({}, options, debug);
   }
   // What is pending, and then `more`.
   IOStatus Write(std::string_view more, const IOOptions& options, IODebugContext* debug) {
+    // A page behind a missing one would read as damage, and its number must not be used again.
+    if (!failure_.ok()) return failure_;
     sealed_.clear();
     SealPages(*stream_, &pieces_, pending_, &sealed_);
     pending_.clear();
     SealPages(*stream_, &pieces_, more, &sealed_);
-    return file_->Append(sealed_, options, debug);
+    failure_ = file_->Append(sealed_, options, debug);
+    return failure_;
   }
 
   const std::unique_ptr<rocksdb::FSWritableFile> file_;
@@ -130,6 +133,7 @@ class SealedWritableFile final : public rocksdb::FSWritableFile {
   uint64_t pieces_ = 0;
   std::string pending_;  // less than a page
   std::string sealed_;
+  IOStatus failure_;  // of the first write that has failed
 };
 
 // From the beginning to the end. A page that is cut off is not there: a power loss left it so.
