@@ -347,6 +347,8 @@ absl::Status Applier::Run(Fiber& fiber) {
       if (parts_.observer != nullptr) parts_.observer->OnInstalled(parts_.group, meta);
       parts_.sink.OnSnapshotInstalled(meta);
     } else if (HasNextEntry()) {
+      // A snapshot or a hold may arrive meanwhile.
+      if (parts_.replay != nullptr && parts_.replay->SyncRun(fiber)) continue;
       const absl::Status batch = ApplyBatch(fiber);
       if (NeedsOtherState(batch)) {
         // The caches have half an entry, so only a snapshot can follow.

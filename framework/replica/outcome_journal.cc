@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
@@ -14,6 +15,8 @@ namespace {
 
 // A file is replaced once it has grown by this much and has doubled.
 constexpr uint64_t kJournalGrowthBytes = uint64_t{4} << 20;
+
+constexpr Duration kJournalTurnPause = Milliseconds(1);
 
 // Further facts about a group are stored as the run of this id, which older programs carry along.
 GroupId NotesIdOf(GroupId group) { return GroupId(group.value() ^ (uint64_t{1} << 63)); }
@@ -109,7 +112,16 @@ bool OutcomeJournal::HasWholeRun(GroupId group) const {
   return run.has_stopped != 0 || (run.build != 0 && NotesOn(groups_, group).build != kRunIsCut);
 }
 
+void OutcomeJournal::SyncRuns(Fiber& fiber) {
+  // One sync serves all groups that wait for it.
+  while (is_maintaining_) fiber.SleepFor(kJournalTurnPause);
+  if (wants_sync_ && is_complete_) Maintain(fiber);
+}
+
 void OutcomeJournal::Maintain(Fiber& fiber) {
+  while (is_maintaining_) fiber.SleepFor(kJournalTurnPause);
+  is_maintaining_ = true;
+  const absl::Cleanup end_turn = [this] { is_maintaining_ = false; };
   crashes_.Maintain(fiber);
   if (!is_written_) return;
   if (!is_complete_ || offset_ > 2 * head_bytes_ + kJournalGrowthBytes) Note(BeginFile(fiber));

@@ -31,7 +31,7 @@ absl::Status ReadOutcomeJournal(Fiber& fiber, runtime::Disk& disk,
 // The replica has applied its own log at least up to here.
 raft::Index LastApplied(const ShardOutcomes& groups, GroupId group);
 
-// Owned by the Shard. Methods with a Fiber suspend, and only one of them runs at a time.
+// Owned by the Shard. Methods with a Fiber suspend. Calls of Maintain and SyncRuns take turns.
 class OutcomeJournal final {
  public:
   OutcomeJournal(runtime::Environment& environment, std::string shard_directory);
@@ -45,6 +45,8 @@ class OutcomeJournal final {
   // Begins a new file if there is none, or if it is large or lacks a record. Syncs a new run.
   // Call it after Load, and then regularly.
   void Maintain(Fiber& fiber);
+  // Returns when the runs that have begun are on the disk, or the journal has failed.
+  void SyncRuns(Fiber& fiber);
 
   // The reference is valid as long as the journal.
   const GroupOutcomes& Of(GroupId group) { return groups_[group]; }
@@ -91,6 +93,7 @@ class OutcomeJournal final {
   bool records_outcomes_ = true;
   bool is_written_ = true;
   bool tracks_length_ = false;
+  bool is_maintaining_ = false;
   std::string buffer_;
 };
 

@@ -71,6 +71,15 @@ raft::Index ReplayCheck::Start(raft::Index applied, const std::vector<raft::Entr
   return known_->run.upholds != 0 ? certain : std::min(certain, raft::Index(known_->run.confirmed));
 }
 
+// Not within the batch, whose lease might end during the wait.
+bool ReplayCheck::SyncRun(Fiber& fiber) {
+  // The recovered log may have entries that the stopped process has never applied.
+  if (!has_begun_run_ && ComparesBuilds() && known_->run.has_stopped != 0) BeginRun();
+  if (!std::exchange(must_sync_run_, false)) return false;
+  parts_.journal->SyncRuns(fiber);
+  return true;
+}
+
 absl::Status ReplayCheck::Check(const raft::Entry& entry, const EntryDigest& digest,
                                 std::string_view agreed) {
   RETURN_IF_ERROR(refusal_);
@@ -150,6 +159,10 @@ absl::Status ReplayCheck::OnDifference(const raft::Entry& entry, bool writes_dif
   return absl::OkStatus();
 }
 
+bool ReplayCheck::ComparesBuilds() const {
+  return builds_ != nullptr && builds_->has_group_build() && !tail_;
+}
+
 bool ReplayCheck::IsUnacceptedChange(const LastRun& run) const {
   const uint64_t build = parts_.options.build;
   return run.build != build && run.build != 0 && build != 0 && !Accepts(BuildToken(build));
@@ -158,7 +171,7 @@ bool ReplayCheck::IsUnacceptedChange(const LastRun& run) const {
 absl::Status ReplayCheck::OnUnverified(const raft::Entry& entry, const LastRun& run) {
   if (run.has_stopped != 0) return absl::OkStatus();
   // The BuildCheck covers what other members have answered, so only a lost outcome matters then.
-  const bool compares_builds = builds_ != nullptr && builds_->has_group_build() && !tail_;
+  const bool compares_builds = ComparesBuilds();
   if (compares_builds && parts_.journal->HasWholeRun(parts_.group)) return absl::OkStatus();
   // Otherwise a new version must be enough, as it was for programs of 0.5.0.
   const bool trusts_version =
@@ -239,6 +252,7 @@ void ReplayCheck::NoteRunIsWhole() {
 void ReplayCheck::BeginRun() {
   has_begun_run_ = true;
   LastRun run = known_->run;
+  must_sync_run_ |= run.build != 0 && (run.has_stopped != 0 || run.build != parts_.options.build);
   run.build = parts_.options.build;
   run.machine_version = parts_.machine.HighestMachineVersion();
   run.has_stopped = 0;

@@ -27,7 +27,7 @@ bool HasMachineCommand(const raft::Entry& entry);
 // Whether a node or a restore ended because of this check.
 bool IsRefusedReplay(const absl::Status& status);
 
-// One for each Applier. Only LoadTail and ConfirmBatch suspend.
+// One for each Applier. Only methods with a Fiber suspend.
 class ReplayCheck final {
  public:
   struct Parts {
@@ -48,6 +48,9 @@ class ReplayCheck final {
   // Whether Check must see every entry.
   bool is_active() const { return known_ != nullptr || tail_.has_value(); }
 
+  // Call it before each batch. Waits until a power loss can no longer pass for the end of the
+  // previous run. Returns whether it may have suspended.
+  bool SyncRun(Fiber& fiber);
   // Takes the next entry before its batch is committed. ABORTED: the batch must be dropped.
   // `agreed` is as for HashHistory::Add.
   absl::Status Check(const raft::Entry& entry, const EntryDigest& digest,
@@ -93,6 +96,7 @@ class ReplayCheck final {
   absl::StatusOr<bool> Compare(const raft::Entry& entry, EntryOutcome outcome,
                                const GroupOutcomes& known, bool is_old);
   absl::Status OnDifference(const raft::Entry& entry, bool writes_differ);
+  bool ComparesBuilds() const;
   bool IsUnacceptedChange(const LastRun& run) const;
   absl::Status OnUnverified(const raft::Entry& entry, const LastRun& run);
   absl::Status Refuse(const std::string& message);
@@ -105,8 +109,8 @@ class ReplayCheck final {
   const GroupOutcomes* const known_;  // the journal's
   BuildCheck* builds_ = nullptr;
   std::optional<TailOutcomes> tail_;
-  // The end of the recovered log. Until it is applied, the journal keeps the earlier run, so that
-  // its program can still start after a refusal.
+  // The end of the recovered log. Until it is applied, the journal keeps an earlier run that has
+  // not stopped, so that its program can still start after a refusal.
   raft::Index log_end_;
   raft::Term log_end_term_;
   raft::Index unrecorded_from_;  // at the start
@@ -116,6 +120,7 @@ class ReplayCheck final {
   bool is_serving_ = true;
   bool has_accepted_ = false;
   bool has_warned_ = false;
+  bool must_sync_run_ = false;
   std::vector<EntryOutcome> added_;  // of the batch's last entries
 };
 
