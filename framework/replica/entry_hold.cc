@@ -16,6 +16,7 @@
 #include "framework/base/random.h"
 #include "framework/raft/configuration.h"
 #include "framework/replica/apply_failure.h"
+#include "framework/replica/build_claims.h"
 #include "framework/replica/group_build.h"
 #include "framework/replica/malformed_row.h"
 #include "framework/replica/replay_check.h"
@@ -214,8 +215,9 @@ absl::Status EntryHold::CheckNotHeld() const {
 bool EntryHold::MayAppend(const raft::Payload& payload) const {
   using enum EntryDecision::Verb;
   const std::optional<EntryDecision> decision = DecisionIn(payload);
-  // Nothing can shorten a held log, and the decision needs room.
-  if (!decision) return !held_;
+  // Nothing can shorten a held log, and the decision needs room. But the applier may need a claim
+  // for the entries before the held one.
+  if (!decision) return !held_ || HasBuildClaimCommand(payload);
   if (replica_.agreed_version() < kEntryDecisionVersion) return false;
   if (decision->verb == kAbort || decision->verb == kLift) return true;
   const raft::Raft& log = replica_.raft();

@@ -565,6 +565,28 @@ std::vector<RequestNumber> NumbersOf(const std::vector<wire::ForwardItem>& items
   return numbers;
 }
 
+bool ConcludesDecision(const raft::Payload& payload) {
+  const std::optional<EntryDecision> decision = DecisionIn(payload);
+  return decision && (decision->verb == EntryDecision::Verb::kAbort ||
+                      decision->verb == EntryDecision::Verb::kSkip);
+}
+
+// Whether a follower with a full log takes this append, because only a later entry can end its
+// hold. A leader that is held too has at most `bytes_max` before that entry. One that has got past
+// the hold may have gigabytes, and sends a snapshot once it has cut its log.
+bool MayLeadOutOfHold(const raft::AppendRequest& append, EntryHold& hold, const raft::Raft& log,
+                      uint64_t bytes_max) {
+  if (!hold.held()) return false;
+  const HeldEntry held = *hold.held();
+  const raft::Index prepared_at = hold.ViewOf(held.entry).prepared_at;
+  if (!held.cause.empty() && prepared_at == raft::Index(0)) return false;
+  const bool is_taken =
+      log.log_bytes_behind(std::max(prepared_at, held.entry.index)) < bytes_max ||
+      std::ranges::any_of(append.entries, ConcludesDecision, &raft::Entry::payload);
+  marks::Sometimes(is_taken, {"hold.full_log_takes_entries"});
+  return is_taken;
+}
+
 }  // namespace
 
 raft::ProposeRefusal Replica::AppendRequests(wire::Forward forward, std::optional<int64_t> stamp) {
@@ -578,9 +600,11 @@ raft::ProposeRefusal Replica::AppendRequests(wire::Forward forward, std::optiona
   });
   if (items.empty()) return raft::ProposeRefusal::kNone;
   const bool leads = raft_->role() == raft::Role::kLeader;
-  // The applier waits for a claim, so nothing else would shorten the log.
-  const auto is_claim = [](const auto& item) { return HasBuildClaimCommand(item.payload); };
-  if (leads && !backlog_->MayAppend(forward.is_upkeep) && std::ranges::none_of(items, is_claim))
+  // The applier waits for a claim or a decision, so nothing else would shorten the log.
+  const auto is_awaited = [this](const wire::ForwardItem& item) {
+    return HasBuildClaimCommand(item.payload) || (hold_->held() && ConcludesDecision(item.payload));
+  };
+  if (leads && !backlog_->MayAppend(forward.is_upkeep) && std::ranges::none_of(items, is_awaited))
     return raft::ProposeRefusal::kTooMuchUncommitted;
   if (stamping_ != nullptr && !stamp) {
     return leads ? raft::ProposeRefusal::kTooMuchUncommitted : raft::ProposeRefusal::kNotLeader;
@@ -655,8 +679,11 @@ void Replica::Receive(raft::Message message) {
     return;
   if (observer_ != nullptr) observer_->OnReceive(options_.group, message);
   // As a network that is too slow: the leader's window stays closed until it is sent again.
-  if (backlog_->MustHoldOff(message) && !alarm_->builds().IsStalled())
+  if (backlog_->MustHoldOff(message) && !alarm_->builds().IsStalled() &&
+      !MayLeadOutOfHold(std::get<raft::AppendRequest>(message.body), *hold_, *raft_,
+                        backlog_->bytes_max())) {
     return alarm_->builds().OnAppendHeldOff();
+  }
   // Planted bug M143: whoever sends heartbeats is believed to know the newest commit index.
   if (mutant::Enabled(mutant::kM143StalenessFromHeartbeat) &&
       std::holds_alternative<raft::Heartbeat>(message.body)) {
@@ -775,7 +802,9 @@ absl::Status Replica::CompactLog(Fiber& fiber, LogPressure pressure, bool is_sha
 // ---- Versions, divergence and placement
 
 absl::Status Replica::ProposeAgreement(Fiber& fiber, std::string command, MonoTime deadline) {
-  RETURN_IF_ERROR(CheckApplies(*hold_, alarm_->builds()));
+  // A claim is for the entries before a held one, and its proposer needs no answer.
+  const bool is_claim = command.size() == kBuildClaimBytes && BuildNamedBy(command).has_value();
+  if (!is_claim) RETURN_IF_ERROR(CheckApplies(*hold_, alarm_->builds()));
   WakeUp();
   const SessionId session = proposals_.session();
   ASSIGN_OR_RETURN(const std::string result,
