@@ -341,7 +341,10 @@ bool BuildCheck::MustAwaitAsLearner(const HeldEntry& entry, MonoTime since) cons
   if (LacksLeader(since) && VotesOrWill(replica.raft(), replica.id())) return false;
   return std::ranges::none_of(OtherVoters(), [&](NodeId voter) {
     const auto peer = peers_.find(voter);
-    return peer != peers_.end() && peer->second.last.applied >= entry.index;
+    if (peer == peers_.end()) return false;
+    // A report at the end of a batch shows that batch only among the recorded outcomes.
+    const BuildReport& report = peer->second.last;
+    return report.applied >= entry.index || report.Remembers(entry.index);
   });
 }
 
@@ -720,6 +723,12 @@ void BuildCheck::OnRecorded() {
     return now() >= one.second.until || one.second.next >= one.second.end;
   });
   for (auto& [node, subscriber] : subscribers_) SendOutcomes(node, subscriber);
+  if (!Leads() || group_build_ == 0) return;
+  // Otherwise a learner would need a round trip for the first command after each pause.
+  for (const ReplicaId learner : parts_.replica.raft().configuration().learners) {
+    const NodeId node = parts_.replica.ids().NodeOf(learner);
+    if (!subscribers_.contains(node)) Send(node, MakeReport());
+  }
 }
 
 void BuildCheck::SendOutcomes(NodeId to, Subscriber& subscriber) {
