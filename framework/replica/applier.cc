@@ -347,6 +347,8 @@ absl::Status Applier::Run(Fiber& fiber) {
       if (parts_.observer != nullptr) parts_.observer->OnInstalled(parts_.group, meta);
       parts_.sink.OnSnapshotInstalled(meta);
     } else if (HasNextEntry()) {
+      // A snapshot or a hold may arrive meanwhile.
+      if (parts_.replay != nullptr && parts_.replay->SyncRun(fiber)) continue;
       const absl::Status batch = ApplyBatch(fiber);
       if (NeedsOtherState(batch)) {
         // The caches have half an entry, so only a snapshot can follow.
@@ -484,8 +486,11 @@ absl::Status Applier::HashEntry(const Context& context, std::string_view result)
   absl::Status replayed;
   if (parts_.replay != nullptr) replayed = parts_.replay->Check(entry, digest, context.agreed);
   BuildCheck* const builds = BuildCheckOf(parts_);
-  if (hashes_ != nullptr && (builds == nullptr || !builds->HoldsBack(digest, context.agreed)))
+  // A refused outcome is never stored, so its hash must not make a peer stop serving.
+  if (hashes_ != nullptr && replayed.ok() &&
+      (builds == nullptr || !builds->HoldsBack(digest, context.agreed))) {
     hashes_->Add(digest, context.agreed);
+  }
   if (parts_.observer != nullptr && entry.kind == raft::EntryKind::kCommand) {
     parts_.observer->OnEntryDigest(parts_.group, entry.index, digest,
                                    [&] { return DescribeEntry(parts_.machine, entry); });

@@ -71,6 +71,15 @@ raft::Index ReplayCheck::Start(raft::Index applied, const std::vector<raft::Entr
   return known_->run.upholds != 0 ? certain : std::min(certain, raft::Index(known_->run.confirmed));
 }
 
+// Not within the batch, whose lease might end during the wait.
+bool ReplayCheck::SyncRun(Fiber& fiber) {
+  // The recovered log may have entries that the stopped process has never applied.
+  if (!has_begun_run_ && ComparesBuilds() && known_->run.has_stopped != 0) BeginRun();
+  if (!std::exchange(must_sync_run_, false)) return false;
+  parts_.journal->SyncRuns(fiber);
+  return true;
+}
+
 absl::Status ReplayCheck::Check(const raft::Entry& entry, const EntryDigest& digest,
                                 std::string_view agreed) {
   RETURN_IF_ERROR(refusal_);
@@ -140,13 +149,18 @@ absl::Status ReplayCheck::OnDifference(const raft::Entry& entry, bool writes_dif
     return Refuse(absl::StrCat(
         finding,
         ". Go back to the previous program and its settings, and give "
-        "the change a new state machine version. If Apply is not deterministic, or to rewrite "
+        "the change a new state machine version. If that program is refused too, repair this "
+        "member (docs/operations/divergence.md). If Apply is not deterministic, or to rewrite "
         "acknowledged history from there on, add --accept-replay ",
         token));
   }
   has_accepted_ = true;
   parts_.trace.Emit(runtime::TraceLevel::kWarning, "replay.accepted", {{"finding", finding}});
   return absl::OkStatus();
+}
+
+bool ReplayCheck::ComparesBuilds() const {
+  return builds_ != nullptr && builds_->has_group_build() && !tail_;
 }
 
 bool ReplayCheck::IsUnacceptedChange(const LastRun& run) const {
@@ -157,7 +171,7 @@ bool ReplayCheck::IsUnacceptedChange(const LastRun& run) const {
 absl::Status ReplayCheck::OnUnverified(const raft::Entry& entry, const LastRun& run) {
   if (run.has_stopped != 0) return absl::OkStatus();
   // The BuildCheck covers what other members have answered, so only a lost outcome matters then.
-  const bool compares_builds = builds_ != nullptr && builds_->has_group_build() && !tail_;
+  const bool compares_builds = ComparesBuilds();
   if (compares_builds && parts_.journal->HasWholeRun(parts_.group)) return absl::OkStatus();
   // Otherwise a new version must be enough, as it was for programs of 0.5.0.
   const bool trusts_version =
@@ -167,6 +181,7 @@ absl::Status ReplayCheck::OnUnverified(const raft::Entry& entry, const LastRun& 
         "the program has changed since an unclean stop, and ", Name(entry),
         " may have been acknowledged but has no recorded outcome. Nothing of it was stored. Run "
         "the previous program until `lockstep member check` passes, and stop it with SIGTERM. "
+        "If that program is refused too, repair this member (docs/operations/divergence.md). "
         "Or, if this program applies all commands as that one did or only corrects its crash, add "
         "--accept-replay ",
         BuildToken(parts_.options.build)));
@@ -237,6 +252,7 @@ void ReplayCheck::NoteRunIsWhole() {
 void ReplayCheck::BeginRun() {
   has_begun_run_ = true;
   LastRun run = known_->run;
+  must_sync_run_ |= run.build != 0 && (run.has_stopped != 0 || run.build != parts_.options.build);
   run.build = parts_.options.build;
   run.machine_version = parts_.machine.HighestMachineVersion();
   run.has_stopped = 0;
@@ -263,6 +279,8 @@ void ReplayCheck::SetVerdict(bool is_serving, raft::Index confirmed, bool uphold
 
 void ReplayCheck::Stop() {
   if (!has_begun_run_) return;
+  // The outcomes that a power loss has taken still wait for a peer, so they are still missing.
+  if (builds_ != nullptr && is_serving_ && !parts_.journal->HasWholeRun(parts_.group)) return;
   LastRun run = known_->run;
   run.has_stopped = static_cast<uint16_t>(1 | (builds_ != nullptr ? builds_->Strangers() << 1 : 0));
   parts_.journal->SetRun(parts_.group, run);
