@@ -9,7 +9,7 @@ import type { AgentInputItem, Session, SessionHistoryRewriteArgs } from "@openai
 import type { Document } from "bson";
 import { byIds, digest, Records } from "./records";
 import type { Store } from "./store";
-import { Caller, type Covered, WrapperView } from "./wrapper_view";
+import { type Batch, Caller, type Covered, WrapperView } from "./wrapper_view";
 
 // Images and files in a tool's output may be bytes, which JSON lacks.
 const BYTES = "\0bytes";
@@ -35,8 +35,6 @@ const SUMMARIES = `${START}  `;
 
 const isSummary = (item: AgentInputItem) => item.type === "compaction";
 const summaryKey = (summary: Document): string => digest("summary", summary.encrypted_content);
-
-const endsRun = (items: Document[]) => items.at(-1)?.role === "assistant";
 
 /** What one run has read or written. The SDK keeps it until the run ends, unless the run's state is serialized. */
 class Receipt {
@@ -67,6 +65,16 @@ function shownOf(items: AgentInputItem[]): number[] {
     if (isSummary(items[at])) break;
   }
   return shown;
+}
+
+/** Whether a run that has written these items may be waiting for an approval. A hosted tool's request for one has no callId. */
+const mayWait = (items: AgentInputItem[]) => shownOf(items).length < items.length || items.at(-1)?.type === "hosted_tool_call";
+
+/** A run ends with a reply or, by its toolUseBehavior, with a result. After an approval it writes the result without the call, and may go on. */
+function batchOf(items: Document[]): Batch {
+  const { role, callId } = items.at(-1) ?? {};
+  const stopsAtTool = Boolean(callId) && items.slice(0, -1).some((item) => item.callId === callId);
+  return { endsRun: role === "assistant" || stopsAtTool, hasOnlyMessages: items.every(({ type = "message" }) => type === "message") };
 }
 
 /** For each item, the record that already has it, if any. The records keep their order. */
@@ -141,14 +149,15 @@ export class LockstepSession implements Session {
   /** Adds all items or none. */
   async addItems(items: AgentInputItem[]): Promise<void> {
     const [serialized, hasSummary, receipt] = [items.map(serialize), items.some(isSummary), this.addingFor.getStore()];
-    const [caller, isFinal, followsClearing] = [receipt ? undefined : new Caller(), endsRun(items), !receipt && this.hasJustCleared];
+    const [caller, followsClearing] = [receipt ? undefined : new Caller(), !receipt && this.hasJustCleared];
+    const [batch, waits] = [batchOf(items), mayWait(items)];
     if (caller && this.wrapper.isRollback(caller) && !followsClearing) return;
     const replacement = caller && this.wrapper.replacementOf(caller);
     await this.inOrder(async () => {
       if (replacement) {
         const { byRun, covered } = replacement;
         const records = await (byRun ? this.storeWrappedRun(serialized, covered) : this.storeCompaction(serialized, covered));
-        return this.wrapper.noteReplaced(caller, replacement, records, isFinal);
+        return this.wrapper.noteReplaced(caller, replacement, records, !waits);
       }
       if (followsClearing && hasSummary) {
         this.warnOnce("was compacted with clearSession and addItems. A crash between these calls leaves it empty; "
@@ -157,7 +166,7 @@ export class LockstepSession implements Session {
       const records = await this.nextRecords(serialized);
       await this.records.write(records);
       receipt?.add(records.map(({ key }) => key), this.calls);
-      if (caller) this.wrapper.noteAdded(caller, records, isFinal);
+      if (caller) this.wrapper.noteAdded(caller, records, { ...batch, endsRun: batch.endsRun && !waits });
     }).catch((error) => {
       if (caller) this.wrapper.noteFailed(caller);
       throw error;

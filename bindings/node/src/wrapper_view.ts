@@ -1,6 +1,7 @@
 // OpenAIResponsesCompactionSession wraps a session, and replaces its history with clearSession and addItems.
 // These calls say neither who makes them nor what the summary covers. The call stack does: docs/decisions/0152 of Lockstep.
 import { AsyncLocalStorage } from "node:async_hooks";
+import { runInNewContext } from "node:vm";
 import type { Document } from "bson";
 
 const RUNNER_REPLACES = ["persistRunItemsToSession", "saveStreamInputToSession", "reconcileLegacyCompactionSessionItems"];
@@ -14,18 +15,16 @@ const WRAPPER = "ResponsesCompactionSession";
 /** Enough for the SDK's frames below those of several subclasses. */
 const FRAMES = 50;
 
-/** Empty if Error is frozen. util.getCallSites lacks the functions that wait in an `await`. */
+let capture: (() => NodeJS.CallSite[]) | undefined;
+
+/**
+ * Uses the Error of another context, because the application may have frozen or instrumented its own.
+ * util.getCallSites lacks the functions that wait in an `await`.
+ */
 function callSites(): NodeJS.CallSite[] {
-  const { prepareStackTrace, stackTraceLimit } = Error;
-  try {
-    Reflect.set(Error, "prepareStackTrace", (_: Error, sites: NodeJS.CallSite[]) => sites);
-    Reflect.set(Error, "stackTraceLimit", FRAMES);
-    const { stack } = new Error();
-    return Array.isArray(stack) ? stack : [];
-  } finally {
-    Reflect.set(Error, "prepareStackTrace", prepareStackTrace);
-    Reflect.set(Error, "stackTraceLimit", stackTraceLimit);
-  }
+  capture ??= runInNewContext(`Error.stackTraceLimit = ${FRAMES}; Error.prepareStackTrace = (_, sites) => sites; () => new Error().stack`);
+  const sites = capture!();
+  return Array.isArray(sites) ? sites : [];
 }
 
 /** Who calls the session. Construct it before the call's first `await`. */
@@ -50,8 +49,9 @@ export class Caller {
     return Boolean(this.innermost(name));
   }
 
-  get isThroughWrapper(): boolean {
-    return this.sites.some((site) => `${site.getFileName()} ${site.getTypeName()}`.includes(WRAPPER));
+  /** Undefined unless a wrapper's method is on the stack. */
+  get wrapperFile(): string | undefined {
+    return this.sites.find((site) => `${site.getFileName()} ${site.getTypeName()}`.includes(WRAPPER))?.getFileName() ?? undefined;
   }
 
   /** The runner's function that has called getItems, also through a subclass's `await`. */
@@ -83,6 +83,13 @@ export interface Replacement {
   step: "read" | "cleared" | "stored";
 }
 
+/** What the items of an addItems say about the run that may have written them. */
+export interface Batch {
+  endsRun: boolean;
+  /** A run that goes on writes a summary, a tool's call or its result. So mere messages are not from such a run. */
+  hasOnlyMessages: boolean;
+}
+
 /** What the wrapper's queued operations have read and added. */
 class Knowledge {
   /** The wrapper's cache, which a runCompaction of the application summarizes. */
@@ -93,20 +100,23 @@ class Knowledge {
   latest = new Covered();
   /** No call says which run it belongs to. So a run's summary covers only what all open runs had. */
   common = new Covered();
+  /** What every run since the last replacement has read. */
+  recent?: Set<string>;
   openRuns = 0;
   hasJustAdded = false;
   replacement?: Replacement;
 
   beginRun(read: Covered, shown: Covered): void {
     this.latest = read;
+    this.recent = shown.keys.intersection(this.recent ?? shown.keys);
     this.common = this.openRuns++ ? new Covered(this.common.keys.intersection(shown.keys), this.common.from) : shown;
   }
 
-  add(records: Document[], endsRun: boolean): void {
+  add(records: Document[], { endsRun, hasOnlyMessages }: Batch): void {
     this.hasJustAdded = true;
     this.cache.add(records);
     this.latest.add(records);
-    if (this.openRuns === 1) this.common.add(records);
+    if (this.openRuns === 1 && !hasOnlyMessages) this.common.add(records);
     if (endsRun && this.openRuns && !--this.openRuns) this.common = new Covered();
   }
 }
@@ -114,13 +124,16 @@ class Knowledge {
 /**
  * Carries a replacement from the SDK's getItems to its next calls, so that operations on one session object cannot be confused.
  * It is lost if a subclass awaits something before it calls getItems.
+ * A subclass's timers inherit it, so it holds only for the queued functions of `file`.
  */
-const flow = new AsyncLocalStorage<{ view: WrapperView; place?: string; replacement: Replacement | "rollback" }>();
+const flow = new AsyncLocalStorage<{ view: WrapperView; file: string; place?: string; replacement: Replacement | "rollback" }>();
 
 /** Follows the calls that come without a run's receipt. */
 export class WrapperView {
   /** By the file of the queued function, because an application has anonymous functions too. */
   private readonly files = new Map<string | undefined, Knowledge>();
+  /** The files whose queued functions have read this session. A subclass may also call sessions that the wrapper does not wrap. */
+  private readonly readers = new Set<string | undefined>();
 
   /**
    * Returns a function that takes the result: the records, oldest first, and those that a run's summary would replace.
@@ -129,12 +142,13 @@ export class WrapperView {
   beginRead(caller: Caller, limit: number): (records: Document[], replaceable: Document[], areAllShown: boolean) => boolean {
     const step = caller.runnerStep;
     if (step) return this.beginRunnerRead(caller, step);
+    if (!caller.isIn("replaceUnderlyingSessionItems")) this.readers.add(caller.queued?.file);
     const fillsCache = caller.isIn("ensureCompactionCandidates");
     // Other reads during a compaction serve the rollback, or come from the application's callbacks.
     if (!caller.queued || limit <= 0 || (!fillsCache && caller.isIn("runCompactionOperation"))) return () => true;
     const known = this.knowledge(caller);
     const replacement: Replacement = { covered: new Covered(), byRun: false, step: "read" };
-    if (fillsCache || limit !== Infinity) flow.enterWith({ view: this, place: caller.queued.place, replacement });
+    if (fillsCache || limit !== Infinity) flow.enterWith({ view: this, ...caller.queued, replacement });
     return (records, replaceable, areAllShown) => {
       const from = records.length === limit ? records[0].position : "";
       const coveredOf = (some: Document[]) => new Covered(new Set(), from).add(some);
@@ -154,7 +168,7 @@ export class WrapperView {
 
   /** Whether the SDK calls to undo a replacement. A replacement is atomic, so there is nothing to undo. */
   isRollback(caller: Caller): boolean {
-    return caller.isIn("restoreUnderlyingSessionItems") || this.carried(caller) === "rollback";
+    return this.isWrapperIn(caller, "restoreUnderlyingSessionItems") || this.carried(caller) === "rollback";
   }
 
   /** Returns true if this clearSession begins a replacement or its rollback. */
@@ -166,7 +180,7 @@ export class WrapperView {
       return true;
     }
     let replacement = carried !== "rollback" && carried?.step === "read" ? carried : undefined;
-    if (caller.isIn("replaceUnderlyingSessionItems")) replacement ??= { covered: known.cache, byRun: false, step: "read" };
+    if (this.isWrapperIn(caller, "replaceUnderlyingSessionItems")) replacement ??= { covered: known.cache, byRun: false, step: "read" };
     else if (replacement?.byRun) replacement.covered = known.common;
     else return false;
     replacement.step = "cleared";
@@ -194,14 +208,16 @@ export class WrapperView {
     // The wrapper also compacts while a run waits for an approval. Other open runs may have failed, and must not hold back every later summary.
     const goesOn = replacement.byRun || (known.openRuns === 1 && replacement.covered.keys.isSubsetOf(known.common.keys));
     known.openRuns = goesOn ? 1 : 0;
-    known.common = new Covered();
-    known.add(records, replacement.byRun && endsRun);
+    // A run can end unnoticed after an approval. If each summary's run did, what one summary leaves would stay for ever.
+    known.common = new Covered(replacement.byRun ? known.recent : undefined);
+    known.recent = undefined;
+    known.add(records, { endsRun: replacement.byRun && endsRun, hasOnlyMessages: false });
     known.hasJustAdded = false;
   }
 
-  noteAdded(caller: Caller, records: Document[], endsRun: boolean): void {
+  noteAdded(caller: Caller, records: Document[], batch: Batch): void {
     const isCallback = caller.isIn("runCompactionOperation") && !caller.isIn("replaceUnderlyingSessionItems");
-    if (caller.queued && !isCallback) this.knowledge(caller).add(records, endsRun);
+    if (caller.queued && !isCallback) this.knowledge(caller).add(records, batch);
   }
 
   noteFailed(caller: Caller): void {
@@ -217,17 +233,23 @@ export class WrapperView {
   private beginRunnerRead(caller: Caller, step: NodeJS.CallSite): (records: Document[]) => boolean {
     const name = step.getFunctionName()!;
     const replaces = RUNNER_REPLACES.includes(name);
-    if (!step.isAsync() && caller.isThroughWrapper && (replaces || name === RUNNER_RESTORES)) {
-      flow.enterWith({ view: this, replacement: replaces ? { covered: new Covered(), byRun: true, step: "read" } : "rollback" });
+    const file = caller.wrapperFile;
+    if (!step.isAsync() && file && (replaces || name === RUNNER_RESTORES)) {
+      flow.enterWith({ view: this, file, replacement: replaces ? { covered: new Covered(), byRun: true, step: "read" } : "rollback" });
     }
     if (!replaces || !step.isAsync()) return () => true;
-    const [, known] = [...this.files].find(([file]) => file?.includes(WRAPPER)) ?? [];
+    const [, known] = [...this.files].find(([path]) => path?.includes(WRAPPER)) ?? [];
     return (records) => !known?.openRuns || records.every((record) => known.latest.has(record));
+  }
+
+  private isWrapperIn(caller: Caller, method: string): boolean {
+    return caller.isIn(method) && this.readers.has(caller.queued?.file);
   }
 
   private carried({ queued }: Caller): Replacement | "rollback" | undefined {
     const carried = flow.getStore();
-    return queued && carried?.view === this && (carried.place ?? queued.place) === queued.place ? carried.replacement : undefined;
+    if (carried?.view !== this || carried.file !== queued?.file) return undefined;
+    return (carried.place ?? queued.place) === queued.place ? carried.replacement : undefined;
   }
 
   private knowledge({ queued }: Caller): Knowledge {

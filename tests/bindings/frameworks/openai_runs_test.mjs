@@ -30,7 +30,7 @@ const outline = (items) => items.map((item) => (isSummary(item) ? `(${factsIn(it
  * Each step is one model call. It may first wait for `meanwhile` and add a summary, and then calls the tool `calls` or replies.
  * Every item has a fact of its own: the input NAME, the calls NAMEc0, their results NAMEr0, and the reply NAMEa.
  */
-function agentOf(name, steps) {
+function agentOf(name, steps, toolUseBehavior) {
   let next = 0;
   async function getResponse({ input }) {
     const at = next++;
@@ -47,12 +47,12 @@ function agentOf(name, steps) {
   const parameters = { type: "object", properties: {}, required: [], additionalProperties: true };
   const tools = ["look", "pay"].map((called) =>
     tool({ name: called, description: called, parameters, strict: false, needsApproval: called === "pay", execute: ({ at }) => `fact-${name}r${at}` }));
-  return new Agent({ name, tools, model: { getResponse, getStreamedResponse } });
+  return new Agent({ name, tools, toolUseBehavior, model: { getResponse, getStreamedResponse } });
 }
 
 /** Runs to the end. `waiting` is called before each approval, and with `restores` the run's state then goes through a string. */
-async function turn(session, name, steps, { waiting, restores, ...options } = {}) {
-  const agent = agentOf(name, steps);
+async function turn(session, name, steps, { waiting, restores, toolUseBehavior, ...options } = {}) {
+  const agent = agentOf(name, steps, toolUseBehavior);
   for (let input = `fact-${name}`; ; ) {
     const result = await runner.run(agent, input, { session, ...options });
     await result.completed;
@@ -560,6 +560,70 @@ test("a wrapped run's summary keeps a call that waits for its approval", async (
   }
 });
 
+test("wrapped runs that end with a tool's result are compacted", async (t) => {
+  // After an approval nothing shows that the run has ended, so the items of two more summaries stay.
+  for (const [calls, most] of [["look", 3], ["pay", 15]]) {
+    for (const stream of [false, true]) {
+      const [session] = await twoSessions(t);
+      const wrapper = wrapped(session, undefined, NEVER);
+      for (let at = 1; at <= 15; at++) await turn(wrapper, `${at}`, [{ calls, compacts: at % 3 === 0 }], { stream, toolUseBehavior: "stop_on_first_tool" });
+      const items = await session.getItems();
+      assert.ok(items.length <= most, outline(items));
+      assert.equal(factsIn(visible(items)).length, 3 * 15);
+    }
+  }
+});
+
+test("a wrapped run's summary keeps a message that the application adds during the run", async (t) => {
+  for (const stream of [false, true]) {
+    const [session] = await twoSessions(t);
+    const wrapper = wrapped(session, undefined, NEVER);
+    const note = (name) => () => wrapper.addItems([said(name)]);
+    await turn(wrapper, "1", REPLY);
+    await turn(wrapper, "2", [{ calls: "pay" }, { compacts: true, meanwhile: note("during") }], { stream, waiting: note("waiting") });
+    assert.equal(outline(await session.getItems()), "(1,1a,2,2c0,2r0) waiting during 2a");
+  }
+});
+
+test("a subclass's calls to another session take effect during a replacement and its rollback", async (t) => {
+  const store = await fresh(t);
+  const [scratch, log] = [new LockstepSession(store), new LockstepSession(store)];
+  class Tidy extends LockstepSession {
+    async clearSession() {
+      await super.clearSession();
+      await scratch.clearSession();
+      await log.addItems([said("cleared")]);
+    }
+  }
+  const session = new Tidy(store);
+  await scratch.addItems([said("secret")]);
+  await turn(session, "1", REPLY);
+  failOnce(session, "addItems");
+  await assert.rejects(wrapped(session).runCompaction({ force: true }), /disk is full/);
+  assert.deepEqual(await scratch.getItems(), []);
+  assert.equal(outline(await log.getItems()), "cleared cleared");
+  assert.equal(outline(await session.getItems()), "1 1a");
+});
+
+test("a subclass's timer clears, also if it was set during the runner's rollback", async (t) => {
+  const [session, other] = await twoSessions(t);
+  const [wrapper, idle] = [wrapped(session, undefined, NEVER), Promise.withResolvers()];
+  let expired;
+  await turn(wrapper, "1", REPLY);
+  failOnce(session, "addItems", async () => {
+    await other.addItems([said("2")]);
+    session.addItems = (items) => {
+      expired = idle.promise.then(() => session.clearSession());
+      return LockstepSession.prototype.addItems.call(session, items);
+    };
+  });
+  await assert.rejects(turn(wrapper, "3", COMPACT), /disk is full/);
+  assert.equal(outline(await other.getItems()), "1 1a 2");
+  idle.resolve();
+  await expired;
+  assert.deepEqual(await other.getItems(), []);
+});
+
 class Slow extends LockstepSession {
   async getItems(limit) {
     await nextTurn();
@@ -599,6 +663,28 @@ test("the wrapper is recognized whatever the application has set on Error", asyn
   await turn(wrapped(session, () => turn(other, "2", REPLY)), "1", REPLY);
   assert.equal(outline(await other.getItems()), "(1,1a) 2 2a");
   assert.deepEqual([Error.prepareStackTrace, Error.stackTraceLimit], [own, 0]);
+});
+
+test("the application's Error is not used, so it may be frozen or instrumented", () => {
+  const program = `
+    import { OpenAIResponsesCompactionSession } from "@openai/agents-openai";
+    import { open } from "lockstep-docs";
+    import { LockstepSession } from "lockstep-docs/openai-agents";
+
+    const store = await open(process.argv[1]);
+    const underlyingSession = new LockstepSession(store);
+    Object.defineProperty(Error, "prepareStackTrace", { get: () => undefined, set: () => console.log("set") });
+    Object.freeze(Error);
+    async function compact() {
+      await underlyingSession.addItems([{ role: "user", content: "fact-late" }]);
+      return { output: [{ type: "compaction", encrypted_content: "fact-1" }] };
+    }
+    await new OpenAIResponsesCompactionSession({ underlyingSession, client: { responses: { compact } } }).runCompaction({ force: true });
+    console.log((await underlyingSession.getItems()).map((item) => item.content ?? item.type).join());
+    await store.close();
+  `;
+  const { stdout, stderr } = spawnSync(process.execPath, ["--enable-source-maps", "--input-type=module", "--eval", program, mkdtempSync("runs-")]);
+  assert.equal(`${stdout}`, "compaction,fact-late\n", `${stderr}`);
 });
 
 /** The wrapper's class from a copy of its source with another name, as in a bundle. */
