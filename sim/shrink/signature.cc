@@ -18,6 +18,8 @@ constexpr size_t kWordsMax = 16;
 size_t ClauseEnd(absl::string_view text) {
   for (size_t i = 0; i < text.size(); ++i) {
     const bool last = i + 1 == text.size() || text[i + 1] == ' ';
+    // A tape keeps the signature in one line.
+    if (text[i] == '\n') return i;
     if (text[i] == '(' || text[i] == ';' || ((text[i] == ':' || text[i] == ',') && last)) return i;
   }
   return text.size();

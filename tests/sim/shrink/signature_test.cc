@@ -45,5 +45,10 @@ TEST(Signature, HasAFileNameOfItsOwn) {
   EXPECT_NE(one, FileNameOf("liveness: not whole again after healing?"));
 }
 
+TEST(Signature, EndsWithTheFirstLine) {
+  EXPECT_EQ(Of("groups", "the group does not serve\nmember 1, build 2"),
+            "groups: the group does not serve");
+}
+
 }  // namespace
 }  // namespace lockstep::sim
