@@ -178,19 +178,22 @@ absl::StatusOr<std::optional<std::vector<Revision>>> FindVersionsBeforeReuse(
   if (is_written) return std::nullopt;
   std::vector<Revision> covered;
   const auto is_covered = [&](const Revision& rev) { return std::ranges::contains(covered, rev); };
+  // Any other base was trimmed, and may have been a covered version.
+  std::set<Revision> known_bases{Revision(), erasure.rev};
   const std::string prefix = HubVersionPrefix(key);
   const auto row = view.NewIterator(Column::kHistory);
   // A version has a greater revision than those that it replaces, so it comes after them.
   for (row->Seek(fiber, prefix); row->Valid() && row->key().starts_with(prefix); row->Next(fiber)) {
     ASSIGN_OR_RETURN(const HubVersion version, DecodeHubVersion(row->value()));
     const Head& head = version.head;
+    known_bases.insert(head.rev);
     if (head.deleted) continue;
     if (Covers(erasure, FromPortable(head.document))) {
       // Bookkeeping may be newer than the purge, and may then be the winner.
       if (head.rev > erasure.rev) return std::nullopt;
       covered.push_back(head.rev);
-    } else if (head.rev < erasure.rev || is_covered(version.base) ||
-               std::ranges::any_of(version.resolves, is_covered)) {
+    } else if (head.rev < erasure.rev || !known_bases.contains(version.base) ||
+               is_covered(version.base) || std::ranges::any_of(version.resolves, is_covered)) {
       return std::nullopt;
     }
   }

@@ -141,6 +141,10 @@ absl::StatusOr<KnownVersions> ReadKnownVersions(Fiber& fiber, const machine::Sto
   }
   RETURN_IF_ERROR(row->status());
   revs.erase(Revision());
+  // After a repetition of only a part of a purge, no store may give an older version a new
+  // revision.
+  if (!document.erasures.empty() && !document.overtaken_purge.none())
+    revs.insert(MarkOfErasure(document.overtaken_purge));
   // Nothing tells what a version replaced that the hub knows only by name.
   for (const Revision& rev : revs) {
     if (!kept.contains(rev) && rev.node != kPurgeMark.node) uploaded = std::max(uploaded, rev);

@@ -284,7 +284,9 @@ absl::StatusOr<bool> HubPush::TryPurge(Fiber& fiber, const PushChange& change,
     return true;
   }
   Erasure erasure{change.edit.head.rev, filters->texts()};
-  NoteErased(NewestErasedIn(change.merge.view()), erasure);
+  // Every store that pulls this revision sets its clock by it.
+  const Revision limit{RevisionMsLimit(now_ms_), 0, 0};
+  NoteErased(std::min(NewestErasedIn(change.merge.view()), limit), erasure);
   if (!HasRoomForErasure(document, erasure, filters_->texts())) return false;
   ASSIGN_OR_RETURN(const bool may_purge, filters->AllowsPurge(fiber, store_, key, change.edit));
   if (!may_purge)
@@ -373,6 +375,10 @@ void HubPush::AcceptPurge(const PushChange& change, HubDocument& document, Chang
   needs_file_purge_ = true;
   if (document.heads.erased > rev)
     document.overtaken_purge = std::max(document.overtaken_purge, document.heads.erased);
+  // The lost hub had this erasure before all that follows. ReadKnownVersions reports it from here,
+  // because a repetition may leave no tombstone, and a tombstone may be trimmed or erased.
+  if (RepeatsErasure(change.edit))
+    document.overtaken_purge = std::max(document.overtaken_purge, rev);
 }
 
 void HubPush::RejectPurge(const char* why, const std::string& key, HubDocument& document,
@@ -549,6 +555,8 @@ absl::Status HubPush::Apply(Fiber& fiber, const PushChange& change, const std::s
   if (known ? may_finish : Purges(change.edit)) {
     ASSIGN_OR_RETURN(const bool is_judged, TryPurge(fiber, change, key, document, verdict));
     if (is_judged) return absl::OkStatus();
+    // A plain duplicate would tell the store that its part of the purge is done.
+    if (known) verdict.detail = kOnlyDeletedDetail;
   }
   if (known) return absl::OkStatus();
   Edit edit = change.edit;

@@ -139,6 +139,18 @@ absl::Status CheckRowsFormat(Fiber& fiber, const machine::StoreView& view) {
                "the store has a newer format than this program reads: upgrade Lockstep");
 }
 
+// Of those that the change writes.
+absl::StatusOr<std::set<Revision>> RevisionsOfDeadLetters(const Change& change) {
+  std::set<Revision> revisions;
+  for (const Change::Write& write : change.writes) {
+    if (write.column != Column::kHistory || !write.key.starts_with(kRejectedPrefix) || !write.value)
+      continue;
+    ASSIGN_OR_RETURN(const RejectedChange letter, DecodeRejected(*write.value));
+    revisions.insert(letter.mutation.rev);
+  }
+  return revisions;
+}
+
 }  // namespace
 
 uint64_t AppliedOf(std::string_view state_row) { return FromBigEndian(state_row.substr(0, 8)); }
@@ -497,11 +509,17 @@ absl::Status Applier::EraseVersions(Fiber& fiber, const machine::StoreView& view
     return write.column == Column::kHistory && write.key >= OplogKey(0) &&
            write.key < OplogKey(state_.history_from);
   };
+  ASSIGN_OR_RETURN(const std::set<Revision> rejected, RevisionsOfDeadLetters(change));
+  // A late purge spares what followed it, but not the version of a dead letter that loses its body.
+  const auto takes = [&](const Mutation& version) {
+    const Revision rev = rejected.contains(version.rev) ? Revision() : version.rev;
+    return Takes(erasures, rev, version.document);
+  };
   bool has_uncovered = false;
   for (const Change::Write& write : change.writes) {
     if (!is_old_change(write) || !write.value) continue;
     ASSIGN_OR_RETURN(const Mutation returned, DecodeOplogRow(*write.value));
-    has_uncovered = !Takes(erasures, returned.rev, returned.document);
+    has_uncovered = !takes(returned);
   }
   std::erase_if(change.writes, [&](const Change::Write& write) {
     const bool is_old_version = write.column == Column::kHistory && write.key.starts_with(prefix) &&
@@ -527,7 +545,7 @@ absl::Status Applier::EraseVersions(Fiber& fiber, const machine::StoreView& view
       new_life.insert(mutation.rev);
       continue;
     }
-    if (!Takes(erasures, mutation.rev, mutation.document)) {
+    if (!takes(mutation)) {
       has_uncovered = follows_uncovered = true;
       continue;
     }

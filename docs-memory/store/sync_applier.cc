@@ -293,7 +293,9 @@ absl::Status DropBodiesOfDeadLetters(Fiber& fiber, const machine::StoreView& vie
        row->Next(fiber)) {
     ASSIGN_OR_RETURN(RejectedChange rejected, DecodeRejected(row->value()));
     if (rejected.mutation.collection != collection || KeyOf(rejected.mutation.id) != id) continue;
-    if (!Takes(erasures, rejected.mutation.rev, rejected.mutation.document)) continue;
+    // An edit of an erased version may be newer than the purge, which a late one would then spare.
+    const Revision rev = rejected.why.code == "E_DELETED" ? Revision() : rejected.mutation.rev;
+    if (!Takes(erasures, rev, rejected.mutation.document)) continue;
     DropBody(rejected);
     rejected.why.detail = "the document was erased";
     change.writes.push_back({Column::kHistory, std::string(row->key()), EncodeRejected(rejected)});

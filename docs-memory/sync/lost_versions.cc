@@ -244,7 +244,9 @@ class VersionComparison final {
   }
 
   void Reissue(Edit edit) {
-    pulled_.reissue_after = std::max({edit.head.rev, newest_, known_.forgotten});
+    // The hub also reports revisions that a client has only named, and has not checked their time.
+    const Revision newest = std::min(newest_, Revision{RevisionMsLimit(rules_.hub_ms), 0, 0});
+    pulled_.reissue_after = std::max({edit.head.rev, newest, known_.forgotten});
     // The greatest possible grave stands for an erasure or for an unknown one.
     if (known_.grave.ms != kRevisionMsMax)
       pulled_.reissue_after = std::max(pulled_.reissue_after, known_.grave);

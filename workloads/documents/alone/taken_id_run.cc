@@ -6,6 +6,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "docs-memory/store/erasure.h"
 #include "docs-memory/store/sync_reader.h"
 #include "docs-memory/store/synced_purge.h"
 #include "framework/base/marks.h"
@@ -53,7 +54,9 @@ class TakenId final {
     const bool purges = hub_.version() < 5 || !turns_.OneIn(3);
     if (purges && hub_.version() == 5 && !is_bobs_older && turns_.OneIn(4)) {
       ClaimRepeatedPurge();
-      return Settle();
+      Settle();
+      ann_.Put(kId + 1, "after the claim", /*is_mine=*/false);
+      return Sync(ann_);
     }
     WriteAsBob();
     if (!purges) {
@@ -123,6 +126,31 @@ class TakenId final {
     ExpectNoSecret();
   }
 
+  // The id is inserted at the restored hub before another user's store repeats a part of the purge.
+  void AfterInsertionAtRestoredHub() {
+    if (hub_.version() < 5) hub_.Upgrade();
+    Device owner(turns_, wire_, absl::StrCat("owner", number_), token_, "n");
+    Device narrow(turns_, wire_, absl::StrCat("narrow", number_), token_, "n");
+    Device fresh(turns_, wire_, absl::StrCat("fresh", number_), token_, "n");
+    Limit(narrow, {{"mine", false}});
+    const AllRows backup = hub_.Rows();
+    WriteAsBob();
+    Sync(owner);
+    Pause();
+    owner.Write(PurgeOp("c", Value(kId)));
+    Sync(owner);
+    Sync(narrow);
+    Restore(backup);
+    Pause();
+    fresh.Put(kId, "anew");
+    Sync(fresh);
+    Sync(narrow);
+    bob_.sync.missing = MissingAtHub::kUpload;
+    Sync(bob_);
+    turns_.Same(RowWith(hub_.Rows(), "secret"), "", "row of a purged document at the hub");
+    turns_.Expect(Shows(bob_, "anew"), "a purged document replaces a later one");
+  }
+
   // Ann has taken the id since Bob's purge, and her upload may precede his repetition.
   void AfterReuse() {
     if (hub_.version() < 5) hub_.Upgrade();
@@ -160,7 +188,9 @@ class TakenId final {
     WriteAsBob();
     sync_as_old();
     PurgeAsBob();
-    if (turns_.OneIn(2)) sync_as_old();
+    const bool has_edit = turns_.OneIn(2);
+    if (has_edit) EditIfPresent(old, "secret, edited");
+    if (has_edit || turns_.OneIn(2)) sync_as_old();
     for (const char* text : {"first of the new", "second of the new"}) {
       Put(bob_, text);
       Sync(bob_);
@@ -311,6 +341,8 @@ class TakenId final {
     const Revision rev{static_cast<uint64_t>(hub_.now_ms + turns_.Pick({-60'000, 0, 60'000})), 0,
                        node};
     PushChange change{1, "c", kId, {{rev, true, 0, 0, ""}, {}, {kPurgeMark, MarkOfErasure(rev)}}};
+    const Revision last{kRevisionMsMax, UINT16_MAX, node};
+    if (turns_.OneIn(2)) change.merge = Document{{kNewestErasedField, last.ToText()}};
     hub_.Granted(hub_.Post(bob_.sync.hub.token, "/v1/push",
                            Encode(PushRequest{"t", "n", node, 0, 0, 0, {change}})));
   }
@@ -393,6 +425,7 @@ void RunTakenIds(Turns& turns) {
                  {"unpushed id", 1, [&] { TakenId(turns, ++number).BesideUnpushedInsertion(); }},
                  {"lost purge", 1, [&] { TakenId(turns, ++number).AfterLostPurge(); }},
                  {"lost wide purge", 2, [&] { TakenId(turns, ++number).AfterLostWidePurge(); }},
+                 {"new id", 1, [&] { TakenId(turns, ++number).AfterInsertionAtRestoredHub(); }},
                  {"reused id", 2, [&] { TakenId(turns, ++number).AfterReuse(); }},
                  {"late purge", 1, [&] { TakenId(turns, ++number).AfterUpgradeOfStore(); }},
                  {"overtaken purge", 1, [&] { TakenId(turns, ++number).BesideNewerVersion(); }},
