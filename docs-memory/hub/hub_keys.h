@@ -115,7 +115,7 @@ struct HubDocument final {
   Revision grave;
   Revision forgotten;       // the greatest of its versions that went because there were too many
   std::string stamps = {};  // FieldStamps, if it merges
-  // The greatest erasure that arrived before a purge with a lower revision.
+  // The greatest erasure that was repeated, or that arrived before a purge with a lower revision.
   Revision overtaken_purge = {};
   // The epoch after a restore in which a filtered token has inserted it; 0: none has.
   uint64_t taken_in_epoch = 0;

@@ -71,7 +71,7 @@ void ExplainLateness(const Head& head, const HubDocument& document, ChangeVerdic
     verdict.code = kForgotten;
     verdict.detail =
         "a token whose filters do not cover this version has purged a document with its _id; write "
-        "it again to keep it, or purge it if it was that document";
+        "it again to keep it. If it was that document, purge it with a token without filters";
   }
 }
 
