@@ -160,12 +160,16 @@ absl::Status Undo::Apply(Fiber& fiber, const OnLeftOut& on_left_out) {
 
 absl::Status Undo::ApplyUnkept(Fiber& fiber, const OnLeftOut& on_left_out) {
   marks::Reach({"undo.rest_read_again"});
+  // A write can fail with OUT_OF_RANGE too. Its key is then in no batch.
+  absl::Status added;
   const auto add = [&](ChangedKey key) {
     unkept_from_ = key.key + '\0';
-    return Writes(Decide(key)) ? Add(fiber, WriteOf(std::move(key)), on_left_out)
-                               : CheckNotStopped();
+    added =
+        Writes(Decide(key)) ? Add(fiber, WriteOf(std::move(key)), on_left_out) : CheckNotStopped();
+    return added;
   };
   absl::Status scanned = history_.Scan(fiber, {unkept_from_, request_.span.end}, plan_.window, add);
+  RETURN_IF_ERROR(added);
   if (!scanned.ok() && !absl::IsOutOfRange(scanned)) return scanned;
   // Also after a compaction, because these values exist nowhere else.
   RETURN_IF_ERROR(Flush(fiber, on_left_out));
