@@ -29,7 +29,8 @@ bool AwaitLeaderOf(Fiber& fiber, replica::GroupClient& group, MonoTime until) {
 }
 
 absl::StatusOr<std::string> DescribeReplica(Fiber& /*fiber*/, replica::Replica& replica) {
-  RETURN_IF_ERROR(replica.CheckReadable());
+  if (const absl::Status readable = replica.CheckReadable(); !readable.ok())
+    return absl::FailedPreconditionError(readable.message());
   const replica::ReplicaStatus status = replica.status();
   internal::ReplicaDescription out;
   out.set_leader(status.leader.value());
@@ -90,9 +91,11 @@ absl::StatusOr<std::string> Router::Execute(Fiber& fiber, internal::ReplicaReque
   }
   if (!request.has_query() && !request.describe()) return "";
   const MonoTime soon = fiber.now() + replica::kLocalTimeout;
-  auto reply = request.describe() ? group.Ask(fiber, soon, DescribeReplica)
-                                  : group.Query(fiber, std::move(*request.mutable_query()),
-                                                replica::Consistency::kSerializable, soon);
+  // FAILED_PRECONDITION tells a repair to do without this copy. A replica that is not open yet, or
+  // whose shard is slow, may have the newest one.
+  if (request.describe()) return group.Ask(fiber, soon, DescribeReplica);
+  auto reply = group.Query(fiber, std::move(*request.mutable_query()),
+                           replica::Consistency::kSerializable, soon);
   if (!reply.ok()) return absl::FailedPreconditionError(reply.status().message());
   return reply;
 }

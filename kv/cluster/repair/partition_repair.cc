@@ -175,8 +175,18 @@ class RepairCall final {
     if (auto copy = CopyOfLeader(fiber, row->repair->partner); copy.ok()) {
       copy->set_complete_until(row->repair->partner_transfer);
       *lost.add_copies() = *std::move(copy);
+    } else if (HasLivePartner(fiber, *row->repair)) {
+      // Retire drops these rows, which may be the only current copy.
+      return absl::UnavailableError(absl::StrCat(
+          "partition ", row->repair->partner.value(),
+          " may have some of the keys, and cannot be read: ", copy.status().message()));
     }
     return lost;
+  }
+
+  bool HasLivePartner(Fiber& fiber, const RepairRow& repair) {
+    return repair.partner_transfer != 0 && catalog_.layout.placements.contains(repair.partner) &&
+           !Diagnose(fiber, repair.partner).is_lost();
   }
 
   absl::StatusOr<LostPartition::Copy> CopyOfSurvivor(Fiber& fiber, GroupId group,
@@ -250,8 +260,7 @@ class RepairCall final {
   absl::Status Retire(const TransferRow& row) {
     const RepairRow& repair = *row.repair;
     const GroupId lost = row.transfer.source;
-    if (repair.partner_transfer != 0 && catalog_.layout.placements.contains(repair.partner) &&
-        !Diagnose(fiber_, repair.partner).is_lost()) {
+    if (HasLivePartner(fiber_, repair)) {
       const absl::Status dropped = CleanUp(
           fiber_, partitions_, {repair.partner_transfer, repair.partner, repair.partner, {}});
       if (!absl::IsAborted(dropped)) RETURN_IF_ERROR(dropped);
