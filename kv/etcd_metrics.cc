@@ -82,13 +82,13 @@ void AddKeyCount(Fiber& fiber, Caller& caller, MetricText& text) {
   text.Gauge("etcd_debugging_mvcc_keys_total", "Keys at the newest revision", all.count());
 }
 
-void AddStore(Fiber& fiber, Caller& caller, const ServiceOptions& options, Services* services,
+void AddStore(Fiber& fiber, Caller& caller, const ServiceOptions& options, Services& services,
               MetricText& text) {
   const MonoTime deadline = Caller::LocalDeadline(fiber);
   auto all = caller.group().StoreBytes(fiber, deadline);
   const auto live = caller.group().StoreLiveBytes(fiber, deadline);
   if (all.ok()) {
-    if (services != nullptr) all = services->space().UsedBytes(fiber, *all);
+    all = services.space().UsedBytes(fiber, *all);
     text.Gauge("etcd_mvcc_db_total_size_in_bytes", "Size that counts against the quota", *all);
     text.Gauge("etcd_debugging_mvcc_db_total_size_in_bytes", "Size that counts against the quota",
                *all);
@@ -148,8 +148,7 @@ void AddCalls(const edge::GrpcRegistry& calls, MetricText& text) {
 }  // namespace
 
 void WriteEtcdMetrics(Fiber& fiber, Caller& caller, const ServiceOptions& options,
-                      const edge::GrpcRegistry& calls, size_t watches, MetricText& text,
-                      Services* services) {
+                      const edge::GrpcRegistry& calls, Services& services, MetricText& text) {
   const MonoTime deadline = Caller::LocalDeadline(fiber);
   const std::string& version = options.version;
   text.Gauge("etcd_server_version", "What Status says", 1, {{"server_version", version}});
@@ -164,9 +163,7 @@ void WriteEtcdMetrics(Fiber& fiber, Caller& caller, const ServiceOptions& option
   });
   if (state.ok()) {
     KvCounts counts = state->first;
-    if (services != nullptr) {
-      for (const auto& [thread, report] : services->thread_reports()) counts.AddReads(report.reads);
-    }
+    for (const auto& [thread, report] : services.thread_reports()) counts.AddReads(report.reads);
     AddKeys(counts, state->second, text);
   }
   AddKeyCount(fiber, caller, text);
@@ -174,10 +171,9 @@ void WriteEtcdMetrics(Fiber& fiber, Caller& caller, const ServiceOptions& option
   AddValueMigration(fiber, caller, text);
   AddAlarms(fiber, caller, text);
   AddCalls(calls, text);
-  text.Gauge("etcd_debugging_mvcc_watcher_total", "Watches of clients", watches);
-  if (services == nullptr) return;
+  text.Gauge("etcd_debugging_mvcc_watcher_total", "Watches of clients", services.watches());
   text.Gauge("etcd_debugging_mvcc_slow_watcher_total",
-             "Watches that have not caught up with the store", services->unsynced_watches());
+             "Watches that have not caught up with the store", services.unsynced_watches());
 }
 
 }  // namespace lockstep::kv

@@ -15,11 +15,10 @@ namespace lockstep::kv {
 
 class Services;
 
-// Adds what the node can tell just now. `calls` and `watches`: of its client port, as are
-// `services`, which may be null. Suspends.
+// Adds what the node can tell just now. `calls` and `services` are those of its client port.
+// Suspends.
 void WriteEtcdMetrics(Fiber& fiber, Caller& caller, const ServiceOptions& options,
-                      const edge::GrpcRegistry& calls, size_t watches, edge::MetricText& text,
-                      Services* services = nullptr);
+                      const edge::GrpcRegistry& calls, Services& services, edge::MetricText& text);
 
 }  // namespace lockstep::kv
 

@@ -91,7 +91,7 @@ class KvModule final : public Module {
   }
   void WriteMetrics(Fiber& fiber, edge::MetricText& text) override {
     WriteMemoryBudgets(kv_, text);
-    WriteEtcdMetrics(fiber, caller_, kv_.service, *calls_, services_->watches(), text, &*services_);
+    WriteEtcdMetrics(fiber, caller_, kv_.service, *calls_, *services_, text);
   }
 
  private:
@@ -226,11 +226,6 @@ KvNodeOptions Prepare(replica::NodeOptions& options, const KvSettings& settings,
   kv.gateway.values_max = RequestFieldsMax(kv.service.txn_ops_max);
   kv.http_access = ParseHttpAccess(settings.cors, settings.host_whitelist).value();  // (Checked.)
   return kv;
-}
-
-void Configure(replica::NodeOptions& options, const KvSettings& settings,
-               const replica::NodeConfig& config) {
-  Configure(options, Prepare(options, settings, config));
 }
 
 }  // namespace lockstep::kv

@@ -41,9 +41,6 @@ void Configure(replica::NodeOptions& options, KvNodeOptions kv);
 // What an operator configured. Sets the limits and the client port in `options`.
 KvNodeOptions Prepare(replica::NodeOptions& options, const KvSettings& settings,
                       const replica::NodeConfig& config);
-// Both together.
-void Configure(replica::NodeOptions& options, const KvSettings& settings,
-               const replica::NodeConfig& config);
 
 }  // namespace lockstep::kv
 

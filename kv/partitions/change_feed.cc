@@ -217,9 +217,8 @@ absl::Status ChangeFeed::Poll(Fiber& fiber, const v1::ChangesRequest& request, M
   }
   RETURN_IF_ERROR(
       partitions_.CheckIsOfHistory(fiber, position.after, "the 'after' stamp", deadline));
-  const size_t bytes = request.page_bytes() == 0
-                           ? kPageBytesMax
-                           : std::min<size_t>(request.page_bytes(), kPageBytesMax);
+  // BudgetedReads has replaced a 0.
+  const size_t bytes = std::min<size_t>(request.page_bytes(), kPageBytesMax);
   if (position.until != 0) {
     RETURN_IF_ERROR(
         partitions_.CheckIsOfHistory(fiber, position.until, "the 'until' stamp", deadline));

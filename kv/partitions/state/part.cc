@@ -75,7 +75,8 @@ class PartRun final {
                          StampOfId(part_.id()) <= state_.head.time &&
                          (!is_alone() || !part_.writes().empty()) &&
                          std::ranges::all_of(part_.writes(), is_known);
-    return is_good || Refuse(Result::MALFORMED);
+    if (!is_good) return Refuse(Result::MALFORMED);
+    return true;
   }
 
   bool IsInRange() {
@@ -113,7 +114,8 @@ class PartRun final {
       return Refuse(Result::RESIZED);
     const bool is_frozen =
         state_.is_exporting() && state_.head.time < state_.transfer.frozen_until();
-    return !is_frozen || Refuse(Result::FROZEN);
+    if (is_frozen) return Refuse(Result::FROZEN);
+    return true;
   }
 
   // Whether the transaction has neither been here nor been settled.
@@ -161,7 +163,8 @@ class PartRun final {
                              (repaired_at != 0 && begun <= repaired_at);
     const bool is_swept = has_reads() && part_.read_stamp() < head.horizon;
     result_.set_stamp(head.time);
-    return (!has_expired && !is_swept) || Refuse(Result::TOO_OLD);
+    if (has_expired || is_swept) return Refuse(Result::TOO_OLD);
+    return true;
   }
 
   bool ReadsAreUnlocked() {
@@ -210,7 +213,8 @@ class PartRun final {
   }
 
   bool MayLookAt(const std::string& key) {
-    return ++looked_at_ <= kCheckedKeysMax || Refuse(Result::TOO_LARGE, key);
+    if (++looked_at_ > kCheckedKeysMax) return Refuse(Result::TOO_LARGE, key);
+    return true;
   }
 
   // With the earlier writes of this part.
@@ -277,7 +281,8 @@ class PartRun final {
       return true;
     };
     RETURN_IF_ERROR(versions_.Walk(fiber_, span, kNewest, visit));
-    return tombstones_.size() <= kTombstonesMax || Refuse(Result::TOO_LARGE, span.begin);
+    if (tombstones_.size() > kTombstonesMax) return Refuse(Result::TOO_LARGE, span.begin);
+    return true;
   }
 
   void PlanTombstone(Span span) {
