@@ -9,7 +9,7 @@ lockstep_library(conformance_machine
 find_package(Boost 1.81 REQUIRED COMPONENTS json)
 lockstep_library(kv_tools_sim
   SOURCES tools/bolt_builder.cc tools/bolt_episodes.cc tools/cache_episodes.cc tools/episodes.cc tools/etcd_database.cc
-    tools/migration_episodes.cc tools/snapshot_episodes.cc tools/summary_episodes.cc
+    tools/migration_episodes.cc tools/relay.cc tools/snapshot_episodes.cc tools/summary_episodes.cc
   DEPS lockstep_conformance
   LIBS Boost::json)
 
@@ -32,8 +32,8 @@ lockstep_library(kv_models
   DEPS lockstep_partition_models lockstep_access lockstep_placement lockstep_planner lockstep_system)
 
 lockstep_library(kv_methods
-  SOURCES methods/admin_commands.cc methods/any_flags.cc methods/any_method.cc methods/failing_calls.cc methods/hold_commands.cc
-    methods/method_table.cc methods/layout_commands.cc methods/methods.cc methods/partial_restores.cc methods/repair_commands.cc
+  SOURCES methods/admin_commands.cc methods/any_flags.cc methods/any_method.cc methods/failing_calls.cc methods/faulty_machines.cc
+    methods/hold_commands.cc methods/method_table.cc methods/layout_commands.cc methods/methods.cc methods/partial_restores.cc methods/repair_commands.cc
     methods/served_cluster.cc methods/undo_commands.cc
   DEPS lockstep_conformance lockstep_client lockstep_diagnostics lockstep_kv_undo lockstep_restore_attempt lockstep_system lockstep_system_proto
     lockstep_system_sim lockstep_telemetry

@@ -15,6 +15,7 @@
 #include "framework/members/lineage.h"
 #include "framework/node/config/node_config.h"
 #include "framework/node/node.h"
+#include "framework/node/threads/client_threads.h"
 #include "framework/store/memory_store.h"
 #include "workloads/cluster/conformance/conformance.h"
 #include "workloads/kv/failing_group_calls.h"
@@ -75,12 +76,23 @@ replica::NodeOptions ApiScript::OptionsOf(size_t id) {
 }
 
 void ApiScript::Boot(size_t id) {
-  host(id).Boot([this, options = OptionsOf(id)](Fiber& own, runtime::Environment& devices) {
-    replica::NodeShared shared(1);
+  struct Process final {
+    const replica::NodeOptions options;
+    replica::NodeShared shared{1};
+    std::optional<replica::ClientThreads> threads{};
+  };
+  const auto process = std::make_shared<Process>(OptionsOf(id));
+  host(id).Boot([this, process](Fiber& own, runtime::Environment& devices) {
     fiber::Event never;
     kv::FailingGroupCalls failing(devices, good_group_calls);
     // The script notices a node that has ended.
-    replica::RunNode(own, failing.environment(), options, shared, never).IgnoreError();
+    replica::RunNode(own, failing.environment(), process->options, process->shared, never)
+        .IgnoreError();
+  });
+  if (client_threads == 0) return;
+  process->threads.emplace(process->options, process->shared.directory, client_threads);
+  host(id).StartClientThreads(client_threads, [process](Fiber& own, runtime::Environment& devices) {
+    process->threads->Run(own, devices);
   });
 }
 

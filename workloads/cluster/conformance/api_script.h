@@ -95,6 +95,7 @@ class ApiScript final : public Script {
 
   // Read at each start of a node.
   kv::KvSettings settings;
+  uint32_t client_threads = 0;
   std::function<void(replica::NodeOptions&, kv::KvNodeOptions&)> adjust;
   // If set, it replaces kv::Configure.
   std::function<void(replica::NodeOptions&, kv::KvNodeOptions)> configure;

@@ -11,8 +11,9 @@ class AdminCommands final {
  public:
   explicit AdminCommands(ServedCluster& cluster) : cluster_(cluster) {
     const bool is_upgraded = api_.Chance(70);
-    api_.adjust = [is_upgraded](replica::NodeOptions& options, kv::KvNodeOptions&) {
+    api_.adjust = [is_upgraded](replica::NodeOptions& options, kv::KvNodeOptions& kv) {
       options.is_new_cluster = is_upgraded;
+      kv.service.watch_limits.bytes_max = 700;  // one watch nearly fills it
     };
     cluster.has_failing_queries = api_.Chance(50);
     cluster.has_failing_calls = !cluster.has_failing_queries;
@@ -133,6 +134,24 @@ class AdminCommands final {
     Set("keyspaces/k0/quota-bytes", 0);
   }
 
+  void LengthenRevisions() {
+    if (cluster_.has_failing_queries) return;
+    cluster_.ExpectFinding("more than 14 digits", has_long_revisions_);
+    api_.Succeed("/lockstep.kv.Revisions/Advance", Numbers(100'000'000'000'000));
+    cluster_.ExpectFinding("more than 14 digits", has_long_revisions_ = true);
+  }
+
+  void FillWatches() {
+    cluster_.ExpectFinding("watches_low", false);
+    const auto stream = api_.Open("Watch/Watch", WatchOf("k"));
+    api_.Next(stream);
+    cluster_.ExpectFinding("watches_low");
+    pb::WatchRequest cancel;
+    cancel.mutable_cancel_request();
+    api_.Send(stream, cancel);
+    api_.Next(stream);
+  }
+
   void BlockPort() {
     const auto other_program =
         api_.ValueOf(api_.host(api_.node)
@@ -183,9 +202,9 @@ class AdminCommands final {
     };
     api_.Require(!has_jumped(), "stamps wait for the operator");
     cluster_.Expect("/lockstep.Group/AcceptClock", Strings());
-    cluster_.FailsQuery(api_.Between(0, 12), [&] {
+    cluster_.FailOften([&] {
       cluster_.Call(ranges::kBeginMethod);
-      api_.Sleep(Milliseconds(100));
+      api_.Sleep(Milliseconds(500));
     });
     api_.Require(has_jumped(), "stamps follow an accepted clock");
     // The cluster that it was restored from may have used the skipped stamps.
@@ -204,6 +223,16 @@ class AdminCommands final {
                     "upgrade finish");
     cluster_.ExpectFinding("partition_planner", false);
     Write();
+    // The cluster's history has no id yet, so no position with one is its own.
+    ranges::v1::ChangesRequest foreign;
+    foreign.set_history(7);
+    cluster_.Expect(ranges::kChangesMethod, foreign, Code::kOutOfRange, "this is a new history");
+    for (int64_t good = 0; good < 6; ++good) {
+      cluster_.FailsQuery(good, [&] {
+        api_.Require(cluster_.Call(ranges::kChangesMethod, foreign).code != 0,
+                     "a refusal, also if a call fails");
+      });
+    }
     api_.node = api_.Leader();
     api_.Expect(api_.Call("/lockstep.Group/Agree", absl::StrCat(wire::kProtocolVersion)).code, 0);
   }
@@ -229,6 +258,7 @@ class AdminCommands final {
   const int64_t members_ = api_.OneOf({1, 1, 2});
   int64_t keyspaces_ = 0;
   int64_t large_keys_ = 0;
+  bool has_long_revisions_ = false;
   ServedCluster::Rows settings_;
   ServedCluster::Rows schedules_;
   ServedCluster::Rows rows_;
@@ -246,6 +276,8 @@ void RunAdminCommands(ServedCluster& cluster) {
             {"alarm", 3, &Self::RaiseAlarm},
             {"quota", 3, &Self::ApproachQuota},
             {"keyspace quota", 2, &Self::ApproachKeyspaceQuota},
+            {"long revisions", 1, &Self::LengthenRevisions},
+            {"watches", 1, &Self::FillWatches},
             {"port", 1, &Self::BlockPort},
             {"drain", 1, &Self::Drain}});
   cluster.api.Chance(25) ? script.FillKeyspaces() : script.JumpClock();

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "absl/strings/match.h"
+#include "kv/auth_token_flag.h"
 #include "workloads/cluster/conformance/methods/methods.h"
 
 namespace lockstep::mixed {
@@ -22,7 +23,7 @@ std::map<std::string, FlagValues> ValuesOfFlags() {
           {"max-txn-ops", {{"1", "2", "1024"}, {"0", "1025"}}},
           {"quota-backend-bytes", {{"-1", "0", "1", most}}},
           {"auth-token",
-           {{"", "simple,a=b", "jwt,sign-method=HS256,ttl=1s"},
+           {{"", "simple,a=b", "jwt,sign-method=HS256", "jwt,sign-method=HS256,ttl=1s"},
             {"jwt", "other", "simple,a", "simple,a=1,a=2", "jwt,sign-method=HS256,ttl=0s",
              "jwt,sign-method=HS256,ttl=x"}}},
           {"auth-token-ttl", {{"0", "1", "3153600000"}, {"-1", "3153600001"}}},
@@ -75,6 +76,10 @@ void DrawFlags(ApiScript& api) {
     SetFlag(row, PickFrom(api, values.at(row.name).allowed));
     api.ExpectOk(kv::Check(api.settings));
   }
+  const auto without_key = kv::MakeJsonTokens(
+      api.ValueOf(kv::ParseAuthToken("jwt,sign-method=RS256")), "no key", "no key");
+  api.Require(absl::StrContains(without_key.status().message(), "--auth-token"),
+              "--auth-token refuses a malformed key");
   kv::KvSettings other = api.settings;
   other.auto_compaction_retention = api.OneOf({"30m", "1000000", "-1"});
   api.Expect(kv::Check(other).ok(),
@@ -113,6 +118,7 @@ void RunAnyFlags(ServedCluster& cluster) {
   ApiScript& api = cluster.api;
   const kv::KvSettings& flags = api.settings;
   DrawFlags(api);
+  api.client_threads = api.OneOf<uint32_t>({0, 1});
   api.Start();
   api.Expect(api.Status().dbsizequota(), flags.quota_backend_bytes == 0
                                              ? int64_t{2} << 30

@@ -22,6 +22,7 @@ class AnyMethod final {
   explicit AnyMethod(ServedCluster& cluster) : cluster_(cluster) {
     cluster.has_failing_queries = !is_isolated_ && api_.Chance(70);
     cluster.has_failing_calls = cluster.has_failing_queries && api_.Chance(50);
+    api_.client_threads = !cluster.has_failing_queries && api_.Chance(70) ? 1 : 0;
     api_.settings.audit_log = api_.Chance(30);
     api_.settings.max_request_bytes = kRequestBytes;
     api_.Start(is_isolated_ ? 3 : 1);
@@ -35,7 +36,7 @@ class AnyMethod final {
   }
 
   void Call() {
-    const ServedMethod& method = PickFrom(api_, table_.methods());
+    const ServedMethod& method = DrawMethod();
     const std::string request = table_.DrawRequest(method, stamp_);
     const std::string caller =
         has_auth_ && api_.Chance(45) ? api_.OneOf({"", "forged", "nobody"}) : "root";
@@ -67,7 +68,7 @@ class AnyMethod final {
   }
 
   void SendMalformed() {
-    const ServedMethod& method = PickFrom(api_, table_.methods());
+    const ServedMethod& method = DrawMethod();
     if (is_isolated_ || method.descriptor->input_type()->field_count() == 0) return;
     const Answer answer = OverGrpc(method, kGarbage);
     // Only the state machine reads some requests of these services.
@@ -101,6 +102,13 @@ class AnyMethod final {
   using Code = edge::GrpcCode;
   using enum ServedMethod::Trait;
   static constexpr int64_t kRequestBytes = 40'000;
+
+  // Client threads serve only a few methods themselves.
+  const ServedMethod& DrawMethod() {
+    if (api_.client_threads == 0 || api_.Chance(50)) return PickFrom(api_, table_.methods());
+    const std::string path = api_.OneOf({"KV/Range", "KV/Txn", "KV/Txn", "Watch/Watch"});
+    return *std::ranges::find(table_.methods(), "/etcdserverpb." + path, &ServedMethod::path);
+  }
 
   // Undoes what would refuse all further calls, and notes the state.
   void Prepare(bool resets_auth = true, bool may_still_write = false) {

@@ -7,8 +7,11 @@
 #include "framework/node/admin_service.h"
 #include "framework/node/backup/backup_file.h"
 #include "framework/telemetry/options.h"
+#include "kv/partitions/client/connected.h"
+#include "kv/partitions/proto/limit_checks.h"
 #include "workloads/cluster/conformance/methods/methods.h"
 #include "workloads/cluster/conformance/methods/partial_restores.h"
+#include "workloads/cluster/conformance/migration_clusters.h"
 
 namespace lockstep::mixed {
 namespace {
@@ -21,10 +24,12 @@ class FailingCalls final {
     };
     cluster.has_failing_calls = true;
     api_.Start(members_);
+    ProbeWhileCallsFail();
     admin::v1::CreatePartitionsRequest create;
     for (const char* bound : {"", "m", ""}) create.add_bounds(bound);
     Insist("CreatePartitions", create);
     api_.Expect(cluster.AwaitRest().partitions_size(), 2);
+    ProbeWhileCallsFail();
     Write();
   }
 
@@ -34,6 +39,60 @@ class FailingCalls final {
     const std::string& value = rows_[key] += "v";
     FailInTurn([&] { return cluster_.Put(key, value).code == 0; });
     api_.Require(cluster_.Scan() == rows_, "the model's rows");
+  }
+
+  void UseBothPartitions() {
+    cluster_.FailOften([&] {
+      for (int left = 10; left > 0; --left, api_.Sleep(Milliseconds(200))) {
+        const std::string value = absl::StrCat(++pairs_);
+        const Answer answer = PutPair(value);
+        ranges::v1::ReadRequest read;
+        for (const char* key : kPair) read.add_keys(key);
+        const Answer found = cluster_.Call(ranges::kReadMethod, read);
+        if (found.code != 0) continue;
+        std::vector<std::string> values;
+        for (const auto rows = Parse<ranges::v1::ReadResponse>(found.body).rows();
+             const auto& row : rows)
+          values.push_back(row.value());
+        const auto written = std::ranges::count(values, value);
+        api_.Require(written != 1 && (answer.code != 0 || written == 2) &&
+                         (!answer.body.ends_with(ranges::kNothingHappened) || written == 0),
+                     "both writes or none, as the commit has said: " + Show(answer));
+        if (answer.code == 0) ExpectPairInFeed(answer);
+      }
+    });
+    FailInTurn([&] { return PutPair("last").code == 0; });
+    for (const char* key : kPair) rows_[key] = "last";
+    api_.Require(cluster_.Scan() == rows_, "the model's rows");
+  }
+
+  // The client sends the same writes under a new id for each lock, unless the program gives up.
+  void CommitPastLocks() {
+    CopyEndpoints endpoints(api_, 1);
+    std::optional<bool> is_seen;
+    ranges::Client client(ranges::EndpointsOver(endpoints, &is_seen), api_.environment().random);
+    ranges::Transaction transaction = api_.ValueOf(client.Begin(api_.fiber()));
+    const std::string value = absl::StrCat(api_.Below(SIZE_MAX));
+    transaction.Put("c", value);
+    const int64_t locks = api_.Between(0, 2);
+    int64_t renewals = 0;
+    endpoints.intercept = [&](std::string_view method) -> std::optional<edge::GrpcStatus> {
+      if (method != ranges::kCommitMethod || renewals == locks) return std::nullopt;
+      return edge::GrpcStatus::Of(ranges::LockConflict("other", "c"));
+    };
+    // The client then asks for a stamp first, to find a member that can commit.
+    api_.Sleep(Seconds(1));
+    const bool gives_up = locks > 0 && api_.Chance(30);
+    const auto committed = client.CommitPastLocks(api_.fiber(), transaction, [&] {
+      if (gives_up) return absl::CancelledError("given up");
+      ++renewals;
+      transaction.set_id(api_.ValueOf(client.Begin(api_.fiber())).id());
+      return absl::OkStatus();
+    });
+    api_.Require(gives_up ? absl::IsCancelled(committed.status()) : committed.ok(),
+                 "a commit unless it is given up, not " + committed.status().ToString());
+    if (!gives_up) rows_["c"] = value;
+    api_.Require(is_seen == true && cluster_.Scan() == rows_, "the model's rows");
   }
 
   void ReadMetrics() {
@@ -136,8 +195,7 @@ class FailingCalls final {
   void SplitOrMerge() {
     const int64_t given_up = CountCancelledTransfers();
     Insist(is_split_ ? "Merge" : "Split", Strings("f"));
-    for (int left = 25; left > 0; --left)
-      cluster_.FailsQuery(api_.Between(0, 30), [&] { api_.Sleep(Milliseconds(150)); });
+    UseBothPartitions();
     const auto view = cluster_.AwaitRest();
     const bool was_split = std::exchange(
         is_split_, std::ranges::count(view.partitions(), "f",
@@ -149,6 +207,40 @@ class FailingCalls final {
 
  private:
   using Code = edge::GrpcCode;
+
+  static constexpr const char* kPair[] = {"g", "y"};  // a split moves the first
+
+  // Only the probes up to a node's first "ready" wait for the partitions.
+  void ProbeWhileCallsFail() {
+    if (api_.Chance(50)) return;
+    cluster_.FailOften([&] {
+      for (int left = 3; left > 0; --left) {
+        const int status = api_.Http("GET", "/readyz").status;
+        api_.Require(status == 200 || status == 503, "ready or unavailable");
+      }
+    });
+  }
+
+  Answer PutPair(const std::string& value) {
+    ranges::v1::CommitRequest commit;
+    for (const char* key : kPair) {
+      ranges::v1::Write& write = *commit.add_writes();
+      write.set_key(key);
+      write.set_value(value);
+    }
+    return cluster_.Call(ranges::kCommitMethod, commit);
+  }
+
+  // A page may end early, but must then say so.
+  void ExpectPairInFeed(const Answer& committed) {
+    ranges::v1::ChangesRequest request;
+    request.set_after(Parse<ranges::v1::CommitResponse>(committed.body).stamp() - 1);
+    const Answer answer = cluster_.Call(ranges::kChangesMethod, request);
+    if (answer.code != 0) return;
+    const auto page = Parse<ranges::v1::ChangesResponse>(answer.body);
+    api_.Require(page.changes_size() == 2 || page.complete_up_to() == request.after(),
+                 "both writes in the feed");
+  }
 
   // Long requests repeat themselves, so the stride grows. Without a failure, it must succeed.
   void FailInTurn(absl::FunctionRef<bool()> succeeds) {
@@ -212,6 +304,7 @@ class FailingCalls final {
   const size_t members_ = api_.OneOf<size_t>({1, 1, 2});
   ServedCluster::Rows rows_;
   int64_t keyspaces_ = 0;
+  int64_t pairs_ = 0;
   bool is_split_ = false;
 };
 
@@ -222,6 +315,8 @@ void RunFailingCalls(ServedCluster& cluster) {
   Self script(cluster);
   RunSteps(cluster.api, script, 12,
            {{"write", 1, &Self::Write},
+            {"both partitions", 1, &Self::UseBothPartitions},
+            {"past locks", 1, &Self::CommitPastLocks},
             {"metrics", 1, &Self::ReadMetrics},
             {"health", 2, &Self::AskHealth},
             {"doctor", 2, &Self::AskDoctor},

@@ -40,6 +40,9 @@ class LayoutCommands final {
       }
       return client.Apply(fiber, writes).status();
     };
+    PartitionClient misdirected(api_.environment(), {.client = {.endpoints = {"ftp://n1"}}});
+    api_.Require(absl::IsInvalidArgument(misdirected.Use(api_.fiber(), write)),
+                 "bad options fail every use");
     api_.ExpectOk(client_.Use(api_.fiber(), write));
     Check();
   }

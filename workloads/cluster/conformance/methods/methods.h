@@ -19,6 +19,9 @@ void RunLayoutCommands(ServedCluster& cluster);
 void RunUndoCommands(ServedCluster& cluster);
 void RunRepairCommands(ServedCluster& cluster);
 void RunRepairAfterSecondLoss(ServedCluster& cluster);  // in repair_commands.cc
+void RunHoldsWithoutSpace(ServedCluster& cluster);      // in hold_commands.cc
+void RunGarbledAnswers(ServedCluster& cluster);         // in faulty_machines.cc
+void RunDivergence(ServedCluster& cluster);             // in faulty_machines.cc
 
 }  // namespace lockstep::mixed
 

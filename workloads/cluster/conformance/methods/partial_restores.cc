@@ -15,8 +15,10 @@ void CheckPartialRestores(ServedCluster& cluster, const std::string& backup,
   const auto view = cluster.AwaitRest();
   replica::NodeOptions options;
   ServedCluster::Rows restored;
+  const auto bump = api.OneOf<int64_t>({0, kv::kDefaultRevisionBump});
   const auto configure = [&](bool allows_missing_ranges) {
-    system::ConfigureRestore(options, {.allows_missing_ranges = allows_missing_ranges});
+    system::ConfigureRestore(
+        options, {.revision_bump = bump, .allows_missing_ranges = allows_missing_ranges});
     options.backup.finish_restore = [&, finish = options.backup.finish_restore](
                                         Fiber& own,
                                         replica::RestoredGroups& groups) -> absl::Status {

@@ -5,9 +5,12 @@
 #include "absl/strings/match.h"
 #include "client/connection.h"
 #include "framework/node/safety/member_safety.h"
+#include "kv/cluster/repair/open_rows.h"
 #include "kv/cluster/repair/repair_client.h"
 #include "kv/partitions/client/connected.h"
+#include "kv/partitions/state/rows.h"
 #include "workloads/cluster/conformance/methods/methods.h"
+#include "workloads/cluster/conformance/migration_clusters.h"
 #include "workloads/cluster/partition/partition_model.h"
 
 namespace lockstep::mixed {
@@ -30,8 +33,15 @@ class RepairCommands final {
     if (api_.Chance(60)) Interrupt();
     options_.allows_missing_ranges = factor_ == 1 && backup_.empty();
     if (!backup_.empty() && api_.Chance(50) && RepairWithFailingBackup()) return CheckRepaired();
+    for (int left = api_.OneOf({0, 0, 3}); left > 0; --left) {
+      if (RepairWithFailingStep()) return CheckRepaired();
+    }
     absl::Status status;
     const auto repair = [&] { status = Repair(options_, backup_); };
+    for (int left = api_.OneOf({0, 2}); left > 0; --left) {
+      cluster_.FailOften(repair);
+      if (status.ok()) return CheckRepaired();
+    }
     // Each attempt gets further than the one before.
     for (int64_t good = api_.Between(0, 20); cluster_.FailsQuery(good, repair) && !status.ok();)
       good += api_.Between(1, 20 + good / 2);
@@ -190,7 +200,8 @@ class RepairCommands final {
     return bytes;
   }
 
-  absl::Status Repair(system::RepairOptions options, const std::string& backup) {
+  absl::Status Repair(system::RepairOptions options, const std::string& backup,
+                      client::Connection* over = nullptr) {
     api_.NoteRequest("partitions repair, after", std::exchange(output_, ""));
     if (!backup.empty()) {
       options.open_backup = [&](Fiber& fiber) {
@@ -198,7 +209,7 @@ class RepairCommands final {
             fiber, [rest = backup](Fiber&) mutable { return std::exchange(rest, ""); });
       };
     }
-    return system::RepairPartitions(api_.fiber(), *connection_, options);
+    return system::RepairPartitions(api_.fiber(), over != nullptr ? *over : *connection_, options);
   }
 
   // The backup is read once to verify it, and again for each partition that needs it. If a read
@@ -221,6 +232,46 @@ class RepairCommands final {
         good_reads < 0 ? absl::StrContains(status.message(), "the bucket is gone") : status.ok(),
         "the error of the backup, if it has one, not " + status.ToString());
     return status.ok();
+  }
+
+  // One call of the command is refused, times out, or gets a malformed answer. Only a timeout may
+  // be repeated. Returns whether the repair has succeeded.
+  bool RepairWithFailingStep() {
+    const std::string step = api_.OneOf({"PlanRepair", "ExportForRepair", "ExportForRepair",
+                                         "ImportForRepair", "ImportForRepair", "FinishRepair"});
+    const Code code = api_.OneOf({Code::kOk, Code::kPermissionDenied, Code::kDeadlineExceeded});
+    int64_t good_calls = api_.OneOf({0, 0, 1, 2});
+    CopyEndpoints endpoints(api_, api_.node);
+    endpoints.intercept = [&](std::string_view method) -> std::optional<edge::GrpcStatus> {
+      if (!method.ends_with(step) || good_calls-- != 0) return std::nullopt;
+      return edge::GrpcStatus{code, "injected"};
+    };
+    const absl::Status status = Repair(options_, backup_, &endpoints);
+    api_.Require(status.ok() == (good_calls >= 0 || code == Code::kDeadlineExceeded),
+                 "an error just for a step that has failed, not " + status.ToString());
+    return status.ok();
+  }
+
+  // A repair drops what it does not copy, so a failed call must not hide a copy.
+  void CheckPlanWhileCallsFail() {
+    const auto copies_in = [&](const admin::v1::RepairPlan& plan) {
+      std::optional<std::set<uint64_t>> groups;
+      for (const auto& lost : plan.partitions()) {
+        if (lost.id() != request_.partition() || !lost.obstacle().empty()) continue;
+        groups.emplace();
+        for (const auto& copy : lost.copies()) groups->insert(copy.group());
+      }
+      return groups;
+    };
+    const auto all = copies_in(cluster_.Ask<admin::v1::RepairPlan>("PlanRepair"));
+    for (int left = 4; all && left > 0; --left) {
+      Answer answer;
+      cluster_.FailOften([&] { answer = cluster_.Call("PlanRepair"); });
+      if (answer.code != 0) continue;
+      const auto found = copies_in(Parse<admin::v1::RepairPlan>(answer.body));
+      api_.Require(!found || std::ranges::includes(*found, *all),
+                   "a plan with all copies, or none");
+    }
   }
 
   void ExpectNoEffect(const system::RepairOptions& options, const std::string& backup,
@@ -259,6 +310,7 @@ class RepairCommands final {
     const auto begun = cluster_.Ask<admin::v1::LostPartition>("BeginRepair", request_);
     if (begun.attempt() == 0) return api_.Require(merges_, "a partition with keys is replaced");
     cluster_.ExpectFinding("repair_unfinished");
+    if (merges_) CheckPlanWhileCallsFail();
     request_.set_attempt(begun.attempt());
     cluster_.Expect("ExportForRepair", request_, Code::kInvalidArgument, "not one of a partition");
     admin::v1::RepairRequest wrong = request_;
@@ -302,6 +354,8 @@ class RepairCommands final {
     request_.set_partition(view.partitions(0).id());
     cluster_.Expect("BeginRepair", request_, Code::kFailedPrecondition, "it has a quorum");
     cluster_.ExpectFinding("repair_unfinished", false);
+    api_.ExpectOk(Repair(options_, backup_));
+    api_.Require(absl::StrContains(output_, "nothing to repair"), "no second repair: " + output_);
   }
 
   ServedCluster& cluster_;
@@ -321,9 +375,45 @@ class RepairCommands final {
   std::string output_;
 };
 
+// A repair of the keys from "b" to "d" meets one row of an open transaction. It keeps the row only
+// together with the vote, and otherwise lowers the stamp up to which it claims to be complete.
+void CheckOpenRow(Script& script) {
+  constexpr ranges::Stamp kVoted = 5;
+  const std::string id = ranges::MakeId(1, 1);
+  const std::string key = script.OneOf({"b", "c", "e"});
+  const std::string anchor = script.OneOf({"a", "c"});
+  const char tag =
+      script.OneOf({ranges::kWriteLockTag, ranges::kReadLockTag, ranges::kTombstoneTag});
+  ranges::internal::Lock lock;
+  lock.set_id(id);
+  lock.set_stamp(kVoted);
+  ranges::internal::RangeTombstone tombstone;
+  tombstone.set_id(id);
+  tombstone.set_stamp(kVoted);
+  tombstone.set_end("f");
+  std::vector<ranges::internal::StoredRow> rows(2);
+  rows[0].set_key(ranges::TaggedKey(anchor, ranges::kVoteTag, id));
+  rows[1].set_key(ranges::TaggedKey(key, tag, tag == ranges::kWriteLockTag ? "" : id));
+  rows[1].set_value(tag == ranges::kTombstoneTag ? tombstone.SerializeAsString()
+                                                 : lock.SerializeAsString());
+  const bool is_malformed = script.Chance(30);
+  if (is_malformed) script.Chance(30) ? rows[1].set_key(kGarbage) : rows[1].set_value(kGarbage);
+  ranges::Stamp complete_until = 2 * kVoted;
+  const auto kept = system::OpenRowFilter().Keep(rows, {"b", "d"}, complete_until);
+  script.Expect(absl::IsDataLoss(kept.status()), is_malformed);
+  if (is_malformed) return;
+  const bool has_vote = anchor == "c";
+  const bool is_inside = key != "e";
+  script.Expect(std::ssize(*kept), !has_vote ? 0 : is_inside ? 2 : 1);
+  script.Expect(complete_until, is_inside && !has_vote ? kVoted - 1 : 2 * kVoted);
+}
+
 }  // namespace
 
-void RunRepairCommands(ServedCluster& cluster) { RepairCommands(cluster).Run(); }
+void RunRepairCommands(ServedCluster& cluster) {
+  for (int left = 30; left > 0; --left) CheckOpenRow(cluster.api);
+  RepairCommands(cluster).Run();
+}
 void RunRepairAfterSecondLoss(ServedCluster& cluster) {
   RepairCommands(cluster).RunWithSecondLoss();
 }

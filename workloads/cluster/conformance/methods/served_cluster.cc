@@ -3,7 +3,6 @@
 #include "absl/strings/match.h"
 #include "framework/diagnostics/health_module.h"
 #include "framework/node/backup/backup_scheduler.h"
-#include "kv/cluster/system_node.h"
 #include "lockstep/module.h"
 #include "sim/cluster/exemptions.h"
 #include "workloads/kv/forwarding_machine.h"
@@ -24,6 +23,55 @@ class FailingQueries final : public kv::ForwardingMachine {
 
  private:
   int64_t& good_;
+};
+
+// As on a node whose clients have taken all memory for responses.
+class FailingRoom final : public edge::ResponseRoom {
+ public:
+  FailingRoom(edge::ResponseRoom& real, int64_t& good) : real_(real), good_(good) {}
+
+  bool Reserve(Fiber& fiber, size_t bytes) override {
+    return good_-- != 0 && real_.Reserve(fiber, bytes);
+  }
+  size_t ReserveAvailable(Fiber& fiber) override {
+    return good_-- == 0 ? 0 : std::min(real_.ReserveAvailable(fiber), edge::kSmallResponseBytes);
+  }
+  size_t ReserveForWrite(Fiber& fiber, size_t bytes) override {
+    return good_-- == 0 ? 0 : real_.ReserveForWrite(fiber, bytes);
+  }
+  edge::GrpcStatus Busy() const override { return real_.Busy(); }
+  bool sends_parts() const override { return real_.sends_parts(); }
+
+ private:
+  bool WritePart(Fiber& fiber, absl::string_view part, size_t bytes_left) override {
+    return good_-- != 0 && real_.SendPart(fiber, part, bytes_left);
+  }
+
+  edge::ResponseRoom& real_;
+  int64_t& good_;
+};
+
+class FailingRooms final : public Module {
+ public:
+  FailingRooms(const ModuleHost& /*host*/, int64_t* good) : good_(good) {}
+
+  void GuardMethods(edge::GrpcRegistry& methods) override {
+    const auto serve = [good = good_](Fiber& fiber, const edge::GrpcRequest& request, auto&& out,
+                                      const auto& next) {
+      FailingRoom room(request.room, *good);
+      return next(fiber,
+                  {request.method, request.message, request.metadata, request.deadline,
+                   request.peer, room, request.client_name},
+                  out);
+    };
+    for (const auto& [name, method] : methods.methods()) {
+      if (name.starts_with("/etcdserverpb.KV/") || name.starts_with("/lockstep.ranges."))
+        methods.Intercept(name, serve, serve);
+    }
+  }
+
+ private:
+  int64_t* good_;
 };
 
 class MethodLister final : public Module {
@@ -70,8 +118,9 @@ void ServedCluster::Configure(replica::NodeOptions& options, kv::KvNodeOptions k
   options.backup.scheduler = std::make_shared<IdleScheduler>();
   diagnostics::AddHealthModel(options, {});
   AddModule<MethodLister>(options, &registered);
-  system::Configure(options, std::move(kv), {.planner_pause = Milliseconds(250)});
+  system::Configure(options, std::move(kv), system_options);
   if (!has_failing_queries) return;
+  AddModule<FailingRooms>(options, &good_queries_);
   options.make_machine = [this, make = options.make_machine] {
     return std::make_unique<FailingQueries>(make(), good_queries_);
   };
@@ -89,6 +138,23 @@ bool ServedCluster::FailsQuery(int64_t good_queries, absl::FunctionRef<void()> w
   good = good_queries;
   work();
   return sim::Exempts(std::exchange(good, INT64_MAX) < 0, {"exemption.query_failed"});
+}
+
+void ServedCluster::FailOften(absl::FunctionRef<void()> work) {
+  int64_t& good = has_failing_calls ? api.good_group_calls : good_queries_;
+  const auto gap = api.OneOf<uint64_t>({6, 20, 60});
+  base::SequentialRandom random(api.Below(SIZE_MAX));
+  good = -1;
+  {
+    fiber::Scope scope(api.environment().scheduler);
+    scope.Spawn("methods.failures", [&](Fiber& fiber) {
+      for (;; fiber.SleepFor(Milliseconds(5))) {
+        if (good < 0) good = static_cast<int64_t>(random.Below(gap));
+      }
+    });
+    work();
+  }
+  good = INT64_MAX;
 }
 
 Answer ServedCluster::Call(const std::string& method, const Message& request) {

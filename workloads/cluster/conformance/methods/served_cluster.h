@@ -7,6 +7,7 @@
 #include <string>
 
 #include "kv/cluster/proto/admin.pb.h"
+#include "kv/cluster/system_node.h"
 #include "kv/partitions/proto/ranges.pb.h"
 #include "kv/partitions/proto/terms.h"
 #include "workloads/cluster/conformance/api_script.h"
@@ -34,8 +35,10 @@ class ServedCluster final {
   }
   // Whether the query that follows so many good ones has failed during `work`. REQUIRES for that:
   // `has_failing_queries` was set before the start. With `has_failing_calls`, all calls of a node
-  // to its groups count instead.
+  // to its groups count instead. Otherwise a reservation of room for a response counts as a query.
   bool FailsQuery(int64_t good_queries, absl::FunctionRef<void()> work);
+  // The same again and again, also in the nodes' own upkeep, with a few good ones in between.
+  void FailOften(absl::FunctionRef<void()> work);
 
   ranges::Stamp Now();
   // Of the system group, without the prefix.
@@ -50,6 +53,7 @@ class ServedCluster final {
   ApiScript& api;
   bool has_failing_queries = false;
   bool has_failing_calls = false;
+  system::SystemOptions system_options{.planner_pause = Milliseconds(250)};
   std::set<std::string> registered;  // the methods of the client port
 
  private:

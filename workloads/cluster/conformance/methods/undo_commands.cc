@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "absl/strings/match.h"
+#include "framework/wire/frames.h"
 #include "kv/partitions/client/connected.h"
 #include "kv/undo/keyspace_history.h"
 #include "kv/undo/partition_history.h"
@@ -36,6 +37,15 @@ class UndoCommands final {
   void PutAll() {
     for (size_t i = 0; i < kUndoneKeys; ++i) PutKey(absl::StrCat("k", i), "0", 0);
     Record();
+  }
+
+  // An undo remembers only some of a key's changes.
+  void PutOften() {
+    const std::string key = DrawKey();
+    for (int i = 0; i < 10; ++i) {
+      PutKey(key, DrawValue(), 0);
+      Record();
+    }
   }
 
   void Delete() {
@@ -95,6 +105,7 @@ class UndoCommands final {
     api_.ExpectOk(planned);
     api_.Require(ReadRows() == states_.back().rows, "a preview writes nothing");
     api_.Expect(CountWrites(preview.plan()), std::ssize(Wanted(choice)));
+    if (api_.Chance(15)) RefuseAllWrites(request, CountWrites(preview.plan()));
     Apply(choice, preview.plan());
     Record();
   }
@@ -134,6 +145,25 @@ class UndoCommands final {
     api_.Require(undo.plan().exceeds_memory ? absl::StrContains(applied.message(), "are not undone")
                                             : applied.ok() && count == kUndoneKeys,
                  "all keys, or the place of the rest, not " + applied.ToString());
+  }
+
+  // A write may fail with the code of a compaction too, while the undo reads the rest again.
+  void UndoWithFailingWrite() {
+    if (has_partitions_) return;
+    PutAll();
+    const undo::Moment since = MomentAfter(states_.back(), 1);
+    const Rows& rows = states_.back().rows;
+    const Writes wanted(rows.lower_bound("k0"), rows.end());
+    api_.Succeed("KV/DeleteRange", RangeOf("k0", "l"));
+    Record();
+    endpoints_.intercept = [good = api_.Between(0, 5)](std::string_view method) mutable {
+      return IsWrite(method) && good-- == 0 ? std::optional(kv::ToGrpcStatus(kv::kCompacted))
+                                            : std::nullopt;
+    };
+    undo::Outcome outcome;
+    CheckPlaceOfRest(Run({{"k0", "l"}, since}, outcome), wanted);
+    endpoints_.intercept = nullptr;
+    Record();
   }
 
   // The user "u" may read and write the keys from "k" to "l".
@@ -186,6 +216,38 @@ class UndoCommands final {
     api_.Put("q", "no alarm is raised");
   }
 
+  // More than one batch has, and more than an undo lets the cluster refuse.
+  void UndoManyKeys() {
+    if (has_partitions_) return;
+    constexpr int64_t kKeys = 110;
+    const bool has_quota = api_.Status().dbsizequota() > 0;
+    api_.Succeed("KV/DeleteRange", AllKeysAt());
+    const std::string value(has_quota ? 400 : 5500, 'v');
+    api_.Succeed("KV/Txn", PutsOf(kKeys, value));
+    const int64_t deleted = api_.Succeed("KV/DeleteRange", AllKeysAt()).header().revision();
+    const undo::Request request{{}, {undo::Moment::Kind::kRevision, deleted}};
+    undo::Outcome outcome;
+    endpoints_.intercept = [](std::string_view method) {
+      return IsWrite(method) ? std::optional(kv::ToGrpcStatus(kv::kPermissionDenied))
+                             : std::nullopt;
+    };
+    api_.Require(absl::IsPermissionDenied(Run(request, outcome)) && outcome.refused == 100,
+                 "an undo ends after 100 refusals");
+
+    // Other clients may use up the quota meanwhile, so the undo must look again.
+    int looks = 0;
+    endpoints_.intercept = [&](std::string_view method) -> std::optional<edge::GrpcStatus> {
+      if (!method.ends_with("/Status") || ++looks != 2) return std::nullopt;
+      return edge::GrpcStatus{edge::GrpcCode::kDataLoss, "injected"};
+    };
+    api_.Expect(absl::IsDataLoss(Run(request, outcome)), has_quota);
+    endpoints_.intercept = nullptr;
+    api_.ExpectOk(Run(request, outcome));
+    api_.Expect(
+        std::ranges::count(ReadRows(), value, [](const auto& one) { return one.second.value; }),
+        kKeys);
+  }
+
  private:
   struct Row final {
     std::string value;
@@ -220,7 +282,7 @@ class UndoCommands final {
     using std::string_literals::operator""s;
     if (api_.Chance(80)) return absl::StrCat(api_.Below(3));
     return api_.OneOf({kMarkedJson + ""s, std::string(kMarkedProtobuf),
-                       "k8s\0\x12\x04\x0a\x02\x48\x01"s, "k8s\0\xff"s, "{}"s,
+                       "k8s\0\x12\x04\x0a\x02\x48\x01"s, "k8s\0\xff"s, "k8s\0\x0a\0"s, "{}"s,
                        R"({"metadata":{"deletionTimestamp":"t"}})"s,
                        R"({"metadata":{"deletionTimestamp":null}})"s, R"({"deletionTimestamp")"s});
   }
@@ -317,10 +379,46 @@ class UndoCommands final {
     return status;
   }
 
+  static bool IsWrite(std::string_view method) {
+    return method.ends_with("/Txn") || method.ends_with("/Commit");
+  }
+
+  // The undo goes on, and counts each key.
+  void RefuseAllWrites(const undo::Request& request, int64_t writes) {
+    const edge::GrpcStatus refusal = kv::ToGrpcStatus(
+        has_partitions_ || api_.Chance(50) ? kv::kRequestTooLarge : kv::kLeaseNotFound);
+    endpoints_.intercept = [&](std::string_view method) {
+      return IsWrite(method) ? std::optional(refusal) : std::nullopt;
+    };
+    undo::Outcome outcome;
+    api_.ExpectOk(Run(request, outcome));
+    endpoints_.intercept = nullptr;
+    api_.Expect(static_cast<int64_t>(outcome.refused + outcome.leases_ended), writes);
+    api_.Expect(static_cast<int64_t>(outcome.written), 0);
+  }
+
+  // An error may say from which key on nothing is undone. All keys before that one must be.
+  void CheckPlaceOfRest(const absl::Status& undone, const Writes& wanted) {
+    const Rows rows = ReadRows();
+    bool has_missed = false;
+    for (const auto& [key, row] : wanted) {
+      const auto found = rows.find(key);
+      has_missed |=
+          found == rows.end() ? row.has_value() : !row || row->value != found->second.value;
+      api_.Require(!has_missed || !absl::StrContains(undone.message(), ranges::Shown(key + '\0')),
+                   "no key is left out before the rest, after " + undone.ToString());
+    }
+  }
+
   // Another client writes, or revokes a lease, after the plan and before the first write.
   void Disturb(const Choice& choice, Writes& wanted) {
     if (wanted.empty() || api_.Chance(50)) return;
     const auto [key, row] = PickFrom(api_, wanted);
+    if (!has_partitions_ && states_.back().rows.contains(key) && api_.Chance(40)) {
+      api_.Succeed("KV/DeleteRange", RangeOf(key));
+      wanted[key].reset();
+      return;
+    }
     if (!row || row->lease == 0 ||
         std::ranges::any_of(states_.back().rows, [lease = row->lease](const auto& one) {
           return one.second.lease == lease;
@@ -341,10 +439,18 @@ class UndoCommands final {
     fiber::Event stop;
     const size_t stops_at = api_.Below(6);
     size_t commits = 0;
-    int64_t good_calls = api_.Chance(40) ? api_.Between(0, 9) : INT64_MAX;
+    // The count may begin only with the first write.
+    const bool counts_all = api_.Chance(40);
+    int64_t good_calls = api_.Chance(70) ? api_.Between(0, counts_all ? 9 : 3) : INT64_MAX;
+    using enum edge::GrpcCode;
+    const auto failure = api_.OneOf<edge::GrpcStatus>({{kDataLoss, "injected"},
+                                                       {kFailedPrecondition, "injected"},
+                                                       {kInvalidArgument, "injected"},
+                                                       {kOutOfRange, "injected"},
+                                                       kv::ToGrpcStatus(kv::kCompacted)});
     endpoints_.intercept = [&](std::string_view method) -> std::optional<edge::GrpcStatus> {
-      if (good_calls-- == 0) return edge::GrpcStatus{edge::GrpcCode::kDataLoss, "injected"};
-      if (!method.ends_with("/Txn") && !method.ends_with("/Commit")) return std::nullopt;
+      if ((counts_all || commits > 0 || IsWrite(method)) && good_calls-- == 0) return failure;
+      if (!IsWrite(method)) return std::nullopt;
       if (commits == 0) Disturb(choice, wanted);
       if (commits++ == stops_at) stop.Set();
       return std::nullopt;
@@ -354,14 +460,16 @@ class UndoCommands final {
     const absl::Status undone = Run(choice.request, outcome, stop);
     endpoints_.intercept = nullptr;
     endpoints_.answers_to_lose = 0;
+    if (!undone.ok()) CheckPlaceOfRest(undone, wanted);
+    const bool has_refused = outcome.refused > 0;
     undo::Request again = choice.request;
     again.since = {undo::Moment::Kind::kRevision, window.after + 1};
     if (again.until) again.until = {undo::Moment::Kind::kRevision, window.until};
-    api_.ExpectOk(
-        (absl::IsCancelled(undone) && stop.is_set()) ||
-                sim::Exempts(good_calls < 0 && !undone.ok(), {"exemption.injected_failure"})
-            ? Run(again, outcome)
-            : undone);
+    api_.ExpectOk((absl::IsCancelled(undone) && stop.is_set()) ||
+                          sim::Exempts(good_calls < 0 && (!undone.ok() || has_refused),
+                                       {"exemption.injected_failure"})
+                      ? Run(again, outcome)
+                      : undone);
 
     const Rows rows = ReadRows();
     Rows expected = states_.back().rows;
@@ -373,7 +481,7 @@ class UndoCommands final {
     }
     api_.Require(rows == expected,
                  "the keys" + Show(expected) + " after an undo, not" + Show(rows));
-    if (!has_partitions_ && !plan.exceeds_memory) CheckOrder(choice, rows);
+    if (!has_partitions_ && !plan.exceeds_memory && !has_refused) CheckOrder(choice, rows);
     api_.ExpectOk(Run(again, outcome));
     api_.Require(outcome.written == 0 && ReadRows() == rows, "a repeated undo writes nothing");
   }
@@ -411,23 +519,55 @@ class UndoCommands final {
   int64_t compacted_ = 0;
 };
 
+// Changes have times only once an upgrade is finished.
+void UndoAcrossUpgrade(ApiScript& api) {
+  using enum undo::Moment::Kind;
+  api.adjust = [](replica::NodeOptions& options, kv::KvNodeOptions&) {
+    options.is_new_cluster = false;
+  };
+  api.Start();
+  CopyEndpoints endpoints(api, api.node);
+  kv::SteadyClient steady(endpoints, "the cluster");
+  undo::KeyspaceHistory history(steady);
+  const auto expect_refusal = [&](undo::Moment since, const std::string& words) {
+    const fiber::Event never;
+    const absl::Status planned =
+        undo::Undo(history, {{}, since}, never).MakePlan(api.fiber(), false, [](const auto&, auto) {
+        });
+    api.Require(absl::IsOutOfRange(planned) && absl::StrContains(planned.message(), words),
+                words + ", not " + planned.ToString());
+  };
+  api.Put("k");
+  expect_refusal({kAgo, 1000}, "no change has a time yet");
+  api.Succeed("KV/Compact", Numbers(api.Put("k")));
+  expect_refusal({kRevision, 2}, "compacted up to revision 3. --since 4 ");
+  api.Expect(api.Call("/lockstep.Group/Agree", absl::StrCat(wire::kProtocolVersion)).code, 0);
+  api.Put("k");
+  expect_refusal({kAgo, 1000}, "leaves only the times after revision 4");
+}
+
 }  // namespace
 
 void RunUndoCommands(ServedCluster& cluster) {
   using Self = UndoCommands;
-  cluster.api.settings.quota_backend_bytes = 1 << 20;
+  if (cluster.api.Chance(10)) return UndoAcrossUpgrade(cluster.api);
+  const bool has_quota = cluster.api.Chance(80);
+  cluster.api.settings.quota_backend_bytes = has_quota ? 1 << 20 : -1;
   cluster.api.Start();
   Self script(cluster);
   RunSteps(cluster.api, script, 100,
            {{"put", 30, &Self::Put},
             {"put all", 3, &Self::PutAll},
+            {"put often", 1, &Self::PutOften},
             {"delete", 15, &Self::Delete},
             {"lease", 8, &Self::ChangeLease},
             {"compact", 2, &Self::Compact},
             {"bad window", 1, &Self::UndoBadWindow},
             {"undo beside a compaction", 1, &Self::UndoBesideCompaction},
+            {"undo with a failing write", 1, &Self::UndoWithFailingWrite},
             {"undo", 12, &Self::Undo}});
-  if (cluster.api.Chance(30)) return script.UndoBeyondQuota();
+  if (cluster.api.Chance(30)) return script.UndoManyKeys();
+  if (has_quota && cluster.api.Chance(40)) return script.UndoBeyondQuota();
   script.UndoAsUser();
 }
 
