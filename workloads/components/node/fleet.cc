@@ -13,6 +13,7 @@
 #include "lockstep/group.h"
 #include "lockstep/purge.h"
 #include "sim/cluster/sealed_store.h"
+#include "workloads/kv/failing_group_calls.h"
 
 namespace lockstep::components {
 namespace {
@@ -65,15 +66,16 @@ void Fleet::Start(size_t member, replica::NodeOptions options, uint32_t client_t
   options.log.segment_bytes = 16 << 10;
   if (!options.make_machine)
     options.make_machine = [member] { return std::make_unique<TextMachine>(member == 2); };
-  sim::UseSealedRocks(own, options);
+  if (!options.open_store) sim::UseSealedRocks(own, options);
   members_[member].process = std::make_unique<Process>();
   Process& process = *members_[member].process;
   process.options = std::move(options);
   own.Boot([&process](Fiber& fiber, runtime::Environment& given) {
     replica::SealedDisk plain(*process.disk, nullptr, given.random);
     runtime::Environment environment = plain.In(given);
+    kv::FailingGroupCalls calls(environment, process.good_group_calls);
     process.exit =
-        replica::RunNode(fiber, environment, process.options, process.shared, process.stop);
+        replica::RunNode(fiber, calls.environment(), process.options, process.shared, process.stop);
   });
   process.disk.emplace(own.environment(ShardId(0)).disk);
   if (client_threads == 0) return;

@@ -32,10 +32,12 @@ class Fleet final {
   size_t size() const { return members_.size(); }
   sim::SimNode& host(size_t member) { return *members_[member].host; }
 
-  // Adds the members, their addresses, the store and, unless it has one, the machine to `options`.
+  // Adds the members, their addresses, and the store and machine that it lacks, to `options`.
   void Start(size_t member, replica::NodeOptions options, uint32_t client_threads = 0);
   // Of the member's last start. The store does not use it.
   sim::FailingDisk& disk(size_t member) { return *members_[member].process->disk; }
+  // Likewise. The call of a GroupClient that finds it at 0 fails.
+  int64_t& good_group_calls(size_t member) { return members_[member].process->good_group_calls; }
   // Returns what RunNode has returned.
   absl::Status Stop(Fiber& fiber, size_t member);
   void PowerOff(Fiber& fiber);
@@ -58,6 +60,7 @@ class Fleet final {
     replica::NodeShared shared{1};
     std::optional<replica::ClientThreads> threads;
     std::optional<sim::FailingDisk> disk;
+    int64_t good_group_calls = sim::FailingDisk::kNever;
     fiber::Event stop;
     absl::Status exit;
   };
