@@ -73,6 +73,11 @@ absl::Status CheckOpens(Fiber& fiber, Target& target, const Key& key, const Back
   return absl::OkStatus();
 }
 
+// A file with a damaged beginning looks like one of another format or key.
+bool ShowsDamage(const absl::Status& opens) {
+  return absl::IsDataLoss(opens) || absl::IsNotFound(opens) || absl::IsFailedPrecondition(opens);
+}
+
 bool NeedsBackup(const ScheduleState& state, WallTime now) {
   return !state.last || state.schedule.IsDue(state.last->time, now);
 }
@@ -210,13 +215,17 @@ absl::Status Scheduler::BackUpIfDue(Fiber& fiber, Host& host, const std::string&
     absl::Status opens =
         CheckOpens(fiber, *target, options_.key, *state.last,
                    is_known ? std::optional(known_bytes) : std::nullopt, state.reread_at);
-    if (!opens.ok() && !absl::IsDataLoss(opens) && !absl::IsNotFound(opens)) return opens;
-    if (!opens.ok()) {
+    if (ShowsDamage(opens)) {
       environment.trace.Emit(
           runtime::TraceLevel::kWarning, "backup.unreadable",
           {{"schedule", name}, {"file", state.last->ToString()}, {"reason", opens.message()}});
       RETURN_IF_ERROR(target->Remove(fiber, state.last->ToString() + kVerifiedSuffix));
+      // Retention must not count it, or an intact backup would go in its place.
+      RETURN_IF_ERROR(archive.Load(fiber));
       state.last.reset();
+    } else if (!opens.ok() && !NeedsBackup(state, environment.clock.Wall())) {
+      // A backup that the target withholds, such as an archived one, must not stop the next.
+      return opens;
     }
   }
   const WallTime now = environment.clock.Wall();

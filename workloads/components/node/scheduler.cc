@@ -28,7 +28,9 @@ class SchedulerTrial final : public Trial {
                                       {}};
     if (OneIn(2)) options.key.emplace(Bytes(crypto::kKeyBytes));
     options.open = [&shared = shared_](Fiber&, runtime::Environment&, const std::string& url) {
-      return MakeMemoryTarget(shared.targets[url]);
+      using Opened = absl::StatusOr<std::unique_ptr<backups::Target>>;
+      const absl::Status status = shared.Count();
+      return status.ok() ? Opened(MakeMemoryTarget(shared.targets[url])) : status;
     };
     scheduler_ = std::make_shared<backups::Scheduler>(options);
     replica::NodeOptions node = QuietOptions();
@@ -40,7 +42,7 @@ class SchedulerTrial final : public Trial {
     Steps(6, [this] {
       name_ = Word();
       (this->*Pick({&Self::KeepSchedule, &Self::FailForAWhile, &Self::Examine, &Self::Examine,
-                    &Self::NameNoTarget}))();
+                    &Self::NameNoTarget, &Self::ReplaceDamaged, &Self::OutliveWithheld}))();
       shared_.schedules = {{"rare", "every=1s"}};
       Expect("a removed schedule is forgotten", !States().contains(name_));
       Equal("the backups of the flag's schedule", Verified("one", "rare").size(), 1);
@@ -50,6 +52,11 @@ class SchedulerTrial final : public Trial {
 
  private:
   struct Shared final {
+    absl::Status Count() {
+      return good_calls-- == 0 ? absl::UnavailableError("injected") : absl::OkStatus();
+    }
+
+    int64_t good_calls = sim::FailingDisk::kNever;
     std::map<std::string, TargetFiles> targets;
     std::map<std::string, std::string> schedules;
     std::vector<sim::VirtualTime> failures;
@@ -139,17 +146,63 @@ class SchedulerTrial final : public Trial {
     target.fault = TargetFiles().fault;
   }
 
+  void ExamineOlderThan(Duration age) {
+    fleet_.RunOn(fiber_, 0, [&](Fiber& own, replica::GroupClient& client) {
+      scheduler_->Examine(own, client, age);
+    });
+  }
+
+  // Whichever call fails on the way, the damaged backup must not take an intact one's place.
+  void ReplaceDamaged() {
+    TargetFiles& target = shared_.targets["two"];
+    for (int round = 0; round < 4; ++round) {
+      shared_.schedules[name_] = "every=1s:keep=2:target=nas";
+      Sleep(Seconds(3));
+      shared_.schedules[name_] = "every=8000h:keep=2:target=nas";
+      Sleep(Seconds(1));
+      const std::vector<backups::BackupName> before = Verified("two", name_);
+      target.files[before.at(1).ToString()].back() ^= 1;
+      shared_.good_calls = Between(0, 16);
+      target.fault = [&shared = shared_](const std::string&) { return shared.Count(); };
+      if (OneIn(3)) fleet_.good_group_calls(0) = Between(0, 8);
+      ExamineOlderThan(Duration(0));
+      target.fault = TargetFiles().fault;
+      shared_.good_calls = fleet_.good_group_calls(0) = sim::FailingDisk::kNever;
+      Sleep(Seconds(5));
+      ExamineOlderThan(Duration(0));
+      const std::vector<backups::BackupName> after = Verified("two", name_);
+      Expect("the intact backup stays, and the damaged one does not count",
+             !after.empty() && after[0].sequence == before[0].sequence &&
+                 after.back().sequence != before[1].sequence);
+    }
+  }
+
+  // The target gives back only what was just written, as when it archives files.
+  void OutliveWithheld() {
+    TargetFiles& target = shared_.targets["two"];
+    shared_.schedules[name_] = "every=2s:target=nas";
+    Sleep(Seconds(1));
+    target.fault = [is_fresh = true](const std::string& call) mutable {
+      if (call == "List" || call == "Create") is_fresh = call == "Create";
+      return call != "Read" || is_fresh ? absl::OkStatus() : absl::PermissionDeniedError("cold");
+    };
+    ExamineOlderThan(Duration(0));
+    const size_t before = Verified("two", name_).size();
+    Sleep(Seconds(5));
+    Expect("backups go on", Verified("two", name_).size() > before);
+    target.fault = TargetFiles().fault;
+  }
+
   void Examine() {
     const std::string before = Verified("one", "rare").at(0).ToString();
     auto& files = shared_.targets["one"].files;
-    const uint64_t damage = Below(4);
+    const uint64_t damage = Below(5);
     if (damage == 1) files[before][files[before].size() - 1 - Below(100)] ^= 1;
     if (damage == 2) files[before].pop_back();
     if (damage == 3) files.erase(before);
+    if (damage == 4) files[before][0] ^= 1;
     for (const Duration age : {Seconds(1000), Seconds(0)}) {
-      fleet_.RunOn(fiber_, 0, [&](Fiber& own, replica::GroupClient& client) {
-        scheduler_->Examine(own, client, age);
-      });
+      ExamineOlderThan(age);
       Equal("whether a backup is replaced",
             States().at("rare")->last.value_or(backups::BackupName()).ToString() != before,
             damage != 0 && age == Seconds(0));
