@@ -50,6 +50,8 @@ class Inspection final {
 
   std::vector<std::string> NamesIn(const std::string& directory) {
     auto names = disk_.List(fiber_, directory);
+    if (!names.ok() && !absl::IsNotFound(names.status()))
+      Say(true, directory, std::string(names.status().message()));
     return names.ok() ? *std::move(names) : std::vector<std::string>();
   }
 

@@ -7,11 +7,15 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_join.h"
 #include "framework/encryption/directory_keys.h"
+#include "framework/encryption/key_file.h"
 #include "framework/members/keys.h"
+#include "framework/node/directory/twin_file.h"
 #include "framework/node/encryption/sealed_directory.h"
 #include "framework/node/encryption/sealed_disk.h"
+#include "framework/node/storage/older_store.h"
 #include "framework/replica/snapshot_store.h"
 #include "framework/store/memory_store.h"
+#include "framework/store/sealed_format.h"
 #include "framework/wire/codec.h"
 #include "sim/cluster/sealed_store.h"
 #include "sim/failing_disk.h"
@@ -33,9 +37,14 @@ class StoppedNodeTrial final : public Trial {
       // The tools work on a copy, because a stopped host's disk takes no calls.
       core_.CopyContents(fleet_.host(0).disk());
       ChangeKeyOfDamagedLog();
+      for (int i = 0; i < 3; ++i) {
+        core_.CopyContents(fleet_.host(0).disk());
+        ChangeKeyOfOddDirectory();
+      }
       core_.CopyContents(fleet_.host(0).disk());
       ChangeKey();
       fleet_.host(0).disk().CopyContents(core_);
+      if (key_) UnlockWithFailures();
       Inspect();
       Serve();
     });
@@ -120,16 +129,110 @@ class StoppedNodeTrial final : public Trial {
     using enum sim::SimDiskCore::Damage;
     core_.Spoil(path, offset, is_unreadable ? kUnreadable : kFlipBit, 0);
     const bool was_damaged = inspect(cipher_).is_damaged();
-    encryption::MasterKeys masters;
-    if (key_) masters.previous = {*key_};
-    masters.current.emplace(Bytes(crypto::kKeyBytes));
-    const auto converted = Convert(masters);
+    const auto converted = Convert(Rotation());
     if (is_unreadable) return Contains("a key change", Text(converted.status()), "cannot read");
     Ok("a key change of a corrupt log", converted.status());
     const replica::ShardReport after = inspect(*converted);
     Expect("a key change does not damage a log", was_damaged || !after.is_damaged());
     Expect("a log that passes for intact has all entries",
            after.is_damaged() || after.groups.at(0).log_end == last_.last_index);
+  }
+
+  encryption::MasterKeys Rotation() {
+    encryption::MasterKeys masters;
+    if (key_) masters.previous = {*key_};
+    masters.current.emplace(Bytes(crypto::kKeyBytes));
+    return masters;
+  }
+
+  // Returns words of the error that a key change must then give, or nothing if it must succeed.
+  std::string MakeOdd() {
+    replica::TwinFile keys(disk_, "encryption/KEYS");
+    switch (Below(key_ ? 8 : 5)) {
+      case 0: {
+        auto identity = Ok("an identity", replica::ReadIdentity(fiber_, disk_, "shard-0"));
+        identity.format_version = Pick({2U, 99U}) + (key_ ? replica::kEncryptedFormatOffset : 0);
+        Ok("an identity", replica::ReplaceIdentity(fiber_, disk_, "shard-0", identity));
+        return "format version";
+      }
+      case 1: {
+        const store::SealedHeader header = store::MakeSealedHeader({777, 1, 2, 0});
+        Plant("shard-0/db.damaged/9.sst", {reinterpret_cast<const char*>(&header), sizeof(header)});
+        return "it is quarantined";
+      }
+      case 2:
+        for (const char* name : {"shard-x", "shard-1"})
+          Ok("a directory", disk_.CreateDirectory(fiber_, name));
+        Plant(FilesIn(core_, "shard-0/log").begin()->first + ".damaged", kSecret + Word(100));
+        return "";
+      case 3:
+      case 4:
+      case 5: {
+        Plant(std::string(replica::kSealedRescueName), kSecret);
+        auto files = FilesIn(core_);
+        std::erase_if(files, [](const auto& one) {
+          return one.second.empty() ||
+                 !(one.first.starts_with("shard-0/db/") || one.first == replica::kSealedRescueName);
+        });
+        const auto [path, bytes] = PickFrom(files);
+        core_.Spoil(path, OneIn(3) ? 0 : bytes.size() - 1, sim::SimDiskCore::Damage::kUnreadable,
+                    0);
+        return "cannot convert " + path;
+      }
+      case 6:
+        Ok("a write", keys.Write(fiber_, "keys x"));
+        return "DATA_LOSS";
+      default:
+        Ok("a write",
+           keys.Write(fiber_,
+                      encryption::EncodeKeyFile(
+                          {false, {encryption::NewDataKey(*key_, {}, environment_.random)}})));
+        return "does not have the data key";
+    }
+  }
+
+  void ChangeKeyOfOddDirectory() {
+    const std::string words = MakeOdd();
+    const absl::Status converted = Convert(Rotation()).status();
+    Contains("a key change in an odd directory", Text(converted), words.empty() ? "OK" : words);
+    if (!converted.ok()) return;
+    for (const auto& [path, bytes] : FilesIn(core_))
+      Expect("an encrypted directory has no plaintext", !absl::StrContains(bytes, kSecret), path);
+  }
+
+  // Whichever call fails, a start with the same key gets the same cipher or none.
+  void UnlockWithFailures() {
+    HasCode("reading without the key",
+            encryption::UnlockForReading(fiber_, disk_, {}, "db").status(), kFailedPrecondition);
+    replica::TwinFile keys(environment_.disk, "encryption/KEYS");
+    FailEachCall([&] {
+      if (keys.Check(fiber_).ok())
+        core_.Spoil("encryption/KEYS.copy", 0, sim::SimDiskCore::Damage::kFlipBit, 0);
+      const auto cipher = Convert({key_});
+      if (!cipher.ok() && disk_.has_failed()) return;
+      Equal("the data key", Ok("a start", cipher)->current_key(), cipher_->current_key());
+    });
+    Ok("both twins", keys.Check(fiber_));
+  }
+
+  void FailEachCall(absl::FunctionRef<void()> attempt) {
+    for (int64_t good = Between(0, 1);; good += Between(1, 2)) {
+      disk_.FailAfter(good, Pick({kUnavailable, kResourceExhausted}));
+      attempt();
+      if (!disk_.has_failed()) break;
+    }
+    disk_.FailAfter(sim::FailingDisk::kNever);
+  }
+
+  // A sole voter's log has been cut, so nothing could refill a store that has lost its state.
+  void CheckEmptyStore(replica::SealedDisk& sealed, const replica::NodeOptions& node) {
+    runtime::Environment member = sealed.In(environment_);
+    member.node = NodeId(1);
+    store::MemoryStore empty;
+    Expect(
+        "a store that lacks what nobody else has keeps its files",
+        !CheckUnlistedFilesMayGo(fiber_, member, node, {ClusterId(1), {GroupId(1)}, false}, empty)
+             .ok());
   }
 
   void Plant(const std::string& path, const std::string& content) {
@@ -240,7 +343,8 @@ class StoppedNodeTrial final : public Trial {
     meta.index = log.log_start;
     const wire::SnapshotChunk chunk{0, {{1, "k", "v"}}};
     replica::SnapshotSums sums;
-    for (int count = is_short ? 2 : 1; count > 0; --count) sums.Add(chunk.rows[0]);
+    if (!is_short || OneIn(2)) sums.Add(chunk.rows[0]);
+    if (is_short) sums.Add({1, "k", "other"});
     const auto writer = Ok("a snapshot", staged.Begin(fiber_, log.group, meta.index));
     for (const wire::Frame& frame : std::vector<wire::Frame>{
              wire::SnapshotBegin{log.group, meta, meta.term, NodeId(1), 0}, chunk, sums.end()})
@@ -280,6 +384,15 @@ class StoppedNodeTrial final : public Trial {
            group.log_end == last_.last_index && group.applied == last_.applied &&
                group.last_term == last_.term && group.rows > 1);
     Equal("the quarantined files", absl::StrJoin(report.set_aside, " "), "shard-0/db.damaged");
+    FailEachCall([&] {
+      const replica::ShardReport again = inspect();
+      Given(disk_.failed_call());
+      Expect("an inspection that has not seen everything does not pass",
+             again.is_damaged() ||
+                 (again.groups.size() == 1 && again.segments.size() == report.segments.size() &&
+                  again.set_aside == report.set_aside));
+    });
+    if (group.log_start > raft::Index(0)) FailEachCall([&] { CheckEmptyStore(sealed, node); });
     InspectOtherState(sealed, group);
     const std::string segment = "shard-0/log/" + report.segments.at(0).name;
     const std::string path = PickText({"shard-0/IDENTITY", "shard-0/IDENTITY.copy", segment,
@@ -291,6 +404,7 @@ class StoppedNodeTrial final : public Trial {
     core_.Spoil(path, Below(16), damage, 0);
     if (path.ends_with("IDENTITY") && OneIn(2)) Ok("a removal", core_.Remove(path + ".copy"));
     Expect("an inspection finds damage", inspect().is_damaged());
+    if (group.log_start > raft::Index(0)) CheckEmptyStore(sealed, node);
   }
 
   encryption::DirectoryCipher& cipher_ =
