@@ -104,7 +104,9 @@ void ExamineGroups(Fiber& fiber, Reach& reach, Survey& survey) {
   const edge::GrpcResult result = reach.Diagnose(fiber, best->endpoint, "cluster", kCensusTime);
   absl::StatusOr<Report> report = absl::UnavailableError(result.message);
   if (result.ok()) report = ParseReport(result.response);
-  if (!report.ok() || report->id != survey.examiner) {
+  if (report.ok() && report->id != survey.examiner)
+    report = absl::UnavailableError("another member has answered at " + best->endpoint);
+  if (!report.ok()) {
     best->report->census_error = std::string(report.status().message());
     return;
   }

@@ -24,14 +24,14 @@ class DoctorTrial final : public Trial {
 
   void Run() {
     using Self = DoctorTrial;
-    Steps(150, [this] {
+    Steps(220, [this] {
       wanted_.clear();
       phrases_.clear();
       cluster_ = MadeUpCluster(3 + Below(2));
       endpoints_ = {"n0:1"};
       (this->*Pick({&Self::AddSymptoms, &Self::AddSymptoms, &Self::StopMembers, &Self::StopMembers,
-                    &Self::SplitHistory, &Self::LoseVotes, &Self::RefuseReports,
-                    &Self::MixReleases}))();
+                    &Self::SplitHistory, &Self::LoseVotes, &Self::RefuseReports, &Self::MixReleases,
+                    &Self::LeadTwice, &Self::ShareId}))();
     });
     Ok("a zone", health::CheckZone("A.b_-" + Word(58)));
     Expect("a malformed zone is refused",
@@ -189,6 +189,12 @@ class DoctorTrial final : public Trial {
       if (!is_of_cluster) Finds(finding + " " + report.name);
     }
     if (is_of_cluster) Finds(finding, R"(odd\\xff: n0)");
+    if (is_of_cluster && OneIn(2)) {
+      std::vector<Condition>& conditions = cluster_.members[1].report.conditions;
+      conditions.push_back(conditions.front());
+      conditions.back().problem = "another subject: n1";
+      Finds(finding, "another subject");
+    }
     Finds("warning outbox_held", "lockstep act --flags");
     const std::string alarm = PickText({"NOSPACE", "CORRUPT", "OTHER"});
     cluster_.members[0].report.alarms = {alarm};
@@ -238,6 +244,7 @@ class DoctorTrial final : public Trial {
     const bool has_majority = OneIn(2);
     for (Member& member : cluster_.members)
       member.report.divergences = {{"differs", has_majority, false}};
+    if (OneIn(2)) cluster_.members[0].report.divergences.clear();
     health::Report& odd = Any().report;
     const bool is_wrong = !OneIn(3);
     if (is_wrong) odd.divergences.push_back({"again", false, false});
@@ -260,8 +267,11 @@ class DoctorTrial final : public Trial {
   void StallGroups() {
     const uint64_t how = Below(4);
     const size_t count = 5 + Below(2);
-    cluster_.refuses_census = how == 0;
-    if (how == 0) return Finds("unknown groups_not_examined", "examined: refused");
+    if (how == 0) {
+      (OneIn(2) ? cluster_.refuses_census : cluster_.forwards_census) = true;
+      return Finds("unknown groups_not_examined",
+                   cluster_.refuses_census ? "examined: refused" : "examined: another member");
+    }
     if (how == 1) cluster_.groups.clear();
     if (how == 1) return Finds("critical group_unavailable n0", "no list");
     Group group = cluster_.groups[0];
@@ -311,7 +321,14 @@ class DoctorTrial final : public Trial {
       member.report.zone = PickText({"x", "y", "z"});
       outage.zones[member.report.zone] |= uint64_t{1} << i;
       if (!has_leader && (has_majority || OneIn(2))) member.report.leader.clear();
-      if (member.is_down) Finds("warning member_down " + member.report.name);
+      if (!member.is_down) continue;
+      member.has_url = !OneIn(3);
+      const bool has_started = member.has_url || OneIn(2);
+      if (!has_started) member.report.name.clear();
+      Finds("warning member_down " + (has_started ? member.report.name : member.report.id),
+            member.has_url ? ""
+            : has_started  ? "no usable client URL"
+                           : "has never started");
     }
     if (!has_majority)
       Finds("critical quorum_lost", Text("On the host of n", std::bit_width(outage.running) - 1));
@@ -373,6 +390,12 @@ class DoctorTrial final : public Trial {
                                                         time, false, false, time == 5, "", false, 0,
                                                         Text("/nas/", time)});
     }
+    if (has_backup) {
+      cluster_.members[0].report.schedules.push_back(
+          {"new", "stored", 1, 1, 0, "/nas", 0, false, false, false, "no quorum", false, 0, ""});
+      Finds("warning backup_failing n0");
+      Says("Make /nas reachable", false);
+    }
     if (has_backup) Finds("critical backup_stale n0", "Restore the lost quorum first");
     Finds(Text("critical ", noun, "_quorum_lost"), noun == "slot" ? "create n0.backup --data-dir"
                                                    : has_backup   ? "repair --backup /nas/9 --flags"
@@ -420,6 +443,35 @@ class DoctorTrial final : public Trial {
         Finds("critical second_cluster " + member.report.name, "belong to different");
     }
     Judge(Survey());
+  }
+
+  // A deposed leader may not know it yet, but one of the two then lists the other.
+  void LeadTwice() {
+    cluster_ = MadeUpCluster(3);
+    endpoints_.push_back("n2:1");
+    cluster_.members[2].report.leader = "a2";
+    const uint64_t strangers = Below(3);
+    if (strangers > 0) cluster_.members[2].unknown = {0};
+    if (strangers > 1) {
+      cluster_.members[0].unknown = {2};
+      for (const char* name : {"n0", "n2"})
+        Finds(Text("critical second_cluster ", name), "lead different clusters");
+    }
+    Judge(Survey());
+  }
+
+  // Two endpoints with one id are one member, unless their clusters or histories differ.
+  void ShareId() {
+    cluster_ = MadeUpCluster(3);
+    endpoints_.push_back("n2:1");
+    health::Report& first = cluster_.members[0].report;
+    health::Report& twin = cluster_.members[2].report;
+    twin.id = first.id;
+    twin.cluster = PickText({"1", "1", "2"});
+    first.history = PickText({"", "1"});
+    twin.history = PickText({"", "1", "2"});
+    Equal("the examined members", Survey().examined.size(),
+          twin.cluster == "2" || (first.history == "1" && twin.history == "2") ? 3 : 2);
   }
 
   void LoseVotes() {
@@ -476,6 +528,8 @@ class DoctorTrial final : public Trial {
       member.report.can_upgrade = true;
       member.report.settings[setting] = "1";
       if (are_old) member.report.release.clear();
+      member.report.schedules = {
+          {"daily", "stored", 1, 1, 1, "/nas", 60, false, false, false, "", false, 0, ""}};
     }
     health::Report& odd = Any().report;
     odd.release = are_old ? "" : PickText({"", "1", "1", "2"});

@@ -71,7 +71,13 @@ JsonObject ReportAsJson(const health::Report& report, int64_t time_ms) {
                   {"alarms", JsonTexts(report.alarms)}};
   AddReportLists(report, time_ms / 1000, json);
   // Release 0.4.0 has no further fields.
-  if (report.release.empty()) return json;
+  if (report.release.empty()) {
+    for (boost::json::value& schedule : json["backups"].as_array()) {
+      for (const char* field : {"unexamined", "others", "last_backup"})
+        schedule.as_object().erase(field);
+    }
+    return json;
+  }
   json.insert({{"release", report.release},
                {"history", report.history},
                {"second_cluster", report.second_cluster},
@@ -85,6 +91,7 @@ JsonObject ReportAsJson(const health::Report& report, int64_t time_ms) {
 
 void AddCensus(const MadeUpCluster& cluster, JsonObject& json) {
   json["census_error"] = cluster.groups.empty() ? "no list" : "";
+  if (cluster.forwards_census) json["member"] = "a9";
   json["zones"].emplace_object();
   for (const auto& member : cluster.members)
     json["zones"].as_object()[member.report.id] = member.report.zone;
@@ -100,6 +107,7 @@ void AddCensus(const MadeUpCluster& cluster, JsonObject& json) {
                                 {"missing_copies", one.missing_copies},
                                 {"noun", one.noun},
                                 {"rebuild_command", one.rebuild_command}});
+    if (one.noun.empty() && one.is_partition) groups.back().as_object().erase("noun");
   }
 }
 
@@ -133,10 +141,12 @@ edge::GrpcResult MadeUpCluster::Diagnose(Fiber&, const std::string& endpoint,
   time_ms += member.round_trip_ms;
   for (size_t i = 0; i < members.size(); ++i) {
     const Member& peer = members[i];
+    if (member.unknown.contains(i)) continue;
+    const std::vector<std::string> urls(peer.has_url ? 1 : 0, "http://" + peer.report.name + ":1");
     json["members"].as_array().push_back(
         JsonObject{{"id", peer.report.id},
                    {"name", peer.report.name},
-                   {"client_urls", JsonTexts(std::array{"http://" + peer.report.name + ":1"})},
+                   {"client_urls", JsonTexts(urls)},
                    {"voter", peer.is_voter},
                    {"connected", !peer.is_down && !member.cut.contains(i)}});
   }

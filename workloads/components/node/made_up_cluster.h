@@ -20,7 +20,9 @@ struct MadeUpCluster final : health::Reach, runtime::Clock {
     bool is_down = false;
     std::optional<edge::GrpcResult> refusal{};  // in place of a report
     int64_t round_trip_ms = 0;
-    std::set<size_t> cut{};  // the members that it has no connection to
+    std::set<size_t> cut{};      // the members that it has no connection to
+    std::set<size_t> unknown{};  // the members that its list lacks
+    bool has_url = true;
   };
 
   // Healthy. Member 0 leads, and is "n0" with the id "a0" at "n0:1".
@@ -34,6 +36,7 @@ struct MadeUpCluster final : health::Reach, runtime::Clock {
   std::vector<Member> members;
   std::vector<health::Report::Group> groups;
   bool refuses_census = false;
+  bool forwards_census = false;  // as a balancer may, to another member
   int64_t time_ms = 1'800'000'000'000;
 };
 
