@@ -39,8 +39,7 @@ void StoreReturn::Await(Fiber& fiber, Shard& shard) {
     fiber.SleepFor(kPause);
     const std::vector<GroupId> groups = shard.group_ids();
     const bool awaits = std::any_of(groups.begin(), groups.end(), [&](GroupId id) {
-      const Replica* replica = shard.group(id);
-      return replica != nullptr && replica->status().awaits_state;
+      return shard.group(id)->status().awaits_state;
     });
     rounds = awaits ? rounds + 1 : 0;
     if (rounds == 0) continue;
@@ -67,10 +66,8 @@ bool StoreReturn::IsWanted(Fiber& fiber, Shard& shard, const std::vector<GroupId
   if (*fits) return true;
   is_of_no_use_ = waiting.empty();
   for (const GroupId id : waiting) {
-    Replica* const replica = shard.group(id);
-    if (replica == nullptr) continue;
     const auto rows = OpenGroupRows(fiber, **store, id);
-    if (!rows.ok() || !Install(fiber, *replica, *(*rows)->Snapshot()).ok()) break;
+    if (!rows.ok() || !Install(fiber, *shard.group(id), *(*rows)->Snapshot()).ok()) break;
   }
   return false;
 }
@@ -89,7 +86,6 @@ absl::StatusOr<bool> StoreReturn::Fits(Fiber& fiber, machine::OrderedStore& stor
     }
     // (A snapshot may have come meanwhile.)
     const Replica* replica = shard.group(id);
-    if (replica == nullptr) return absl::UnavailableError("the group is not there");
     const raft::Raft& core = replica->raft();
     const bool is_behind = applied.index < core.snapshot().index;
     const bool is_ahead = applied.index > core.last_index() && !core.hard_state().abstains;
