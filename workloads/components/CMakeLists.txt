@@ -7,7 +7,7 @@ lockstep_library(edge_trials
 
 lockstep_library(storage_trials
   SOURCES storage/archive.cc storage/backup_files.cc storage/directory.cc storage/memory_target.cc storage/s3.cc storage/s3_keys.cc
-  DEPS lockstep_backups lockstep_encryption lockstep_sim_backups lockstep_trial)
+  DEPS lockstep_backups lockstep_encryption lockstep_replication_models lockstep_sim_backups lockstep_trial)
 
 lockstep_library(node_trials
   SOURCES node/admin.cc node/doctor.cc node/fleet.cc node/load.cc node/made_up_cluster.cc node/pages.cc node/scheduler.cc
@@ -25,9 +25,13 @@ lockstep_library(start_trials
 
 lockstep_library(warning_trials SOURCES node/trends.cc node/warnings.cc DEPS lockstep_node_trials lockstep_service lockstep_system)
 
-lockstep_library(peer_trials SOURCES peers/membership.cc peers/snapshots.cc DEPS lockstep_node lockstep_store lockstep_trial)
+lockstep_library(peer_trials SOURCES peers/membership.cc peers/snapshots.cc DEPS lockstep_node lockstep_replication_models lockstep_store lockstep_trial)
 
 lockstep_library(operator_trials SOURCES peers/entry_resolution.cc peers/rivalry.cc peers/stray_frames.cc storage/audit_log.cc
   storage/file_purge.cc
   DEPS lockstep_access lockstep_node_trials)
-lockstep_library(components_sim SOURCES run.cc DEPS lockstep_operator_trials lockstep_peer_trials lockstep_start_trials lockstep_warning_trials)
+lockstep_library(shard_trials
+  SOURCES node/monitors.cc node/online_backups.cc peers/neighbours.cc peers/routing.cc storage/store_return.cc
+  DEPS lockstep_node_trials lockstep_placement)
+lockstep_library(components_sim SOURCES run.cc
+  DEPS lockstep_operator_trials lockstep_peer_trials lockstep_shard_trials lockstep_start_trials lockstep_warning_trials)

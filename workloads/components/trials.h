@@ -28,12 +28,15 @@ void TryDirectory(const Setup& setup);
 void TryS3(const Setup& setup);
 void TryS3Keys(const Setup& setup);
 void TryS3Settings(const Setup& setup);
+void TryStoreReturn(const Setup& setup);
 
 // peers/
 void TryEntryResolution(const Setup& setup);
 void TryMembership(const Setup& setup);
+void TryNeighbours(const Setup& setup);
 void TryNodeCalls(const Setup& setup);
 void TryRivalry(const Setup& setup);
+void TryRouting(const Setup& setup);
 void TrySnapshots(const Setup& setup);
 void TryStrayFrames(const Setup& setup);
 
@@ -45,6 +48,8 @@ void TryEvents(const Setup& setup);
 void TryFirstStart(const Setup& setup);
 void TryFlags(const Setup& setup);
 void TryLoad(const Setup& setup);
+void TryMonitors(const Setup& setup);
+void TryOnlineBackups(const Setup& setup);
 void TryPages(const Setup& setup);
 void TryPlans(const Setup& setup);
 void TryRehearsals(const Setup& setup);

@@ -158,9 +158,9 @@ class RestartsTrial final : public Trial {
   }
 
   // Returns words of the error that the node must give.
-  std::string Spoil(replica::NodeOptions& node) {
+  std::string Spoil(replica::NodeOptions& node, int how) {
     const replica::NodeTls unreadable{{}, [](auto&...) { return absl::NotFoundError("no file"); }};
-    switch (Below(6)) {
+    switch (how) {
       case 0:
         node.more_groups.push_back(Pick({node.group, kSecondGroup}));
         return "twice";
@@ -177,7 +177,7 @@ class RestartsTrial final : public Trial {
         return "TLS of the client port: no file";
       default:
         node.metrics_listen_tls = {"n1:2382"};
-        if (OneIn(2)) return "needs metrics_tls or client_tls";
+        if (how == 4) return "needs metrics_tls or client_tls";
         node.metrics_tls = unreadable;
         // That one is an error only when a peer needs it.
         node.peer_dial_tls = unreadable;
@@ -187,9 +187,11 @@ class RestartsTrial final : public Trial {
 
   void StartWithBadOption() {
     StopAll();
-    replica::NodeOptions spoiled = options_;
-    const std::string words = Spoil(spoiled);
-    ExpectRefusal(spoiled, words);
+    for (const int how : {0, 1, 1, 2, 3, 4, 5}) {
+      replica::NodeOptions spoiled = options_;
+      const std::string words = Spoil(spoiled, how);
+      ExpectRefusal(spoiled, words);
+    }
     StartAll();
   }
 

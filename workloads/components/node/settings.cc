@@ -210,12 +210,26 @@ class SettingsTrial final : public Trial {
     Gives(keys + "listen-metrics-urls=https://:9", "metrics files", "c,k,,");
     Refuses(PickText({"", "cert-file=c;"}) + "listen-metrics-urls=https://:9", "--key-file");
     Refuses("listen-client-urls=" + url);
+    Refuses(keys + "listen-metrics-urls=https://name:9", "expected IP");
+    Refuses(keys + advertised + "listen-client-urls=https://:9,http://name:1", "expected IP");
+    Gives(keys + advertised + "listen-client-urls=https://:9;listen-metrics-urls=https://:8",
+          "metrics", " :8");
+    Refuses(advertised + "listen-client-urls=https://:9;auto-tls=true;key-file=k", "cert-file");
+    Gives("advertise-client-urls=unix:///s;listen-client-urls=https://192.0.2.1:9;auto-tls=true",
+          "client signs", "365 192.0.2.1");
+    for (const char* flag : {"listen-peer-urls=", "initial-cluster=default="}) {
+      const std::string error =
+          Text(replica::ParseNodeConfig(Parse(Text(flag, "http://ann:hush@a:1"))).status());
+      Expect("a password is refused and not quoted",
+             error.contains("a password") && !error.contains("hush"), error);
+    }
+    Expect("a socket has no port", !replica::HasPortZero("unix:0"));
     Refuses("advertise-client-urls=http://a:1,https://a:1");
     for (const char* flag : {"listen-client-urls=", "listen-peer-urls=", "listen-metrics-urls=",
                              "advertise-client-urls=", "initial-cluster=default="}) {
       Refuses(advertised + flag +
               PickText({"a:1", "unix://", "http://:1/", "http://a", "http://:x", "http://:-1",
-                        "http://:65536", "http://::1:1", "http://[a]:1"}));
+                        "http://:65536", "http://::1:1", "http://[a]:1", "http://[::1:1"}));
       if (flag[0] == 'l')
         Refuses(Text(advertised, flag, "http://",
                      PickText({"name", "1.2.3.256", "1.2.3.-1", "1.2.3.x"}), ":1"));
@@ -303,6 +317,16 @@ class SettingsTrial final : public Trial {
     Equal("a restart's identity",
           Text(config.is_restart, config.node.cluster.value(), EffectsOf(config)["members"]),
           "15*old=old:1");
+    Equal("the peers' scheme", config.peer_scheme(),
+          flags.ends_with("true") ? "https://" : "http://");
+    Expect("a restart checks its settings",
+           !replica::ParseRestartConfig(Parse("heartbeat-interval=0"), identity).ok());
+    Equal("the members beside an identity without any",
+          EffectsOf(Ok("a restart's settings", replica::ParseRestartConfig({}, {})))["members"],
+          "*default=localhost:2380");
+    int64_t number = Between(-1, 0);
+    Equal("whether a number is allowed",
+          CheckSettings({{"number", &number, "", Setting::NotNegative("")}}).ok(), number == 0);
     std::string word = PickText({"a", "b", "c"});
     Equal("whether a word is allowed",
           CheckSettings({{"word", &word, "", Setting::OneOf({"a", "b"})}}).ok(), word != "c");

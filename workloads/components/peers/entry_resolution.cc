@@ -151,6 +151,7 @@ class EntryResolutionTrial final : public Trial {
     stop_after_retry_ = OneIn(8);
     const bool was_skipped = !is_skip_unheard_ && OneIn(3);
     const bool is_open = OneIn(8);
+    is_old_ = OneIn(12);
     const uint64_t handler = Below(3);
     const NodeId leader(1 + Below(kMembers));
     members_.assign(kMembers, {});
@@ -166,11 +167,12 @@ class EntryResolutionTrial final : public Trial {
               .prepared_at = raft::Index(is_open ? 15 : 0),
               .call = kCall,
               .handler = handler,
-              .agreed_version = replica::kEntryDecisionVersion,
+              .agreed_version = replica::kEntryDecisionVersion - (is_old_ ? 1 : 0),
               .leader = leader,
               .replicas = {NodeId(1), NodeId(2), NodeId(3)}};
       view.has_crashed = !view.is_dormant && OneIn(was_skipped ? 3 : 1) && !OneIn(6);
-      view.has_applied = view.has_begun = !view.has_crashed && OneIn(3);
+      view.has_begun = !view.has_crashed && OneIn(3);
+      view.has_applied = view.has_begun && OneIn(2);
       // A member that has just started has not heard of the skip.
       if (!was_skipped || (NodeId(id) != leader && OneIn(3))) continue;
       view.skipped_at = kEarlierSkip;
@@ -250,7 +252,7 @@ class EntryResolutionTrial final : public Trial {
     Equal("whether the entry is skipped", Decided(Verb::kSkip), answer.ok() && !is_needless);
     if (has_failed_) return;
     if (is_needless) return Contains("a second skip", Ok("a skip", answer), "skipped already");
-    const bool has_obstacle = !has_new_crash_ ||
+    const bool has_obstacle = !has_new_crash_ || is_old_ ||
                               (refuses_all_ && members_.front().view.handler == 0) ||
                               (!is_forced_ && !std::ranges::all_of(members_, &Player::is_up)) ||
                               AnyUp([](const Player& one) {
@@ -295,6 +297,7 @@ class EntryResolutionTrial final : public Trial {
   bool is_forced_ = false;
   bool was_skipped_ = false;
   bool was_open_ = false;
+  bool is_old_ = false;  // the agreed protocol has no decisions
   bool was_refusing_ = false;
   bool has_new_crash_ = false;
   bool is_skip_unheard_ = false;   // until the members have retried

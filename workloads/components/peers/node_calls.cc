@@ -10,6 +10,7 @@
 namespace lockstep::components {
 namespace {
 
+constexpr uint8_t kHugeMethod = 199;
 constexpr uint8_t kEchoMethod = 200;
 
 // The request is a status code, the seconds to sleep, and any text.
@@ -29,12 +30,19 @@ class NodeCallsTrial final : public Trial {
     UseProductionLimits();
     replica::NodeOptions node = QuietOptions();
     node.upkeep = [](Fiber& fiber, replica::GroupClient& client, runtime::Environment&) {
+      fiber::Scope servers(fiber.scheduler());
+      servers.Spawn("trial.serve", [&client](Fiber& own) {
+        client.node_calls().Serve(own, kHugeMethod, [](auto&&...) {
+          return std::string(replica::kNodeCallBytesMax + 1, 'x');
+        });
+      });
       client.node_calls().Serve(fiber, kEchoMethod, EchoSlowly);
     };
     for (size_t member = 0; member < fleet_.size(); ++member) fleet_.Start(member, node);
     fleet_.AwaitLeader(fiber_);
     Sleep(Seconds(1));
     Steps(16, {&NodeCallsTrial::CallOnce});
+    Steps(1, {&NodeCallsTrial::ExceedLimits});
     Steps(1, {&NodeCallsTrial::LosePeer});
     fleet_.PowerOff(fiber_);
   }
@@ -71,6 +79,22 @@ class NodeCallsTrial final : public Trial {
     HasCode("a handler's code", reply.status(), static_cast<absl::StatusCode>(code));
     Equal("its reply and timeout", reply.value_or(Text(reply.status().message())),
           Text(request, std::min(timeout_s, 600)));
+  }
+
+  void ExceedLimits() {
+    HasCode("a call with a huge reply", Call(fiber_, 2, "", 1, kHugeMethod).status(), kInternal);
+    // Each group has a window of its own, and the unused ones are dropped on the way.
+    int answered = 0;
+    fleet_.RunOn(fiber_, 0, [&](Fiber& own, replica::GroupClient& client) {
+      own.set_client(1);
+      for (uint64_t call = 0; call < 4200; ++call) {
+        const GroupId group(call == 4096 ? 1 : 1 + call);
+        const auto reply = client.node_calls().CallToWrite(own, NodeId(1), group, kEchoMethod + 1,
+                                                           "", own.now() + Seconds(1));
+        answered += absl::IsUnavailable(reply.status()) ? 1 : 0;
+      }
+    });
+    Equal("the answered calls to many groups", answered, 4200);
   }
 
   void LosePeer() {

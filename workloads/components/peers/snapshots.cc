@@ -9,11 +9,13 @@
 
 #include "framework/members/keys.h"
 #include "framework/node/snapshots/snapshot_transfer.h"
+#include "framework/node/snapshots/snapshot_turns.h"
 #include "framework/store/memory_store.h"
 #include "framework/wire/codec.h"
 #include "sim/failing_disk.h"
 #include "sim/sim_node.h"
 #include "workloads/components/trials.h"
+#include "workloads/replication/failing_store.h"
 
 namespace lockstep::components {
 namespace {
@@ -24,12 +26,13 @@ class SnapshotsTrial final : public Trial {
 
   void Run() {
     using Self = SnapshotsTrial;
-    Steps(30, [this] {
+    Steps(40, [this] {
       setup_.client.disk().Wipe();
       Ok("a snapshot directory", staged_.Open(fiber_));
       Ok("a sync", disk_.SyncDirectory(fiber_, ""));
       DrawSource();
-      (this->*Pick({&Self::Transfer, &Self::AnswerWrongly, &Self::SendWrongly}))();
+      (this->*Pick({&Self::Transfer, &Self::AnswerWrongly, &Self::SendWrongly, &Self::FailSource,
+                    &Self::TakeTurns}))();
     });
   }
 
@@ -96,6 +99,46 @@ class SnapshotsTrial final : public Trial {
     Expect("all rows arrive", received == rows_);
   }
 
+  // A sender that cannot read its state must not get a snapshot staged.
+  void FailSource() {
+    const uint64_t flaw = Below(4);
+    auto change = group_->Begin();
+    if (flaw == 0) change->Delete(machine::Column::kSystem, replica::kAppliedKey);
+    if (flaw == 1) change->Put(machine::Column::kSystem, replica::kAppliedKey, "garbage");
+    replica::SnapshotSource source({kGroup, NodeId(1), raft::Term(3), *change, 1, pace_, options_,
+                                    [] { return true; }, nullptr});
+    fiber::Scope receiver(environment_.scheduler);
+    receiver.Spawn("trial.receive", [this](Fiber& own) {
+      Take(own, *listener_->Accept(own).value()).IgnoreError();
+    });
+    if (flaw >= 2) reads_.good_calls = Between(0, 3);
+    Expect("a transfer without its rows fails",
+           !source.SendTo(fiber_, *Dial(), wire::kProtocolVersion).ok());
+    reads_ = {};
+    Sleep();
+    Expect("nothing is staged", !staged_.Read(fiber_, kGroup, meta_.index).ok());
+  }
+
+  // A newer order takes the place of one that waits for the same group.
+  void TakeTurns() {
+    replica::SnapshotTurns turns(1);
+    std::vector<GroupId> queue;
+    std::map<GroupId, uint64_t> newest;
+    for (uint64_t number = 1; number <= 6; ++number) {
+      const GroupId group(1 + Below(3));
+      turns.Add({group, NodeId(2), raft::Term(1), number});
+      if (std::exchange(newest[group], number) == 0) queue.push_back(group);
+    }
+    for (const GroupId group : queue) {
+      const auto order = turns.Next(NodeId(2));
+      Expect("the orders come in turn", order && order->group == group &&
+                                            order->number == newest[group] &&
+                                            !turns.Next(NodeId(2)));
+      turns.Done(NodeId(2));
+    }
+    Expect("no order is left", !turns.Next(NodeId(2)));
+  }
+
   void AnswerWrongly() {
     const auto attempt = [this](const std::vector<wire::Frame>& answers, absl::StatusCode code) {
       const auto stream = Dial();
@@ -138,8 +181,10 @@ class SnapshotsTrial final : public Trial {
             Ok("a resumption", staged_.Resume(fiber_, begin)).chunks, 0);
   }
 
-  store::MemoryStore store_;
-  const std::unique_ptr<machine::GroupStore> group_ = store_.Group(kGroup);
+  replication::Countdown reads_;
+  const std::unique_ptr<machine::OrderedStore> store_ =
+      WithFailure(std::make_unique<store::MemoryStore>(), reads_);
+  const std::unique_ptr<machine::GroupStore> group_ = store_->Group(kGroup);
   std::map<std::pair<uint8_t, std::string>, std::string> rows_;
   raft::SnapshotMeta meta_;
   std::unique_ptr<machine::StoreView> view_;

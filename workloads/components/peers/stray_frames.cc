@@ -4,7 +4,9 @@
 #include "framework/members/envelope.h"
 #include "framework/members/member_codec.h"
 #include "framework/node/peers/node_methods.h"
+#include "framework/node/shard.h"
 #include "framework/replica/entry_decision.h"
+#include "framework/replica/snapshot_store.h"
 #include "framework/wire/codec.h"
 #include "workloads/components/node/fleet.h"
 #include "workloads/components/trials.h"
@@ -18,6 +20,8 @@ class StrayFramesTrial final : public Trial {
 
   void Run() {
     using Self = StrayFramesTrial;
+    // Enough for a stalled stream and the one that overtakes it.
+    setup_.stage.world().draws().FixLimit("snapshot.received_at_once", 2);
     for (size_t member = 0; member < fleet_.size(); ++member) fleet_.Start(member, QuietOptions());
     leader_ = fleet_.AwaitLeader(fiber_);
     Ok("a command", fleet_.Ask(fiber_, leader_, "text"));
@@ -28,7 +32,8 @@ class StrayFramesTrial final : public Trial {
       from_ = (to_ + 1 + Below(2)) % fleet_.size();
       (this->*Pick({&Self::SendToUnknownGroup, &Self::SendUnasked, &Self::SendMalformedMessage,
                     &Self::ForwardMalformed, &Self::CallWithGarbage, &Self::DecideWrongly,
-                    &Self::GreetWrongly}))();
+                    &Self::GreetWrongly, &Self::GreetAsOlderProgram,
+                    &Self::SendForeignSnapshot}))();
       Sleep(Milliseconds(20));
       for (size_t member = 0; member < fleet_.size(); ++member) {
         Expect("a member runs on", fleet_.host(member).running());
@@ -38,6 +43,7 @@ class StrayFramesTrial final : public Trial {
                                                      !status.divergence);
       }
     });
+    Steps(1, {&Self::OpenManyConnections, &Self::GreetAsManyStrangers});
     Equal("the state", Ok("a command", fleet_.Ask(fiber_, to_, "s")), "texts");
     fleet_.PowerOff(fiber_);
   }
@@ -151,6 +157,84 @@ class StrayFramesTrial final : public Trial {
     HasCode("a retry of no entry",
             Call(replica::kHoldMethod, HoldCall('r', entry.ToString(), "")).status(),
             absl::StatusCode::kDeadlineExceeded);
+  }
+
+  wire::Hello HelloOfSender(wire::Purpose purpose) {
+    wire::Hello hello;
+    fleet_.RunOn(fiber_, from_, [&](Fiber&, replica::GroupClient& client) {
+      hello = client.local().shard->admission().MakeHello(Receiver(), purpose);
+    });
+    hello.version_max = wire::kProtocolVersion;
+    return hello;
+  }
+
+  std::unique_ptr<runtime::Stream> Open(const std::vector<wire::Frame>& frames) {
+    auto stream = Dial(Text("n", to_ + 1, ":2380"));
+    std::string bytes;
+    for (const wire::Frame& frame : frames) wire::EncodeFrame(frame, &bytes);
+    Ok("a write", stream->Write(fiber_, bytes));
+    return stream;
+  }
+
+  template <typename Answer>
+  Answer AnswerTo(const std::vector<wire::Frame>& frames) {
+    const auto stream = Open(frames);
+    stream->SetReadDeadline(now() + Seconds(2));
+    wire::FrameDecoder decoder;
+    const wire::Frame frame = Ok("an answer", replica::ReadFrame(fiber_, *stream, decoder));
+    Expect("the answer is of the right kind", std::holds_alternative<Answer>(frame));
+    return std::get<Answer>(frame);
+  }
+
+  // A stranger must learn that it is one, and not that it is too old.
+  void GreetAsOlderProgram() {
+    wire::Hello hello = HelloOfSender(Pick({wire::Purpose::kRaft, wire::Purpose::kSnapshot}));
+    hello.protocol_version = hello.version_max = wire::kProtocolVersion - 1;
+    const bool is_stranger = OneIn(2);
+    if (is_stranger) hello.cluster = ClusterId(2);
+    Expect("the reason of a refusal",
+           AnswerTo<wire::HelloAnswer>({hello}).refusal ==
+               (is_stranger ? wire::HelloRefusal::kOtherCluster : wire::HelloRefusal::kUnreadable));
+  }
+
+  void GreetAsManyStrangers() {
+    wire::Hello hello = HelloOfSender(wire::Purpose::kRaft);
+    hello.cluster = ClusterId(2);
+    for (int port = 1; port <= 40; ++port) {
+      hello.address = Text("client:", port);
+      Expect("a stranger is refused",
+             AnswerTo<wire::HelloAnswer>({hello}).refusal == wire::HelloRefusal::kOtherCluster);
+    }
+  }
+
+  void OpenManyConnections() {
+    std::vector<std::unique_ptr<runtime::Stream>> streams(257);
+    for (auto& stream : streams) stream = Dial(Text("n", to_ + 1, ":2380"));
+    Expect("a connection beyond the limit is closed",
+           Receive(fiber_, *streams.back(), kMoment).has_ended);
+  }
+
+  // It is of another group or in another node's name, and may overtake a stream that has stalled.
+  void SendForeignSnapshot() {
+    wire::Hello hello = HelloOfSender(wire::Purpose::kSnapshot);
+    hello.protocol_version =
+        Pick({wire::kProtocolVersionMin, wire::kProtocolVersion, wire::kProtocolVersion});
+    const bool is_of_other_group = OneIn(2);
+    const wire::SnapshotBegin begin{
+        is_of_other_group ? GroupId(77) : kGroup,
+        {before_.last_index + 5, before_.term, before_.configuration},
+        before_.term + 1,
+        is_of_other_group ? Sender() : NodeId(6 - Sender().value() - Receiver().value()),
+        0};
+    const wire::SnapshotChunk chunk{0, {{1, "k", "v"}}};
+    replica::SnapshotSums sums;
+    sums.Add(chunk.rows[0]);
+    const auto stalled = OneIn(2) ? Open({hello, begin}) : nullptr;
+    Sleep();
+    const auto result = AnswerTo<wire::SnapshotResult>({hello, begin, chunk, sums.end()});
+    Expect("a foreign snapshot is refused", !result.ok);
+    if (stalled != nullptr)
+      Expect("the stalled stream has ended", Receive(fiber_, *stalled, Seconds(1)).has_ended);
   }
 
   void GreetWrongly() {

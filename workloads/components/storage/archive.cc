@@ -54,6 +54,8 @@ class ArchiveTrial final : public Trial {
     }
     Steps(40, [this] { OneIn(8) ? AddAsAnother() : AddAndPrune(); });
     Steps(100, {&ArchiveTrial::ParseSchedule});
+    Steps(1, {&ArchiveTrial::LoadWithFailures});
+    Steps(1, {&ArchiveTrial::MeetLastSequence});
   }
 
  private:
@@ -138,6 +140,29 @@ class ArchiveTrial final : public Trial {
     if (OneIn(3)) ++member_;
     AbortUploads(archive);
     Prune(archive, code);
+  }
+
+  void LoadWithFailures() {
+    for (int64_t good = 0; good == 0 || calls_left_ < 0; good += 1 + good / 8) {
+      backups::Archive archive(*target_, receipts_, "daily", Owner(), key_);
+      FailCall(good, absl::StatusCode::kUnavailable);
+      if (!archive.Load(fiber_).ok()) continue;
+      for (const backups::BackupName& name : archive.Verified()) {
+        const auto known = std::ranges::find(history_, name.ToString(), &Backup::name);
+        Expect("a failure makes no backup the archive's own",
+               known != history_.end() && known->kind == kOwn);
+      }
+    }
+    state_.fault = TargetFiles().fault;
+  }
+
+  void MeetLastSequence() {
+    state_.files[backups::BackupName{"daily", WallTime(), UINT64_MAX, 999}.ToString()] = "";
+    backups::Archive archive(*target_, receipts_, "daily", Owner(), key_);
+    Ok("loading an archive", archive.Load(fiber_));
+    HasCode("a backup whose number would wrap",
+            archive.Add(fiber_, WallTime(), environment_.random, {}),
+            absl::StatusCode::kFailedPrecondition);
   }
 
   void AddUnreadable() {

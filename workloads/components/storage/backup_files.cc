@@ -7,6 +7,8 @@
 #include "absl/strings/escaping.h"
 #include "framework/backups/sealed_snapshot.h"
 #include "framework/backups/transfer.h"
+#include "framework/base/bytes.h"
+#include "framework/base/checksum.h"
 #include "framework/base/status_macros.h"
 #include "framework/encryption/key_file.h"
 #include "workloads/components/storage/memory_target.h"
@@ -21,8 +23,8 @@ class BackupFilesTrial final : public Trial {
 
   void Run() {
     using Self = BackupFilesTrial;
-    Steps(120,
-          {&Self::Seal, &Self::WriteBackup, &Self::WriteBackup, &Self::ParseKeys, &Self::WrapKeys});
+    Steps(120, {&Self::Seal, &Self::WriteBackup, &Self::WriteBackup, &Self::ParseKeys,
+                &Self::WrapKeys, &Self::ForgeRecord});
   }
 
  private:
@@ -173,6 +175,48 @@ class BackupFilesTrial final : public Trial {
              "is not encrypted");
     Damage();
     Expect("a damaged backup is refused", !ReadBack().ok());
+  }
+
+  // The checksums are right, as in a file of a newer program.
+  void ForgeRecord() {
+    DrawBackup();
+    std::string bytes;
+    const auto append = [&bytes](Fiber&, std::string_view more) {
+      bytes += more;
+      return absl::OkStatus();
+    };
+    Ok("a manifest", replica::BackupWriter(append).Begin(fiber_, manifest_));
+    std::string manifest = bytes.substr(8 + 24);
+    std::string chunk = replica::EncodeBackupChunk(chunks_[0]);
+    const uint64_t flaw = Below(7);
+    Given(Text("flaw ", flaw));
+    if (flaw == 0) manifest[0] = 3;
+    if (flaw == 1) manifest += 'x';
+    if (flaw == 2) manifest.resize(20);
+    if (flaw == 3) chunk += 'x';
+    bytes.resize(8);
+    if (flaw == 4) {
+      const std::string fields = base::BigEndian64(uint64_t{1} << 40) + base::BigEndian64(0);
+      bytes += fields + base::BigEndian64(base::Checksum64(fields));
+    }
+    replica::BackupWriter writer(append);
+    for (const std::string& body : {manifest, chunk}) Ok("a record", writer.Add(fiber_, body));
+    Ok("the end", writer.Finish(fiber_));
+    state_.files["file"] = bytes;
+    using enum absl::StatusCode;
+    HasCode("a forged backup", ReadBack().status(),
+            flaw == 0  ? kFailedPrecondition
+            : flaw < 5 ? kDataLoss
+                       : kOk);
+
+    const backups::Key key = NewKey();
+    Ok("storing a file", backups::Store(fiber_, *target_, "file", key, environment_.random,
+                                        [](Fiber&, const auto&) { return absl::OkStatus(); }));
+    std::string& sealed = state_.files["file"];
+    ++sealed[Pick<size_t>({8, 12})];  // the version, or the size of a chunk
+    const uint64_t sum = base::Checksum64(sealed.substr(0, 48));
+    sealed.replace(48, sizeof(sum), reinterpret_cast<const char*>(&sum), sizeof(sum));
+    Contains("a newer encrypted file", Text(ReadPlain(key).status()), "newer program");
   }
 
   void ParseKeys() {

@@ -10,16 +10,21 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "framework/encryption/key_file.h"
+#include "framework/node/backup/seed.h"
 #include "framework/node/directory/group_records.h"
 #include "framework/node/directory/identity.h"
+#include "framework/node/directory/outdated.h"
 #include "framework/node/directory/peer_records.h"
+#include "framework/node/directory/recorded_history.h"
 #include "framework/node/directory/start_records.h"
 #include "framework/node/encryption/sealed_disk.h"
 #include "framework/node/safety/gave_way_file.h"
 #include "framework/node/storage/store_care.h"
+#include "framework/store/memory_store.h"
 #include "sim/failing_disk.h"
 #include "sim/sim_node.h"
 #include "workloads/components/trials.h"
+#include "workloads/replication/failing_store.h"
 
 namespace lockstep::components {
 namespace {
@@ -31,18 +36,30 @@ class DirectoryTrial final : public Trial {
   void Run() {
     using Self = DirectoryTrial;
     Steps(24, [this] {
-      core_.Wipe();
-      Ok("a directory", disk_.CreateDirectory(fiber_, kShard));
-      Ok("a sync", disk_.SyncDirectory(fiber_, ""));
+      BeginAnew();
       (this->*Pick({&Self::Claim, &Self::RecordPeers, &Self::RecordGroups, &Self::RecordStarts,
                     &Self::GiveWay, &Self::AppendSealed, &Self::SetStoreAside,
                     &Self::LoadMalformed}))();
     });
+    Steps(80, [this] {
+      BeginAnew();
+      SetStoreAside();
+    });
+    for (const auto step : {&Self::MendTwins, &Self::LoadOddFiles, &Self::Seed}) {
+      BeginAnew();
+      Steps(1, {step});
+    }
   }
 
  private:
   using enum absl::StatusCode;
   static constexpr char kShard[] = "shard-0";
+
+  void BeginAnew() {
+    core_.Wipe();
+    Ok("a directory", disk_.CreateDirectory(fiber_, kShard));
+    Ok("a sync", disk_.SyncDirectory(fiber_, ""));
+  }
 
   // Returns whether the operation has succeeded.
   bool Disturb(int64_t calls, absl::FunctionRef<absl::Status()> operation) {
@@ -278,8 +295,11 @@ class DirectoryTrial final : public Trial {
 
   // A store is a directory here, with a subdirectory that says whether it is intact.
   void SetStoreAside() {
-    const std::array<std::string, 2> stores = {PickText({"intact", "corrupt"}),
-                                               PickText({"intact", "corrupt", ""})};
+    // Without an examination, the store's own word counts.
+    const bool examines = !OneIn(6);
+    const std::array<std::string, 2> stores = {
+        examines ? PickText({"intact", "corrupt"}) : "corrupt",
+        examines ? PickText({"intact", "corrupt", ""}) : "corrupt"};
     Ok("a store", disk_.CreateDirectory(fiber_, "shard-0/db/" + stores[0]));
     if (!stores[1].empty())
       Ok("a store", disk_.CreateDirectory(fiber_, "shard-0/db.damaged/" + stores[1]));
@@ -292,6 +312,7 @@ class DirectoryTrial final : public Trial {
     options.reader.examine = [&](Fiber&, runtime::Environment&, const std::string& path) {
       return core_.Find(path + "/intact") ? absl::OkStatus() : absl::DataLossError("");
     };
+    if (!examines) options.reader = {};
     replica::StoreCare care(environment, options);
     const auto code =
         Pick({kDataLoss, kDataLoss, kUnavailable, kResourceExhausted, kFailedPrecondition, kOk});
@@ -301,9 +322,9 @@ class DirectoryTrial final : public Trial {
             return (again = care.Mend(fiber_, absl::AbortedError(""), {code, "store"})).status();
           }))
         break;
-      const bool is_proven = code == kDataLoss
-                                 ? stores[0] == "corrupt" || round == 3
-                                 : code == kUnavailable && stores[0] == "corrupt" && round == 3;
+      const bool is_proven = code == kDataLoss ? stores[0] == "corrupt" || round == 3
+                                               : code == kUnavailable && examines &&
+                                                     stores[0] == "corrupt" && round == 3;
       Equal("whether a store is quarantined", !has("db"), options.has_peers && is_proven);
       Equal("whether the shard reopens", *again,
             code == kResourceExhausted || (code == kDataLoss && options.has_peers) ||
@@ -315,6 +336,117 @@ class DirectoryTrial final : public Trial {
              has("db/intact") && !has("db.damaged") && !has("db.replaced"));
     Equal("whether an intact store is left", has("db/intact") || has("db.damaged/intact"),
           had_intact);
+  }
+
+  // Whichever call fails, a load that succeeds has mended a rotten twin.
+  void MendTwins() {
+    const replica::Identity identity{
+        3, ClusterId(5), NodeId(6), 1, 7, {{NodeId(6), "n", {"n:1"}, {}, false, {}}}};
+    const std::map<std::string, std::function<absl::Status()>> loads = {
+        {"IDENTITY",
+         [&] { return replica::ClaimDirectory(fiber_, disk_, kShard, identity).status(); }},
+        {"PEERS", [&] { return replica::PeerRecords(disk_, kShard).Load(fiber_); }},
+        {"GROUPS", [&] { return replica::GroupRecords(disk_, kShard).Load(fiber_); }}};
+    Ok("a claim", loads.at("IDENTITY")());
+    Ok("a peer", replica::PeerRecords(disk_, kShard).Record(fiber_, NodeId(1), 1));
+    Ok("a group", replica::GroupRecords(disk_, kShard).Add(fiber_, {{GroupId(9), {}, ""}}));
+    for (const auto& [name, load] : loads) {
+      replica::TwinFile file(environment_.disk, Text(kShard, "/", name));
+      FailEachCall([&] {
+        if (file.Check(fiber_).ok()) Rot(name + ".copy");
+        if (load().ok() || !disk_.has_failed()) Ok("both twins", file.Check(fiber_));
+      });
+    }
+    Ok("a start", replica::StartRecords(disk_, kShard).Begin(fiber_, 1, 0));
+    FailEachCall([&] {
+      replica::StartRecords records(disk_, kShard);
+      Equal("whether STARTS is loaded", records.Load(fiber_).ok(), records.own().size() == 1);
+    });
+    FailEachCall([&] {
+      Expect("a missing log never passes", !replica::CheckLogIsPresent(fiber_, disk_, kShard).ok());
+    });
+  }
+
+  void FailEachCall(absl::FunctionRef<void()> attempt) {
+    for (int64_t good = 0; good == 0 || disk_.has_failed(); ++good) {
+      disk_.FailAfter(good);
+      attempt();
+    }
+    disk_.FailAfter(sim::FailingDisk::kNever);
+  }
+
+  // Those of older releases, of an unfinished restore, and of a very long life.
+  void LoadOddFiles() {
+    replica::TwinFile file(disk_, "shard-0/IDENTITY");
+    Ok("a write", file.Write(fiber_, "lockstep 2 cluster 5 node 6 shards 1"));
+    Ok("a removal", core_.Remove("shard-0/IDENTITY.copy"));
+    Ok("a file without a twin", file.Check(fiber_));
+    Equal("an old format",
+          Ok("an old identity", replica::ReadIdentity(fiber_, disk_, kShard)).format_version, 2);
+    Ok("a restore's mark", replica::ReplaceIdentity(fiber_, disk_, kShard, std::nullopt));
+    Expect("an unfinished restore keeps its mark",
+           replica::IsUnfinishedRestore(replica::RaiseFormat(fiber_, file, 9)));
+    const ClusterId restored = replica::RestoredCluster(ClusterId(5), Word());
+    Expect("a restored cluster has one origin",
+           !replica::IsRestoredFrom(restored, restored) &&
+               !replica::IsRestoredFrom(restored, ClusterId(6)));
+
+    replica::PeerRecords peers(disk_, kShard);
+    Ok("a write", peers.file().Write(fiber_, "peers x"));
+    Equal("the public id beside a malformed PEERS",
+          replica::ReadPublicClusterId(fiber_, disk_, kShard, ClusterId(5)).value(), 5);
+    std::string body = "peers";
+    for (int peer = 1; peer <= 1024; ++peer) body += Text(" ", peer, " 1");
+    Ok("a write", peers.file().Write(fiber_, body));
+    Ok("loading PEERS", peers.Load(fiber_));
+    HasCode("one peer too many", peers.Record(fiber_, NodeId(0xabc), 1), kResourceExhausted);
+
+    replica::StartRecords starts(disk_, kShard);
+    wire::Hello hello;
+    hello.node = NodeId(2);
+    hello.starts = {{1, 1, 1}};
+    starts.Note(hello);
+    hello.starts.clear();
+    Expect("a program that tells no starts is admitted", !starts.IsOutdated(hello));
+    starts.Note(hello);
+    starts.Heard(NodeId(3), 7);
+    Ok("saving STARTS", starts.Save(fiber_));
+    Equal("the kept batches", Text(starts.KeptOf(NodeId(2)).batch, starts.KeptOf(NodeId(3)).batch),
+          10);
+  }
+
+  void Seed() {
+    const replica::Identity identity{3,
+                                     ClusterId(5),
+                                     environment_.node,
+                                     1,
+                                     7,
+                                     {{environment_.node, "n", {"n:1"}, {}, false, {}}}};
+    replication::Countdown calls;
+    absl::StatusOr<replica::GroupSeed> seed;
+    for (int64_t good = 0; !seed.ok(); ++good) {
+      calls.good_calls = good;
+      seed = SeedState(fiber_, identity, GroupId(1),
+                       *WithFailure(std::make_unique<store::MemoryStore>(), calls));
+      Equal("whether a state is seeded", seed.ok(), !calls.has_failed());
+    }
+    Expect("other content seeds another cluster",
+           replica::SeededCluster(identity.cluster, "a") !=
+               replica::SeededCluster(identity.cluster, "b"));
+    runtime::Environment member = sealed_.In(environment_);
+    for (int attempt = 0; attempt < 8; ++attempt) {
+      BeginAnew();
+      disk_.FailAfter(Between(0, 24), kResourceExhausted);
+      const absl::Status seeded =
+          replica::SeedLog(fiber_, member, kShard, identity.cluster, {*seed});
+      if (!disk_.has_failed()) Ok("a seeded log", seeded);
+      disk_.FailAfter(sim::FailingDisk::kNever);
+      core_.LosePower();
+      if (seeded.ok())
+        HasCode("seeding twice",
+                replica::SeedLog(fiber_, member, kShard, identity.cluster, {*seed}),
+                kFailedPrecondition);
+    }
   }
 
   // The checksums are right.

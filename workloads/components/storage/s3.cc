@@ -68,9 +68,16 @@ class S3Trial final : public Trial {
                     &Self::AbortUploads}))();
       Equal("the bucket's verdict", bucket_.violation, "");
     });
+    Steps(30, [this] {
+      Connect();
+      trouble_ = {};
+      (this->*Pick(
+                  {&Self::LoseUpload, &Self::LoseUpload, &Self::IgnoreRanges, &Self::ListOddly}))();
+      odd_ = nullptr;
+    });
     Equal("XML text",
-          backups::XmlText("<a>&amp;&lt;&gt;&quot;&apos;&#127;&#128;&x;&#x;&</a><a>", "a"),
-          "&<>\"'\x7f&#128;&x;&#x;&");
+          backups::XmlText("<a>&amp;&lt;&gt;&quot;&apos;&#127;&#128;&x;&#x;&#z;&</a><a>", "a"),
+          "&<>\"'\x7f&#128;&x;&#x;&#z;&");
   }
 
  private:
@@ -107,7 +114,7 @@ class S3Trial final : public Trial {
                        {400, PickText({"RequestTimeout", "BadDigest", "SlowDown"}), kUnavailable},
                        {503, "", kUnavailable, 301},
                        {403, "AccessDenied", kPermissionDenied},
-                       {Pick({301, 400}), "Other", kFailedPrecondition},
+                       {Pick({301, 400, 413}), "Other", kFailedPrecondition},
                        {501, "", kUnknown}});
     trouble_.good_requests = Between(0, OneIn(2) ? 1 : 5);
     const bool is_brief =
@@ -160,6 +167,7 @@ class S3Trial final : public Trial {
   }
 
   edge::HttpResponse Serve(Fiber& fiber, const edge::HttpRequest& request) {
+    if (auto odd = odd_ ? odd_(request) : std::nullopt) return *std::move(odd);
     edge::HttpResponse response = server_.Handle(fiber, request);
     has_served_ |= response.status < 300;
     const bool completes =
@@ -273,6 +281,86 @@ class S3Trial final : public Trial {
     uploads[chosen]->Abort(fiber_);
   }
 
+  // The upload cannot be completed. Only an object with the same bytes may pass for its result.
+  void LoseUpload() {
+    const std::string name = NewName();
+    const std::string bytes = Bytes(350);
+    std::string stored = bytes;
+    const uint64_t flaw = Below(7);
+    if (flaw == 0) stored += 'x';
+    if (flaw == 1) stored.front() ^= 1;
+    if (flaw == 2) stored.back() ^= 1;
+    const int status = Pick({404, 404, 400, 200});
+    int64_t absent_reads = flaw == 3 ? 1000 : status == 200 ? 0 : Between(0, 2);
+    int64_t good_reads = flaw >= 5 ? Between(0, 2) : 1000;
+    Given(Text("flaw ", flaw, " after ", status));
+    odd_ = [&](const edge::HttpRequest& request) -> std::optional<edge::HttpResponse> {
+      if (request.method == "POST" && !request.body.empty())
+        return Error(status, status == 200 ? "Other" : "NoSuchUpload");
+      if (request.method != "GET" || absent_reads-- > 0) return std::nullopt;
+      if (good_reads-- == 0) return Error(403, "AccessDenied");
+      bucket_.files[prefix_ + name] = {stored};
+      return std::nullopt;
+    };
+    const absl::Status result = backups::Store(
+        fiber_, *target_, name, {}, environment_.random,
+        [&](Fiber& own, const replica::BackupOutput& output) { return output(own, bytes); });
+    Equal("whether a lost upload counts as stored", result.ok(), flaw > 3 && good_reads >= 0);
+  }
+
+  void IgnoreRanges() {
+    const std::string name = NewName();
+    const std::string bytes = Bytes(300);
+    bucket_.files[prefix_ + name] = {bytes};
+    int64_t good_reads = Between(0, 1);
+    const bool is_whole_at_once = good_reads == 0;
+    edge::HttpResponse answer =
+        is_whole_at_once ? edge::HttpResponse{200, {}, bytes}
+                         : Pick<edge::HttpResponse>(
+                               {{200, {}, bytes}, {206, {}, ""}, Error(403, "AccessDenied")});
+    if (answer.status == 206) answer.headers.Add("Content-Range", "bytes 0-0/300");
+    odd_ = [&](const edge::HttpRequest&) {
+      return good_reads-- > 0 ? std::nullopt : std::optional(answer);
+    };
+    std::string read(bytes.size(), '\0');
+    const absl::Status status =
+        Ok("an object", target_->Open(fiber_, name))->Read(fiber_, 0, absl::MakeSpan(read));
+    Expect("an object is read faithfully or not at all",
+           status.ok() ? read == bytes : !is_whole_at_once);
+  }
+
+  // The server ignores the prefix, and may never come to an end.
+  void ListOddly() {
+    const bool is_endless = OneIn(8);
+    const std::string keys =
+        Text("<Contents><Key>", prefix_, "a1</Key></Contents><Contents><Key>", prefix_,
+             "b1</Key></Contents><Contents><Key>other</Key></Contents>");
+    const std::string uploads = Text("<Upload><Key>", prefix_, "a1</Key></Upload><Upload><Key>",
+                                     prefix_, "a2</Key><UploadId>7</UploadId></Upload>");
+    const std::string refused = PickText({"", "GET", "DELETE"});
+    std::string deleted;
+    bool lists_uploads = false;
+    odd_ = [&](const edge::HttpRequest& request) {
+      if (lists_uploads && request.method == refused) return Error(403, "AccessDenied");
+      if (request.method == "DELETE") deleted += request.target.substr(request.target.rfind('/'));
+      return edge::HttpResponse{200,
+                                {},
+                                Text(keys, uploads,
+                                     is_endless ? "<NextContinuationToken>t</NextContinuationToken>"
+                                                : "<IsTruncated>false</IsTruncated>")};
+    };
+    const auto names = target_->List(fiber_, "a");
+    if (is_endless) return HasCode("an endless listing", names.status(), kResourceExhausted);
+    Equal("a listing", absl::StrJoin(Ok("a listing", names), ","), "a1");
+    lists_uploads = true;
+    HasCode("aborting uploads",
+            target_->AbortUploads(fiber_, [](const std::string&) { return true; }),
+            refused.empty() ? kOk : kPermissionDenied);
+    Equal("the aborted uploads", deleted, refused.empty() ? "/a2?uploadId=7" : "");
+  }
+
+  // If it answers, the server does not.
+  std::function<std::optional<edge::HttpResponse>(const edge::HttpRequest&)> odd_;
   const bool is_path_style_ = OneIn(2);
   const bool renews_ = OneIn(2);
   const std::string prefix_ = PickText({"", "x y/z/"});
