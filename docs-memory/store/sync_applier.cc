@@ -212,7 +212,7 @@ Document DescribeUpload(const Mutation& version, const std::vector<Erasure>& era
   DocumentBuilder request;
   request.Add("upload", true);
   // The store has carried out its erasures, so what is left cannot quote them.
-  if (version.op == MutationOp::kPut && !erasures.empty())
+  if (!erasures.empty() && !IsPurge(EditOf(version)))
     request.Add("erased", erasures.back().rev.ToText());
   // A repeated purge must erase no more than it first did, whichever token this store has.
   const auto purge = std::ranges::find(erasures, version.rev, &Erasure::rev);

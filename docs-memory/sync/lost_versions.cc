@@ -115,8 +115,9 @@ class VersionComparison final {
       // An upload would have merged it with the hub's later version, or kept it as a conflict.
       const bool is_unsent = !rules_.may_push && !MayHaveBeenForgotten(edit) &&
                              ((has_own_loss && !head.deleted) || IsConcurrentWithHub(head));
-      const bool is_loss =
-          expires_early || is_displaced || (is_visible && (is_unsent || WouldGoBack(head)));
+      const bool is_unmerged = IsBetweenErasureAndLaterWrite(head) && IsConcurrentWithHub(head);
+      const bool is_loss = expires_early || is_displaced ||
+                           (is_visible && (is_unsent || is_unmerged || WouldGoBack(head)));
       if (!is_loss || rules_.missing == MissingAtHub::kDrop) continue;
       if (IsUseCount(pulled_.collection, pulled_.id)) continue;
       if (rules_.missing == MissingAtHub::kRefuse || !rules_.may_push) return false;
@@ -225,7 +226,20 @@ class VersionComparison final {
 
   // The rule by which the hub rejects a copy's change (HubPush::LatenessOf).
   bool MayHaveBeenForgotten(const Edit& edit) const {
+    // Only an upgraded hub takes a store's purge, and an upload's word that it follows an erasure.
+    if (past_.erased.node != 0 && IsBetweenErasureAndLaterWrite(edit.head)) return false;
     return edit.head.rev <= known_.forgotten || (edit.base.none() && edit.head.rev <= known_.grave);
+  }
+
+  // An erasure puts the grave above all revisions. But the hub cannot have dropped a version that
+  // followed its last erasure, so its later write has not replaced this lost one.
+  bool IsBetweenErasureAndLaterWrite(const Head& head) const {
+    if (hub_erasures_.empty() || hub_erasures_.back().rev != past_.erased) return false;
+    // The last erasure may be another user's, which the hub does not report.
+    if (known_.is_taken && !head.deleted) return false;
+    const Head* const theirs = pulled_.heads.winner();
+    return theirs != nullptr && head.rev < theirs->rev &&
+           head.rev > std::max(past_.erased, known_.forgotten);
   }
 
   bool WouldGoBack(const Head& head) const {
