@@ -152,7 +152,7 @@ class VersionComparison final {
     const Head& own = *past_.confirmed.winner();
     return absl::c_any_of(hub_erasures_, [&](const Erasure& erasure) {
       if (IsSurpassed(erasure, past_.erasures) || !Covers(erasure, head.document)) return false;
-      if (own.deleted || own.rev < erasure.rev) return true;
+      if (own.deleted || own.rev <= NewestErased(erasure)) return true;
       return past_.erasures.empty() &&
              !IsPurgeAfterRestore({{erasure.rev, true, 0, 0, ""}, {}, known_.revs});
     });

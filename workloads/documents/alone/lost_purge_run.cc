@@ -29,6 +29,7 @@ class LostPurgeRun final {
                     {"write before the restore", 2, [this] { WriteBeforeRestore(); }},
                     {"write between restores", 1, [this] { WriteBetweenRestores(); }},
                     {"edit of a new life", 1, [this] { EditNewLife(); }},
+                    {"rival edits of a new life", 1, [this] { EditNewLifeTwice(); }},
                     {"write after two purges", 1, [this] { WriteAfterTwoPurges(); }}});
   }
 
@@ -138,10 +139,7 @@ class LostPurgeRun final {
     if (has_rival) WriteWithSlowClock("rival");
     Settle();
     if (!has_rival) return ExpectOnlyLaterWrite();
-    const Document heads = hub_.Granted(
-        hub_.Get(token_, absl::StrCat("/v1/docs/c/", id_), {{"tenant", "t"}, {"ns", "n"}}));
-    for (const char* word : {"later", "rival"})
-      turns_.Expect(absl::StrContains(heads.bytes(), Word(word)), "a refused purge costs a write");
+    ExpectBothWrites();
     FinishPurge();
   }
 
@@ -191,6 +189,30 @@ class LostPurgeRun final {
     Sync(devices_[0]);
     Settle();
     ExpectOnlyLaterWrite();
+  }
+
+  // The restore loses an edit of a document whose id was once purged. A rival edit arrives first.
+  void EditNewLifeTwice() {
+    WriteAndPurge();
+    Settle();
+    devices_[0].Put(id_, Word("anew"));
+    Settle();
+    backup_ = hub_.Rows();
+    devices_[1].Put(id_, Word("later"));
+    Sync(devices_[1]);
+    Restore();
+    devices_[2].Put(id_, Word("rival"));
+    Sync(devices_[2]);
+    Settle();
+    ExpectBothWrites();
+    ExpectPurged();
+  }
+
+  void ExpectBothWrites() {
+    const Document heads = hub_.Granted(
+        hub_.Get(token_, absl::StrCat("/v1/docs/c/", id_), {{"tenant", "t"}, {"ns", "n"}}));
+    for (const char* word : {"later", "rival"})
+      turns_.Expect(absl::StrContains(heads.bytes(), Word(word)), "a restore costs a write");
   }
 
   Revision LastErasureAt(Device& device) {
