@@ -314,10 +314,9 @@ class S3Trial final : public Trial {
     bucket_.files[prefix_ + name] = {bytes};
     int64_t good_reads = Between(0, 1);
     const bool is_whole_at_once = good_reads == 0;
-    edge::HttpResponse answer =
-        is_whole_at_once ? edge::HttpResponse{200, {}, bytes}
-                         : Pick<edge::HttpResponse>(
-                               {{200, {}, bytes}, {206, {}, ""}, Error(403, "AccessDenied")});
+    edge::HttpResponse answer{200, {}, bytes};
+    if (!is_whole_at_once)
+      answer = Pick<edge::HttpResponse>({answer, {206, {}, ""}, Error(403, "AccessDenied")});
     if (answer.status == 206) answer.headers.Add("Content-Range", "bytes 0-0/300");
     odd_ = [&](const edge::HttpRequest&) {
       return good_reads-- > 0 ? std::nullopt : std::optional(answer);
