@@ -154,7 +154,7 @@ Simulation AddedIndex() {
   return Simulation(depot, generate).UpgradeFrom(Depot(Flaw::kNone)).Setup(AddCarrier);
 }
 
-SIM_TEST(Depot, AnIndexIsReadInItsBuild, 4,
+SIM_TEST(Depot, AnIndexIsReadInItsBuild, 12,
          AddedIndex().Expect({"outcome.the upgrade to version 2: a read of an index in its build"}))
 
 TEST(Depot, IndexesAndMessageIdsJumpAtARestore) {

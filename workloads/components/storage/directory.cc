@@ -360,7 +360,8 @@ class DirectoryTrial final : public Trial {
     Ok("a start", replica::StartRecords(disk_, kShard).Begin(fiber_, 1, 0));
     FailEachCall([&] {
       replica::StartRecords records(disk_, kShard);
-      Equal("whether STARTS is loaded", records.Load(fiber_).ok(), records.own().size() == 1);
+      const bool is_loaded = records.Load(fiber_).ok();
+      Equal("whether STARTS is loaded", is_loaded, records.own().size() == 1);
     });
     FailEachCall([&] {
       Expect("a missing log never passes", !replica::CheckLogIsPresent(fiber_, disk_, kShard).ok());
