@@ -96,7 +96,11 @@ class FailingCalls final {
   }
 
   void ReadMetrics() {
-    const auto whole = Series(api_.Http("GET", "/metrics"));
+    auto whole = Series(api_.Http("GET", "/metrics"));
+    // Such a series ends with its condition, which earlier failures may have caused.
+    std::erase_if(whole, [](const auto& series) {
+      return series.first.starts_with("lockstep_health_condition{");
+    });
     FailInTurn([&] {
       const auto found = Series(api_.Http("GET", "/metrics"));
       for (const char* name : {"etcd_server_has_leader", "lockstep_ranges_partitions",
