@@ -421,7 +421,10 @@ void SimDiskCore::Hang(VirtualTime until) {
 }
 
 void SimDiskCore::Wait(Fiber& fiber, Duration latency) {
-  if (world_.now() >= hung_until_) return fiber.SleepFor(latency);
+  // A slow disk can take ten seconds for a sync. That must end with the faults as a hang does, or
+  // an oracle would wait for a node that it takes for healthy.
+  constexpr Duration kLongestSleep = Seconds(3);
+  if (world_.now() >= hung_until_ && latency <= kLongestSleep) return fiber.SleepFor(latency);
   hung_.Wait(fiber, fiber.now() + latency);
 }
 
