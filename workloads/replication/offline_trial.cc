@@ -503,7 +503,7 @@ class CombineStep final {
   Trial& trial_;
   Fiber& fiber_;
   runtime::Environment& environment_;
-  const uint64_t mistake_ = trial_.Below(2 * kNone);
+  const uint64_t mistake_ = trial_.Below(uint64_t{2} * kNone);
   const bool is_cut_late_ = trial_.OneIn(2);
   const std::string spec_ = trial_.OneIn(3) ? "unknown" : "plain";
   std::set<uint64_t> read_;

@@ -101,7 +101,7 @@ void FollowTroubledMember(ApiScript& api, KeyCache::Options options, CachedValue
   using enum edge::GrpcCode;
   constexpr Duration kDelay = Seconds(2);
   const std::string troubled = api.OneOf({"/Txn", "/Txn", "/Range", "/Watch", "/Authenticate"});
-  const auto refusal = api.OneOf<edge::GrpcStatus>({{},
+  auto refusal = api.OneOf<edge::GrpcStatus>({{},
                                                     {},
                                                     {},
                                                     {kPermissionDenied, "injected"},
@@ -114,7 +114,9 @@ void FollowTroubledMember(ApiScript& api, KeyCache::Options options, CachedValue
   const int64_t times = api.OneOf({1, 2, 1000});
   Relay relay(api, 1);
   relay.intercept = [&](std::string_view method, std::string* response) {
-    if (!method.ends_with(troubled) || --good >= 0 || good < -times) return edge::GrpcStatus();
+    if (!method.ends_with(troubled)) return edge::GrpcStatus();
+    --good;
+    if (good >= 0 || good < -times) return edge::GrpcStatus();
     if (refusal.ok() && delays) api.Sleep(kDelay);
     if (refusal.ok() && !delays && response != nullptr) *response = kGarbage;
     return refusal;

@@ -128,9 +128,10 @@ class TroubledImports final {
     const bool lasts = api_.Chance(40);
     Relay relay(api_, is_watch ? kCopySource : kCopyTarget);
     relay.intercept = [&](std::string_view method, std::string* response) -> edge::GrpcStatus {
-      if (response == nullptr || !(method.ends_with("/Watch") || method.ends_with("KeepAlive")) ||
-          --good >= 0 || (good < -1 && !lasts))
+      if (response == nullptr || !(method.ends_with("/Watch") || method.ends_with("KeepAlive")))
         return {};
+      --good;
+      if (good >= 0 || (good < -1 && !lasts)) return {};
       if (trouble == kEnds) return {edge::GrpcCode::kUnavailable, "injected"};
       if (trouble == kGarbled) {
         *response = kGarbage;
