@@ -102,13 +102,13 @@ void FollowTroubledMember(ApiScript& api, KeyCache::Options options, CachedValue
   constexpr Duration kDelay = Seconds(2);
   const std::string troubled = api.OneOf({"/Txn", "/Txn", "/Range", "/Watch", "/Authenticate"});
   auto refusal = api.OneOf<edge::GrpcStatus>({{},
-                                                    {},
-                                                    {},
-                                                    {kPermissionDenied, "injected"},
-                                                    {kUnauthenticated, "injected"},
-                                                    {kResourceExhausted, "injected"},
-                                                    {kUnavailable, "injected"},
-                                                    kv::ToGrpcStatus(kv::kTooManyRequests)});
+                                              {},
+                                              {},
+                                              {kPermissionDenied, "injected"},
+                                              {kUnauthenticated, "injected"},
+                                              {kResourceExhausted, "injected"},
+                                              {kUnavailable, "injected"},
+                                              kv::ToGrpcStatus(kv::kTooManyRequests)});
   const bool delays = api.Chance(50);
   int64_t good = api.Between(0, 3);
   const int64_t times = api.OneOf({1, 2, 1000});
