@@ -96,13 +96,17 @@ class FailingCalls final {
   }
 
   void ReadMetrics() {
-    auto whole = Series(api_.Http("GET", "/metrics"));
-    // Such a series ends with its condition, which earlier failures may have caused.
-    std::erase_if(whole, [](const auto& series) {
-      return series.first.starts_with("lockstep_health_condition{");
-    });
+    const auto read = [&] {
+      auto series = Series(api_.Http("GET", "/metrics"));
+      // The failing calls can begin and end a health condition, and its series with it.
+      std::erase_if(series, [](const auto& one) {
+        return one.first.starts_with("lockstep_health_condition{");
+      });
+      return series;
+    };
+    const auto whole = read();
     FailInTurn([&] {
-      const auto found = Series(api_.Http("GET", "/metrics"));
+      const auto found = read();
       for (const char* name : {"etcd_server_has_leader", "lockstep_ranges_partitions",
                                "etcd_debugging_mvcc_current_revision"})
         api_.Require(!found.contains(name) || found.at(name) == whole.at(name),
