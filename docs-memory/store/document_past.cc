@@ -105,21 +105,23 @@ absl::StatusOr<Revision> FindEqualVersion(Fiber& fiber, const machine::StoreView
 
 absl::StatusOr<std::vector<Value>> ReadDeletedIds(Fiber& fiber, const ReadState& state,
                                                   const CollectionInfo& info) {
-  ASSIGN_OR_RETURN(std::set<std::string> without_row, ReadErasedIds(fiber, *state.view, info.id));
+  ASSIGN_OR_RETURN(auto erased, ReadErasedIds(fiber, *state.view, info.id));
   std::vector<std::pair<std::string, Sequence>> tombstones;
   RETURN_IF_ERROR(VisitRows(fiber, state, info, [&](std::string_view key, const Record& record) {
-    if (!without_row.empty()) without_row.erase(std::string(key));
-    if (record.meta.deleted) tombstones.emplace_back(key, record.meta.sequence);
+    if (record.meta.deleted) {
+      tombstones.emplace_back(key, record.meta.sequence);
+    } else if (!erased.empty()) {
+      erased.erase(std::string(key));
+    }
   }));
   std::vector<Value> ids;
   for (const auto& [key, sequence] : tombstones) {
+    if (erased.contains(key)) continue;
     ASSIGN_OR_RETURN(const auto deletion, OplogEntryAt(fiber, *state.view, sequence));
     if (auto id = deletion ? std::optional(deletion->id) : IdOfKey(key))
       ids.push_back(*std::move(id));
   }
-  for (const std::string& key : without_row) {
-    if (auto id = IdOfKey(key)) ids.push_back(*std::move(id));
-  }
+  for (auto& [key, id] : erased) ids.push_back(std::move(id));
   return ids;
 }
 

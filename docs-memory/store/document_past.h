@@ -31,8 +31,8 @@ absl::StatusOr<Revision> FindEqualVersion(Fiber& fiber, const machine::StoreView
                                           const Mutation& put);
 
 // The ids of the collection's tombstones, and the erased ids whose next document is outside the
-// store's filter. The rows have only the key of the id. Unless the history has the deletion, ids
-// other than strings, integers, binaries and ObjectIds are omitted.
+// store's filter. A tombstone's row has only the key of the id. Once a plain deletion has left the
+// history, ids other than strings, integers, binaries and ObjectIds are omitted.
 absl::StatusOr<std::vector<Value>> ReadDeletedIds(Fiber& fiber, const ReadState& state,
                                                   const CollectionInfo& info);
 

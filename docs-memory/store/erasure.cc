@@ -147,6 +147,10 @@ std::string FilteredPurgesKey(uint32_t collection, std::string_view id) {
   return std::string("sf").append(BigEndian32(collection)).append(id);
 }
 
+std::string ErasedIdKey(uint32_t collection, std::string_view id) {
+  return std::string("si").append(BigEndian32(collection)).append(id);
+}
+
 absl::StatusOr<std::vector<Erasure>> ReadErasures(Fiber& fiber, const machine::StoreView& view,
                                                   uint32_t collection, std::string_view id) {
   using machine::Column;
@@ -161,15 +165,19 @@ absl::StatusOr<std::vector<Erasure>> ReadErasures(Fiber& fiber, const machine::S
   return JoinErasures(unfiltered, *std::move(filtered));
 }
 
-absl::StatusOr<std::set<std::string>> ReadErasedIds(Fiber& fiber, const machine::StoreView& view,
-                                                    uint32_t collection) {
-  std::set<std::string> ids;
+absl::StatusOr<std::map<std::string, Value>> ReadErasedIds(Fiber& fiber,
+                                                           const machine::StoreView& view,
+                                                           uint32_t collection) {
+  std::map<std::string, Value> ids;
+  const std::string prefix = ErasedIdKey(collection, "");
   const auto row = view.NewIterator(machine::Column::kHistory);
-  for (const std::string& prefix : {ErasedKey(collection, ""), FilteredPurgesKey(collection, "")}) {
-    for (row->Seek(fiber, prefix); row->Valid() && row->key().starts_with(prefix); row->Next(fiber))
-      ids.emplace(row->key().substr(prefix.size()));
-    RETURN_IF_ERROR(row->status());
+  for (row->Seek(fiber, prefix); row->Valid() && row->key().starts_with(prefix); row->Next(fiber)) {
+    const auto id =
+        ParseDocument(row->value()).ok() ? FindField(row->value(), "_id") : std::nullopt;
+    if (!id) return absl::DataLossError("documents: the id of an erased document is corrupt");
+    ids.emplace(row->key().substr(prefix.size()), *id);
   }
+  RETURN_IF_ERROR(row->status());
   return ids;
 }
 

@@ -5,8 +5,8 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <map>
 #include <optional>
-#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -67,13 +67,17 @@ std::optional<std::vector<Erasure>> DecodeErasures(ValueRef array);
 
 // Column::kHistory of a store: the filtered purges that have followed the erasure of ErasedKey.
 std::string FilteredPurgesKey(uint32_t collection, std::string_view id);
-// Those that a store has carried out, in that order. `id`: as KeyOf gives it. These three
+// Column::kHistory of a store: the BSON {_id} of an erased document. A repetition must name the id,
+// which not every key gives back.
+std::string ErasedIdKey(uint32_t collection, std::string_view id);
+// The erasures that a store has carried out, in that order. `id`: as KeyOf gives it. These three
 // suspend in the store.
 absl::StatusOr<std::vector<Erasure>> ReadErasures(Fiber& fiber, const machine::StoreView& view,
                                                   uint32_t collection, std::string_view id);
-// The ids, as KeyOf gives them, of which a store has carried out an erasure.
-absl::StatusOr<std::set<std::string>> ReadErasedIds(Fiber& fiber, const machine::StoreView& view,
-                                                    uint32_t collection);
+// The ids of which a store has carried out an erasure, by their KeyOf.
+absl::StatusOr<std::map<std::string, Value>> ReadErasedIds(Fiber& fiber,
+                                                           const machine::StoreView& view,
+                                                           uint32_t collection);
 // Its revision is none if there is none.
 absl::StatusOr<Erasure> ReadLastErasure(Fiber& fiber, const machine::StoreView& view,
                                         uint32_t collection, std::string_view id);

@@ -664,6 +664,8 @@ absl::Status Applier::CarryOutErasure(Fiber& fiber, const machine::StoreView& vi
     first.rev.AppendTo(row);
     change.writes.push_back({Column::kHistory, ErasedKey(collection, id), std::move(row)});
   }
+  change.writes.push_back({Column::kHistory, ErasedIdKey(collection, id),
+                           Document{{"_id", change.mutation.id}}.bytes()});
   // A write that raced with an earlier erasure has left a document without versions.
   change.erases = change.erases || std::ranges::any_of(change.writes, [](const auto& write) {
                     return write.column == Column::kPrimary && !write.value;
