@@ -828,6 +828,7 @@ absl::Status Applier::PrepareRestamp(Fiber& fiber, const machine::StoreView& vie
     const auto number = static_cast<uint64_t>(FindField(element.value, "number")->int64());
     by_number[number] = *Revision::FromText(FindField(element.value, "rev")->string());
   }
+  const auto limit = static_cast<uint64_t>(FindField(change.mutation.document, "limit")->int64());
   std::map<Revision, Revision> renamed;
   ASSIGN_OR_RETURN(std::vector<QueuedChange> queued, AllQueued(fiber, view));
   const auto rename = [&](Revision& rev) {
@@ -839,12 +840,14 @@ absl::Status Applier::PrepareRestamp(Fiber& fiber, const machine::StoreView& vie
     if (found != by_number.end()) renamed[one.mutation.rev] = found->second;
     rename(one.mutation.rev);
     rename(one.mutation.base);
+    // A base that is still ahead is a tombstone from before the first sync, which no hub knows. The
+    // hub would reject a change that precedes its base.
+    if (one.mutation.base.ms > limit) one.mutation.base = Revision();
     for (Revision& rev : one.mutation.resolves) rename(rev);
     RETURN_IF_ERROR(PutQueuedAs(fiber, view, one.number, one, change));
   }
   // Documents that are nobody else's business may be ahead of time, too; the next change of such a
   // one must be later than it.
-  const auto limit = static_cast<uint64_t>(FindField(change.mutation.document, "limit")->int64());
   const auto iterator = view.NewIterator(Column::kPrimary);
   for (iterator->Seek(fiber, ""); iterator->Valid(); iterator->Next(fiber)) {
     ASSIGN_OR_RETURN(Record record, DecodeRecord(iterator->value()));

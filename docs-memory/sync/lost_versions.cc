@@ -134,7 +134,12 @@ class VersionComparison final {
  private:
   bool IsMissing(const Revision& rev) const {
     const bool was_erased = !known_.is_taken && rev <= reported_erasure_;
-    return !at_hub_.contains(rev) && !was_erased && !IsQueued(rev);
+    // An expiry that is also queued here does not bring it back: the hub drops bookkeeping whose
+    // base it lacks.
+    const bool will_be_pushed = absl::c_any_of(past_.queued, [&](const QueuedChange& change) {
+      return change.mutation.rev == rev && !KeepsTimeOfBase(change.mutation);
+    });
+    return !at_hub_.contains(rev) && !was_erased && !will_be_pushed;
   }
 
   bool WasErased(const Head& head) const {
