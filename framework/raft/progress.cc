@@ -72,12 +72,13 @@ bool Progress::Rejected(Index index, Index hint) {
 
 bool Progress::LogLost(Index index, Index hint) {
   CHECK_LE(hint, index);
-  if (state_ == State::kSnapshot) return false;
   if (index > match_) return Rejected(index, hint);
   match_ = Index(0);
-  BecomeProbe();
+  // A snapshot stays due. But the driver may be sending entries from its files instead, and must
+  // not go on behind what the follower has lost.
+  if (state_ != State::kSnapshot) BecomeProbe();
   next_ = hint + 1;
-  return true;
+  return state_ == State::kProbe;
 }
 
 void Progress::Hold() {
