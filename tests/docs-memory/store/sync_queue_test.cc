@@ -216,6 +216,19 @@ TEST_F(SyncQueue, ProgressIsKeptAndARestoredHubsSequencesAreForgotten) {
   });
 }
 
+TEST_F(SyncQueue, ARestampDropsABaseThatNoHubKnows) {
+  Live([&] {
+    Insert(R"({"_id": 1})");
+    Do(DeleteOp("c", Id(1), false));
+    Do(Enable({"c"}));
+    // The first sync has yet to drop the tombstone.
+    Insert(R"({"_id": 1})");
+    ASSERT_FALSE(Queue().at(0).mutation.base.none());
+    Do(Op(Kind::kSyncRestamp, kStart - 2 * int64_t{kClockSkewMsMax}));
+    EXPECT_TRUE(Queue().at(0).mutation.base.none());
+  });
+}
+
 TEST_F(SyncQueue, ARestampChangesOnlyRevisionsBeyondTheHubsLimit) {
   Live([&] {
     const Operation restamp = Op(Kind::kSyncRestamp, kStart - int64_t{kClockSkewMsMax});
