@@ -1,5 +1,6 @@
 #include "docs-memory/store/document_past.h"
 
+#include <map>
 #include <numeric>
 #include <string>
 #include <utility>
@@ -54,6 +55,19 @@ absl::StatusOr<std::optional<Mutation>> OplogEntryAt(Fiber& fiber, const machine
   return std::optional(std::move(mutation));
 }
 
+// Release 0.5.0 notes only the key of an id that it erases.
+absl::Status AddIdsOfOlderErasures(Fiber& fiber, const machine::StoreView& view,
+                                   uint32_t collection, std::map<std::string, Value>& ids) {
+  const std::string prefix = ErasedKey(collection, "");
+  const auto row = view.NewIterator(Column::kHistory);
+  for (row->Seek(fiber, prefix); row->Valid() && row->key().starts_with(prefix); row->Next(fiber)) {
+    const std::string key(row->key().substr(prefix.size()));
+    if (ids.contains(key)) continue;
+    if (auto id = IdOfKey(key)) ids.emplace(key, *std::move(id));
+  }
+  return row->status();
+}
+
 }  // namespace
 
 absl::StatusOr<DocumentPast> ReadDocumentPast(Fiber& fiber, const ReadState& state,
@@ -106,6 +120,7 @@ absl::StatusOr<Revision> FindEqualVersion(Fiber& fiber, const machine::StoreView
 absl::StatusOr<std::vector<Value>> ReadDeletedIds(Fiber& fiber, const ReadState& state,
                                                   const CollectionInfo& info) {
   ASSIGN_OR_RETURN(auto erased, ReadErasedIds(fiber, *state.view, info.id));
+  RETURN_IF_ERROR(AddIdsOfOlderErasures(fiber, *state.view, info.id, erased));
   std::vector<std::pair<std::string, Sequence>> tombstones;
   RETURN_IF_ERROR(VisitRows(fiber, state, info, [&](std::string_view key, const Record& record) {
     if (record.meta.deleted) {
