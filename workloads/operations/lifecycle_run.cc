@@ -332,18 +332,21 @@ class LifecycleOperator final {
       const std::string body = absl::StrCat(R"({"keys":[")", absl::Base64Escape(key), R"("]})");
       ASSIGN_OR_RETURN(const std::string answer, Post(fiber, pod, "/v3/ranges/read", body));
       is_there = absl::StrContains(answer, EncodedValueOf(key));
-      if (is_there) RETURN_IF_ERROR(CheckSecondInsertion(fiber, pod, key));
+      if (is_there) RETURN_IF_ERROR(CheckRefusedWrite(fiber, pod, key));
     }
     return is_there ? absl::OkStatus() : absl::DataLossError("a key is lost: " + key);
   }
 
   // It may fail in any way, but a refusal must tell the client that it has changed nothing.
-  absl::Status CheckSecondInsertion(Fiber& fiber, size_t pod, const std::string& key) {
-    const std::string body = absl::StrCat(R"({"writes":[{"op":"PUT_IF_ABSENT","key":")",
-                                          absl::Base64Escape(key), R"("}]})");
+  absl::Status CheckRefusedWrite(Fiber& fiber, size_t pod, const std::string& key) {
+    // The key exists, and its value is no number.
+    const bool adds = key.back() % 2 == 0;
+    const char* const op = adds ? R"("op":"ADD","value":"MQ==")" : R"("op":"PUT_IF_ABSENT")";
+    const std::string body =
+        absl::StrCat(R"({"writes":[{)", op, R"(,"key":")", absl::Base64Escape(key), R"("}]})");
     const absl::Status status = Post(fiber, pod, "/v3/ranges/commit", body).status();
-    if (status.ok()) return absl::DataLossError("a key is inserted twice: " + key);
-    if (absl::StrContains(status.message(), "ALREADY_EXISTS") &&
+    if (status.ok()) return absl::DataLossError("an impossible write is accepted: " + body);
+    if (absl::StrContains(status.message(), adds ? "FAILED_PRECONDITION" : "ALREADY_EXISTS") &&
         !absl::StrContains(status.message(), R"("nothing_happened":true)")) {
       return absl::DataLossError(absl::StrCat("a refusal looks undecided: ", status.message()));
     }

@@ -9,6 +9,7 @@
 
 #include "framework/base/checksum.h"
 #include "framework/base/status_macros.h"
+#include "framework/machine/history.h"
 #include "framework/machine/purgeable_store.h"
 #include "framework/machine/unlisted_files.h"
 #include "framework/store/block_cache.h"
@@ -484,6 +485,12 @@ void TryStore(Trial& trial) {
     StoreUser user(trial, host, fiber, store, model);
     while (trial.NextStep(kStoreSteps)) trial.ExpectOk(user.Step(), "a call of the memory store");
     trial.Expect(!machine::StoreHasUnlistedFiles(store).value_or(true), "a memory store has files");
+    store::MemoryStore other;
+    const auto group = other.Group(GroupId(1));
+    const auto rows = group->Begin();
+    rows->Put(machine::Column::kSystem, machine::kHistoryRowKey, "cut short");
+    trial.ExpectCode(machine::ReadHistory(fiber, *rows).status(), absl::StatusCode::kDataLoss,
+                     "reading a malformed history");
   });
 }
 
