@@ -340,7 +340,7 @@ class LifecycleOperator final {
   // It may fail in any way, but a refusal must tell the client that it has changed nothing.
   absl::Status CheckRefusedWrite(Fiber& fiber, size_t pod, const std::string& key) {
     // The key exists, and its value is no number.
-    const bool adds = key.back() % 2 == 0;
+    const bool adds = key < "m";
     const char* const op = adds ? R"("op":"ADD","value":"MQ==")" : R"("op":"PUT_IF_ABSENT")";
     const std::string body =
         absl::StrCat(R"({"writes":[{)", op, R"(,"key":")", absl::Base64Escape(key), R"("}]})");
