@@ -134,8 +134,8 @@ class VersionComparison final {
  private:
   bool IsMissing(const Revision& rev) const {
     const bool was_erased = !known_.is_taken && rev <= reported_erasure_;
-    // An expiry that is also queued here does not bring it back: the hub drops bookkeeping whose
-    // base it lacks.
+    // Unlike IsQueued, this ignores queued bookkeeping, such as an expiry with the same revision.
+    // The hub drops bookkeeping whose base it lacks, so the version still needs an upload.
     const bool will_be_pushed = absl::c_any_of(past_.queued, [&](const QueuedChange& change) {
       return change.mutation.rev == rev && !KeepsTimeOfBase(change.mutation);
     });

@@ -91,7 +91,8 @@ class Progress final {
   // a snapshot is due.
   bool Rejected(Index index, Index hint);
   // It refused an append after `index` because it lost a part of its log, and may agree at `hint`:
-  // what it accepted earlier does not count any more. False if the refusal is stale.
+  // what it accepted earlier does not count any more. False if the refusal is stale, or a snapshot
+  // is due.
   bool LogLost(Index index, Index hint);
   // Sends nothing before the next sign of life.
   void Hold();
