@@ -293,6 +293,7 @@ absl::Status FinishEarlierPurges(Fiber& fiber, machine::StoreTransaction& store,
     RETURN_IF_ERROR(DescribeErasedVersions(fiber, store, key, erasure));
     const std::string scope = ScopeOfKey(key);
     ASSIGN_OR_RETURN(HubScope counts, ReadScope(fiber, store, scope));
+    counts.has_filtered_purges = counts.has_filtered_purges || !filters->empty();
     RETURN_IF_ERROR(NoteOvertakenPurges(fiber, store, key, purge->head.rev, document));
     RETURN_IF_ERROR(
         changes.Erase(fiber, scope, key, *purge, std::move(erasure), ++counts.last, document));

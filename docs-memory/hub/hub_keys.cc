@@ -176,6 +176,7 @@ std::string EncodeHubScope(const HubScope& scope) {
   std::string row = BigEndian64(scope.last) + BigEndian64(scope.floor);
   scope.grave.AppendTo(row);
   scope.forgotten.AppendTo(row);
+  if (scope.has_filtered_purges) row.push_back(1);
   return row;
 }
 
@@ -190,6 +191,7 @@ absl::StatusOr<HubScope> DecodeHubScope(std::string_view row) {
   if (rows.ok() && rows.at_end()) return scope;
   scope.forgotten = rows.Rev();
   if (!rows.ok()) return Damaged("scope");
+  scope.has_filtered_purges = !rows.at_end();
   return scope;
 }
 

@@ -99,6 +99,7 @@ struct HubScope final {
   uint64_t floor = 0;  // tombstones up to there were purged: who has pulled less begins anew
   Revision grave;      // the greatest of those tombstones
   Revision forgotten;  // the greatest of the versions that went because they were too old
+  bool has_filtered_purges = false;  // ever
 };
 std::string EncodeHubScope(const HubScope& scope);
 absl::StatusOr<HubScope> DecodeHubScope(std::string_view row);

@@ -310,7 +310,7 @@ absl::StatusOr<bool> HubPush::TryPurgeBeforeReuse(Fiber& fiber, const PushChange
   ASSIGN_OR_RETURN(const auto versions,
                    FindVersionsBeforeReuse(fiber, store_, key, erasure, document.heads));
   if (!versions) return false;
-  AcceptPurge(change, document, verdict);
+  AcceptPurge(change, erasure, document, verdict);
   RETURN_IF_ERROR(DescribeErasedVersions(fiber, store_, key, erasure));
   changes_.EraseEarlierVersions(scope_, key, std::move(erasure), *versions, counts_.last, document);
   return true;
@@ -355,7 +355,7 @@ absl::Status HubPush::Purge(Fiber& fiber, const PushChange& change, const std::s
                 key, document, verdict);
     return absl::OkStatus();
   }
-  AcceptPurge(change, document, verdict);
+  AcceptPurge(change, erasure, document, verdict);
   RETURN_IF_ERROR(DescribeErasedVersions(fiber, store_, key, erasure));
   RETURN_IF_ERROR(NoteOvertakenPurges(fiber, store_, key, rev, document));
   return changes_.Erase(fiber, scope_, key, change.edit, std::move(erasure), counts_.last,
@@ -363,7 +363,8 @@ absl::Status HubPush::Purge(Fiber& fiber, const PushChange& change, const std::s
 }
 
 // Takes the next sequence.
-void HubPush::AcceptPurge(const PushChange& change, HubDocument& document, ChangeVerdict& verdict) {
+void HubPush::AcceptPurge(const PushChange& change, const Erasure& erasure, HubDocument& document,
+                          ChangeVerdict& verdict) {
   const Revision& rev = change.edit.head.rev;
   purges_.push_back(
       {{change.collection, change.id, rev, "erase", "", ""}, !document.heads.erased.none()});
@@ -372,6 +373,7 @@ void HubPush::AcceptPurge(const PushChange& change, HubDocument& document, Chang
   verdict.verdict = Verdict::kApplied;
   verdict.detail = kPurgedDetail;
   verdict.sequence = ++counts_.last;
+  counts_.has_filtered_purges = counts_.has_filtered_purges || !erasure.filters.empty();
   needs_file_purge_ = true;
   if (document.heads.erased > rev)
     document.overtaken_purge = std::max(document.overtaken_purge, document.heads.erased);

@@ -95,7 +95,8 @@ class HubPush final {
   absl::StatusOr<bool> TryPurgeBeforeReuse(Fiber& fiber, const PushChange& change,
                                            const std::string& key, Erasure erasure,
                                            HubDocument& document, ChangeVerdict& verdict);
-  void AcceptPurge(const PushChange& change, HubDocument& document, ChangeVerdict& verdict);
+  void AcceptPurge(const PushChange& change, const Erasure& erasure, HubDocument& document,
+                   ChangeVerdict& verdict);
   void RejectPurge(const char* why, const std::string& key, HubDocument& document,
                    ChangeVerdict& verdict);
   absl::Status NoteTakenId(Fiber& fiber, const PushChange& change, HubDocument& document);

@@ -141,6 +141,7 @@ absl::StatusOr<PullOutcome> Pull(Fiber& fiber, const machine::StoreView& view, u
     ASSIGN_OR_RETURN(answer.lineage, ReadLineageMark(fiber, view, request.tenant));
   }
   if (request.wants_versions) answer.grave = counts.grave;
+  if (request.wants_filtered_purges) answer.has_filtered_purges = counts.has_filtered_purges;
   answer.epoch = epoch;
   answer.floor = counts.floor;
   answer.checkpoint = request.since;

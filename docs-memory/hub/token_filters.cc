@@ -187,20 +187,24 @@ void TokenFilters::HideOthers(const PullRequest& request, PullAnswer& answer) co
     if (change.heads.all.empty()) change.kind = PulledChange::Kind::kRemove;
     if (request.wants_filtered_purges) {
       HideOthersPurges(change);
+      if (!change.withheld_purge.none() && answer.token_filters.empty())
+        answer.token_filters = texts_;
     } else {
       ReducePurgesToErasure(request, change);
     }
   }
 }
 
-// A filter names its user, so it is sent only where it may match a version.
+// A filter names its user, so it is sent only where it may match a version that the token reaches.
 void TokenFilters::HideOthersPurges(PulledChange& change) const {
   const auto is_anothers = [this](const Document& filter) {
     const auto differs = [&](const Document& own) { return DemandOtherValues(own, filter); };
     return is_limited_ && std::ranges::all_of(texts_, differs);
   };
   for (Erasure& purge : std::exchange(change.filtered_purges, {})) {
-    if (!std::exchange(purge.is_shared, false)) std::erase_if(purge.filters, is_anothers);
+    const bool is_shared = std::exchange(purge.is_shared, false);
+    if (!is_shared && std::erase_if(purge.filters, is_anothers) > 0)
+      change.withheld_purge = std::max(change.withheld_purge, NewestErased(purge));
     if (!purge.filters.empty()) AddErasure(std::move(purge), change.filtered_purges);
   }
 }

@@ -14,6 +14,7 @@
 #include "docs-memory/store/merge_request.h"
 #include "docs-memory/store/mutants.h"
 #include "docs-memory/store/synced_purge.h"
+#include "docs-memory/store/withheld_purge.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
@@ -482,6 +483,10 @@ absl::Status Applier::PrepareSync(Fiber& fiber, const machine::StoreView& view,
       SyncState sync = state_.sync;
       sync.scope =
           std::make_shared<const SyncScope>(SyncScope::FromDocument(change.mutation.document));
+      if (const auto& old = state_.sync.scope) {
+        sync.has_changed_filter = sync.has_changed_filter || old->filter != sync.scope->filter ||
+                                  old->filter_id != sync.scope->filter_id;
+      }
       for (const auto& [name, info] : catalog_->collections) {
         if (sync.enqueued && sync.Covers(name) && !state_.sync.Covers(name))
           RETURN_IF_ERROR(DropUnsharedTombstones(fiber, view, info->id, change));
@@ -518,6 +523,9 @@ absl::Status Applier::PrepareProgress(Fiber& fiber, const machine::StoreView& vi
   sync.clock_offset_ms = FindField(document, "offset")->int64();
   if (const auto lineage = FindField(document, "lineage"))
     sync.lineage = HubLineage::FromDocument(lineage->bytes);
+  const bool moves = sync.epoch != state_.sync.epoch || sync.checkpoint != state_.sync.checkpoint;
+  sync.has_all_purges =
+      FindField(document, "all_purges").has_value() || (sync.has_all_purges && !moves);
   change.sync = std::move(sync);
   if (const auto catalog = FindField(document, "catalog")) {
     change.writes.push_back(
@@ -527,6 +535,10 @@ absl::Status Applier::PrepareProgress(Fiber& fiber, const machine::StoreView& vi
     change.writes.push_back(
         {Column::kHistory, FilteredPurgesKey(change.mutation.collection, KeyOf(change.mutation.id)),
          std::string(purges->bytes)});
+  }
+  if (const auto purge = FindField(document, kWithheldPurgeField)) {
+    return PrepareWithheldPurge(fiber, view, state_, change.mutation.collection,
+                                KeyOf(change.mutation.id), purge->bytes, change);
   }
   if (const auto from = FindField(document, kPurgesFirstField))
     return PutPurgesFirst(fiber, view, static_cast<uint64_t>(from->int64()), change);
@@ -552,6 +564,7 @@ absl::Status Applier::PrepareQueued(Fiber& fiber, const machine::StoreView& view
   const std::string base_key = BaseKey(info.id, KeyOf(mutation.id));
   ASSIGN_OR_RETURN(const auto base_row, view.Get(fiber, Column::kHistory, base_key));
   SyncState sync = change.sync ? *change.sync : state_.sync;
+  std::optional<Mutation> as_first_version;
   if (!base_row) {
     Heads base;
     if (old_row) {
@@ -562,6 +575,10 @@ absl::Status Applier::PrepareQueued(Fiber& fiber, const machine::StoreView& view
         // Its turn to be queued had not come yet, and now would not.
         PutQueued(sync.next_number++, VersionOf(info, old), change);
         ++sync.queued;
+      } else if (mutation.op == MutationOp::kPut) {
+        // No hub knows this tombstone, and one would take the insertion for a late edit.
+        as_first_version = mutation;
+        as_first_version->base = Revision();
       }
     }
     std::string row;
@@ -577,7 +594,8 @@ absl::Status Applier::PrepareQueued(Fiber& fiber, const machine::StoreView& view
     ASSIGN_OR_RETURN(const Document restore, DescribeRestore(fiber, view, std::nullopt, mutation));
     if (!restore.empty()) merge_request = restore.bytes();
   }
-  PutQueued(sync.next_number, mutation, change, std::move(merge_request));
+  PutQueued(sync.next_number, as_first_version ? *as_first_version : mutation, change,
+            std::move(merge_request));
   ++sync.next_number;
   ++sync.queued;
   change.sync = std::move(sync);
@@ -840,8 +858,8 @@ absl::Status Applier::PrepareRestamp(Fiber& fiber, const machine::StoreView& vie
     if (found != by_number.end()) renamed[one.mutation.rev] = found->second;
     rename(one.mutation.rev);
     rename(one.mutation.base);
-    // A base that is still ahead is a tombstone from before the first sync, which no hub knows. The
-    // hub would reject a change that precedes its base.
+    // Release 0.5.0 may have queued a tombstone from before the first sync as a base, which no hub
+    // knows. The hub would reject a change that precedes its base.
     if (one.mutation.base.ms > limit) one.mutation.base = Revision();
     for (Revision& rev : one.mutation.resolves) rename(rev);
     RETURN_IF_ERROR(PutQueuedAs(fiber, view, one.number, one, change));

@@ -66,6 +66,10 @@ struct SyncState final {
   int64_t clock_offset_ms = 0;  // the hub's time less this store's
   Revision seen;                // the greatest that the hub has, or has refused
   HubLineage lineage = {};
+  // The pages up to the checkpoint had all filtered purges. Release 0.5.0 gets only some, and drops
+  // this field and the next.
+  bool has_all_purges = false;
+  bool has_changed_filter = false;  // ever
 
   bool Covers(std::string_view collection) const {
     return scope != nullptr && scope->Covers(collection);
@@ -75,6 +79,12 @@ struct SyncState final {
 std::string EncodeSyncState(const SyncState& state);
 absl::StatusOr<SyncState> DecodeSyncState(std::string_view row);
 inline constexpr std::string_view kSyncKey = "docs.sync";
+
+// Another user's purge, whose filters the hub does not show (withheld_purge.h).
+struct WithheldPurge final {
+  Revision newest;                      // the hub has erased no version with a greater revision
+  std::vector<Document> token_filters;  // of this store's token; the purge covers none of these
+};
 
 // What the hub says of a document.
 struct PulledDocument final {
@@ -92,6 +102,7 @@ struct PulledDocument final {
   std::vector<Edit> lost = {};
   Revision reissue_after = {};
   std::vector<Erasure> filtered_purges = {};  // as in a PulledChange
+  std::optional<WithheldPurge> withheld_purge = {};
 };
 // Of a kPull mutation: the kind, the heads and what is dropped.
 std::string EncodePulled(const PulledDocument& pulled);
@@ -110,6 +121,7 @@ struct SyncProgress final {
   int64_t clock_offset_ms = 0;
   bool restarts = false;                   // the hub's sequences mean nothing any more
   std::optional<HubLineage> lineage = {};  // nothing: unchanged
+  bool has_all_purges = false;             // false: unchanged, unless the checkpoint moves
 };
 
 // What sync writes: everything in one batch.

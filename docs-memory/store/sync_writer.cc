@@ -14,6 +14,7 @@
 #include "docs-memory/store/portable.h"
 #include "docs-memory/store/scope_change.h"
 #include "docs-memory/store/synced_purge.h"
+#include "docs-memory/store/withheld_purge.h"
 #include "docs-memory/store/write_checks.h"
 #include "framework/base/check.h"
 #include "framework/base/status_macros.h"
@@ -23,7 +24,7 @@ namespace {
 
 using machine::Column;
 
-// Older programs skip `lineage` and `catalog` when they read the log.
+// Older programs skip `lineage`, `all_purges` and `catalog` when they read the log.
 Document Describe(const SyncProgress& progress, const Document* shared_catalog = nullptr) {
   std::string bytes;
   Writer writer(bytes);
@@ -33,6 +34,7 @@ Document Describe(const SyncProgress& progress, const Document* shared_catalog =
   writer.AppendInt64("offset", progress.clock_offset_ms);
   writer.AppendBool("restarts", progress.restarts);
   if (progress.lineage) writer.Append("lineage", progress.lineage->Describe().ref());
+  if (progress.has_all_purges) writer.AppendBool("all_purges", true);
   if (shared_catalog != nullptr) writer.Append("catalog", shared_catalog->ref());
   writer.Finish();
   return Document::FromBytes(std::move(bytes));
@@ -160,6 +162,22 @@ absl::Status ApplyPullWithPurges(Fiber& fiber, UnitOfWork& work, const PulledDoc
   return to_apply == next ? absl::OkStatus() : write_row(next);
 }
 
+// It follows the pull, which has moved the document's last version to the history.
+absl::Status ApplyWithheldPurge(Fiber& fiber, UnitOfWork& work, uint32_t collection,
+                                const PulledDocument& pulled, WriteResult& result) {
+  const Document purge = DescribeWithheldPurge(*pulled.withheld_purge);
+  // Only a store with something to erase logs it.
+  Change trial;
+  RETURN_IF_ERROR(PrepareWithheldPurge(fiber, work.rows(), work.state(), collection,
+                                       KeyOf(pulled.id), purge.view(), trial));
+  if (!trial.erases) return absl::OkStatus();
+  Mutation named;
+  named.collection = collection;
+  named.id = pulled.id;
+  return work.Apply(fiber, AsProgress(work.state().sync, kWithheldPurgeField, Value(purge), named),
+                    result);
+}
+
 }  // namespace
 
 absl::Status ReorderForPurges(Fiber& fiber, UnitOfWork& work, int64_t from, WriteResult& result) {
@@ -270,7 +288,10 @@ absl::Status SyncWriter::Pull(Fiber& fiber, const PulledDocument& pulled, WriteR
   pull.collection = info->id;
   pull.id = pulled.id;
   pull.document = EncodePulled(pulled);
-  return ApplyPullWithPurges(fiber, work_, pulled, std::move(pull), result);
+  const uint32_t collection = info->id;
+  RETURN_IF_ERROR(ApplyPullWithPurges(fiber, work_, pulled, std::move(pull), result));
+  if (!pulled.withheld_purge) return absl::OkStatus();
+  return ApplyWithheldPurge(fiber, work_, collection, pulled, result);
 }
 
 absl::Status SyncWriter::Requeue(Fiber& fiber, uint32_t collection, const PulledDocument& pulled) {

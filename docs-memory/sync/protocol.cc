@@ -9,6 +9,7 @@
 #include "docs-memory/bson/parse.h"
 #include "docs-memory/bson/utf8.h"
 #include "docs-memory/store/erasure.h"
+#include "docs-memory/store/withheld_purge.h"
 #include "docs-memory/sync/fields.h"
 #include "docs-memory/sync/lists.h"
 #include "framework/base/check.h"
@@ -371,6 +372,7 @@ void Append(Writer& writer, const PulledChange& change) {
   if (!change.heads.erased.none()) AppendRev(writer, "erased", change.heads.erased);
   if (!change.filtered_purges.empty())
     writer.Append(kFilteredPurgesField, EncodeErasures(change.filtered_purges));
+  AppendRev(writer, kWithheldPurgeField, change.withheld_purge);
   if (!change.known.revs.empty()) writer.Append("known", EnvelopeArray(change.known.revs));
   AppendRev(writer, "grave", change.known.grave);
   AppendRev(writer, "forgotten", change.known.forgotten);
@@ -405,6 +407,15 @@ std::vector<Erasure> TakeFilteredPurges(Fields& fields) {
   return {};
 }
 
+// Without them, a withheld purge would erase the versions of the store's own user too.
+void TakeTokenFilters(Fields& fields, PullAnswer& answer) {
+  const auto needs_none = [](const PulledChange& change) { return change.withheld_purge.none(); };
+  if (std::ranges::all_of(answer.changes, needs_none)) return;
+  answer.token_filters =
+      DecodeFilters(fields.Any("token_filters")).value_or(std::vector<Document>());
+  if (answer.token_filters.empty()) fields.Fail("token_filters", "is not a list of filters");
+}
+
 absl::Status TakeChange(ValueRef value, PulledChange& change) {
   if (!value.is(Type::kDocument)) return ParseError("changes", ToText(value), "no document");
   Fields one(value.bytes);
@@ -419,6 +430,7 @@ absl::Status TakeChange(ValueRef value, PulledChange& change) {
   if (one.Has("uploaded")) change.known.uploaded = one.RevOr("uploaded", {});
   change.known.is_taken = one.BoolOr("taken", false);
   change.filtered_purges = TakeFilteredPurges(one);
+  change.withheld_purge = one.RevOr(kWithheldPurgeField, {});
   one.ForEach("heads", [&](ValueRef each) -> absl::Status {
     if (!each.is(Type::kDocument) || change.heads.all.size() == kHeadsMax)
       return ParseError("heads", "", "are no heads");
@@ -463,6 +475,10 @@ Document Encode(const PullAnswer& answer) {
     writer.Append("floor", Int(answer.floor));
     if (!answer.lineage.empty()) writer.AppendString("lineage", answer.lineage);
     AppendRev(writer, "grave", answer.grave);
+    if (answer.has_filtered_purges)
+      writer.AppendBool(kFilteredPurgesField, *answer.has_filtered_purges);
+    if (!answer.token_filters.empty())
+      writer.Append("token_filters", EncodeFilters(answer.token_filters));
     writer.AppendInt64("server_time", answer.server_ms);
   });
 }
@@ -479,6 +495,9 @@ absl::StatusOr<PullAnswer> DecodePullAnswer(std::string_view envelope) {
   answer.floor = fields.NumberOr("floor", 0);
   answer.lineage = fields.StringOr("lineage", "");
   answer.grave = fields.RevOr("grave", {});
+  if (fields.Has(kFilteredPurgesField))
+    answer.has_filtered_purges = fields.BoolOr(kFilteredPurgesField, false);
+  TakeTokenFilters(fields, answer);
   answer.server_ms = static_cast<int64_t>(fields.Number("server_time"));
   RETURN_IF_ERROR(fields.status());
   uint64_t epoch = 0;

@@ -133,6 +133,8 @@ struct PulledChange final {
   std::string omitted_hash = {};
   // With PullRequest::wants_filtered_purges: those since `heads.erased`, which then has no filters.
   std::vector<Erasure> filtered_purges = {};
+  // Likewise, if purges of other users are left out: the greatest revision that they have erased.
+  Revision withheld_purge = {};
 };
 
 struct PullAnswer final {
@@ -145,6 +147,9 @@ struct PullAnswer final {
   int64_t server_ms = 0;
   std::string lineage = {};  // if it was asked for; older hubs send none
   Revision grave = {};       // with wants_versions: the greatest tombstone that was purged
+  // With wants_filtered_purges: whether the namespace has ever had one. Older hubs send nothing.
+  std::optional<bool> has_filtered_purges = {};
+  std::vector<Document> token_filters = {};  // if a change has a withheld_purge
 };
 
 struct WireError final {

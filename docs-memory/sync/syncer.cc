@@ -63,7 +63,7 @@ PushChange ChangeOf(const ReadState& state, QueuedChange queued) {
   return change;
 }
 
-PulledDocument DocumentOf(const PulledChange& change) {
+PulledDocument DocumentOf(const PulledChange& change, const PullAnswer& page) {
   PulledDocument document;
   document.kind = change.kind == PulledChange::Kind::kState ? PulledDocument::Kind::kState
                                                             : PulledDocument::Kind::kRemove;
@@ -73,7 +73,14 @@ PulledDocument DocumentOf(const PulledChange& change) {
   const bool forgets = mutant::Enabled(mutant::kM281NamesStayAsOnTheWire);
   document.heads = forgets ? change.heads : FromPortable(change.heads);
   document.filtered_purges = change.filtered_purges;
+  if (!change.withheld_purge.none())
+    document.withheld_purge = WithheldPurge{change.withheld_purge, page.token_filters};
   return document;
+}
+
+// Release 0.5.0 may have pulled a purge as a mere deletion, and the hub would not send it again.
+bool MayLackPurges(const SyncState& sync, const PullAnswer& page) {
+  return page.has_filtered_purges == true && !sync.has_all_purges && sync.checkpoint != 0;
 }
 
 // Rejected bookkeeping is dropped. But an older hub answers E_FORGOTTEN to all bookkeeping on an
@@ -873,6 +880,10 @@ absl::StatusOr<bool> Syncer::PullPage(Fiber& fiber, PullWait wait) {
     RETURN_IF_ERROR(StartReconciling(fiber, life));
     return true;
   }
+  if (MayLackPurges(sync, answer->value)) {
+    RETURN_IF_ERROR(StartReconciling(fiber, life, HubHistory::kUnchanged));
+    return true;
+  }
   ASSIGN_OR_RETURN(const bool are_own, AreOwn(fiber, request.own_from, answer->value.own));
   if (IsPast(life) && !mutant::Enabled(mutant::kM202PageOfBefore)) return true;
   if (!are_own) {
@@ -928,10 +939,12 @@ absl::StatusOr<bool> Syncer::ApplyPage(Fiber& fiber, uint64_t life, const PullAn
   // During an upgrade of the hub, only some of its nodes send a mark.
   progress.lineage = {answer.epoch, answer.lineage.empty() ? sync.lineage.mark : answer.lineage,
                       refills};
+  progress.has_all_purges = !progress.reconciling && answer.has_filtered_purges.has_value();
   // Other namespaces move the mark too, which alone is not worth a write.
   const bool needs_mark = sync.reconciling || sync.lineage.mark.empty();
   const bool moves = progress.epoch != sync.epoch || progress.checkpoint != sync.checkpoint ||
                      progress.reconciling != sync.reconciling ||
+                     (progress.has_all_purges && !sync.has_all_purges) ||
                      (needs_mark && progress.lineage != sync.lineage);
   if (moves) input.progress = progress;
   // Planted bug M103: the checkpoint first, then what it covers.
@@ -957,7 +970,7 @@ absl::StatusOr<SyncInput> Syncer::InputOf(Fiber& fiber, const ReadState& read,
     const Head* const winner = change.heads.winner();
     if (mutant::Enabled(mutant::kM216DeletionsNotPulled) && winner != nullptr && winner->deleted)
       continue;
-    PulledDocument document = DocumentOf(change);
+    PulledDocument document = DocumentOf(change, answer);
     std::vector<uint64_t> numbers;
     if (sync.queued > 0 && !verdicts_.empty()) {
       ASSIGN_OR_RETURN(numbers, queued.Of(fiber, change.collection, change.id));

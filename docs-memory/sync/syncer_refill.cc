@@ -152,7 +152,8 @@ absl::Status Syncer::FinishRefill(Fiber& fiber, const PullAnswer& last_page) {
   input.progress = SyncProgress{.epoch = last_page.epoch,
                                 .checkpoint = last_page.checkpoint,
                                 .clock_offset_ms = state().clock_offset_ms,
-                                .lineage = HubLineage{last_page.epoch, Lineage().mark}};
+                                .lineage = HubLineage{last_page.epoch, Lineage().mark},
+                                .has_all_purges = last_page.has_filtered_purges.has_value()};
   RETURN_IF_ERROR(Apply(fiber, std::move(input)));
   must_push_ = state().queued > 0;
   return absl::OkStatus();

@@ -180,21 +180,16 @@ class TakenId final {
   void AfterUpgradeOfStore() {
     if (hub_.version() < 5) hub_.Upgrade();
     Device old(turns_, wire_, absl::StrCat("old", number_), token_, "n");
-    const auto sync_as_old = [&] {
-      wire_.hides_filtered_purges = true;
-      Sync(old);
-      wire_.hides_filtered_purges = false;
-    };
     WriteAsBob();
-    sync_as_old();
+    SyncAsOld(old);
     PurgeAsBob();
     const bool has_edit = turns_.OneIn(2);
     if (has_edit) EditIfPresent(old, "secret, edited");
-    if (has_edit || turns_.OneIn(2)) sync_as_old();
+    if (has_edit || turns_.OneIn(2)) SyncAsOld(old);
     for (const char* text : {"first of the new", "second of the new"}) {
       Put(bob_, text);
       Sync(bob_);
-      sync_as_old();
+      SyncAsOld(old);
     }
     Pause();
     old.Put(kId, "unpushed");
@@ -206,6 +201,68 @@ class TakenId final {
     turns_.Expect(!RowWith(old.Rows(), "first of the new").empty(),
                   "a late purge erases the history of a new document");
     turns_.Expect(!RowWith(hub_.Rows(), "unpushed").empty(), "a late purge erases an edit");
+  }
+
+  // Nothing changes the id after the upgrade, so the store must ask for what it has missed.
+  void AfterQuietUpgradeOfStore() {
+    if (hub_.version() < 5) hub_.Upgrade();
+    Device old(turns_, wire_, absl::StrCat("old", number_), token_, "n");
+    // It may have run this release before.
+    if (turns_.OneIn(2)) Sync(old);
+    WriteAsBob();
+    SyncAsOld(old);
+    PurgeAsBob();
+    SyncAsOld(old);
+    turns_.Expect(!RowWith(old.Rows(), "secret").empty(), "an old store hears of the purge");
+    if (turns_.OneIn(2)) old.Put(kId + 1, "unpushed");
+    if (turns_.OneIn(3)) old.Crash();
+    Sync(old);
+    turns_.Same(RowWith(old.Rows(), "secret"), "", "row of a purged document");
+    turns_.Same(old.CountDeadLetters(), 0U, "number of dead letters");
+    if (turns_.OneIn(2)) old.Crash();
+    Sync(old);
+    turns_.Same(old.synced.reconciled, 0U, "number of further reconciliations");
+  }
+
+  // The store has pulled Bob's document with a wider token, and has Ann's when he purges it.
+  void AfterNarrowingOfToken() {
+    if (hub_.version() < 5) hub_.Upgrade();
+    Device passed(turns_, wire_, absl::StrCat("passed", number_), token_, "n");
+    passed.Put(kId + 1, "the first push", /*is_mine=*/false);
+    Put(ann_, "work");
+    Sync(ann_);
+    Sync(passed);
+    ann_.Delete(kId);
+    for (Device* const device : devices_) Sync(*device);
+    Sync(passed);
+    TrimHistory();
+    WriteAsBob();
+    Sync(passed);
+    Limit(passed, {{"mine", false}});
+    if (turns_.OneIn(2)) Sync(passed);
+    const bool has_mistake = turns_.OneIn(2);
+    if (has_mistake) {
+      // Ann's store writes outside its filter, and her only copy is a dead letter or queued.
+      Sync(passed);
+      Pause();
+      passed.Put(kId, "mistake");
+      if (turns_.OneIn(2)) Sync(passed);
+    }
+    PurgeAsBob();
+    if (has_mistake && turns_.OneIn(2)) {
+      const std::string token = passed.sync.hub.token;
+      passed.sync.hub.token = hub_.MakeToken(
+          {{"perms", Value::Array({"pull"})}, {"filters", Value::Array({last_filter_id_})}});
+      passed.Sync();  // it fails if the mistake is still queued
+      passed.sync.hub.token = token;
+    }
+    Sync(passed);
+    if (turns_.OneIn(2)) passed.Crash();
+    turns_.Same(RowWith(passed.Rows(), "secret"), "", "row of a purged document");
+    turns_.Expect(!RowWith(passed.Rows(), "work").empty(),
+                  "a withheld purge erases the history of the store's own user");
+    turns_.Expect(!has_mistake || !RowWith(passed.Rows(), "mistake").empty(),
+                  "a withheld purge erases a write that no hub has");
   }
 
   // A version that is newer than the purge does not make the purge late.
@@ -262,11 +319,18 @@ class TakenId final {
   void Limit(Device& device, const Document& filter) {
     const Document made = hub_.Granted(
         hub_.Post(token_, "/v1/filters", {{"tenant", "t"}, {"ns", "n"}, {"filter", filter}}));
-    device.sync.hub.token = hub_.MakeToken({{"filters", Value::Array({TextAt(made, "id")})}});
+    last_filter_id_ = TextAt(made, "id");
+    device.sync.hub.token = hub_.MakeToken({{"filters", Value::Array({last_filter_id_})}});
     device.sync.scope.filter = filter;
   }
 
   void Sync(Device& device) { turns_.Same(device.Sync(), "", "outcome of a sync"); }
+
+  void SyncAsOld(Device& device) {
+    wire_.hides_filtered_purges = true;
+    Sync(device);
+    wire_.hides_filtered_purges = false;
+  }
 
   // The store hears of a purge before it hears the verdicts of its queued changes.
   void PullOnly(Device& device) {
@@ -410,6 +474,7 @@ class TakenId final {
   LoneHub hub_;
   Wire wire_{turns_, hub_};
   const std::string token_ = hub_.MakeToken();
+  std::string last_filter_id_;
   Device ann_;
   Device anns_other_;
   Device bob_;
@@ -428,6 +493,8 @@ void RunTakenIds(Turns& turns) {
                  {"new id", 1, [&] { TakenId(turns, ++number).AfterInsertionAtRestoredHub(); }},
                  {"reused id", 2, [&] { TakenId(turns, ++number).AfterReuse(); }},
                  {"late purge", 1, [&] { TakenId(turns, ++number).AfterUpgradeOfStore(); }},
+                 {"missed purge", 1, [&] { TakenId(turns, ++number).AfterQuietUpgradeOfStore(); }},
+                 {"narrowed token", 2, [&] { TakenId(turns, ++number).AfterNarrowingOfToken(); }},
                  {"overtaken purge", 1, [&] { TakenId(turns, ++number).BesideNewerVersion(); }},
                  {"trimmed id", 1, [&] { TakenId(turns, ++number).AfterTrimming(); }}});
 }

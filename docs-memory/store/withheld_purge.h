@@ -1,0 +1,28 @@
+// A hub does not show another user's filters, so it withholds that user's purges. A store that once
+// had a wider token may still hold what they cover. It erases all that its token no longer reaches.
+#ifndef LOCKSTEP_DOCS_MEMORY_STORE_WITHHELD_PURGE_H_
+#define LOCKSTEP_DOCS_MEMORY_STORE_WITHHELD_PURGE_H_
+
+#include <cstdint>
+#include <string>
+
+#include "absl/status/status.h"
+#include "docs-memory/store/applier.h"
+
+namespace lockstep::docs {
+
+// In a pulled change, and in the progress mutation that carries out the purge.
+inline constexpr char kWithheldPurgeField[] = "withheld_purge";
+
+Document DescribeWithheldPurge(const WithheldPurge& purge);
+
+// Adds the writes that erase the document's old versions and dead letters, and sets
+// `change.erases` if files may hold any. `purge` is from DescribeWithheldPurge, and `id` from
+// KeyOf. Suspends in the store.
+absl::Status PrepareWithheldPurge(Fiber& fiber, const machine::StoreView& view,
+                                  const StoreState& state, uint32_t collection,
+                                  const std::string& id, std::string_view purge, Change& change);
+
+}  // namespace lockstep::docs
+
+#endif  // LOCKSTEP_DOCS_MEMORY_STORE_WITHHELD_PURGE_H_
