@@ -48,7 +48,8 @@ absl::Status CheckBatchSize(size_t operations) {
 bool MayErase(const Operation& operation) {
   if (operation.sync_input == nullptr) return operation.kind == Kind::kPurge;
   const auto is_erased = [](const PulledDocument& pulled) {
-    return !pulled.heads.erased.none() || !pulled.filtered_purges.empty();
+    return !pulled.heads.erased.none() || !pulled.filtered_purges.empty() ||
+           pulled.withheld_purge.has_value();
   };
   const auto is_late = [](const SyncRejection& rejection) {
     return rejection.code == "E_DELETED" || rejection.code == "E_FORGOTTEN";

@@ -483,10 +483,10 @@ absl::Status Applier::PrepareSync(Fiber& fiber, const machine::StoreView& view,
       SyncState sync = state_.sync;
       sync.scope =
           std::make_shared<const SyncScope>(SyncScope::FromDocument(change.mutation.document));
-      if (const auto& old = state_.sync.scope) {
-        sync.has_changed_filter = sync.has_changed_filter || old->filter != sync.scope->filter ||
-                                  old->filter_id != sync.scope->filter_id;
-      }
+      const auto& old = state_.sync.scope;
+      sync.has_first_filter =
+          old == nullptr || (sync.has_first_filter && old->filter == sync.scope->filter &&
+                             old->filter_id == sync.scope->filter_id);
       for (const auto& [name, info] : catalog_->collections) {
         if (sync.enqueued && sync.Covers(name) && !state_.sync.Covers(name))
           RETURN_IF_ERROR(DropUnsharedTombstones(fiber, view, info->id, change));
@@ -666,6 +666,10 @@ absl::Status Applier::PreparePull(Fiber& fiber, const machine::StoreView& view,
   if (!pulled.dropped.empty() && winner != nullptr && winner->deleted) {
     ASSIGN_OR_RETURN(const Erasure last, ReadLastErasure(fiber, view, info->id, id));
     change.erases = change.erases || winner->rev == pulled.heads.erased || winner->rev == last.rev;
+  }
+  if (!pulled.dropped.empty() && (winner == nullptr || winner->deleted)) {
+    ASSIGN_OR_RETURN(const Revision withheld, ReadWithheldPurge(fiber, view, info->id, id));
+    change.erases = change.erases || !withheld.none();
   }
   if (erasures.empty()) return absl::OkStatus();
   return CarryOutErasure(fiber, view, info->id, id, erasures, change);

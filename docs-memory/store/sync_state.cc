@@ -88,7 +88,7 @@ std::string EncodeSyncState(const SyncState& state) {
   writer.Append("seen", Value::Binary(0, seen));
   if (state.lineage != HubLineage()) writer.Append("lineage", state.lineage.Describe().ref());
   if (state.has_all_purges) writer.AppendBool("all_purges", true);
-  if (state.has_changed_filter) writer.AppendBool("changed_filter", true);
+  if (state.has_first_filter) writer.AppendBool("first_filter", true);
   writer.Finish();
   return bytes;
 }
@@ -115,7 +115,7 @@ absl::StatusOr<SyncState> DecodeSyncState(std::string_view row) {
   if (const auto lineage = FindField(bytes, "lineage"))
     state.lineage = HubLineage::FromDocument(lineage->bytes);
   state.has_all_purges = FindField(bytes, "all_purges").has_value();
-  state.has_changed_filter = FindField(bytes, "changed_filter").has_value();
+  state.has_first_filter = FindField(bytes, "first_filter").has_value();
   return state;
 }
 

@@ -69,7 +69,8 @@ struct SyncState final {
   // The pages up to the checkpoint had all filtered purges. Release 0.5.0 gets only some, and drops
   // this field and the next.
   bool has_all_purges = false;
-  bool has_changed_filter = false;  // ever
+  // Its filter has never changed, so it has pulled nothing that its token does not reach.
+  bool has_first_filter = false;
 
   bool Covers(std::string_view collection) const {
     return scope != nullptr && scope->Covers(collection);

@@ -125,10 +125,14 @@ void DropAppliedFilters(const std::vector<Erasure>& known, Erasure& purge) {
   });
 }
 
-// Also writes the row of FilteredPurgesKey, and makes `pull` resolve those purges that are new.
-// Release 0.5.0 sees neither, so it cannot take one for an erasure of all versions.
+// Also writes the row of FilteredPurgesKey, and makes the pull resolve those purges that are new.
+// Release 0.5.0 sees neither, so it cannot take one for an erasure of all versions. `named` has
+// only the collection and the id.
 absl::Status ApplyPullWithPurges(Fiber& fiber, UnitOfWork& work, const PulledDocument& pulled,
-                                 Mutation pull, WriteResult& result) {
+                                 const Mutation& named, WriteResult& result) {
+  Mutation pull = named;
+  pull.op = MutationOp::kPull;
+  pull.document = EncodePulled(pulled);
   const Revision& unfiltered = pulled.heads.erased;
   if (unfiltered.none() && pulled.filtered_purges.empty())
     return work.Apply(fiber, std::move(pull), result);
@@ -148,9 +152,6 @@ absl::Status ApplyPullWithPurges(Fiber& fiber, UnitOfWork& work, const PulledDoc
   const bool drops_purges = next.empty() && !std::ranges::all_of(known, is_unfiltered);
   if (pull.resolves.empty() && !drops_purges) return work.Apply(fiber, std::move(pull), result);
   std::erase_if(next, is_unfiltered);
-  Mutation named;
-  named.collection = pull.collection;
-  named.id = pull.id;
   const auto write_row = [&](const std::vector<Erasure>& purges) {
     return work.Apply(
         fiber, AsProgress(work.state().sync, kFilteredPurgesField, EncodeErasures(purges), named));
@@ -162,20 +163,15 @@ absl::Status ApplyPullWithPurges(Fiber& fiber, UnitOfWork& work, const PulledDoc
   return to_apply == next ? absl::OkStatus() : write_row(next);
 }
 
-// It follows the pull, which has moved the document's last version to the history.
-absl::Status ApplyWithheldPurge(Fiber& fiber, UnitOfWork& work, uint32_t collection,
-                                const PulledDocument& pulled, WriteResult& result) {
-  const Document purge = DescribeWithheldPurge(*pulled.withheld_purge);
-  // Only a store with something to erase logs it.
-  Change trial;
-  RETURN_IF_ERROR(PrepareWithheldPurge(fiber, work.rows(), work.state(), collection,
-                                       KeyOf(pulled.id), purge.view(), trial));
-  if (!trial.erases) return absl::OkStatus();
-  Mutation named;
-  named.collection = collection;
-  named.id = pulled.id;
-  return work.Apply(fiber, AsProgress(work.state().sync, kWithheldPurgeField, Value(purge), named),
-                    result);
+// A hub tells release 0.5.0 of a filtered purge as of an erasure without filters, which replaces
+// the store's note of the one before. That earlier one must not pass for news after the upgrade.
+absl::StatusOr<Revision> ErasureAsNoted(Fiber& fiber, const machine::StoreView& view,
+                                        uint32_t collection, const PulledDocument& pulled) {
+  if (pulled.heads.erased.none() || pulled.filtered_purges.empty()) return pulled.heads.erased;
+  ASSIGN_OR_RETURN(const auto known, ReadErasures(fiber, view, collection, KeyOf(pulled.id)));
+  const bool is_noted = !known.empty() && known[0].filters.empty() &&
+                        std::ranges::contains(pulled.filtered_purges, known[0].rev, &Erasure::rev);
+  return is_noted ? known[0].rev : pulled.heads.erased;
 }
 
 }  // namespace
@@ -283,15 +279,18 @@ absl::Status SyncWriter::Pull(Fiber& fiber, const PulledDocument& pulled, WriteR
   for (const Erasure& purge : pulled.filtered_purges)
     work_.clock().Receive(NewestErased(purge), work_.hub_now_ms());
   if (!pulled.lost.empty()) RETURN_IF_ERROR(Requeue(fiber, info->id, pulled));
-  Mutation pull;
-  pull.op = MutationOp::kPull;
-  pull.collection = info->id;
-  pull.id = pulled.id;
-  pull.document = EncodePulled(pulled);
-  const uint32_t collection = info->id;
-  RETURN_IF_ERROR(ApplyPullWithPurges(fiber, work_, pulled, std::move(pull), result));
+  Mutation named;
+  named.collection = info->id;
+  named.id = pulled.id;
+  ASSIGN_OR_RETURN(const Revision erased, ErasureAsNoted(fiber, work_.rows(), info->id, pulled));
+  std::optional<PulledDocument> as_noted;
+  if (erased != pulled.heads.erased) as_noted.emplace(pulled).heads.erased = erased;
+  RETURN_IF_ERROR(ApplyPullWithPurges(fiber, work_, as_noted ? *as_noted : pulled, named, result));
   if (!pulled.withheld_purge) return absl::OkStatus();
-  return ApplyWithheldPurge(fiber, work_, collection, pulled, result);
+  // This follows the pull, which has moved the document's last version to the history.
+  const Value purge(DescribeWithheldPurge(*pulled.withheld_purge));
+  return work_.Apply(fiber, AsProgress(work_.state().sync, kWithheldPurgeField, purge, named),
+                     result);
 }
 
 absl::Status SyncWriter::Requeue(Fiber& fiber, uint32_t collection, const PulledDocument& pulled) {

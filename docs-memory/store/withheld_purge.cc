@@ -5,8 +5,10 @@
 #include <utility>
 #include <vector>
 
+#include "docs-memory/bson/binary.h"
 #include "docs-memory/bson/compare.h"
 #include "docs-memory/query/filter.h"
+#include "docs-memory/store/bookkeeping.h"
 #include "docs-memory/store/erasure.h"
 #include "framework/base/status_macros.h"
 
@@ -14,6 +16,10 @@ namespace lockstep::docs {
 namespace {
 
 using machine::Column;
+
+std::string WithheldPurgeKey(uint32_t collection, std::string_view id) {
+  return std::string("sw").append(BigEndian32(collection)).append(id);
+}
 
 // Erases what one withheld purge takes of one document.
 class OutsideEraser final {
@@ -35,10 +41,10 @@ class OutsideEraser final {
       ASSIGN_OR_RETURN(RejectedChange letter, DecodeRejected(row->value()));
       Mutation& change = letter.mutation;
       if (change.collection != collection_ || KeyOf(change.id) != id_) continue;
-      // With E_FORBIDDEN it was outside its author's filters too, and may be that user's only copy.
-      // An edit of an erased version gets E_DELETED, and may be newer than the purge.
-      const bool is_taken = letter.why.code != "E_FORBIDDEN" && IsOutside(change) &&
-                            (letter.why.code == "E_DELETED" || change.rev <= newest_);
+      // These came too late for the purge, and may quote what it covers. Any other may be the only
+      // copy of a write that this store's own user has made outside the filters.
+      const bool is_late = letter.why.code == "E_DELETED" || letter.why.code == "E_FORGOTTEN";
+      const bool is_taken = is_late && IsOutside(change);
       is_taken_[change.rev] = is_taken;
       const std::string bare = Document{{"_id", change.id}}.bytes();
       if (!is_taken || change.document == bare) continue;
@@ -79,7 +85,8 @@ class OutsideEraser final {
       const std::string key = QueueKey(FromBigEndian(row->key().substr(prefix.size())));
       ASSIGN_OR_RETURN(const auto entry, view_.Get(fiber, Column::kHistory, key));
       ASSIGN_OR_RETURN(const Mutation queued, DecodeMutation(entry.value_or("")));
-      is_taken_[queued.rev] = false;
+      // Bookkeeping only copies a version of the hub's.
+      if (!KeepsTimeOfBase(queued)) is_taken_[queued.rev] = false;
     }
     return row->status();
   }
@@ -110,6 +117,13 @@ Document DescribeWithheldPurge(const WithheldPurge& purge) {
                   {"token_filters", EncodeFilters(purge.token_filters)}};
 }
 
+absl::StatusOr<Revision> ReadWithheldPurge(Fiber& fiber, const machine::StoreView& view,
+                                           uint32_t collection, const std::string& id) {
+  ASSIGN_OR_RETURN(const auto row,
+                   view.Get(fiber, Column::kHistory, WithheldPurgeKey(collection, id)));
+  return row && row->size() == kRevisionBytes ? Revision::FromBytes(*row) : Revision();
+}
+
 absl::Status PrepareWithheldPurge(Fiber& fiber, const machine::StoreView& view,
                                   const StoreState& state, uint32_t collection,
                                   const std::string& id, std::string_view purge, Change& change) {
@@ -117,10 +131,11 @@ absl::Status PrepareWithheldPurge(Fiber& fiber, const machine::StoreView& view,
   RETURN_IF_ERROR(eraser.EraseDeadLetters(fiber));
   RETURN_IF_ERROR(eraser.SpareQueued(fiber));
   RETURN_IF_ERROR(eraser.EraseVersions(fiber));
-  // Files may still hold a version that has left the history. Most stores have never had another
-  // user's document, and must not rewrite their files whenever somebody purges one.
-  const bool may_be_in_files = state.history_from > 1 && state.sync.has_changed_filter;
-  change.erases = !change.writes.empty() || may_be_in_files;
+  // Files may still hold a version that has left the history.
+  change.erases = !change.writes.empty() || state.history_from > 1;
+  std::string newest;
+  NewestErasedIn(purge).AppendTo(newest);
+  change.writes.push_back({Column::kHistory, WithheldPurgeKey(collection, id), std::move(newest)});
   return absl::OkStatus();
 }
 

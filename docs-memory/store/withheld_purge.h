@@ -5,8 +5,9 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 
-#include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "docs-memory/store/applier.h"
 
 namespace lockstep::docs {
@@ -16,9 +17,12 @@ inline constexpr char kWithheldPurgeField[] = "withheld_purge";
 
 Document DescribeWithheldPurge(const WithheldPurge& purge);
 
+// The WithheldPurge::newest that the store has last carried out for a document, or none. `id` is
+// from KeyOf. This and the next suspend in the store.
+absl::StatusOr<Revision> ReadWithheldPurge(Fiber& fiber, const machine::StoreView& view,
+                                           uint32_t collection, const std::string& id);
 // Adds the writes that erase the document's old versions and dead letters, and sets
-// `change.erases` if files may hold any. `purge` is from DescribeWithheldPurge, and `id` from
-// KeyOf. Suspends in the store.
+// `change.erases` if files may hold any. `purge` is from DescribeWithheldPurge.
 absl::Status PrepareWithheldPurge(Fiber& fiber, const machine::StoreView& view,
                                   const StoreState& state, uint32_t collection,
                                   const std::string& id, std::string_view purge, Change& change);

@@ -14,6 +14,7 @@
 #include "docs-memory/store/scope_change.h"
 #include "docs-memory/store/sync_reader.h"
 #include "docs-memory/store/synced_purge.h"
+#include "docs-memory/store/withheld_purge.h"
 #include "docs-memory/sync/erased_store.h"
 #include "docs-memory/sync/marks.h"
 #include "docs-memory/sync/mutants.h"
@@ -63,7 +64,7 @@ PushChange ChangeOf(const ReadState& state, QueuedChange queued) {
   return change;
 }
 
-PulledDocument DocumentOf(const PulledChange& change, const PullAnswer& page) {
+PulledDocument DocumentOf(const PulledChange& change) {
   PulledDocument document;
   document.kind = change.kind == PulledChange::Kind::kState ? PulledDocument::Kind::kState
                                                             : PulledDocument::Kind::kRemove;
@@ -73,9 +74,19 @@ PulledDocument DocumentOf(const PulledChange& change, const PullAnswer& page) {
   const bool forgets = mutant::Enabled(mutant::kM281NamesStayAsOnTheWire);
   document.heads = forgets ? change.heads : FromPortable(change.heads);
   document.filtered_purges = change.filtered_purges;
-  if (!change.withheld_purge.none())
-    document.withheld_purge = WithheldPurge{change.withheld_purge, page.token_filters};
   return document;
+}
+
+// The hub repeats it with each later change of the id. To carry it out costs the stored recall
+// index, and may rewrite the files.
+absl::StatusOr<bool> HasNewWithheldPurge(Fiber& fiber, const ReadState& state,
+                                         const PulledChange& change) {
+  if (change.withheld_purge.none() || state.state.sync.has_first_filter) return false;
+  const CollectionInfo* const info = state.catalog->Find(change.collection);
+  if (info == nullptr) return false;
+  ASSIGN_OR_RETURN(const Revision done,
+                   ReadWithheldPurge(fiber, *state.view, info->id, KeyOf(change.id)));
+  return change.withheld_purge > done;
 }
 
 // Release 0.5.0 may have pulled a purge as a mere deletion, and the hub would not send it again.
@@ -970,7 +981,9 @@ absl::StatusOr<SyncInput> Syncer::InputOf(Fiber& fiber, const ReadState& read,
     const Head* const winner = change.heads.winner();
     if (mutant::Enabled(mutant::kM216DeletionsNotPulled) && winner != nullptr && winner->deleted)
       continue;
-    PulledDocument document = DocumentOf(change, answer);
+    PulledDocument document = DocumentOf(change);
+    ASSIGN_OR_RETURN(const bool is_withheld, HasNewWithheldPurge(fiber, read, change));
+    if (is_withheld) document.withheld_purge = {change.withheld_purge, answer.token_filters};
     std::vector<uint64_t> numbers;
     if (sync.queued > 0 && !verdicts_.empty()) {
       ASSIGN_OR_RETURN(numbers, queued.Of(fiber, change.collection, change.id));

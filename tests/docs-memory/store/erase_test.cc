@@ -87,6 +87,62 @@ TEST(SyncedStore, DestroysTheSecretOfDerivedRowsInEveryErasure) {
   }
 }
 
+// As a hub reports it to a token with this filter, which is another user's.
+void WithholdErasure(PulledDocument& pulled, const Document& token_filter) {
+  pulled.withheld_purge = {std::exchange(pulled.heads.erased, Revision()), {token_filter}};
+}
+
+TEST(SyncedStore, ErasesWhatItsTokenDoesNotReachInAWithheldPurge) {
+  Device device;
+  device.Live([](Fiber& fiber, Store& store) {
+    PulledDocument purge = PullVersions(fiber, store, "kept");
+    const Sequence while_kept = store.state()->state.sequence;
+    PulledDocument moved = purge;
+    const Document bobs{{"_id", "a"}, {"t", "confided"}};
+    moved.heads = {.all = {{.rev = {3, 1, 9}, .document = bobs.bytes()}}};
+    MustApply(fiber, store, {.documents = {moved}});
+    const Sequence while_confided = store.state()->state.sequence;
+    ASSERT_TRUE(
+        dynamic_cast<DerivedRows&>(store).WriteDerived(fiber, RowsOfDerivedSecret("key")).ok());
+    WithholdErasure(purge, {{"t", "kept"}});
+    MustApply(fiber, store, {.documents = {purge}});
+    EXPECT_NE(IdsOf(fiber, store, "{}", {.as_of = while_kept}), "");
+    EXPECT_EQ(IdsOf(fiber, store, "{}", {.as_of = while_confided}), "");
+    const auto secret =
+        store.state()->view->Get(fiber, machine::Column::kSystem, DerivedSecretKey());
+    EXPECT_EQ(DerivedSecretIn(*secret), "");
+  });
+  device.LosePower();
+  device.Live([](Fiber& fiber, Store& store) {
+    EXPECT_FALSE(IsAnywhere(fiber, store, "confided"));
+    EXPECT_TRUE(IsAnywhere(fiber, store, "kept"));
+  });
+}
+
+TEST(SyncedStore, KeepsAVersionIfItCannotParseItsTokensFilter) {
+  Device device;
+  device.Live([](Fiber& fiber, Store& store) {
+    PulledDocument purge = PullVersions(fiber, store, "kept");
+    WithholdErasure(purge, {{"t", Document{{"$ofALaterRelease", 1}}}});
+    MustApply(fiber, store, {.documents = {purge}});
+    EXPECT_TRUE(IsAnywhere(fiber, store, "kept"));
+  });
+}
+
+TEST(SyncedStore, QueuesNoTombstoneFromBeforeItsFirstSyncAsABase) {
+  Device device;
+  device.Live([](Fiber& fiber, Store& store) {
+    const Operation insert = InsertOp("c", {Document{{"_id", "a"}}});
+    for (const Operation& step : {insert, DeleteOp("c", {{"_id", "a"}}, false), Enable(), insert})
+      ASSERT_TRUE(store.Write(fiber, step).ok());
+    MustEnable(fiber, store);
+    const auto queued = ReadQueue(fiber, *store.state(), 0, 10, SIZE_MAX);
+    ASSERT_EQ(queued->size(), 1U);
+    EXPECT_TRUE(queued->front().mutation.base.none());
+    EXPECT_TRUE(VerifyStore(fiber, *store.state()).ok());
+  });
+}
+
 TEST(SyncedStore, ShowsNoOlderVersionInPlaceOfAPurgedOne) {
   Device device;
   device.Live([](Fiber& fiber, Store& store) {

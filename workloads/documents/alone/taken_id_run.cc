@@ -9,6 +9,7 @@
 #include "docs-memory/store/erasure.h"
 #include "docs-memory/store/sync_reader.h"
 #include "docs-memory/store/synced_purge.h"
+#include "docs-memory/store/withheld_purge.h"
 #include "framework/base/marks.h"
 #include "workloads/documents/alone/device.h"
 #include "workloads/documents/alone/runs.h"
@@ -261,8 +262,50 @@ class TakenId final {
     turns_.Same(RowWith(passed.Rows(), "secret"), "", "row of a purged document");
     turns_.Expect(!RowWith(passed.Rows(), "work").empty(),
                   "a withheld purge erases the history of the store's own user");
-    turns_.Expect(!has_mistake || !RowWith(passed.Rows(), "mistake").empty(),
-                  "a withheld purge erases a write that no hub has");
+    // One copy is the dead letter, and one is in the history.
+    turns_.Same(CountRowsWith(passed, "mistake"), has_mistake ? 2 : 0,
+                "number of copies of a write that no hub has");
+    // The hub repeats the purge with the id's next change.
+    Put(bob_, "anew");
+    Sync(bob_);
+    Sync(passed);
+    turns_.Same(CountRowsWith(passed, kWithheldPurgeField), 1, "number of logged purges");
+  }
+
+  // The store ran release 0.5.0 when its edit came too late, and its token is narrowed afterwards.
+  void AfterNarrowingWithDeadLetter() {
+    if (hub_.version() < 5) hub_.Upgrade();
+    Device passed(turns_, wire_, absl::StrCat("passed", number_), token_, "n");
+    WriteAsBob();
+    Sync(passed);
+    PurgeAsBob();
+    EditIfPresent(passed, "secret, edited");
+    SyncAsOld(passed);
+    turns_.Same(passed.CountDeadLetters(), 1U, "number of dead letters");
+    Limit(passed, {{"mine", false}});
+    Sync(passed);
+    turns_.Same(RowWith(passed.Rows(), "secret"), "", "row of a purged document");
+  }
+
+  // The store has noted Bob's purge in place of an earlier erasure, which the hub now names again.
+  void AfterUpgradeOfOwnStore() {
+    if (hub_.version() < 5) hub_.Upgrade();
+    Device old(turns_, wire_, absl::StrCat("old", number_), token_, "n");
+    Limit(old, {{"mine", true}});
+    EraseEarlierDocument();
+    WriteAsBob();
+    SyncAsOld(old);
+    PurgeAsBob();
+    SyncAsOld(old);
+    for (const char* text : {"first of the new", "second of the new"}) {
+      Put(bob_, text);
+      Sync(bob_);
+      SyncAsOld(old);
+    }
+    Sync(old);
+    turns_.Same(RowWith(old.Rows(), "secret"), "", "row of a purged document");
+    turns_.Expect(!RowWith(old.Rows(), "first of the new").empty(),
+                  "an earlier erasure erases the history of a new document");
   }
 
   // A version that is newer than the purge does not make the purge late.
@@ -411,6 +454,13 @@ class TakenId final {
                            Encode(PushRequest{"t", "n", node, 0, 0, 0, {change}})));
   }
 
+  static int CountRowsWith(Device& device, const char* word) {
+    int count = 0;
+    for (const auto& [column, row] : device.Rows())
+      count += absl::StrContains(row.value, word) ? 1 : 0;
+    return count;
+  }
+
   static bool Shows(Device& device, const char* word) {
     return absl::StrContains(Show(device.Read()), word);
   }
@@ -486,17 +536,20 @@ class TakenId final {
 
 void RunTakenIds(Turns& turns) {
   int number = 0;
-  turns.Take(4, {{"freed id", 4, [&] { TakenId(turns, ++number).AfterRestore(); }},
-                 {"unpushed id", 1, [&] { TakenId(turns, ++number).BesideUnpushedInsertion(); }},
-                 {"lost purge", 1, [&] { TakenId(turns, ++number).AfterLostPurge(); }},
-                 {"lost wide purge", 2, [&] { TakenId(turns, ++number).AfterLostWidePurge(); }},
-                 {"new id", 1, [&] { TakenId(turns, ++number).AfterInsertionAtRestoredHub(); }},
-                 {"reused id", 2, [&] { TakenId(turns, ++number).AfterReuse(); }},
-                 {"late purge", 1, [&] { TakenId(turns, ++number).AfterUpgradeOfStore(); }},
-                 {"missed purge", 1, [&] { TakenId(turns, ++number).AfterQuietUpgradeOfStore(); }},
-                 {"narrowed token", 2, [&] { TakenId(turns, ++number).AfterNarrowingOfToken(); }},
-                 {"overtaken purge", 1, [&] { TakenId(turns, ++number).BesideNewerVersion(); }},
-                 {"trimmed id", 1, [&] { TakenId(turns, ++number).AfterTrimming(); }}});
+  turns.Take(4,
+             {{"freed id", 4, [&] { TakenId(turns, ++number).AfterRestore(); }},
+              {"unpushed id", 1, [&] { TakenId(turns, ++number).BesideUnpushedInsertion(); }},
+              {"lost purge", 1, [&] { TakenId(turns, ++number).AfterLostPurge(); }},
+              {"lost wide purge", 2, [&] { TakenId(turns, ++number).AfterLostWidePurge(); }},
+              {"new id", 1, [&] { TakenId(turns, ++number).AfterInsertionAtRestoredHub(); }},
+              {"reused id", 2, [&] { TakenId(turns, ++number).AfterReuse(); }},
+              {"late purge", 1, [&] { TakenId(turns, ++number).AfterUpgradeOfStore(); }},
+              {"missed purge", 1, [&] { TakenId(turns, ++number).AfterQuietUpgradeOfStore(); }},
+              {"narrowed token", 2, [&] { TakenId(turns, ++number).AfterNarrowingOfToken(); }},
+              {"late letter", 1, [&] { TakenId(turns, ++number).AfterNarrowingWithDeadLetter(); }},
+              {"noted purge", 1, [&] { TakenId(turns, ++number).AfterUpgradeOfOwnStore(); }},
+              {"overtaken purge", 1, [&] { TakenId(turns, ++number).BesideNewerVersion(); }},
+              {"trimmed id", 1, [&] { TakenId(turns, ++number).AfterTrimming(); }}});
 }
 
 }  // namespace lockstep::docs::alone
