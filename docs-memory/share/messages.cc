@@ -65,10 +65,10 @@ auto MembersOf(SyncScope& all) {
   auto& [tenant, space, collections, filter, filter_id] = all;
   return std::tie(tenant, space, collections, filter, filter_id);
 }
-// Only the host needs the lineage.
+// Only the host needs the last three.
 auto MembersOf(SyncState& all) {
   auto& [scope, next, queued, rejected, enqueued, cursor, epoch, checkpoint, reconciling, offset,
-         seen, lineage] = all;
+         seen, lineage, has_all_purges, has_first_filter] = all;
   return std::tie(scope, next, queued, rejected, enqueued, cursor, epoch, checkpoint, reconciling,
                   offset, seen);
 }
