@@ -99,7 +99,8 @@ TEST(SyncedStore, ErasesWhatItsTokenDoesNotReachInAWithheldPurge) {
     const Sequence while_kept = store.state()->state.sequence;
     PulledDocument moved = purge;
     const Document bobs{{"_id", "a"}, {"t", "confided"}};
-    moved.heads = {.all = {{.rev = {3, 1, 9}, .document = bobs.bytes()}}};
+    moved.heads = Heads();
+    moved.heads.all = {{.rev = {3, 1, 9}, .document = bobs.bytes()}};
     MustApply(fiber, store, {.documents = {moved}});
     const Sequence while_confided = store.state()->state.sequence;
     ASSERT_TRUE(
