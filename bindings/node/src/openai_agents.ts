@@ -7,9 +7,10 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { randomUUID } from "node:crypto";
 import type { AgentInputItem, Session, SessionHistoryRewriteArgs } from "@openai/agents-core";
 import type { Document } from "bson";
+import { type Entry, isSummary, keysOf, shownOf } from "./agent_items";
 import { byIds, digest, Records } from "./records";
 import type { Store } from "./store";
-import { type Batch, Caller, type Covered, WrapperView } from "./wrapper_view";
+import { type Batch, Caller, WrapperView } from "./wrapper_view";
 
 // Images and files in a tool's output may be bytes, which JSON lacks.
 const BYTES = "\0bytes";
@@ -33,7 +34,7 @@ const START = `${padded(0)} !`;
 /** The summaries of runs come first, because the SDK shows the model nothing before the last one. A space sorts before "!". */
 const SUMMARIES = `${START}  `;
 
-const isSummary = (item: AgentInputItem) => item.type === "compaction";
+const entriesOf = (records: Document[], items: AgentInputItem[]): Entry[] => records.map((record, at) => ({ ...record, item: items[at] }));
 const summaryKey = (summary: Document): string => digest("summary", summary.encrypted_content);
 
 /** What one run has read or written. The SDK keeps it until the run ends, unless the run's state is serialized. */
@@ -51,20 +52,6 @@ class Receipt {
   before(call: number): string[] {
     return [...this.since].flatMap(([key, since]) => (since < call ? [key] : []));
   }
-}
-
-/** The indexes of the items that the SDK gives to a model. It leaves out a call that waits for its result, and that call's reasoning. */
-function shownOf(items: AgentInputItem[]): number[] {
-  const [answered, shown] = [new Set<unknown>(), [] as number[]];
-  let waits = false;
-  for (let at = items.length - 1; at >= 0; at--) {
-    const { type = "message", callId }: Document = items[at];
-    if (/_(result|output)$/.test(type)) answered.add(callId);
-    if (type !== "reasoning") waits = Boolean(callId) && !answered.has(callId);
-    if (!waits) shown.push(at);
-    if (isSummary(items[at])) break;
-  }
-  return shown;
 }
 
 /** Whether a run that has written these items may be waiting for an approval. A hosted tool's request for one has no callId. */
@@ -286,27 +273,25 @@ export class LockstepSession implements Session {
   }
 
   private readWithoutReceipt(limit: number): Promise<AgentInputItem[]> {
-    const noteRead = this.wrapper.beginRead(new Caller(), limit);
+    const { needsAll, finish } = this.wrapper.beginRead(new Caller(), limit);
     return this.inOrder(async () => {
-      const { records, items } = await this.read(limit);
-      const [shown, lastSummary] = [new Set(shownOf(items)), items.findLastIndex(isSummary)];
-      // The last summary stands for the items before it, but not for another summary.
-      const replaceable = records.filter((_, at) => shown.has(at) || (at < lastSummary && !isSummary(items[at])));
-      if (!noteRead(records, replaceable, shown.size === items.length) && !this.hasUnwrappedRuns) {
+      const { records, items } = await this.read(needsAll ? Infinity : limit);
+      const given = finish(entriesOf(records, items));
+      if (!given && !this.hasUnwrappedRuns) {
         throw new Error(`the run was not stored, because its summary would delete turns that others have added to the session "${this.thread}"; `
           + "pass the session itself to run instead of an OpenAIResponsesCompactionSession, or await nothing before its getItems");
       }
-      return items;
+      return (given?.map(({ item }) => item as AgentInputItem) ?? items).slice(-limit);
     });
   }
 
   /** Puts the output of the wrapper's model call in place of what it covers. Returns its records, unless it is outdated. */
-  private async storeCompaction(items: Buffer[], covered: Covered): Promise<Document[] | undefined> {
+  private async storeCompaction(items: Buffer[], covered: Set<string>): Promise<Document[] | undefined> {
     const all = await this.records.newest(this.filter);
-    const old = all.filter((record) => covered.has(record));
-    const others = await Promise.all(all.filter((record) => !covered.has(record)).map((record) => this.itemOf(record)));
+    const old = all.filter(({ key }) => covered.has(key));
+    const others = await Promise.all(all.filter(({ key }) => !covered.has(key)).map((record) => this.itemOf(record)));
     // An outdated summary would hide another, or bring back removed items.
-    if (covered.keys.isSubsetOf(new Set(old.map(({ key }) => key))) && !others.some(isSummary)) {
+    if (covered.isSubsetOf(keysOf(old)) && !others.some(isSummary)) {
       const call = randomUUID();
       const records = await Promise.all(items.map((json, at) => this.recordOf(`${START} ${call} ${padded(at)}`, json)));
       // A clearing, popItem or compaction that comes just now removes the newest or the oldest.
@@ -318,8 +303,8 @@ export class LockstepSession implements Session {
   }
 
   /** Unlike a compaction's output, these items are never outdated: they are all that is stored of the run. */
-  private async storeWrappedRun([summary, ...after]: Buffer[], covered: Covered): Promise<Document[]> {
-    const old = (await this.records.newest(this.filter)).filter((record) => covered.has(record));
+  private async storeWrappedRun([summary, ...after]: Buffer[], covered: Set<string>): Promise<Document[]> {
+    const old = (await this.records.newest(this.filter)).filter(({ key }) => covered.has(key));
     return this.writeSummary(randomUUID(), summary, after, old);
   }
 

@@ -3,6 +3,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { runInNewContext } from "node:vm";
 import type { Document } from "bson";
+import { type Entry, keysOf, replaceableOf, shownOf } from "./agent_items";
 
 const RUNNER_REPLACES = ["persistRunItemsToSession", "saveStreamInputToSession", "reconcileLegacyCompactionSessionItems"];
 const RUNNER_RESTORES = "restoreSessionItemsAfterFailedReplacement";
@@ -54,30 +55,31 @@ export class Caller {
     return this.sites.find((site) => `${site.getFileName()} ${site.getTypeName()}`.includes(WRAPPER))?.getFileName() ?? undefined;
   }
 
+  /** Whether a subclass or another session, which may have set the limit, has passed this getItems on. */
+  get isReadPassedOn(): boolean {
+    return this.sites.filter((site) => site.getFunctionName() === "getItems").length > 1 && !this.wrapperFile;
+  }
+
   /** The runner's function that has called getItems, also through a subclass's `await`. */
   get runnerStep(): NodeJS.CallSite | undefined {
     return this.innermost(...RUNNER_REPLACES, RUNNER_RESTORES, ...RUNNER_ONLY_READS);
   }
 }
 
-/** Records that a summary would cover. */
-export class Covered {
-  /** What a subclass's limit hides lies before `from`. It would otherwise come back after the summary. */
-  constructor(readonly keys = new Set<string>(), readonly from = "") {}
-
-  has({ key, position }: Document): boolean {
-    return this.keys.has(key) || position < this.from;
-  }
-
-  add(records: Document[]): this {
-    for (const { key } of records) this.keys.add(key);
-    return this;
-  }
+/** A getItems in progress. */
+interface Reading {
+  /** What a subclass's limit hides counts as read. It would otherwise come back after the summary. */
+  needsAll?: boolean;
+  /** Returns what the caller gets. Undefined if the runner is about to delete others' turns, and its clearSession would not be recognized. */
+  finish: (history: Entry[]) => Entry[] | undefined;
 }
+
+const PLAIN_READING: Reading = { finish: (history) => history };
 
 /** A clearSession that has written nothing, and the addItems that follows it. */
 export interface Replacement {
-  covered: Covered;
+  /** The keys of the records that the summary replaces. */
+  covered: Set<string>;
   /** The summary is a run's, and not from the wrapper's own model call. */
   byRun: boolean;
   step: "read" | "cleared" | "stored";
@@ -93,31 +95,32 @@ export interface Batch {
 /** What the wrapper's queued operations have read and added. */
 class Knowledge {
   /** The wrapper's cache, which a runCompaction of the application summarizes. */
-  cache = new Covered();
+  cache = new Set<string>();
   /** After a failed write the wrapper fills its cache again, but may summarize the responseId that it still has. */
   hasFailed = false;
   /** What the run that began last has read, and what was added since. */
-  latest = new Covered();
+  latest = new Set<string>();
   /** No call says which run it belongs to. So a run's summary covers only what all open runs had. */
-  common = new Covered();
+  common = new Set<string>();
   /** What every run since the last replacement has read. */
   recent?: Set<string>;
   openRuns = 0;
   hasJustAdded = false;
   replacement?: Replacement;
 
-  beginRun(read: Covered, shown: Covered): void {
-    this.latest = read;
-    this.recent = shown.keys.intersection(this.recent ?? shown.keys);
-    this.common = this.openRuns++ ? new Covered(this.common.keys.intersection(shown.keys), this.common.from) : shown;
+  beginRun(shown: Set<string>): void {
+    this.recent = shown.intersection(this.recent ?? shown);
+    this.common = this.openRuns++ ? this.common.intersection(shown) : shown;
   }
 
   add(records: Document[], { endsRun, hasOnlyMessages }: Batch): void {
     this.hasJustAdded = true;
-    this.cache.add(records);
-    this.latest.add(records);
-    if (this.openRuns === 1 && !hasOnlyMessages) this.common.add(records);
-    if (endsRun && this.openRuns && !--this.openRuns) this.common = new Covered();
+    for (const { key } of records) {
+      this.cache.add(key);
+      this.latest.add(key);
+      if (this.openRuns === 1 && !hasOnlyMessages) this.common.add(key);
+    }
+    if (endsRun && this.openRuns && !--this.openRuns) this.common = new Set();
   }
 }
 
@@ -135,35 +138,32 @@ export class WrapperView {
   /** The files whose queued functions have read this session. A subclass may also call sessions that the wrapper does not wrap. */
   private readonly readers = new Set<string | undefined>();
 
-  /**
-   * Returns a function that takes the result: the records, oldest first, and those that a run's summary would replace.
-   * That function returns false if the runner is about to delete others' turns, and its clearSession would not be recognized.
-   */
-  beginRead(caller: Caller, limit: number): (records: Document[], replaceable: Document[], areAllShown: boolean) => boolean {
+  beginRead(caller: Caller, limit: number): Reading {
     const step = caller.runnerStep;
     if (step) return this.beginRunnerRead(caller, step);
     if (!caller.isIn("replaceUnderlyingSessionItems")) this.readers.add(caller.queued?.file);
     const fillsCache = caller.isIn("ensureCompactionCandidates");
     // Other reads during a compaction serve the rollback, or come from the application's callbacks.
-    if (!caller.queued || limit <= 0 || (!fillsCache && caller.isIn("runCompactionOperation"))) return () => true;
+    if (!caller.queued || limit <= 0 || (!fillsCache && caller.isIn("runCompactionOperation"))) return PLAIN_READING;
     const known = this.knowledge(caller);
-    const replacement: Replacement = { covered: new Covered(), byRun: false, step: "read" };
+    const replacement: Replacement = { covered: new Set(), byRun: false, step: "read" };
     if (fillsCache || limit !== Infinity) flow.enterWith({ view: this, ...caller.queued, replacement });
-    return (records, replaceable, areAllShown) => {
-      const from = records.length === limit ? records[0].position : "";
-      const coveredOf = (some: Document[]) => new Covered(new Set(), from).add(some);
-      replacement.covered = coveredOf(fillsCache && known.hasFailed ? records.filter((record) => known.cache.has(record)) : records);
+    const finish = (history: Entry[]) => {
       // After a run the wrapper reads with a limit, and caches the result only if the run's model has seen all of it.
       const followsRun = limit !== Infinity && known.hasJustAdded;
+      const [keys, items] = [keysOf(history), history.map(({ item }) => item)];
+      replacement.covered = fillsCache && known.hasFailed ? keys.intersection(known.cache) : keys;
       known.hasJustAdded = false;
-      if (fillsCache || (followsRun && areAllShown && records.every((record) => known.latest.has(record)))) {
-        known.cache = new Covered(new Set(replacement.covered.keys), from);
+      if (fillsCache || (followsRun && shownOf(items).length === items.length && keys.isSubsetOf(known.latest))) {
+        known.cache = new Set(replacement.covered);
         known.hasFailed = false;
       } else if (!followsRun) {
-        known.beginRun(coveredOf(records), coveredOf(replaceable));
+        known.latest = new Set(keys);
+        known.beginRun(replaceableOf(history));
       }
-      return true;
+      return history;
     };
+    return { needsAll: fillsCache || caller.queued.file.includes(WRAPPER) || caller.isReadPassedOn, finish };
   }
 
   /** Whether the SDK calls to undo a replacement. A replacement is atomic, so there is nothing to undo. */
@@ -186,7 +186,7 @@ export class WrapperView {
     replacement.step = "cleared";
     known.replacement = replacement;
     // If the model's output is empty, no addItems follows.
-    known.cache = new Covered();
+    known.cache = new Set();
     return true;
   }
 
@@ -202,14 +202,14 @@ export class WrapperView {
   /** `records` is undefined if the summary was dropped. The wrapper caches it all the same, so its next one is outdated too. */
   noteReplaced(caller: Caller, replacement: Replacement, records: Document[] | undefined, endsRun: boolean): void {
     const known = this.knowledge(caller);
-    known.cache = records ? new Covered() : replacement.covered;
+    known.cache = records ? new Set() : replacement.covered;
     if (!records) return;
     replacement.step = "stored";
     // The wrapper also compacts while a run waits for an approval. Other open runs may have failed, and must not hold back every later summary.
-    const goesOn = replacement.byRun || (known.openRuns === 1 && replacement.covered.keys.isSubsetOf(known.common.keys));
+    const goesOn = replacement.byRun || (known.openRuns === 1 && replacement.covered.isSubsetOf(known.common));
     known.openRuns = goesOn ? 1 : 0;
     // A run can end unnoticed after an approval. If each summary's run did, what one summary leaves would stay for ever.
-    known.common = new Covered(replacement.byRun ? known.recent : undefined);
+    known.common = new Set(replacement.byRun ? known.recent : undefined);
     known.recent = undefined;
     known.add(records, { endsRun: replacement.byRun && endsRun, hasOnlyMessages: false });
     known.hasJustAdded = false;
@@ -230,16 +230,16 @@ export class WrapperView {
   }
 
   /** The runner reads just before it replaces. Its clearSession then passes the wrapper's queue, where the stack ends. */
-  private beginRunnerRead(caller: Caller, step: NodeJS.CallSite): (records: Document[]) => boolean {
+  private beginRunnerRead(caller: Caller, step: NodeJS.CallSite): Reading {
     const name = step.getFunctionName()!;
     const replaces = RUNNER_REPLACES.includes(name);
     const file = caller.wrapperFile;
     if (!step.isAsync() && file && (replaces || name === RUNNER_RESTORES)) {
-      flow.enterWith({ view: this, file, replacement: replaces ? { covered: new Covered(), byRun: true, step: "read" } : "rollback" });
+      flow.enterWith({ view: this, file, replacement: replaces ? { covered: new Set(), byRun: true, step: "read" } : "rollback" });
     }
-    if (!replaces || !step.isAsync()) return () => true;
+    if (!replaces || !step.isAsync()) return PLAIN_READING;
     const [, known] = [...this.files].find(([path]) => path?.includes(WRAPPER)) ?? [];
-    return (records) => !known?.openRuns || records.every((record) => known.latest.has(record));
+    return { finish: (history) => (!known?.openRuns || keysOf(history).isSubsetOf(known.latest) ? history : undefined) };
   }
 
   private isWrapperIn(caller: Caller, method: string): boolean {

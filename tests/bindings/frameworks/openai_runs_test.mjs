@@ -707,6 +707,23 @@ test("a bundled wrapper is recognized, and one with other method names gets a pl
   }
 });
 
+test("a subclass's limit does not let a run's summary replace a summary that came later", async (t) => {
+  t.mock.method(process, "emitWarning", () => {});
+  class Limited extends LockstepSession {
+    getItems() {
+      return super.getItems(1);
+    }
+  }
+  const store = await fresh(t);
+  const Bundled = await copyOfWrapper((source) => source.replace("class a ", "class OpenAIResponsesCompactionSession "));
+  for (const [sessionId, Wrapper] of [["installed"], ["bundled", Bundled]]) {
+    const [session, other] = [Limited, LockstepSession].map((Session) => new Session(store, { sessionId }));
+    for (const name of ["x", "y", "z"]) await other.addItems([said(name)]);
+    await turn(wrapped(session, undefined, { ...NEVER, Wrapper }), "1", [{ compacts: true, meanwhile: () => turn(other, "2", COMPACT) }]);
+    assert.equal(outline(await other.getItems()), "(2,x,y,z) (1,z) 2a 1a", sessionId);
+  }
+});
+
 /** Lets one task at a time go on to its next pause, so that a seed fixes the order of all calls. */
 class Scheduler {
   #paused = [];
