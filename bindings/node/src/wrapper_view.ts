@@ -3,7 +3,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { runInNewContext } from "node:vm";
 import type { Document } from "bson";
-import { type Entry, keysOf, replaceableOf, shownOf } from "./agent_items";
+import { type Entry, isResult, keysOf, replaceableOf, shownOf } from "./agent_items";
 
 const RUNNER_REPLACES = ["persistRunItemsToSession", "saveStreamInputToSession", "reconcileLegacyCompactionSessionItems"];
 const RUNNER_RESTORES = "restoreSessionItemsAfterFailedReplacement";
@@ -154,7 +154,9 @@ export class WrapperView {
       const [keys, items] = [keysOf(history), history.map(({ item }) => item)];
       replacement.covered = fillsCache && known.hasFailed ? keys.intersection(known.cache) : keys;
       known.hasJustAdded = false;
-      if (fillsCache || (followsRun && shownOf(items).length === items.length && keys.isSubsetOf(known.latest))) {
+      // No model has seen the result at which a run has stopped.
+      const areAllShown = shownOf(items).length === items.length && !isResult(items.at(-1) ?? {});
+      if (fillsCache || (followsRun && areAllShown && keys.isSubsetOf(known.latest))) {
         known.cache = new Set(replacement.covered);
         known.hasFailed = false;
       } else if (!followsRun) {

@@ -724,6 +724,16 @@ test("a subclass's limit does not let a run's summary replace a summary that cam
   }
 });
 
+test("a run that stops at a tool does not put others' turns into the wrapper's cache", async (t) => {
+  const [session, other] = await twoSessions(t);
+  const wrapper = wrapped(session, undefined, NEVER);
+  await turn(wrapper, "1", REPLY);
+  await turn(other, "2", REPLY);
+  await turn(wrapper, "3", [{ calls: "look" }], { toolUseBehavior: "stop_on_first_tool" });
+  await wrapper.runCompaction({ force: true });
+  assert.equal(outline(await other.getItems()), "(1,1a,3,3c0,3r0) 2 2a");
+});
+
 /** Lets one task at a time go on to its next pause, so that a seed fixes the order of all calls. */
 class Scheduler {
   #paused = [];
