@@ -10,7 +10,7 @@ import type { Document } from "bson";
 import { type Entry, isSummary, keysOf, shownOf } from "./agent_items";
 import { byIds, digest, Records } from "./records";
 import type { Store } from "./store";
-import { type Batch, Caller, WrapperView } from "./wrapper_view";
+import { type Batch, Caller, type Replacement, WrapperView } from "./wrapper_view";
 
 // Images and files in a tool's output may be bytes, which JSON lacks.
 const BYTES = "\0bytes";
@@ -142,8 +142,7 @@ export class LockstepSession implements Session {
     const replacement = caller && this.wrapper.replacementOf(caller);
     await this.inOrder(async () => {
       if (replacement) {
-        const { byRun, covered } = replacement;
-        const records = await (byRun ? this.storeWrappedRun(serialized, covered) : this.storeCompaction(serialized, covered));
+        const records = await (replacement.byRun ? this.storeWrappedRun(serialized, replacement) : this.storeCompaction(serialized, replacement));
         return this.wrapper.noteReplaced(caller, replacement, records, !waits);
       }
       if (followsClearing && hasSummary) {
@@ -286,16 +285,25 @@ export class LockstepSession implements Session {
   }
 
   /** Puts the output of the wrapper's model call in place of what it covers. Returns its records, unless it is outdated. */
-  private async storeCompaction(items: Buffer[], covered: Set<string>): Promise<Document[] | undefined> {
+  private async storeCompaction(output: Buffer[], replacement: Replacement): Promise<Document[] | undefined> {
+    const { covered, place = { prefix: `${START} ${randomUUID()}`, count: 0 } } = replacement;
+    const recordsOfOutput = () => Promise.all(output.map((json) => this.recordOf(`${place.prefix} ${padded(place.count++)}`, json)));
+    if (replacement.place) {
+      const records = await recordsOfOutput();
+      await this.records.write(records);
+      return records;
+    }
     const all = await this.records.newest(this.filter);
     const old = all.filter(({ key }) => covered.has(key));
     const others = await Promise.all(all.filter(({ key }) => !covered.has(key)).map((record) => this.itemOf(record)));
     // An outdated summary would hide another, or bring back removed items.
     if (covered.isSubsetOf(keysOf(old)) && !others.some(isSummary)) {
-      const call = randomUUID();
-      const records = await Promise.all(items.map((json, at) => this.recordOf(`${START} ${call} ${padded(at)}`, json)));
+      const records = await recordsOfOutput();
       // A clearing, popItem or compaction that comes just now removes the newest or the oldest.
-      if (await this.replace(old, records, old.length ? [old[0], old.at(-1)!] : [])) return records;
+      if (await this.replace(old, records, old.length ? [old[0], old.at(-1)!] : [])) {
+        replacement.place = place;
+        return records;
+      }
     }
     this.warnOnce("did not store a summary of OpenAIResponsesCompactionSession, because someone else had compacted or removed items "
       + "since the wrapper read them. The history is unchanged; the next run or a new wrapper reads it again");
@@ -303,7 +311,7 @@ export class LockstepSession implements Session {
   }
 
   /** Unlike a compaction's output, these items are never outdated: they are all that is stored of the run. */
-  private async storeWrappedRun([summary, ...after]: Buffer[], covered: Set<string>): Promise<Document[]> {
+  private async storeWrappedRun([summary, ...after]: Buffer[], { covered }: Replacement): Promise<Document[]> {
     const old = (await this.records.newest(this.filter)).filter(({ key }) => covered.has(key));
     return this.writeSummary(randomUUID(), summary, after, old);
   }

@@ -83,6 +83,8 @@ export interface Replacement {
   /** The summary is a run's, and not from the wrapper's own model call. */
   byRun: boolean;
   step: "read" | "cleared" | "stored";
+  /** Where the wrapper's output is stored. A subclass may add it in several parts, which must stay together. */
+  place?: { prefix: string; count: number };
 }
 
 /** What the items of an addItems say about the run that may have written them. */
@@ -111,6 +113,16 @@ class Knowledge {
   beginRun(shown: Set<string>): void {
     this.recent = shown.intersection(this.recent ?? shown);
     this.common = this.openRuns++ ? this.common.intersection(shown) : shown;
+  }
+
+  restart({ byRun, covered }: Replacement): void {
+    // The wrapper also compacts while a run waits for an approval. Other open runs may have failed, and must not hold back every later summary.
+    const goesOn = byRun || (this.openRuns === 1 && covered.isSubsetOf(this.common));
+    this.openRuns = goesOn ? 1 : 0;
+    // A run can end unnoticed after an approval. If each summary's run did, what one summary leaves would stay for ever.
+    this.common = new Set(byRun ? this.recent : undefined);
+    this.recent = undefined;
+    this.cache = new Set();
   }
 
   add(records: Document[], { endsRun, hasOnlyMessages }: Batch): void {
@@ -198,21 +210,18 @@ export class WrapperView {
     if (carried === "rollback") return undefined;
     const byWrapper = caller.isIn("replaceUnderlyingSessionItems");
     const replacement = carried ?? (byWrapper ? this.knowledge(caller).replacement : undefined);
-    return replacement?.step === "cleared" && replacement.byRun !== byWrapper ? replacement : undefined;
+    return (replacement?.step === "cleared" || replacement?.place) && replacement.byRun !== byWrapper ? replacement : undefined;
   }
 
   /** `records` is undefined if the summary was dropped. The wrapper caches it all the same, so its next one is outdated too. */
   noteReplaced(caller: Caller, replacement: Replacement, records: Document[] | undefined, endsRun: boolean): void {
     const known = this.knowledge(caller);
-    known.cache = records ? new Set() : replacement.covered;
-    if (!records) return;
+    if (!records) {
+      known.cache = replacement.covered;
+      return;
+    }
+    if (replacement.step !== "stored") known.restart(replacement);
     replacement.step = "stored";
-    // The wrapper also compacts while a run waits for an approval. Other open runs may have failed, and must not hold back every later summary.
-    const goesOn = replacement.byRun || (known.openRuns === 1 && replacement.covered.isSubsetOf(known.common));
-    known.openRuns = goesOn ? 1 : 0;
-    // A run can end unnoticed after an approval. If each summary's run did, what one summary leaves would stay for ever.
-    known.common = new Set(replacement.byRun ? known.recent : undefined);
-    known.recent = undefined;
     known.add(records, { endsRun: replacement.byRun && endsRun, hasOnlyMessages: false });
     known.hasJustAdded = false;
   }

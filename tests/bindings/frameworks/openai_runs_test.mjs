@@ -734,6 +734,41 @@ test("a run that stops at a tool does not put others' turns into the wrapper's c
   assert.equal(outline(await other.getItems()), "(1,1a,3,3c0,3r0) 2 2a");
 });
 
+const userMessagesOf = (input) => input.filter(({ role }) => role === "user").map(({ content }) =>
+  ({ type: "message", role: "user", content: [{ type: "input_text", text: content[0].text ?? content }] }));
+
+/** A wrapper as in production: it summarizes a response where it can, and the output repeats the user messages that `retain` leaves. */
+function realistic(session, { retain = (messages) => messages, ...options } = {}) {
+  const responses = new Map();
+  function compact({ input, previous_response_id: id }) {
+    const given = input ?? responses.get(id);
+    return { output: [...retain(userMessagesOf(given)), { type: "compaction", encrypted_content: `${randomUUID()} ${factsIn(given)}` }] };
+  }
+  const wrapper = wrapped(session, undefined, { ...NEVER, client: { responses: { compact } }, compactionMode: "auto", ...options });
+  // The response of the turn NAME has the id NAME.
+  async function run(name, text = name) {
+    async function getResponse({ input }) {
+      const reply = { type: "message", role: "assistant", status: "completed", content: [{ type: "output_text", text: `fact-${name}a` }] };
+      responses.set(name, [...input, reply]);
+      return { usage: new Usage(), output: [reply], responseId: name };
+    }
+    await runner.run(new Agent({ name, model: { getResponse } }), `fact-${text}`, { session: wrapper });
+  }
+  return { wrapper, run, compact: (responseId) => wrapper.runCompaction({ force: true, responseId }) };
+}
+
+test("a subclass that adds the wrapper's output in parts hides no late turn before the summary", async (t) => {
+  const store = await fresh(t);
+  const [session, other] = [Slow, LockstepSession].map((Session) => new Session(store, { sessionId: "parts" }));
+  const { run, compact } = realistic(session, { compactionMode: "input" });
+  await run("1");
+  await turn(other, "2", REPLY);
+  for (let round = 0; round < 2; round++) {
+    await compact();
+    assert.equal(outline(await other.getItems()), "1 (1,1a) 2 2a");
+  }
+});
+
 /** Lets one task at a time go on to its next pause, so that a seed fixes the order of all calls. */
 class Scheduler {
   #paused = [];
