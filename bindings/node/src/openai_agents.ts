@@ -293,11 +293,11 @@ export class LockstepSession implements Session {
       await this.records.write(records);
       return records;
     }
-    const all = await this.records.newest(this.filter);
-    const old = all.filter(({ key }) => covered.has(key));
-    const others = await Promise.all(all.filter(({ key }) => !covered.has(key)).map((record) => this.itemOf(record)));
-    // An outdated summary would hide another, or bring back removed items.
-    if (covered.isSubsetOf(keysOf(old)) && !others.some(isSummary)) {
+    const { records: all, items } = await this.read();
+    const [old, summaries] = [all.filter(({ key }) => covered.has(key)), all.filter((_, at) => isSummary(items[at]))];
+    // An outdated summary would hide the one that the model is shown, or bring back removed items.
+    if (covered.isSubsetOf(keysOf(old)) && (!summaries.length || covered.has(summaries.at(-1)!.key))) {
+      await this.moveSummariesFirst(summaries, old);
       const records = await recordsOfOutput();
       // A clearing, popItem or compaction that comes just now removes the newest or the oldest.
       if (await this.replace(old, records, old.length ? [old[0], old.at(-1)!] : [])) {
@@ -340,17 +340,23 @@ export class LockstepSession implements Session {
 
   /** The summary replaces `old` and follows all other summaries. The items after it are an ordinary turn. */
   private async writeSummary(key: string, summary: Buffer, after: Buffer[], old: Document[]): Promise<Document[]> {
-    const [last] = await this.records.newest({ ...this.filter, position: { $gte: SUMMARIES, $lt: `${START} !` } }, 1, { position: 1 });
-    let number = last ? parseInt(last.position.slice(SUMMARIES.length), 10) + 1 : 0;
-    // A summary of the caller or of release 0.5.0 lies among the turns, where it would hide the new one for as long as it stays.
-    for (const other of await this.summaries()) {
-      if (other.position.startsWith(SUMMARIES) || old.some((record) => record.key === other.key)) continue;
-      const position = `${SUMMARIES}${padded(number++)} ${other.key}`;
-      await (await this.records.collection()).updateOne({ _id: other._id }, { $set: { position } });
-    }
+    const number = await this.moveSummariesFirst(await this.summaries(), old);
     const records = [await this.recordOf(`${SUMMARIES}${padded(number)} ${key}`, summary, key), ...(await this.nextRecords(after))];
     await this.replace(old, records);
     return records;
+  }
+
+  /** Returns the number for the next summary. */
+  private async moveSummariesFirst(summaries: Document[], except: Document[]): Promise<number> {
+    const [last] = await this.records.newest({ ...this.filter, position: { $gte: SUMMARIES, $lt: `${START} !` } }, 1, { position: 1 });
+    let number = last ? parseInt(last.position.slice(SUMMARIES.length), 10) + 1 : 0;
+    // A summary of the caller or of release 0.5.0 lies among the turns, where it would hide the new one for as long as it stays.
+    for (const other of summaries) {
+      if (other.position.startsWith(SUMMARIES) || except.some((record) => record.key === other.key)) continue;
+      const position = `${SUMMARIES}${padded(number++)} ${other.key}`;
+      await (await this.records.collection()).updateOne({ _id: other._id }, { $set: { position } });
+    }
+    return number;
   }
 
   /** Returns false if `items` cannot be placed around those that are kept. */

@@ -107,7 +107,8 @@ class Knowledge {
   /** What every run since the last replacement has read. */
   recent?: Set<string>;
   openRuns = 0;
-  hasJustAdded = false;
+  /** Undefined unless the last operation has added items. */
+  justAdded?: Set<string>;
   replacement?: Replacement;
 
   beginRun(shown: Set<string>): void {
@@ -126,7 +127,7 @@ class Knowledge {
   }
 
   add(records: Document[], { endsRun, hasOnlyMessages }: Batch): void {
-    this.hasJustAdded = true;
+    this.justAdded = keysOf(records);
     for (const { key } of records) {
       this.cache.add(key);
       this.latest.add(key);
@@ -160,12 +161,18 @@ export class WrapperView {
     const known = this.knowledge(caller);
     const replacement: Replacement = { covered: new Set(), byRun: false, step: "read" };
     if (fillsCache || limit !== Infinity) flow.enterWith({ view: this, ...caller.queued, replacement });
-    const finish = (history: Entry[]) => {
+    const isSurelyWrapper = caller.queued.file.includes(WRAPPER);
+    const finish = (all: Entry[]) => {
       // After a run the wrapper reads with a limit, and caches the result only if the run's model has seen all of it.
-      const followsRun = limit !== Infinity && known.hasJustAdded;
+      const followsRun = limit !== Infinity && !fillsCache && Boolean(known.justAdded);
+      // No model is shown an earlier summary or an abandoned call, so they would stop the automatic compaction permanently.
+      const offered = followsRun && isSurelyWrapper && replaceableOf(all).union(known.justAdded!);
+      const history = offered ? all.filter(({ key }) => offered.has(key)) : all;
+      // The wrapper may cache what it gets, also where that is not certain.
+      known.cache = known.cache.difference(keysOf(all).difference(keysOf(history)));
       const [keys, items] = [keysOf(history), history.map(({ item }) => item)];
       replacement.covered = fillsCache && known.hasFailed ? keys.intersection(known.cache) : keys;
-      known.hasJustAdded = false;
+      known.justAdded = undefined;
       // No model has seen the result at which a run has stopped.
       const areAllShown = shownOf(items).length === items.length && !isResult(items.at(-1) ?? {});
       if (fillsCache || (followsRun && areAllShown && keys.isSubsetOf(known.latest))) {
@@ -177,7 +184,7 @@ export class WrapperView {
       }
       return history;
     };
-    return { needsAll: fillsCache || caller.queued.file.includes(WRAPPER) || caller.isReadPassedOn, finish };
+    return { needsAll: fillsCache || isSurelyWrapper || caller.isReadPassedOn, finish };
   }
 
   /** Whether the SDK calls to undo a replacement. A replacement is atomic, so there is nothing to undo. */
@@ -223,7 +230,7 @@ export class WrapperView {
     if (replacement.step !== "stored") known.restart(replacement);
     replacement.step = "stored";
     known.add(records, { endsRun: replacement.byRun && endsRun, hasOnlyMessages: false });
-    known.hasJustAdded = false;
+    known.justAdded = undefined;
   }
 
   noteAdded(caller: Caller, records: Document[], batch: Batch): void {

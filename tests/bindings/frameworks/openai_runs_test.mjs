@@ -769,6 +769,40 @@ test("a subclass that adds the wrapper's output in parts hides no late turn befo
   }
 });
 
+const called = (name) => ({ type: "function_call", callId: name, name: "look", arguments: `"fact-${name}c"` });
+
+test("an earlier summary and abandoned calls do not stop the wrapper's automatic compaction", async (t) => {
+  const cases = [
+    [[summaryOf("a"), summaryOf("b"), summaryOf("c")], "(a) (b) (1,1a,2,2a,c)"],
+    [[summaryOf("a"), called("x"), called("y"), called("z"), said("b")], "(1,1a,2,2a,a,b) xc yc zc"],
+  ];
+  for (const [history, expected] of cases) {
+    const [session] = await twoSessions(t);
+    const wrapper = wrapped(session);
+    await session.addItems(history);
+    await turn(wrapper, "1", REPLY);
+    await turn(wrapper, "2", REPLY);
+    assert.equal(outline(await wrapper.getItems()), expected);
+  }
+});
+
+test("an earlier summary that the wrapper's check did not get outlasts a runCompaction from its cache", async (t) => {
+  const [session] = await twoSessions(t);
+  const wrapper = wrapped(session, undefined, NEVER);
+  await session.addItems([summaryOf("a"), summaryOf("b")]);
+  await wrapper.runCompaction();
+  await turn(wrapper, "1", [{ calls: "pay" }, {}], { waiting: () => wrapper.runCompaction({ force: true }) });
+  assert.ok(factsIn(await session.getItems()).includes("fact-a"));
+});
+
+test("an application that shares the wrapper's file reads the abandoned calls that it has added", async (t) => {
+  const [session] = await twoSessions(t);
+  const { later } = await copyOfWrapper((source) => `${source}
+    a.later = (session, method, given) => new Promise((done) => setImmediate(() => done(session[method](given))));`);
+  for (const item of [called("x"), said("1")]) await later(session, "addItems", [item]);
+  assert.equal(outline(await later(session, "getItems", 5)), "xc 1");
+});
+
 /** Lets one task at a time go on to its next pause, so that a seed fixes the order of all calls. */
 class Scheduler {
   #paused = [];
