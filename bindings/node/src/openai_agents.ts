@@ -9,6 +9,7 @@ import type { AgentInputItem, Session, SessionHistoryRewriteArgs } from "@openai
 import type { Document } from "bson";
 import { type Entry, isSummary, keysOf, shownOf } from "./agent_items";
 import { byIds, digest, Records } from "./records";
+import { compareRetained } from "./retained";
 import type { Store } from "./store";
 import { type Batch, Caller, type Replacement, WrapperView } from "./wrapper_view";
 
@@ -286,7 +287,7 @@ export class LockstepSession implements Session {
 
   /** Puts the output of the wrapper's model call in place of what it covers. Returns its records, unless it is outdated. */
   private async storeCompaction(output: Buffer[], replacement: Replacement): Promise<Document[] | undefined> {
-    const { covered, place = { prefix: `${START} ${randomUUID()}`, count: 0 } } = replacement;
+    const { place = { prefix: `${START} ${randomUUID()}`, count: 0 } } = replacement;
     const recordsOfOutput = () => Promise.all(output.map((json) => this.recordOf(`${place.prefix} ${padded(place.count++)}`, json)));
     if (replacement.place) {
       const records = await recordsOfOutput();
@@ -294,19 +295,25 @@ export class LockstepSession implements Session {
       return records;
     }
     const { records: all, items } = await this.read();
+    const { repeats, missed } = compareRetained(output.map(parse), entriesOf(all, items).filter(({ key }) => replacement.covered.has(key)));
+    const covered = replacement.isChecked ? replacement.covered : replacement.covered.difference(keysOf(missed));
     const [old, summaries] = [all.filter(({ key }) => covered.has(key)), all.filter((_, at) => isSummary(items[at]))];
     // An outdated summary would hide the one that the model is shown, or bring back removed items.
-    if (covered.isSubsetOf(keysOf(old)) && (!summaries.length || covered.has(summaries.at(-1)!.key))) {
+    if (replacement.covered.isSubsetOf(keysOf(all)) && (!summaries.length || covered.has(summaries.at(-1)!.key))) {
       await this.moveSummariesFirst(summaries, old);
-      const records = await recordsOfOutput();
+      const records = (await recordsOfOutput()).map((record, at) => (repeats[at] ? { ...record, repeats: true } : record));
       // A clearing, popItem or compaction that comes just now removes the newest or the oldest.
       if (await this.replace(old, records, old.length ? [old[0], old.at(-1)!] : [])) {
+        if (covered.size < replacement.covered.size) {
+          this.warnOnce("keeps turns whose user messages are missing from the output of runCompaction, as after an old responseId or cache. "
+            + "A new wrapper without a responseId summarizes all turns");
+        }
         replacement.place = place;
         return records;
       }
     }
-    this.warnOnce("did not store a summary of OpenAIResponsesCompactionSession, because someone else had compacted or removed items "
-      + "since the wrapper read them. The history is unchanged; the next run or a new wrapper reads it again");
+    this.warnOnce("did not store a summary of OpenAIResponsesCompactionSession, because items were compacted or removed "
+      + "after the wrapper's read or its responseId. The history is unchanged; the next run or a new wrapper reads it again");
     return undefined;
   }
 

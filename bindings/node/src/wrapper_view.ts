@@ -82,6 +82,8 @@ export interface Replacement {
   covered: Set<string>;
   /** The summary is a run's, and not from the wrapper's own model call. */
   byRun: boolean;
+  /** After a run, the wrapper checks that the model has seen all that it has read. */
+  isChecked?: boolean;
   step: "read" | "cleared" | "stored";
   /** Where the wrapper's output is stored. A subclass may add it in several parts, which must stay together. */
   place?: { prefix: string; count: number };
@@ -159,7 +161,7 @@ export class WrapperView {
     // Other reads during a compaction serve the rollback, or come from the application's callbacks.
     if (!caller.queued || limit <= 0 || (!fillsCache && caller.isIn("runCompactionOperation"))) return PLAIN_READING;
     const known = this.knowledge(caller);
-    const replacement: Replacement = { covered: new Set(), byRun: false, step: "read" };
+    const replacement: Replacement = { covered: new Set(), byRun: false, isChecked: !fillsCache, step: "read" };
     if (fillsCache || limit !== Infinity) flow.enterWith({ view: this, ...caller.queued, replacement });
     const isSurelyWrapper = caller.queued.file.includes(WRAPPER);
     const finish = (all: Entry[]) => {

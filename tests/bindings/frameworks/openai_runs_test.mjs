@@ -795,12 +795,112 @@ test("an earlier summary that the wrapper's check did not get outlasts a runComp
   assert.ok(factsIn(await session.getItems()).includes("fact-a"));
 });
 
+/** The class's `later` calls a session from an anonymous function in the wrapper's file. */
+const bundledWithApplication = () => copyOfWrapper((source) => `${source}
+  a.later = (session, method, given) => new Promise((done) => setImmediate(() => done(session[method](given))));`);
+
 test("an application that shares the wrapper's file reads the abandoned calls that it has added", async (t) => {
   const [session] = await twoSessions(t);
-  const { later } = await copyOfWrapper((source) => `${source}
-    a.later = (session, method, given) => new Promise((done) => setImmediate(() => done(session[method](given))));`);
+  const { later } = await bundledWithApplication();
   for (const item of [called("x"), said("1")]) await later(session, "addItems", [item]);
   assert.equal(outline(await later(session, "getItems", 5)), "xc 1");
+});
+
+const answered = (name) => ({ type: "function_call_result", callId: name, name: "look", status: "completed", output: `fact-${name}r` });
+const lastWarning = () => process.emitWarning.mock.calls.at(-1).arguments[0];
+const onlyLast = (messages) => messages.slice(-1);
+
+test("the turns after an old responseId follow its summary, and the next one covers them", async (t) => {
+  for (const [retain, first] of [[undefined, "1 2"], [onlyLast, "2"]]) {
+    const [session] = await twoSessions(t);
+    const { run, compact } = realistic(session, { retain });
+    for (const name of ["1", "2", "3"]) await run(name);
+    await compact("2");
+    assert.equal(outline(await session.getItems()), `${first} (1,1a,2,2a) 3 3a`);
+    assert.match(lastWarning(), /keeps turns whose user messages are missing/);
+    await run("4");
+    await realistic(session, { retain: onlyLast }).compact();
+    assert.equal(outline(await session.getItems()), "4 (1,1a,2,2a,3,3a,4,4a)");
+  }
+});
+
+test("a user who repeats a message does not make a later turn count as summarized", async (t) => {
+  const [session] = await twoSessions(t);
+  const { run, compact } = realistic(session);
+  for (const [name, text] of [["1"], ["2", "yes"], ["3", "yes"]]) await run(name, text);
+  await compact("2");
+  assert.equal(outline(await session.getItems()), "1 yes (1,1a,2a,yes) yes 3a");
+});
+
+test("the summary of a response from before the last summary is dropped", async (t) => {
+  const [session] = await twoSessions(t);
+  const { run, compact } = realistic(session);
+  for (const name of ["1", "2"]) await run(name);
+  await compact();
+  await compact("1");
+  assert.equal(outline(await session.getItems()), "1 2 (1,1a,2,2a)");
+  assert.match(lastWarning(), /did not store a summary/);
+});
+
+test("a turn that is added after the last response follows that response's summary, with the call that it answers", async (t) => {
+  const [session] = await twoSessions(t);
+  const { wrapper, run, compact } = realistic(session);
+  await run("1");
+  await compact();
+  await wrapper.addItems([called("x"), said("2"), answered("x")]);
+  await compact();
+  assert.equal(outline(await session.getItems()), "1 (1,1a) xc 2 xr");
+});
+
+test("a wrapper's runCompaction keeps the turns of another wrapper of the same session object", async (t) => {
+  const [session] = await twoSessions(t);
+  const [first, second] = [1, 2].map(() => realistic(session, { compactionMode: "input" }));
+  await first.run("1");
+  await second.run("2");
+  await first.wrapper.addItems([said("3")]);
+  await second.wrapper.addItems([said("4")]);
+  await first.compact();
+  assert.equal(outline(await session.getItems()), "1 3 (1,1a,3) 2 2a 4");
+});
+
+test("a wrapper's runCompaction keeps a turn that the application adds from the wrapper's file", async (t) => {
+  const [session] = await twoSessions(t);
+  const Wrapper = await bundledWithApplication();
+  const { run, compact } = realistic(session, { Wrapper, compactionMode: "input" });
+  await run("1");
+  await Wrapper.later(session, "addItems", [said("2")]);
+  await compact();
+  assert.equal(outline(await session.getItems()), "1 (1,1a) 2");
+});
+
+test("an output whose user messages show no missed turn replaces the history as in MemorySession", async (t) => {
+  const invented = userMessagesOf([said("invented")]);
+  const cases = [
+    { retain: () => invented },
+    { retain: (messages) => [...invented, ...onlyLast(messages)] },
+    { retain: (messages) => userMessagesOf([said(`invented${messages.length}`)]) },
+    { retain: onlyLast, text: "same" },
+  ];
+  const [store, { mock }] = [await fresh(t), t.mock.method(process, "emitWarning", () => {})];
+  for (const { retain, text } of cases) {
+    const sessions = [new LockstepSession(store), new MemorySession()];
+    const programs = sessions.map((session) => realistic(session, { retain, compactionMode: "input" }));
+    for (const round of ["x", "y", "z"]) {
+      for (const { run, compact } of programs) {
+        for (const number of [1, 2]) await run(round + number, text);
+        await compact();
+      }
+      assert.equal(outline(await sessions[0].getItems()), outline(await sessions[1].getItems()));
+    }
+  }
+  assert.equal(mock.callCount(), 0);
+});
+
+test("an automatic compaction covers all turns, whichever messages its output repeats", async (t) => {
+  const [session] = await twoSessions(t);
+  await turn(session, "1", REPLY);
+  await realistic(session, { retain: (messages) => messages.slice(0, 1), shouldTriggerCompaction: () => true }).run("2");
+  assert.equal(outline(await session.getItems()), "1 (1,1a,2,2a)");
 });
 
 /** Lets one task at a time go on to its next pause, so that a seed fixes the order of all calls. */
