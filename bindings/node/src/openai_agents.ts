@@ -7,7 +7,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { randomUUID } from "node:crypto";
 import type { AgentInputItem, Session, SessionHistoryRewriteArgs } from "@openai/agents-core";
 import type { Document } from "bson";
-import { type Entry, isSummary, keysOf, shownOf } from "./agent_items";
+import { type Entry, isResult, isSummary, keysOf, shownOf } from "./agent_items";
 import { byIds, digest, Records } from "./records";
 import { compareRetained } from "./retained";
 import type { Store } from "./store";
@@ -55,14 +55,15 @@ class Receipt {
   }
 }
 
-/** Whether a run that has written these items may be waiting for an approval. A hosted tool's request for one has no callId. */
-const mayWait = (items: AgentInputItem[]) => shownOf(items).length < items.length || items.at(-1)?.type === "hosted_tool_call";
-
-/** A run ends with a reply or, by its toolUseBehavior, with a result. After an approval it writes the result without the call, and may go on. */
 function batchOf(items: Document[]): Batch {
-  const { role, callId } = items.at(-1) ?? {};
-  const stopsAtTool = Boolean(callId) && items.slice(0, -1).some((item) => item.callId === callId);
-  return { endsRun: role === "assistant" || stopsAtTool, hasOnlyMessages: items.every(({ type = "message" }) => type === "message") };
+  const { type, role, callId } = items.at(-1) ?? {};
+  const idsOf = (some: Document[]) => new Set<string>(some.flatMap((item) => item.callId ?? []));
+  const [calls, results] = [idsOf(items.filter((item) => !isResult(item))), idsOf(items.filter(isResult))];
+  // A hosted tool's request for an approval has no callId.
+  const mayWait = shownOf(items).length < items.length || type === "hosted_tool_call";
+  // A run ends with a reply or, by its toolUseBehavior, with a result. After an approval it writes the result without the call, and may go on.
+  const endsRun = !mayWait && (role === "assistant" || calls.has(callId));
+  return { endsRun, mayWait, asks: calls.difference(results), answers: results.difference(calls) };
 }
 
 /** For each item, the record that already has it, if any. The records keep their order. */
@@ -138,13 +139,13 @@ export class LockstepSession implements Session {
   async addItems(items: AgentInputItem[]): Promise<void> {
     const [serialized, hasSummary, receipt] = [items.map(serialize), items.some(isSummary), this.addingFor.getStore()];
     const [caller, followsClearing] = [receipt ? undefined : new Caller(), !receipt && this.hasJustCleared];
-    const [batch, waits] = [batchOf(items), mayWait(items)];
+    const batch = batchOf(items);
     if (caller && this.wrapper.isRollback(caller) && !followsClearing) return;
     const replacement = caller && this.wrapper.replacementOf(caller);
     await this.inOrder(async () => {
       if (replacement) {
         const records = await (replacement.byRun ? this.storeWrappedRun(serialized, replacement) : this.storeCompaction(serialized, replacement));
-        return this.wrapper.noteReplaced(caller, replacement, records, !waits);
+        return this.wrapper.noteReplaced(caller, replacement, records, batch);
       }
       if (followsClearing && hasSummary) {
         this.warnOnce("was compacted with clearSession and addItems. A crash between these calls leaves it empty; "
@@ -153,7 +154,7 @@ export class LockstepSession implements Session {
       const records = await this.nextRecords(serialized);
       await this.records.write(records);
       receipt?.add(records.map(({ key }) => key), this.calls);
-      if (caller) this.wrapper.noteAdded(caller, records, { ...batch, endsRun: batch.endsRun && !waits });
+      if (caller) this.wrapper.noteAdded(caller, records, batch);
     }).catch((error) => {
       if (caller) this.wrapper.noteFailed(caller);
       throw error;

@@ -10,6 +10,9 @@ const RUNNER_RESTORES = "restoreSessionItemsAfterFailedReplacement";
 /** These can lie between a getItems and a function that replaces. */
 const RUNNER_ONLY_READS = ["appendPreparedResumedSessionWrite", "replaceSessionItemsWithRecovery", "addSessionItems", "runCompactionOnSession"];
 
+/** These read just before they add the results of approved calls. */
+const RUNNER_RESUMES = ["appendPreparedResumedSessionWrite", "reconcilePendingSessionWriteBeforeRun"];
+
 /** In the name of the wrapper's file, and in that of its class, which a bundler keeps. */
 const WRAPPER = "ResponsesCompactionSession";
 
@@ -92,8 +95,11 @@ export interface Replacement {
 /** What the items of an addItems say about the run that may have written them. */
 export interface Batch {
   endsRun: boolean;
-  /** A run that goes on writes a summary, a tool's call or its result. So mere messages are not from such a run. */
-  hasOnlyMessages: boolean;
+  /** The run may be waiting for an approval. */
+  mayWait: boolean;
+  /** The callIds of the calls without a result among the items, and of the results without a call. */
+  asks: Set<string>;
+  answers: Set<string>;
 }
 
 /** What the wrapper's queued operations have read and added. */
@@ -109,6 +115,8 @@ class Knowledge {
   /** What every run since the last replacement has read. */
   recent?: Set<string>;
   openRuns = 0;
+  /** The callIds of the calls that were added without a result. */
+  private waiting = new Set<string>();
   /** Undefined unless the last operation has added items. */
   justAdded?: Set<string>;
   replacement?: Replacement;
@@ -122,18 +130,26 @@ class Knowledge {
     // The wrapper also compacts while a run waits for an approval. Other open runs may have failed, and must not hold back every later summary.
     const goesOn = byRun || (this.openRuns === 1 && covered.isSubsetOf(this.common));
     this.openRuns = goesOn ? 1 : 0;
+    if (byRun || !goesOn) this.waiting.clear();
     // A run can end unnoticed after an approval. If each summary's run did, what one summary leaves would stay for ever.
     this.common = new Set(byRun ? this.recent : undefined);
     this.recent = undefined;
     this.cache = new Set();
   }
 
-  add(records: Document[], { endsRun, hasOnlyMessages }: Batch): void {
+  /** `isByRunner`: the items are a summary or a resumed run's results. */
+  add(records: Document[], { endsRun, mayWait, asks, answers }: Batch, isByRunner: boolean): void {
+    // The run was restored, or has waited during another's summary. What it has read is unknown.
+    const isUnknownRun = (isByRunner || mayWait) && !answers.isSubsetOf(this.waiting);
+    if (isUnknownRun) this.beginRun(new Set());
+    // Other items are the application's, or end a run.
+    const goesOn = isByRunner || mayWait || answers.size > 0;
+    this.waiting = this.waiting.difference(answers).union(asks);
     this.justAdded = keysOf(records);
-    for (const { key } of records) {
+    for (const key of this.justAdded) {
       this.cache.add(key);
       this.latest.add(key);
-      if (this.openRuns === 1 && !hasOnlyMessages) this.common.add(key);
+      if (this.openRuns === 1 && goesOn && !isUnknownRun) this.common.add(key);
     }
     if (endsRun && this.openRuns && !--this.openRuns) this.common = new Set();
   }
@@ -152,8 +168,11 @@ export class WrapperView {
   private readonly files = new Map<string | undefined, Knowledge>();
   /** The files whose queued functions have read this session. A subclass may also call sessions that the wrapper does not wrap. */
   private readonly readers = new Set<string | undefined>();
+  /** From a resumed run's read until the next items that answer no call. */
+  private isResuming = false;
 
   beginRead(caller: Caller, limit: number): Reading {
+    if (caller.innermost(...RUNNER_RESUMES)) this.isResuming = true;
     const step = caller.runnerStep;
     if (step) return this.beginRunnerRead(caller, step);
     if (!caller.isIn("replaceUnderlyingSessionItems")) this.readers.add(caller.queued?.file);
@@ -223,7 +242,7 @@ export class WrapperView {
   }
 
   /** `records` is undefined if the summary was dropped. The wrapper caches it all the same, so its next one is outdated too. */
-  noteReplaced(caller: Caller, replacement: Replacement, records: Document[] | undefined, endsRun: boolean): void {
+  noteReplaced(caller: Caller, replacement: Replacement, records: Document[] | undefined, batch: Batch): void {
     const known = this.knowledge(caller);
     if (!records) {
       known.cache = replacement.covered;
@@ -231,13 +250,14 @@ export class WrapperView {
     }
     if (replacement.step !== "stored") known.restart(replacement);
     replacement.step = "stored";
-    known.add(records, { endsRun: replacement.byRun && endsRun, hasOnlyMessages: false });
+    known.add(records, { ...batch, endsRun: replacement.byRun && !batch.mayWait, answers: new Set() }, true);
     known.justAdded = undefined;
   }
 
   noteAdded(caller: Caller, records: Document[], batch: Batch): void {
     const isCallback = caller.isIn("runCompactionOperation") && !caller.isIn("replaceUnderlyingSessionItems");
-    if (caller.queued && !isCallback) this.knowledge(caller).add(records, batch);
+    this.isResuming &&= batch.answers.size > 0;
+    if (caller.queued && !isCallback) this.knowledge(caller).add(records, batch, this.isResuming);
   }
 
   noteFailed(caller: Caller): void {

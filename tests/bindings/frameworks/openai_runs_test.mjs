@@ -51,7 +51,7 @@ function agentOf(name, steps, toolUseBehavior) {
 }
 
 /** Runs to the end. `waiting` is called before each approval, and with `restores` the run's state then goes through a string. */
-async function turn(session, name, steps, { waiting, restores, toolUseBehavior, ...options } = {}) {
+async function turn(session, name, steps, { waiting, restores, rejects, toolUseBehavior, ...options } = {}) {
   const agent = agentOf(name, steps, toolUseBehavior);
   for (let input = `fact-${name}`; ; ) {
     const result = await runner.run(agent, input, { session, ...options });
@@ -59,7 +59,7 @@ async function turn(session, name, steps, { waiting, restores, toolUseBehavior, 
     if (!result.interruptions.length) return;
     await waiting?.();
     input = restores ? await RunState.fromString(agent, result.state.toString()) : result.state;
-    for (const asked of input.getInterruptions()) input.approve(asked);
+    for (const asked of input.getInterruptions()) input[rejects ? "reject" : "approve"](asked);
   }
 }
 
@@ -901,6 +901,72 @@ test("an automatic compaction covers all turns, whichever messages its output re
   await turn(session, "1", REPLY);
   await realistic(session, { retain: (messages) => messages.slice(0, 1), shouldTriggerCompaction: () => true }).run("2");
   assert.equal(outline(await session.getItems()), "1 (1,1a,2,2a)");
+});
+
+/** Begins a run, and returns a function that lets it end. */
+async function begin(session, name, [first, ...steps]) {
+  const [begun, allowed] = [Promise.withResolvers(), Promise.withResolvers()];
+  const meanwhile = () => {
+    begun.resolve();
+    return allowed.promise;
+  };
+  const ended = turn(session, name, [{ ...first, meanwhile }, ...steps]);
+  await begun.promise;
+  return () => {
+    allowed.resolve();
+    return ended;
+  };
+}
+
+test("a restored run's summary does not replace what another open run has read", async (t) => {
+  for (const beginsFirst of [true, false]) {
+    const [session, other] = await twoSessions(t);
+    const wrapper = wrapped(session, undefined, NEVER);
+    let end;
+    const beginOther = async () => (end ??= await begin(wrapper, "3", REPLY));
+    const agent = agentOf("1", [{ calls: "pay" }, { compacts: true, meanwhile: beginOther }]);
+    const state = await RunState.fromString(agent, (await runner.run(agent, "fact-1", { session: other })).state.toString());
+    await turn(other, "2", REPLY);
+    if (beginsFirst) await beginOther();
+    state.approve(state.getInterruptions()[0]);
+    await runner.run(agent, state, { session: wrapper });
+    await end();
+    assert.equal(outline(await other.getItems()), "(1,1c0,1r0) 1 1c0 2 2a 1r0 1a 3 3a");
+  }
+});
+
+test("a run that has waited for its approval during another's summary does not replace that summary", async (t) => {
+  const [session] = await twoSessions(t);
+  const wrapper = wrapped(session, undefined, NEVER);
+  let end;
+  async function waiting() {
+    await turn(wrapper, "2", COMPACT);
+    end = await begin(wrapper, "3", REPLY);
+  }
+  await turn(wrapper, "1", [{ calls: "pay" }, { compacts: true }], { waiting });
+  await end();
+  assert.equal(outline(await session.getItems()), "(1,2) (1,1c0,1r0) 1c0 2a 1r0 1a 3 3a");
+});
+
+test("a wrapped run's summary keeps a call that the application adds with its result during the run", async (t) => {
+  for (const added of [[called("x"), answered("x")], [called("x"), answered("x"), said("y")]]) {
+    const [session] = await twoSessions(t);
+    const wrapper = wrapped(session, undefined, NEVER);
+    await turn(wrapper, "1", [{ compacts: true, meanwhile: () => wrapper.addItems(added) }]);
+    assert.equal(outline(await session.getItems()), `(1) ${outline(added)} 1a`);
+  }
+});
+
+test("a wrapped run's summary replaces the run's own approved and rejected calls", async (t) => {
+  const store = await fresh(t);
+  for (const stream of [false, true]) {
+    for (const options of [{}, { rejects: true }, { restores: true }]) {
+      const session = new LockstepSession(store);
+      const steps = [{ calls: "look" }, { calls: "pay" }, { calls: "look" }, { calls: "pay" }, { compacts: true }];
+      await turn(wrapped(session, undefined, NEVER), "1", steps, { stream, ...options });
+      assert.match(outline(await session.getItems()), /^\(\S+\) 1a$/, JSON.stringify({ stream, ...options }));
+    }
+  }
 });
 
 /** Lets one task at a time go on to its next pause, so that a seed fixes the order of all calls. */
