@@ -6,7 +6,7 @@ import { createHash, randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { Agent, MemorySession, RunContext, Runner, RunState, setTracingDisabled, tool, Usage } from "@openai/agents-core";
 import { OpenAIResponsesCompactionSession } from "@openai/agents-openai";
 import { open } from "lockstep-docs";
@@ -967,6 +967,34 @@ test("a wrapped run's summary replaces the run's own approved and rejected calls
       assert.match(outline(await session.getItems()), /^\(\S+\) 1a$/, JSON.stringify({ stream, ...options }));
     }
   }
+});
+
+/** The recipe of docs/agent-frameworks.md. */
+async function itemsAt(store, thread, asOfTime) {
+  const records = await store.collection("agent_sessions").find({ thread }, { asOfTime, sort: { position: 1 } }).toArray();
+  const partsOf = (payload) => payload.chunks?.map((key) => records.find((chunk) => chunk.key === key)) ?? [payload];
+  const revive = (_, value) => (typeof value?.["\0bytes"] === "string" ? Uint8Array.fromBase64(value["\0bytes"]) : value);
+  return records.filter(({ kind }) => kind === "item")
+    .map(({ payload }) => JSON.parse(Buffer.concat(partsOf(payload).map(({ data }) => data.value())), revive));
+}
+
+test("turns that the wrapper has deleted without covering them can be read from the store's history", async (t) => {
+  const directory = mkdtempSync("runs-");
+  let store = await open(directory);
+  t.after(() => store.close());
+  const session = new LockstepSession(store, { sessionId: "ann" });
+  const { wrapper, run, compact } = realistic(session, { retain: () => [] });
+  const image = { type: "image", image: { data: new Uint8Array([0, 1, 255]) } };
+  for (const name of ["1", "2"]) await run(name);
+  await wrapper.addItems([{ role: "user", content: `fact-large ${"é".repeat(300_000)}` }, called("x"), { ...answered("x"), output: image }]);
+  const [before, time] = [await session.getItems(), new Date()];
+  await sleep(5); // times have a resolution of 1 ms
+  await compact("1");
+  assert.equal(outline(await session.getItems()), "(1,1a)");
+  assert.equal(await store.collection("agent_sessions").countDocuments({ kind: "chunk" }), 0);
+  await store.close();
+  store = await open(directory);
+  assert.deepEqual(await itemsAt(store, "ann", time), before);
 });
 
 /** Lets one task at a time go on to its next pause, so that a seed fixes the order of all calls. */
