@@ -7,9 +7,11 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { randomUUID } from "node:crypto";
 import type { AgentInputItem, Session, SessionHistoryRewriteArgs } from "@openai/agents-core";
 import type { Document } from "bson";
+import { type Entry, isResult, isSummary, keysOf, shownOf } from "./agent_items";
 import { byIds, digest, Records } from "./records";
+import { compareRetained } from "./retained";
 import type { Store } from "./store";
-import { type Batch, Caller, type Covered, WrapperView } from "./wrapper_view";
+import { type Batch, Caller, type Replacement, WrapperView } from "./wrapper_view";
 
 // Images and files in a tool's output may be bytes, which JSON lacks.
 const BYTES = "\0bytes";
@@ -33,7 +35,7 @@ const START = `${padded(0)} !`;
 /** The summaries of runs come first, because the SDK shows the model nothing before the last one. A space sorts before "!". */
 const SUMMARIES = `${START}  `;
 
-const isSummary = (item: AgentInputItem) => item.type === "compaction";
+const entriesOf = (records: Document[], items: AgentInputItem[]): Entry[] => records.map((record, at) => ({ ...record, item: items[at] }));
 const summaryKey = (summary: Document): string => digest("summary", summary.encrypted_content);
 
 /** What one run has read or written. The SDK keeps it until the run ends, unless the run's state is serialized. */
@@ -53,28 +55,15 @@ class Receipt {
   }
 }
 
-/** The indexes of the items that the SDK gives to a model. It leaves out a call that waits for its result, and that call's reasoning. */
-function shownOf(items: AgentInputItem[]): number[] {
-  const [answered, shown] = [new Set<unknown>(), [] as number[]];
-  let waits = false;
-  for (let at = items.length - 1; at >= 0; at--) {
-    const { type = "message", callId }: Document = items[at];
-    if (/_(result|output)$/.test(type)) answered.add(callId);
-    if (type !== "reasoning") waits = Boolean(callId) && !answered.has(callId);
-    if (!waits) shown.push(at);
-    if (isSummary(items[at])) break;
-  }
-  return shown;
-}
-
-/** Whether a run that has written these items may be waiting for an approval. A hosted tool's request for one has no callId. */
-const mayWait = (items: AgentInputItem[]) => shownOf(items).length < items.length || items.at(-1)?.type === "hosted_tool_call";
-
-/** A run ends with a reply or, by its toolUseBehavior, with a result. After an approval it writes the result without the call, and may go on. */
 function batchOf(items: Document[]): Batch {
-  const { role, callId } = items.at(-1) ?? {};
-  const stopsAtTool = Boolean(callId) && items.slice(0, -1).some((item) => item.callId === callId);
-  return { endsRun: role === "assistant" || stopsAtTool, hasOnlyMessages: items.every(({ type = "message" }) => type === "message") };
+  const { type, role, callId } = items.at(-1) ?? {};
+  const idsOf = (some: Document[]) => new Set<string>(some.flatMap((item) => item.callId ?? []));
+  const [calls, results] = [idsOf(items.filter((item) => !isResult(item))), idsOf(items.filter(isResult))];
+  // A hosted tool's request for an approval has no callId.
+  const mayWait = shownOf(items).length < items.length || type === "hosted_tool_call";
+  // A run ends with a reply or, by its toolUseBehavior, with a result. After an approval it writes the result without the call, and may go on.
+  const endsRun = !mayWait && (role === "assistant" || calls.has(callId));
+  return { endsRun, mayWait, asks: calls.difference(results), answers: results.difference(calls) };
 }
 
 /** For each item, the record that already has it, if any. The records keep their order. */
@@ -150,14 +139,13 @@ export class LockstepSession implements Session {
   async addItems(items: AgentInputItem[]): Promise<void> {
     const [serialized, hasSummary, receipt] = [items.map(serialize), items.some(isSummary), this.addingFor.getStore()];
     const [caller, followsClearing] = [receipt ? undefined : new Caller(), !receipt && this.hasJustCleared];
-    const [batch, waits] = [batchOf(items), mayWait(items)];
+    const batch = batchOf(items);
     if (caller && this.wrapper.isRollback(caller) && !followsClearing) return;
     const replacement = caller && this.wrapper.replacementOf(caller);
     await this.inOrder(async () => {
       if (replacement) {
-        const { byRun, covered } = replacement;
-        const records = await (byRun ? this.storeWrappedRun(serialized, covered) : this.storeCompaction(serialized, covered));
-        return this.wrapper.noteReplaced(caller, replacement, records, !waits);
+        const records = await (replacement.byRun ? this.storeWrappedRun(serialized, replacement) : this.storeCompaction(serialized, replacement));
+        return this.wrapper.noteReplaced(caller, replacement, records, batch);
       }
       if (followsClearing && hasSummary) {
         this.warnOnce("was compacted with clearSession and addItems. A crash between these calls leaves it empty; "
@@ -166,7 +154,7 @@ export class LockstepSession implements Session {
       const records = await this.nextRecords(serialized);
       await this.records.write(records);
       receipt?.add(records.map(({ key }) => key), this.calls);
-      if (caller) this.wrapper.noteAdded(caller, records, { ...batch, endsRun: batch.endsRun && !waits });
+      if (caller) this.wrapper.noteAdded(caller, records, batch);
     }).catch((error) => {
       if (caller) this.wrapper.noteFailed(caller);
       throw error;
@@ -286,40 +274,53 @@ export class LockstepSession implements Session {
   }
 
   private readWithoutReceipt(limit: number): Promise<AgentInputItem[]> {
-    const noteRead = this.wrapper.beginRead(new Caller(), limit);
+    const { needsAll, finish } = this.wrapper.beginRead(new Caller(), limit);
     return this.inOrder(async () => {
-      const { records, items } = await this.read(limit);
-      const [shown, lastSummary] = [new Set(shownOf(items)), items.findLastIndex(isSummary)];
-      // The last summary stands for the items before it, but not for another summary.
-      const replaceable = records.filter((_, at) => shown.has(at) || (at < lastSummary && !isSummary(items[at])));
-      if (!noteRead(records, replaceable, shown.size === items.length) && !this.hasUnwrappedRuns) {
+      const { records, items } = await this.read(needsAll ? Infinity : limit);
+      const given = finish(entriesOf(records, items));
+      if (!given && !this.hasUnwrappedRuns) {
         throw new Error(`the run was not stored, because its summary would delete turns that others have added to the session "${this.thread}"; `
           + "pass the session itself to run instead of an OpenAIResponsesCompactionSession, or await nothing before its getItems");
       }
-      return items;
+      return (given?.map(({ item }) => item as AgentInputItem) ?? items).slice(-limit);
     });
   }
 
   /** Puts the output of the wrapper's model call in place of what it covers. Returns its records, unless it is outdated. */
-  private async storeCompaction(items: Buffer[], covered: Covered): Promise<Document[] | undefined> {
-    const all = await this.records.newest(this.filter);
-    const old = all.filter((record) => covered.has(record));
-    const others = await Promise.all(all.filter((record) => !covered.has(record)).map((record) => this.itemOf(record)));
-    // An outdated summary would hide another, or bring back removed items.
-    if (covered.keys.isSubsetOf(new Set(old.map(({ key }) => key))) && !others.some(isSummary)) {
-      const call = randomUUID();
-      const records = await Promise.all(items.map((json, at) => this.recordOf(`${START} ${call} ${padded(at)}`, json)));
-      // A clearing, popItem or compaction that comes just now removes the newest or the oldest.
-      if (await this.replace(old, records, old.length ? [old[0], old.at(-1)!] : [])) return records;
+  private async storeCompaction(output: Buffer[], replacement: Replacement): Promise<Document[] | undefined> {
+    const { place = { prefix: `${START} ${randomUUID()}`, count: 0 } } = replacement;
+    const recordsOfOutput = () => Promise.all(output.map((json) => this.recordOf(`${place.prefix} ${padded(place.count++)}`, json)));
+    if (replacement.place) {
+      const records = await recordsOfOutput();
+      await this.records.write(records);
+      return records;
     }
-    this.warnOnce("did not store a summary of OpenAIResponsesCompactionSession, because someone else had compacted or removed items "
-      + "since the wrapper read them. The history is unchanged; the next run or a new wrapper reads it again");
+    const { records: all, items } = await this.read();
+    const { repeats, missed } = compareRetained(output.map(parse), entriesOf(all, items).filter(({ key }) => replacement.covered.has(key)));
+    const covered = replacement.isChecked ? replacement.covered : replacement.covered.difference(keysOf(missed));
+    const [old, summaries] = [all.filter(({ key }) => covered.has(key)), all.filter((_, at) => isSummary(items[at]))];
+    // An outdated summary would hide the one that the model is shown, or bring back removed items.
+    if (replacement.covered.isSubsetOf(keysOf(all)) && (!summaries.length || covered.has(summaries.at(-1)!.key))) {
+      await this.moveSummariesFirst(summaries, old);
+      const records = (await recordsOfOutput()).map((record, at) => (repeats[at] ? { ...record, repeats: true } : record));
+      // A clearing, popItem or compaction that comes just now removes the newest or the oldest.
+      if (await this.replace(old, records, old.length ? [old[0], old.at(-1)!] : [])) {
+        if (covered.size < replacement.covered.size) {
+          this.warnOnce("keeps turns whose user messages are missing from the output of runCompaction, as after an old responseId or cache. "
+            + "A new wrapper without a responseId summarizes all turns");
+        }
+        replacement.place = place;
+        return records;
+      }
+    }
+    this.warnOnce("did not store a summary of OpenAIResponsesCompactionSession, because items were compacted or removed "
+      + "after the wrapper's read or its responseId. The history is unchanged; the next run or a new wrapper reads it again");
     return undefined;
   }
 
   /** Unlike a compaction's output, these items are never outdated: they are all that is stored of the run. */
-  private async storeWrappedRun([summary, ...after]: Buffer[], covered: Covered): Promise<Document[]> {
-    const old = (await this.records.newest(this.filter)).filter((record) => covered.has(record));
+  private async storeWrappedRun([summary, ...after]: Buffer[], { covered }: Replacement): Promise<Document[]> {
+    const old = (await this.records.newest(this.filter)).filter(({ key }) => covered.has(key));
     return this.writeSummary(randomUUID(), summary, after, old);
   }
 
@@ -347,17 +348,23 @@ export class LockstepSession implements Session {
 
   /** The summary replaces `old` and follows all other summaries. The items after it are an ordinary turn. */
   private async writeSummary(key: string, summary: Buffer, after: Buffer[], old: Document[]): Promise<Document[]> {
-    const [last] = await this.records.newest({ ...this.filter, position: { $gte: SUMMARIES, $lt: `${START} !` } }, 1, { position: 1 });
-    let number = last ? parseInt(last.position.slice(SUMMARIES.length), 10) + 1 : 0;
-    // A summary of the caller or of release 0.5.0 lies among the turns, where it would hide the new one for as long as it stays.
-    for (const other of await this.summaries()) {
-      if (other.position.startsWith(SUMMARIES) || old.some((record) => record.key === other.key)) continue;
-      const position = `${SUMMARIES}${padded(number++)} ${other.key}`;
-      await (await this.records.collection()).updateOne({ _id: other._id }, { $set: { position } });
-    }
+    const number = await this.moveSummariesFirst(await this.summaries(), old);
     const records = [await this.recordOf(`${SUMMARIES}${padded(number)} ${key}`, summary, key), ...(await this.nextRecords(after))];
     await this.replace(old, records);
     return records;
+  }
+
+  /** Returns the number for the next summary. */
+  private async moveSummariesFirst(summaries: Document[], except: Document[]): Promise<number> {
+    const [last] = await this.records.newest({ ...this.filter, position: { $gte: SUMMARIES, $lt: `${START} !` } }, 1, { position: 1 });
+    let number = last ? parseInt(last.position.slice(SUMMARIES.length), 10) + 1 : 0;
+    // A summary of the caller or of release 0.5.0 lies among the turns, where it would hide the new one for as long as it stays.
+    for (const other of summaries) {
+      if (other.position.startsWith(SUMMARIES) || except.some((record) => record.key === other.key)) continue;
+      const position = `${SUMMARIES}${padded(number++)} ${other.key}`;
+      await (await this.records.collection()).updateOne({ _id: other._id }, { $set: { position } });
+    }
+    return number;
   }
 
   /** Returns false if `items` cannot be placed around those that are kept. */

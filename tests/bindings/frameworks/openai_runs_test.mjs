@@ -6,7 +6,7 @@ import { createHash, randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { Agent, MemorySession, RunContext, Runner, RunState, setTracingDisabled, tool, Usage } from "@openai/agents-core";
 import { OpenAIResponsesCompactionSession } from "@openai/agents-openai";
 import { open } from "lockstep-docs";
@@ -51,7 +51,7 @@ function agentOf(name, steps, toolUseBehavior) {
 }
 
 /** Runs to the end. `waiting` is called before each approval, and with `restores` the run's state then goes through a string. */
-async function turn(session, name, steps, { waiting, restores, toolUseBehavior, ...options } = {}) {
+async function turn(session, name, steps, { waiting, restores, rejects, toolUseBehavior, ...options } = {}) {
   const agent = agentOf(name, steps, toolUseBehavior);
   for (let input = `fact-${name}`; ; ) {
     const result = await runner.run(agent, input, { session, ...options });
@@ -59,7 +59,7 @@ async function turn(session, name, steps, { waiting, restores, toolUseBehavior, 
     if (!result.interruptions.length) return;
     await waiting?.();
     input = restores ? await RunState.fromString(agent, result.state.toString()) : result.state;
-    for (const asked of input.getInterruptions()) input.approve(asked);
+    for (const asked of input.getInterruptions()) input[rejects ? "reject" : "approve"](asked);
   }
 }
 
@@ -705,6 +705,296 @@ test("a bundled wrapper is recognized, and one with other method names gets a pl
     assert.equal(outline(await other.getItems()), expected);
     assert.equal(process.emitWarning.mock.callCount(), warnings);
   }
+});
+
+test("a subclass's limit does not let a run's summary replace a summary that came later", async (t) => {
+  t.mock.method(process, "emitWarning", () => {});
+  class Limited extends LockstepSession {
+    getItems() {
+      return super.getItems(1);
+    }
+  }
+  const store = await fresh(t);
+  const Bundled = await copyOfWrapper((source) => source.replace("class a ", "class OpenAIResponsesCompactionSession "));
+  for (const [sessionId, Wrapper] of [["installed"], ["bundled", Bundled]]) {
+    const [session, other] = [Limited, LockstepSession].map((Session) => new Session(store, { sessionId }));
+    for (const name of ["x", "y", "z"]) await other.addItems([said(name)]);
+    await turn(wrapped(session, undefined, { ...NEVER, Wrapper }), "1", [{ compacts: true, meanwhile: () => turn(other, "2", COMPACT) }]);
+    assert.equal(outline(await other.getItems()), "(2,x,y,z) (1,z) 2a 1a", sessionId);
+  }
+});
+
+test("a run that stops at a tool does not put others' turns into the wrapper's cache", async (t) => {
+  const [session, other] = await twoSessions(t);
+  const wrapper = wrapped(session, undefined, NEVER);
+  await turn(wrapper, "1", REPLY);
+  await turn(other, "2", REPLY);
+  await turn(wrapper, "3", [{ calls: "look" }], { toolUseBehavior: "stop_on_first_tool" });
+  await wrapper.runCompaction({ force: true });
+  assert.equal(outline(await other.getItems()), "(1,1a,3,3c0,3r0) 2 2a");
+});
+
+const userMessagesOf = (input) => input.filter(({ role }) => role === "user").map(({ content }) =>
+  ({ type: "message", role: "user", content: [{ type: "input_text", text: content[0].text ?? content }] }));
+
+/** A wrapper as in production: it summarizes a response where it can, and the output repeats the user messages that `retain` leaves. */
+function realistic(session, { retain = (messages) => messages, ...options } = {}) {
+  const responses = new Map();
+  function compact({ input, previous_response_id: id }) {
+    const given = input ?? responses.get(id);
+    return { output: [...retain(userMessagesOf(given)), { type: "compaction", encrypted_content: `${randomUUID()} ${factsIn(given)}` }] };
+  }
+  const wrapper = wrapped(session, undefined, { ...NEVER, client: { responses: { compact } }, compactionMode: "auto", ...options });
+  // The response of the turn NAME has the id NAME.
+  async function run(name, text = name) {
+    async function getResponse({ input }) {
+      const reply = { type: "message", role: "assistant", status: "completed", content: [{ type: "output_text", text: `fact-${name}a` }] };
+      responses.set(name, [...input, reply]);
+      return { usage: new Usage(), output: [reply], responseId: name };
+    }
+    await runner.run(new Agent({ name, model: { getResponse } }), `fact-${text}`, { session: wrapper });
+  }
+  return { wrapper, run, compact: (responseId) => wrapper.runCompaction({ force: true, responseId }) };
+}
+
+test("a subclass that adds the wrapper's output in parts hides no late turn before the summary", async (t) => {
+  const store = await fresh(t);
+  const [session, other] = [Slow, LockstepSession].map((Session) => new Session(store, { sessionId: "parts" }));
+  const { run, compact } = realistic(session, { compactionMode: "input" });
+  await run("1");
+  await turn(other, "2", REPLY);
+  for (let round = 0; round < 2; round++) {
+    await compact();
+    assert.equal(outline(await other.getItems()), "1 (1,1a) 2 2a");
+  }
+});
+
+const called = (name) => ({ type: "function_call", callId: name, name: "look", arguments: `"fact-${name}c"` });
+
+test("an earlier summary and abandoned calls do not stop the wrapper's automatic compaction", async (t) => {
+  const cases = [
+    [[summaryOf("a"), summaryOf("b"), summaryOf("c")], "(a) (b) (1,1a,2,2a,c)"],
+    [[summaryOf("a"), called("x"), called("y"), called("z"), said("b")], "(1,1a,2,2a,a,b) xc yc zc"],
+  ];
+  for (const [history, expected] of cases) {
+    const [session] = await twoSessions(t);
+    const wrapper = wrapped(session);
+    await session.addItems(history);
+    await turn(wrapper, "1", REPLY);
+    await turn(wrapper, "2", REPLY);
+    assert.equal(outline(await wrapper.getItems()), expected);
+  }
+});
+
+test("an earlier summary that the wrapper's check did not get outlasts a runCompaction from its cache", async (t) => {
+  const [session] = await twoSessions(t);
+  const wrapper = wrapped(session, undefined, NEVER);
+  await session.addItems([summaryOf("a"), summaryOf("b")]);
+  await wrapper.runCompaction();
+  await turn(wrapper, "1", [{ calls: "pay" }, {}], { waiting: () => wrapper.runCompaction({ force: true }) });
+  assert.ok(factsIn(await session.getItems()).includes("fact-a"));
+});
+
+/** The class's `later` calls a session from an anonymous function in the wrapper's file. */
+const bundledWithApplication = () => copyOfWrapper((source) => `${source}
+  a.later = (session, method, given) => new Promise((done) => setImmediate(() => done(session[method](given))));`);
+
+test("an application that shares the wrapper's file reads the abandoned calls that it has added", async (t) => {
+  const [session] = await twoSessions(t);
+  const { later } = await bundledWithApplication();
+  for (const item of [called("x"), said("1")]) await later(session, "addItems", [item]);
+  assert.equal(outline(await later(session, "getItems", 5)), "xc 1");
+});
+
+const answered = (name) => ({ type: "function_call_result", callId: name, name: "look", status: "completed", output: `fact-${name}r` });
+const lastWarning = () => process.emitWarning.mock.calls.at(-1).arguments[0];
+const onlyLast = (messages) => messages.slice(-1);
+
+test("the turns after an old responseId follow its summary, and the next one covers them", async (t) => {
+  for (const [retain, first] of [[undefined, "1 2"], [onlyLast, "2"]]) {
+    const [session] = await twoSessions(t);
+    const { run, compact } = realistic(session, { retain });
+    for (const name of ["1", "2", "3"]) await run(name);
+    await compact("2");
+    assert.equal(outline(await session.getItems()), `${first} (1,1a,2,2a) 3 3a`);
+    assert.match(lastWarning(), /keeps turns whose user messages are missing/);
+    await run("4");
+    await realistic(session, { retain: onlyLast }).compact();
+    assert.equal(outline(await session.getItems()), "4 (1,1a,2,2a,3,3a,4,4a)");
+  }
+});
+
+test("a user who repeats a message does not make a later turn count as summarized", async (t) => {
+  const [session] = await twoSessions(t);
+  const { run, compact } = realistic(session);
+  for (const [name, text] of [["1"], ["2", "yes"], ["3", "yes"]]) await run(name, text);
+  await compact("2");
+  assert.equal(outline(await session.getItems()), "1 yes (1,1a,2a,yes) yes 3a");
+});
+
+test("the summary of a response from before the last summary is dropped", async (t) => {
+  const [session] = await twoSessions(t);
+  const { run, compact } = realistic(session);
+  for (const name of ["1", "2"]) await run(name);
+  await compact();
+  await compact("1");
+  assert.equal(outline(await session.getItems()), "1 2 (1,1a,2,2a)");
+  assert.match(lastWarning(), /did not store a summary/);
+});
+
+test("a turn that is added after the last response follows that response's summary, with the call that it answers", async (t) => {
+  const [session] = await twoSessions(t);
+  const { wrapper, run, compact } = realistic(session);
+  await run("1");
+  await compact();
+  await wrapper.addItems([called("x"), said("2"), answered("x")]);
+  await compact();
+  assert.equal(outline(await session.getItems()), "1 (1,1a) xc 2 xr");
+});
+
+test("a wrapper's runCompaction keeps the turns of another wrapper of the same session object", async (t) => {
+  const [session] = await twoSessions(t);
+  const [first, second] = [1, 2].map(() => realistic(session, { compactionMode: "input" }));
+  await first.run("1");
+  await second.run("2");
+  await first.wrapper.addItems([said("3")]);
+  await second.wrapper.addItems([said("4")]);
+  await first.compact();
+  assert.equal(outline(await session.getItems()), "1 3 (1,1a,3) 2 2a 4");
+});
+
+test("a wrapper's runCompaction keeps a turn that the application adds from the wrapper's file", async (t) => {
+  const [session] = await twoSessions(t);
+  const Wrapper = await bundledWithApplication();
+  const { run, compact } = realistic(session, { Wrapper, compactionMode: "input" });
+  await run("1");
+  await Wrapper.later(session, "addItems", [said("2")]);
+  await compact();
+  assert.equal(outline(await session.getItems()), "1 (1,1a) 2");
+});
+
+test("an output whose user messages show no missed turn replaces the history as in MemorySession", async (t) => {
+  const invented = userMessagesOf([said("invented")]);
+  const cases = [
+    { retain: () => invented },
+    { retain: (messages) => [...invented, ...onlyLast(messages)] },
+    { retain: (messages) => userMessagesOf([said(`invented${messages.length}`)]) },
+    { retain: onlyLast, text: "same" },
+  ];
+  const [store, { mock }] = [await fresh(t), t.mock.method(process, "emitWarning", () => {})];
+  for (const { retain, text } of cases) {
+    const sessions = [new LockstepSession(store), new MemorySession()];
+    const programs = sessions.map((session) => realistic(session, { retain, compactionMode: "input" }));
+    for (const round of ["x", "y", "z"]) {
+      for (const { run, compact } of programs) {
+        for (const number of [1, 2]) await run(round + number, text);
+        await compact();
+      }
+      assert.equal(outline(await sessions[0].getItems()), outline(await sessions[1].getItems()));
+    }
+  }
+  assert.equal(mock.callCount(), 0);
+});
+
+test("an automatic compaction covers all turns, whichever messages its output repeats", async (t) => {
+  const [session] = await twoSessions(t);
+  await turn(session, "1", REPLY);
+  await realistic(session, { retain: (messages) => messages.slice(0, 1), shouldTriggerCompaction: () => true }).run("2");
+  assert.equal(outline(await session.getItems()), "1 (1,1a,2,2a)");
+});
+
+/** Begins a run, and returns a function that lets it end. */
+async function begin(session, name, [first, ...steps]) {
+  const [begun, allowed] = [Promise.withResolvers(), Promise.withResolvers()];
+  const meanwhile = () => {
+    begun.resolve();
+    return allowed.promise;
+  };
+  const ended = turn(session, name, [{ ...first, meanwhile }, ...steps]);
+  await begun.promise;
+  return () => {
+    allowed.resolve();
+    return ended;
+  };
+}
+
+test("a restored run's summary does not replace what another open run has read", async (t) => {
+  for (const beginsFirst of [true, false]) {
+    const [session, other] = await twoSessions(t);
+    const wrapper = wrapped(session, undefined, NEVER);
+    let end;
+    const beginOther = async () => (end ??= await begin(wrapper, "3", REPLY));
+    const agent = agentOf("1", [{ calls: "pay" }, { compacts: true, meanwhile: beginOther }]);
+    const state = await RunState.fromString(agent, (await runner.run(agent, "fact-1", { session: other })).state.toString());
+    await turn(other, "2", REPLY);
+    if (beginsFirst) await beginOther();
+    state.approve(state.getInterruptions()[0]);
+    await runner.run(agent, state, { session: wrapper });
+    await end();
+    assert.equal(outline(await other.getItems()), "(1,1c0,1r0) 1 1c0 2 2a 1r0 1a 3 3a");
+  }
+});
+
+test("a run that has waited for its approval during another's summary does not replace that summary", async (t) => {
+  const [session] = await twoSessions(t);
+  const wrapper = wrapped(session, undefined, NEVER);
+  let end;
+  async function waiting() {
+    await turn(wrapper, "2", COMPACT);
+    end = await begin(wrapper, "3", REPLY);
+  }
+  await turn(wrapper, "1", [{ calls: "pay" }, { compacts: true }], { waiting });
+  await end();
+  assert.equal(outline(await session.getItems()), "(1,2) (1,1c0,1r0) 1c0 2a 1r0 1a 3 3a");
+});
+
+test("a wrapped run's summary keeps a call that the application adds with its result during the run", async (t) => {
+  for (const added of [[called("x"), answered("x")], [called("x"), answered("x"), said("y")]]) {
+    const [session] = await twoSessions(t);
+    const wrapper = wrapped(session, undefined, NEVER);
+    await turn(wrapper, "1", [{ compacts: true, meanwhile: () => wrapper.addItems(added) }]);
+    assert.equal(outline(await session.getItems()), `(1) ${outline(added)} 1a`);
+  }
+});
+
+test("a wrapped run's summary replaces the run's own approved and rejected calls", async (t) => {
+  const store = await fresh(t);
+  for (const stream of [false, true]) {
+    for (const options of [{}, { rejects: true }, { restores: true }]) {
+      const session = new LockstepSession(store);
+      const steps = [{ calls: "look" }, { calls: "pay" }, { calls: "look" }, { calls: "pay" }, { compacts: true }];
+      await turn(wrapped(session, undefined, NEVER), "1", steps, { stream, ...options });
+      assert.match(outline(await session.getItems()), /^\(\S+\) 1a$/, JSON.stringify({ stream, ...options }));
+    }
+  }
+});
+
+/** The recipe of docs/agent-frameworks.md. */
+async function itemsAt(store, thread, asOfTime) {
+  const records = await store.collection("agent_sessions").find({ thread }, { asOfTime, sort: { position: 1 } }).toArray();
+  const partsOf = (payload) => payload.chunks?.map((key) => records.find((chunk) => chunk.key === key)) ?? [payload];
+  const revive = (_, value) => (typeof value?.["\0bytes"] === "string" ? Uint8Array.fromBase64(value["\0bytes"]) : value);
+  return records.filter(({ kind }) => kind === "item")
+    .map(({ payload }) => JSON.parse(Buffer.concat(partsOf(payload).map(({ data }) => data.value())), revive));
+}
+
+test("turns that the wrapper has deleted without covering them can be read from the store's history", async (t) => {
+  const directory = mkdtempSync("runs-");
+  let store = await open(directory);
+  t.after(() => store.close());
+  const session = new LockstepSession(store, { sessionId: "ann" });
+  const { wrapper, run, compact } = realistic(session, { retain: () => [] });
+  const image = { type: "image", image: { data: new Uint8Array([0, 1, 255]) } };
+  for (const name of ["1", "2"]) await run(name);
+  await wrapper.addItems([{ role: "user", content: `fact-large ${"é".repeat(300_000)}` }, called("x"), { ...answered("x"), output: image }]);
+  const [before, time] = [await session.getItems(), new Date()];
+  await sleep(5); // times have a resolution of 1 ms
+  await compact("1");
+  assert.equal(outline(await session.getItems()), "(1,1a)");
+  assert.equal(await store.collection("agent_sessions").countDocuments({ kind: "chunk" }), 0);
+  await store.close();
+  store = await open(directory);
+  assert.deepEqual(await itemsAt(store, "ann", time), before);
 });
 
 /** Lets one task at a time go on to its next pause, so that a seed fixes the order of all calls. */
