@@ -2,6 +2,7 @@
 
 import hashlib
 import json
+import multiprocessing
 import os
 import pickle
 import re
@@ -9,7 +10,7 @@ import shlex
 import shutil
 import subprocess
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 from dataclasses import dataclass
 
 from .plan import SOURCE_SUFFIXES, Part, Plan, Refusal, real_path
@@ -84,8 +85,10 @@ class Programs:
         programs = list(dict.fromkeys([*self.part.tests, *(command[0] for command in self.part.seeds)]))
         self._run(["ninja", "-j", str(self.jobs), *programs])
         units = self._units(listing)
+        # Half of this work is Python's, which runs one thread at a time.
+        with ProcessPoolExecutor(self.jobs, multiprocessing.get_context("fork")) as processes:
+            found = list(processes.map(self._sites, units))
         with ThreadPoolExecutor(self.jobs) as pool:
-            found = list(pool.map(self._sites, units))
             numbered: dict[str, list[tuple[Site, list[Bug]]]] = {}
             for source, sites in sorted({source: sites for of_unit in found for source, sites in of_unit.items()}.items()):
                 numbered[source] = self._number(source, sites)
