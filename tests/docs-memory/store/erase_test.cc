@@ -130,20 +130,6 @@ TEST(SyncedStore, KeepsAVersionIfItCannotParseItsTokensFilter) {
   });
 }
 
-TEST(SyncedStore, QueuesNoTombstoneFromBeforeItsFirstSyncAsABase) {
-  Device device;
-  device.Live([](Fiber& fiber, Store& store) {
-    const Operation insert = InsertOp("c", {Document{{"_id", "a"}}});
-    for (const Operation& step : {insert, DeleteOp("c", {{"_id", "a"}}, false), Enable(), insert})
-      ASSERT_TRUE(store.Write(fiber, step).ok());
-    MustEnable(fiber, store);
-    const auto queued = ReadQueue(fiber, *store.state(), 0, 10, SIZE_MAX);
-    ASSERT_EQ(queued->size(), 1U);
-    EXPECT_TRUE(queued->front().mutation.base.none());
-    EXPECT_TRUE(VerifyStore(fiber, *store.state()).ok());
-  });
-}
-
 TEST(SyncedStore, ShowsNoOlderVersionInPlaceOfAPurgedOne) {
   Device device;
   device.Live([](Fiber& fiber, Store& store) {

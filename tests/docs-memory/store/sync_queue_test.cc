@@ -216,14 +216,26 @@ TEST_F(SyncQueue, ProgressIsKeptAndARestoredHubsSequencesAreForgotten) {
   });
 }
 
-TEST_F(SyncQueue, ARestampDropsABaseThatNoHubKnows) {
+TEST_F(SyncQueue, ATombstoneFromBeforeTheFirstSyncIsNoBase) {
   Live([&] {
     Insert(R"({"_id": 1})");
     Do(DeleteOp("c", Id(1), false));
     Do(Enable({"c"}));
     // The first sync has yet to drop the tombstone.
     Insert(R"({"_id": 1})");
-    ASSERT_FALSE(Queue().at(0).mutation.base.none());
+    EXPECT_TRUE(Queue().at(0).mutation.base.none());
+  });
+}
+
+TEST_F(SyncQueue, ARestampDropsABaseThatNoHubKnows) {
+  Live([&] {
+    MustEnable(fiber(), *store_);
+    // Release 0.5.0 has queued such a base. Here only a lost version can name one.
+    SyncInput page = *PullOp(1, {}).sync_input;
+    const Revision base{static_cast<uint64_t>(kStart) - 2, 0, 9};
+    page.documents[0].lost = {Edit{Remote(base.ms + 1, R"({"_id": 1})"), base, {}}};
+    Do(ApplyOp(page));
+    ASSERT_EQ(Queue().at(0).mutation.base, base);
     Do(Op(Kind::kSyncRestamp, kStart - 2 * int64_t{kClockSkewMsMax}));
     EXPECT_TRUE(Queue().at(0).mutation.base.none());
   });
