@@ -483,10 +483,8 @@ absl::Status Applier::PrepareSync(Fiber& fiber, const machine::StoreView& view,
       SyncState sync = state_.sync;
       sync.scope =
           std::make_shared<const SyncScope>(SyncScope::FromDocument(change.mutation.document));
-      const auto& old = state_.sync.scope;
-      sync.has_first_filter =
-          old == nullptr || (sync.has_first_filter && old->filter == sync.scope->filter &&
-                             old->filter_id == sync.scope->filter_id);
+      // Only the hub knows what a registered filter matches.
+      sync.has_first_filter = state_.sync.scope == nullptr && sync.scope->filter_id == 0;
       for (const auto& [name, info] : catalog_->collections) {
         if (sync.enqueued && sync.Covers(name) && !state_.sync.Covers(name))
           RETURN_IF_ERROR(DropUnsharedTombstones(fiber, view, info->id, change));
@@ -544,6 +542,7 @@ absl::Status Applier::PrepareProgress(Fiber& fiber, const machine::StoreView& vi
     return PutPurgesFirst(fiber, view, static_cast<uint64_t>(from->int64()), change);
   if (!FindField(document, "restarts")->boolean()) return absl::OkStatus();
   if (change.sync->lineage.is_broken) RETURN_IF_ERROR(MarkQueuedPurges(fiber, view, change));
+  RETURN_IF_ERROR(ForgetWithheldPurges(fiber, view, change));
   const auto iterator = view.NewIterator(Column::kHistory);
   for (iterator->Seek(fiber, kBasePrefix); iterator->Valid(); iterator->Next(fiber)) {
     if (iterator->key().substr(0, kBasePrefix.size()) != kBasePrefix) break;
@@ -575,6 +574,7 @@ absl::Status Applier::PrepareQueued(Fiber& fiber, const machine::StoreView& view
         // Its turn to be queued had not come yet, and now would not.
         PutQueued(sync.next_number++, VersionOf(info, old), change);
         ++sync.queued;
+        NoteQueuedDocument(old.document, sync);
       } else if (mutation.op == MutationOp::kPut) {
         // No hub knows this tombstone, and one would take the insertion for a late edit.
         as_first_version = mutation;
@@ -598,6 +598,7 @@ absl::Status Applier::PrepareQueued(Fiber& fiber, const machine::StoreView& view
             std::move(merge_request));
   ++sync.next_number;
   ++sync.queued;
+  if (mutation.op == MutationOp::kPut) NoteQueuedDocument(mutation.document, sync);
   change.sync = std::move(sync);
   return absl::OkStatus();
 }

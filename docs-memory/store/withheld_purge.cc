@@ -17,8 +17,10 @@ namespace {
 
 using machine::Column;
 
+constexpr std::string_view kWithheldPrefix = "sw";
+
 std::string WithheldPurgeKey(uint32_t collection, std::string_view id) {
-  return std::string("sw").append(BigEndian32(collection)).append(id);
+  return std::string(kWithheldPrefix).append(BigEndian32(collection)).append(id);
 }
 
 // Erases what one withheld purge takes of one document.
@@ -65,6 +67,8 @@ class OutsideEraser final {
       const std::string key = OplogKey(FromBigEndian(row->key().substr(prefix.size())));
       ASSIGN_OR_RETURN(const auto entry, view_.Get(fiber, Column::kHistory, key));
       ASSIGN_OR_RETURN(Mutation version, entry ? DecodeOplogRow(*entry) : Mutation());
+      // Files may still hold what the collection's policy has trimmed.
+      change_.erases = change_.erases || version.op == MutationOp::kTrimmed;
       const auto decided = is_taken_.find(version.rev);
       const bool is_taken = decided != is_taken_.end() ? decided->second : version.rev <= newest_;
       if (!is_taken || !IsOutside(version)) continue;
@@ -117,11 +121,26 @@ Document DescribeWithheldPurge(const WithheldPurge& purge) {
                   {"token_filters", EncodeFilters(purge.token_filters)}};
 }
 
+void NoteQueuedDocument(std::string_view document, SyncState& sync) {
+  if (!sync.has_first_filter || sync.scope->filter.empty()) return;
+  const auto filter = Filter::Parse(sync.scope->filter.view());
+  // An expression may be slow, and a replay must get the same result.
+  sync.has_first_filter = filter.ok() && !filter->has_expression() && filter->Matches(document);
+}
+
 absl::StatusOr<Revision> ReadWithheldPurge(Fiber& fiber, const machine::StoreView& view,
                                            uint32_t collection, const std::string& id) {
   ASSIGN_OR_RETURN(const auto row,
                    view.Get(fiber, Column::kHistory, WithheldPurgeKey(collection, id)));
   return row && row->size() == kRevisionBytes ? Revision::FromBytes(*row) : Revision();
+}
+
+absl::Status ForgetWithheldPurges(Fiber& fiber, const machine::StoreView& view, Change& change) {
+  const auto row = view.NewIterator(Column::kHistory);
+  for (row->Seek(fiber, kWithheldPrefix); row->Valid() && row->key().starts_with(kWithheldPrefix);
+       row->Next(fiber))
+    change.writes.push_back({Column::kHistory, std::string(row->key()), std::nullopt});
+  return row->status();
 }
 
 absl::Status PrepareWithheldPurge(Fiber& fiber, const machine::StoreView& view,
@@ -132,7 +151,7 @@ absl::Status PrepareWithheldPurge(Fiber& fiber, const machine::StoreView& view,
   RETURN_IF_ERROR(eraser.SpareQueued(fiber));
   RETURN_IF_ERROR(eraser.EraseVersions(fiber));
   // Files may still hold a version that has left the history.
-  change.erases = !change.writes.empty() || state.history_from > 1;
+  change.erases = change.erases || !change.writes.empty() || state.history_from > 1;
   std::string newest;
   NewestErasedIn(purge).AppendTo(newest);
   change.writes.push_back({Column::kHistory, WithheldPurgeKey(collection, id), std::move(newest)});

@@ -17,10 +17,16 @@ inline constexpr char kWithheldPurgeField[] = "withheld_purge";
 
 Document DescribeWithheldPurge(const WithheldPurge& purge);
 
+// A wider token can push a document outside the store's filter. This clears `has_first_filter`
+// then.
+void NoteQueuedDocument(std::string_view document, SyncState& sync);
+
 // The WithheldPurge::newest that the store has last carried out for a document, or none. `id` is
-// from KeyOf. This and the next suspend in the store.
+// from KeyOf. This and the next two suspend in the store.
 absl::StatusOr<Revision> ReadWithheldPurge(Fiber& fiber, const machine::StoreView& view,
                                            uint32_t collection, const std::string& id);
+// For a store that pulls everything again: a restored hub may send it the purged text once more.
+absl::Status ForgetWithheldPurges(Fiber& fiber, const machine::StoreView& view, Change& change);
 // Adds the writes that erase the document's old versions and dead letters, and sets
 // `change.erases` if files may hold any. `purge` is from DescribeWithheldPurge.
 absl::Status PrepareWithheldPurge(Fiber& fiber, const machine::StoreView& view,

@@ -738,6 +738,28 @@ def a_filtered_purge_spares_the_document_that_a_restore_lost(tools, directory):
         same(bobs_phone.docs("find", "memories", "{}"), "")
 
 
+def a_purge_leaves_the_files_of_a_store_whose_token_was_narrowed(tools, directory):
+    secret = secrets.token_hex(12)
+    with users_hub(tools, 1, directory) as (hub, _):
+        ann, bob = (filtered_device(hub, directory, name, name) for name in ("ann", "bob"))
+        ann.docs("put", "memories", json.dumps({"_id": "code", "text": secret, "user": "ann"}))
+        ann.sync()
+        whole, trimmed = (Device(hub, directory, name, "default", Api(hub).new_token(perms=["push", "pull"])) for name in ("whole", "trimmed"))
+        for device in whole, trimmed:
+            device.sync()
+            shutil.copy(bob.token_file, device.token_file)
+            same(run(device.sync_command() + ["--filter", '{"user": "bob"}']).returncode, 0)
+        # An open store trims in the background. The text then stays only in its files.
+        trimmed.docs("policy", "memories", "--history", "200ms")
+        with subprocess.Popen([tools.lockstep, "docs", "mcp", trimmed.path], stdin=subprocess.PIPE):
+            time.sleep(3)
+        check(holders(secret, whole.path), "the store has never had the text")
+        ann.tool("forget", id="code", purge=True)
+        for device in ann, whole, trimmed:
+            device.sync()
+            same(holders(secret, device.path), [])
+
+
 def a_purge_waits_for_the_upgrade(tools, directory):
     secret = secrets.token_hex(12)
     with users_hub(tools, 1, directory, "--max-protocol-version", "6") as (hub, _):
@@ -771,4 +793,5 @@ if __name__ == "__main__":
           a_purge_needs_no_tombstone, a_repeated_purge_spares_a_later_write,
           a_purged_id_merges_again_without_its_history, a_purge_overtakes_what_the_quota_refuses,
           a_restored_store_hears_that_its_purge_only_deleted, a_filtered_purge_spares_the_document_that_a_restore_lost,
+          a_purge_leaves_the_files_of_a_store_whose_token_was_narrowed,
           receipts_count_for_their_user, a_purged_memory_leaves_the_hub_and_all_devices, a_purge_waits_for_the_upgrade])

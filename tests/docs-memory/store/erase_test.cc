@@ -3,8 +3,10 @@
 
 #include <utility>
 
+#include "docs-memory/bson/compare.h"
 #include "docs-memory/store/derived_rows.h"
 #include "docs-memory/store/sync_reader.h"
+#include "docs-memory/store/withheld_purge.h"
 #include "tests/docs-memory/store/synced.h"
 
 namespace lockstep::docs {
@@ -117,6 +119,22 @@ TEST(SyncedStore, ErasesWhatItsTokenDoesNotReachInAWithheldPurge) {
   device.Live([](Fiber& fiber, Store& store) {
     EXPECT_FALSE(IsAnywhere(fiber, store, "confided"));
     EXPECT_TRUE(IsAnywhere(fiber, store, "kept"));
+  });
+}
+
+TEST(SyncedStore, ForgetsItsWithheldPurgesWhenItPullsEverythingAgain) {
+  Device device;
+  device.Live([](Fiber& fiber, Store& store) {
+    PulledDocument purge = PullVersions(fiber, store, "confided");
+    WithholdErasure(purge, {{"t", "other"}});
+    MustApply(fiber, store, {.documents = {purge}});
+    const auto done = [&] {
+      const ReadStateRef read = store.state();
+      return *ReadWithheldPurge(fiber, *read->view, read->catalog->Find("c")->id, KeyOf(purge.id));
+    };
+    EXPECT_EQ(done(), purge.heads.winner()->rev);
+    MustApply(fiber, store, {.progress = SyncProgress{.reconciling = true, .restarts = true}});
+    EXPECT_TRUE(done().none());
   });
 }
 

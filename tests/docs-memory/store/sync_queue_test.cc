@@ -233,7 +233,7 @@ TEST_F(SyncQueue, ARestampDropsABaseThatNoHubKnows) {
     // Release 0.5.0 has queued such a base. Here only a lost version can name one.
     SyncInput page = *PullOp(1, {}).sync_input;
     const Revision base{static_cast<uint64_t>(kStart) - 2, 0, 9};
-    page.documents[0].lost = {Edit{Remote(base.ms + 1, R"({"_id": 1})"), base, {}}};
+    page.documents[0].lost = {Edit{Remote(kStart - 1, R"({"_id": 1})"), base, {}}};
     Do(ApplyOp(page));
     ASSERT_EQ(Queue().at(0).mutation.base, base);
     Do(Op(Kind::kSyncRestamp, kStart - 2 * int64_t{kClockSkewMsMax}));

@@ -272,6 +272,22 @@ class TakenId final {
     turns_.Same(CountRowsWith(passed, kWithheldPurgeField), 1, "number of logged purges");
   }
 
+  // A wide token has pushed Bob's document from a store whose filter has always been Ann's.
+  void AfterNarrowingUnderOneFilter() {
+    if (hub_.version() < 5) hub_.Upgrade();
+    Device passed(turns_, wire_, absl::StrCat("passed", number_), token_, "n");
+    passed.sync.scope.filter = {{"mine", false}};
+    if (turns_.OneIn(2)) Sync(passed);
+    passed.Put(kId, "secret");
+    if (turns_.OneIn(3)) passed.Delete(kId);
+    Sync(passed);
+    Limit(passed, {{"mine", false}});
+    Sync(bob_);
+    PurgeAsBob();
+    Sync(passed);
+    turns_.Same(RowWith(passed.Rows(), "secret"), "", "row of a purged document");
+  }
+
   // The store ran release 0.5.0 when its edit came too late, and its token is narrowed afterwards.
   void AfterNarrowingWithDeadLetter() {
     if (hub_.version() < 5) hub_.Upgrade();
@@ -546,6 +562,7 @@ void RunTakenIds(Turns& turns) {
               {"late purge", 1, [&] { TakenId(turns, ++number).AfterUpgradeOfStore(); }},
               {"missed purge", 1, [&] { TakenId(turns, ++number).AfterQuietUpgradeOfStore(); }},
               {"narrowed token", 2, [&] { TakenId(turns, ++number).AfterNarrowingOfToken(); }},
+              {"same filter", 1, [&] { TakenId(turns, ++number).AfterNarrowingUnderOneFilter(); }},
               {"late letter", 1, [&] { TakenId(turns, ++number).AfterNarrowingWithDeadLetter(); }},
               {"noted purge", 1, [&] { TakenId(turns, ++number).AfterUpgradeOfOwnStore(); }},
               {"overtaken purge", 1, [&] { TakenId(turns, ++number).BesideNewerVersion(); }},
