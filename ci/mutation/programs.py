@@ -228,7 +228,9 @@ class Programs:
         words = next((words for words in map(shlex.split, steps) if "-o" in words), None)
         if words is None:
             raise Refusal(f"{program} is not the path of an executable in {self.build}; write it as 'ninja -t targets all' does")
-        ours = {word: self._archive(word) for word in set(words) if word.endswith(".a") and not os.path.isabs(word)} | self._objects
+        # An option may name an archive too, as -Wl,--exclude-libs does.
+        archives = {word for word in words if word.endswith(".a") and not word.startswith(("/", "-"))}
+        ours = {word: self._archive(word) for word in archives} | self._objects
         linked = [ours.get(word, word) for word in words if not word.startswith("-Wl,--dependency-file")]
         if all(ours.get(word, word) == word for word in words):
             raise Refusal(f"{program} links no source of part {self.part.name}; they must be in the program or in a static library")
