@@ -574,7 +574,7 @@ absl::Status Applier::PrepareQueued(Fiber& fiber, const machine::StoreView& view
         // Its turn to be queued had not come yet, and now would not.
         PutQueued(sync.next_number++, VersionOf(info, old), change);
         ++sync.queued;
-        NoteQueuedDocument(old.document, sync);
+        NoteHeldDocument(old.document, sync);
       } else if (mutation.op == MutationOp::kPut) {
         // No hub knows this tombstone, and one would take the insertion for a late edit.
         as_first_version = mutation;
@@ -598,7 +598,7 @@ absl::Status Applier::PrepareQueued(Fiber& fiber, const machine::StoreView& view
             std::move(merge_request));
   ++sync.next_number;
   ++sync.queued;
-  if (mutation.op == MutationOp::kPut) NoteQueuedDocument(mutation.document, sync);
+  if (mutation.op == MutationOp::kPut) NoteHeldDocument(mutation.document, sync);
   change.sync = std::move(sync);
   return absl::OkStatus();
 }
@@ -651,8 +651,12 @@ absl::Status Applier::PreparePull(Fiber& fiber, const machine::StoreView& view,
   change.told = change.mutation;
   change.mutation.document = std::move(document);
   change.sync = state_.sync;
-  for (const Head& head : pulled.heads.all)
+  for (const Head& head : pulled.heads.all) {
     change.sync->seen = std::max(change.sync->seen, head.rev);
+    // The hub tests only the winner against the filter.
+    if (&head != pulled.heads.winner() && !head.deleted)
+      NoteHeldDocument(head.document, *change.sync);
+  }
   ASSIGN_OR_RETURN(const std::vector<LocalErasure> erasures,
                    ReadNewErasures(fiber, view, change.mutation, pulled.heads));
   ASSIGN_OR_RETURN(const uint64_t last_erased,

@@ -69,7 +69,7 @@ struct SyncState final {
   // The pages up to the checkpoint had all filtered purges. Release 0.5.0 gets only some, and drops
   // this field and the next.
   bool has_all_purges = false;
-  // Its scope has never changed, and all that it has queued matches that scope's filter.
+  // Its scope has never changed, and all that it has held matches that scope's filter.
   bool has_first_filter = false;
 
   bool Covers(std::string_view collection) const {

@@ -18,6 +18,8 @@ namespace {
 using machine::Column;
 
 constexpr std::string_view kWithheldPrefix = "sw";
+// Each write parses the store's filter, so a larger one counts as not matching.
+constexpr size_t kTestedFilterBytesMax = 512;
 
 std::string WithheldPurgeKey(uint32_t collection, std::string_view id) {
   return std::string(kWithheldPrefix).append(BigEndian32(collection)).append(id);
@@ -61,14 +63,16 @@ class OutsideEraser final {
   // it.
   absl::Status EraseVersions(Fiber& fiber) {
     const std::string prefix = VersionPrefix(collection_) + id_;
+    int versions = 0;
     const auto row = view_.NewIterator(Column::kHistory);
     for (row->Seek(fiber, prefix); row->Valid() && row->key().starts_with(prefix);
          row->Next(fiber)) {
       const std::string key = OplogKey(FromBigEndian(row->key().substr(prefix.size())));
       ASSIGN_OR_RETURN(const auto entry, view_.Get(fiber, Column::kHistory, key));
       ASSIGN_OR_RETURN(Mutation version, entry ? DecodeOplogRow(*entry) : Mutation());
-      // Files may still hold what the collection's policy has trimmed.
-      change_.erases = change_.erases || version.op == MutationOp::kTrimmed;
+      // One version may be the tombstone of this purge. With any other the store has had the id,
+      // and files may hold what a policy has trimmed, or the loser of a conflict.
+      change_.erases = change_.erases || ++versions > 1 || version.op == MutationOp::kTrimmed;
       const auto decided = is_taken_.find(version.rev);
       const bool is_taken = decided != is_taken_.end() ? decided->second : version.rev <= newest_;
       if (!is_taken || !IsOutside(version)) continue;
@@ -121,8 +125,10 @@ Document DescribeWithheldPurge(const WithheldPurge& purge) {
                   {"token_filters", EncodeFilters(purge.token_filters)}};
 }
 
-void NoteQueuedDocument(std::string_view document, SyncState& sync) {
+void NoteHeldDocument(std::string_view document, SyncState& sync) {
   if (!sync.has_first_filter || sync.scope->filter.empty()) return;
+  sync.has_first_filter = false;
+  if (sync.scope->filter.bytes().size() > kTestedFilterBytesMax) return;
   const auto filter = Filter::Parse(sync.scope->filter.view());
   // An expression may be slow, and a replay must get the same result.
   sync.has_first_filter = filter.ok() && !filter->has_expression() && filter->Matches(document);

@@ -17,9 +17,9 @@ inline constexpr char kWithheldPurgeField[] = "withheld_purge";
 
 Document DescribeWithheldPurge(const WithheldPurge& purge);
 
-// A wider token can push a document outside the store's filter. This clears `has_first_filter`
-// then.
-void NoteQueuedDocument(std::string_view document, SyncState& sync);
+// A wider token can push a document outside the store's filter, or pull one that has lost a
+// conflict. This clears `has_first_filter` then.
+void NoteHeldDocument(std::string_view document, SyncState& sync);
 
 // The WithheldPurge::newest that the store has last carried out for a document, or none. `id` is
 // from KeyOf. This and the next two suspend in the store.

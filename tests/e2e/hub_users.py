@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """A hub for many users, with real processes: JWTs, lists of tokens, quotas and erasure."""
 
+import base64
 import hashlib
 import json
 import pathlib
@@ -744,7 +745,8 @@ def a_purge_leaves_the_files_of_a_store_whose_token_was_narrowed(tools, director
         ann, bob = (filtered_device(hub, directory, name, name) for name in ("ann", "bob"))
         ann.docs("put", "memories", json.dumps({"_id": "code", "text": secret, "user": "ann"}))
         ann.sync()
-        whole, trimmed = (Device(hub, directory, name, "default", Api(hub).new_token(perms=["push", "pull"])) for name in ("whole", "trimmed"))
+        wide = Api(hub).new_token(perms=["push", "pull"])
+        whole, trimmed = (Device(hub, directory, name, "default", wide) for name in ("whole", "trimmed"))
         for device in whole, trimmed:
             device.sync()
             shutil.copy(bob.token_file, device.token_file)
@@ -758,6 +760,28 @@ def a_purge_leaves_the_files_of_a_store_whose_token_was_narrowed(tools, director
         for device in ann, whole, trimmed:
             device.sync()
             same(holders(secret, device.path), [])
+
+
+def a_purge_takes_the_loser_of_a_conflict_from_a_store_whose_token_was_narrowed(tools, directory):
+    # Small blocks of a table are compressed, which could hide the word.
+    secret, padding = secrets.token_hex(12), {"$binary": {"base64": base64.b64encode(secrets.token_bytes(20000)).decode(), "subType": "00"}}
+    with users_hub(tools, 1, directory) as (hub, _):
+        ann, anns_phone, bob = (filtered_device(hub, directory, name, name[:3]) for name in ("ann", "ann2", "bob"))
+        ann.docs("put", "memories", json.dumps({"_id": "code", "user": "ann", "text": "draft"}))
+        for device in ann, anns_phone:
+            device.sync()
+        ann.docs("put", "memories", json.dumps({"_id": "code", "user": "ann", "text": secret, "padding": padding}))
+        anns_phone.docs("delete", "memories", '{"_id": "code"}')
+        for device in ann, anns_phone:
+            device.sync()
+        passed = Device(hub, directory, "passed", "default", Api(hub).new_token(perms=["push", "pull"]))
+        same(run(passed.sync_command() + ["--filter", '{"user": "bob"}']).returncode, 0)
+        check(holders(secret, passed.path), "the store has never had the text")
+        shutil.copy(bob.token_file, passed.token_file)
+        ann.tool("forget", id="code", purge=True)
+        for device in ann, passed:
+            device.sync()
+        same(holders(secret, passed.path), [])
 
 
 def a_purge_waits_for_the_upgrade(tools, directory):
@@ -794,4 +818,5 @@ if __name__ == "__main__":
           a_purged_id_merges_again_without_its_history, a_purge_overtakes_what_the_quota_refuses,
           a_restored_store_hears_that_its_purge_only_deleted, a_filtered_purge_spares_the_document_that_a_restore_lost,
           a_purge_leaves_the_files_of_a_store_whose_token_was_narrowed,
+          a_purge_takes_the_loser_of_a_conflict_from_a_store_whose_token_was_narrowed,
           receipts_count_for_their_user, a_purged_memory_leaves_the_hub_and_all_devices, a_purge_waits_for_the_upgrade])

@@ -277,9 +277,11 @@ class TakenId final {
     if (hub_.version() < 5) hub_.Upgrade();
     Device passed(turns_, wire_, absl::StrCat("passed", number_), token_, "n");
     passed.sync.scope.filter = {{"mine", false}};
-    if (turns_.OneIn(2)) Sync(passed);
+    const bool is_synced = turns_.OneIn(2);
+    if (is_synced) Sync(passed);
     passed.Put(kId, "secret");
-    if (turns_.OneIn(3)) passed.Delete(kId);
+    // What is deleted before the first sync reaches no hub, so Bob could not purge it.
+    if (is_synced && turns_.OneIn(2)) passed.Delete(kId);
     Sync(passed);
     Limit(passed, {{"mine", false}});
     Sync(bob_);
