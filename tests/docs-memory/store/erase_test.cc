@@ -129,7 +129,7 @@ TEST(SyncedStore, ForgetsItsWithheldPurgesWhenItPullsEverythingAgain) {
     WithholdErasure(purge, {{"t", "other"}});
     MustApply(fiber, store, {.documents = {purge}});
     const auto done = [&] {
-      const ReadStateRef read = store.state();
+      const ReadStateRef& read = store.state();
       return *ReadWithheldPurge(fiber, *read->view, read->catalog->Find("c")->id, KeyOf(purge.id));
     };
     EXPECT_EQ(done(), purge.heads.winner()->rev);
