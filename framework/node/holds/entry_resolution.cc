@@ -100,7 +100,7 @@ class EntryResolution final {
   }
 
   absl::StatusOr<std::string> Retry(NodeId self) {
-    ASSIGN_OR_RETURN(const EntryViews views, Survey());
+    ASSIGN_OR_RETURN(const EntryViews views, SurveyBeforeRetry(self));
     const bool is_open =
         FindView(views, [](const EntryView& view) { return view.prepared_at > raft::Index(0); });
     if (is_open) RETURN_IF_ERROR(Decide({EntryDecision::Verb::kAbort}).status());
@@ -124,6 +124,20 @@ class EntryResolution final {
   }
 
  private:
+  // A member that has just started may not reach its peers yet. It would try the entry first, and
+  // its crash would leave the operator without an answer.
+  absl::StatusOr<EntryViews> SurveyBeforeRetry(NodeId self) {
+    constexpr Duration kSurveyPause = Milliseconds(100);
+    const MonoTime patient_until = std::min(deadline_, fiber_.now() + Seconds(1));
+    for (;; fiber_.SleepFor(kSurveyPause)) {
+      ASSIGN_OR_RETURN(EntryViews views, Survey());
+      const auto own = views.find(self);
+      const bool is_alone = views.size() == 1 && own != views.end() && own->second.has_crashed &&
+                            own->second.replicas.size() > 1;
+      if (!is_alone || fiber_.now() + kSurveyPause >= patient_until) return views;
+    }
+  }
+
   // A member that has just started reports a crash until it hears that the skip is committed.
   absl::StatusOr<EntryViews> Survey() {
     ASSIGN_OR_RETURN(EntryViews views, calls_.Survey(fiber_, deadline_));
