@@ -65,7 +65,7 @@ auto MembersOf(SyncScope& all) {
   auto& [tenant, space, collections, filter, filter_id] = all;
   return std::tie(tenant, space, collections, filter, filter_id);
 }
-// Only the host needs the last three.
+// Only the host syncs, so the lineage and the two flags are not sent.
 auto MembersOf(SyncState& all) {
   auto& [scope, next, queued, rejected, enqueued, cursor, epoch, checkpoint, reconciling, offset,
          seen, lineage, has_all_purges, has_first_filter] = all;

@@ -77,8 +77,8 @@ PulledDocument DocumentOf(const PulledChange& change) {
   return document;
 }
 
-// The hub repeats it with each later change of the id. To carry it out costs the stored recall
-// index, and may rewrite the files.
+// The hub repeats a withheld purge with each later change of the id. The store carries it out only
+// once, because that destroys the stored recall index and may rewrite the files.
 absl::StatusOr<bool> HasNewWithheldPurge(Fiber& fiber, const ReadState& state,
                                          const PulledChange& change) {
   if (change.withheld_purge.none() || state.state.sync.has_first_filter) return false;
