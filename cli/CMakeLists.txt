@@ -14,7 +14,7 @@ lockstep_library(cli
     audit_command.cc cert_command.cc check_command.cc child_process.cc client_command.cc client_settings.cc completion.cc
     discovery.cc import_command.cc inspect_command.cc password.cc sim_command.cc
     member_check.cc progress_bar.cc table.cc upgrade_command.cc version_command.cc
-    backup/backup_command.cc backup/backup_create.cc backup/backup_restore.cc backup/clear_backup.cc backup/snapshot_command.cc backup/snapshot_file.cc
+    backup/backup_command.cc backup/backup_create.cc backup/backup_restore.cc backup/backup_archive.cc backup/clear_backup.cc backup/snapshot_command.cc backup/snapshot_file.cc
     backup/snapshot_restore.cc
     docs/docs_command.cc docs/docs_edit.cc docs/docs_erase_user.cc docs/docs_expiry.cc docs/docs_history.cc docs/docs_hub.cc docs/docs_hub_request.cc docs/docs_import.cc
     docs/docs_mcp.cc docs/docs_memory.cc docs/docs_queries.cc docs/docs_readers.cc docs/docs_serve.cc docs/docs_sync.cc

@@ -9,7 +9,6 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_replace.h"
 #include "absl/time/time.h"
 #include "cli/client_command.h"
 #include "cli/command.h"
@@ -17,6 +16,7 @@
 #include "cli/kv/kv_requests.h"
 #include "cli/printed_text.h"
 #include "cli/undo_text.h"
+#include "framework/backups/typed_time.h"
 #include "framework/base/status_macros.h"
 #include "kv/partitions/client/connected.h"
 #include "kv/undo/keyspace_history.h"
@@ -69,13 +69,6 @@ std::optional<absl::Duration> ParseTimeSpan(const std::string& text) {
   return span >= absl::Milliseconds(1) && span < kLongestSpan ? std::optional(span) : std::nullopt;
 }
 
-// In milliseconds: 100 for "14:03:07.4Z".
-int SpanOfFraction(const std::string& time) {
-  const size_t point = time.find('.');
-  const size_t digits = time.find_first_not_of("0123456789", point + 1) - point - 1;
-  return digits == 1 ? 100 : (digits == 2 ? 10 : 1);
-}
-
 absl::StatusOr<undo::Moment> ParseMoment(const std::string& flag, const std::string& text) {
   using Kind = undo::Moment::Kind;
   if (text == "now") return undo::Moment{Kind::kAgo, 0};
@@ -85,24 +78,13 @@ absl::StatusOr<undo::Moment> ParseMoment(const std::string& flag, const std::str
   }
   if (const std::optional<absl::Duration> ago = ParseTimeSpan(text))
     return undo::Moment{Kind::kAgo, absl::ToInt64Milliseconds(*ago)};
-  // `date` and people write a space, and leave out the seconds.
-  const std::string zoned = absl::StrReplaceAll(text, {{"UTC", "Z"}});
-  for (const char* const separator : {"%ET", " "}) {
-    for (const auto& [clock, span_ms] :
-         {std::pair("%H:%M", 60'000), {"%H:%M:%S", 1000}, {"%H:%M:%E*S", SpanOfFraction(text)}}) {
-      const std::string format = absl::StrCat("%Y-%m-%d", separator, clock);
-      absl::Time time;
-      const auto parses = [&](const std::string& form) {
-        return absl::ParseTime(form, zoned, &time, nullptr) && time > absl::UnixEpoch() &&
-               time < absl::FromUnixNanos(INT64_MAX);
-      };
-      if (parses(format + " %Ez"))
-        return undo::Moment{Kind::kTime, absl::ToUnixMillis(time), span_ms};
-      if (!parses(format)) continue;
-      return absl::InvalidArgumentError(
-          absl::StrCat(flag, " ", GoQuote(text),
-                       " has no time zone: add Z for UTC, or an offset such as +01:00"));
+  if (const std::optional<backups::TypedTime> typed = backups::ParseTypedTime(text)) {
+    if (typed->has_zone) {
+      return undo::Moment{Kind::kTime, (typed->time - WallTime()) / Milliseconds(1),
+                          typed->precision_ms};
     }
+    return absl::InvalidArgumentError(absl::StrCat(
+        flag, " ", GoQuote(text), " has no time zone: add Z for UTC, or an offset such as +01:00"));
   }
   return absl::InvalidArgumentError(absl::StrCat(
       flag, " ", GoQuote(text),

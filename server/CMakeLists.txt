@@ -16,7 +16,7 @@ lockstep_library(server
     config/serve_settings.cc config/service_plan.cc config/telemetry_settings.cc
     directory/etcd_fence.cc directory/log_place.cc directory/node_directory.cc directory/restore_target.cc directory/self_signed.cc
     directory/forced_mark.cc directory/service_restore.cc process/build_id.cc process/cgroups.cc process/core_limit.cc
-    admin/diagnostics.cc admin/key_files.cc backups/backup_flags.cc backups/directory_target.cc backups/locations.cc backups/s3_settings.cc
+    admin/diagnostics.cc admin/key_files.cc backups/backup_flags.cc backups/directory_target.cc backups/locations.cc backups/located_archive.cc backups/archive_health.cc backups/s3_settings.cc
     memory/cache_governor.cc memory/memory_plan.cc memory/node_memory.cc
     process/long_turns.cc process/memory_limit.cc process/process_figures.cc process/serve_process.cc process/service_manager.cc directory/encryption_keys.cc
     backups/s3_access.cc config/dialing_tls.cc directory/scratch_directory.cc process/host_limits.cc process/process_health.cc process/loop_watch.cc
@@ -31,7 +31,7 @@ lockstep_library(server
     config/serve_settings.h config/service_plan.h config/telemetry_settings.h
     directory/etcd_fence.h directory/log_place.h directory/node_directory.h directory/restore_target.h directory/self_signed.h
     directory/forced_mark.h directory/service_restore.h process/build_id.h process/cgroups.h process/core_limit.h
-    admin/diagnostics.h admin/key_files.h backups/backup_flags.h backups/directory_target.h backups/locations.h backups/offloaded.h backups/s3_settings.h
+    admin/diagnostics.h admin/key_files.h backups/backup_flags.h backups/directory_target.h backups/locations.h backups/located_archive.h backups/archive_health.h backups/offloaded.h backups/s3_settings.h
     memory/cache_governor.h memory/memory_plan.h memory/node_memory.h
     process/long_turns.h process/memory_limit.h process/process_figures.h process/serve_process.h process/service_manager.h directory/encryption_keys.h
     backups/s3_access.h config/dialing_tls.h directory/scratch_directory.h process/host_limits.h process/process_health.h process/loop_watch.h

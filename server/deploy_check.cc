@@ -16,6 +16,7 @@
 #include "framework/recovery/loaded_backup.h"
 #include "framework/recovery/rehearsal.h"
 #include "framework/recovery/restore.h"
+#include "framework/replica/group_build.h"
 #include "framework/replica/replay_check.h"
 #include "server/backups/locations.h"
 #include "server/config/plain_text.h"
@@ -70,16 +71,21 @@ class BackupCheck final {
  public:
   BackupCheck(const ServePlan& plan, const NodeService& service) : config_(plan.config) {
     config_.node = NodeOptionsOf(plan, service);
+    // The copy never serves, so archived commands without an outcome need only run.
+    if (plan.restore_point)
+      config_.node.replay.accepted.push_back(replica::BuildToken(config_.node.replay.build));
   }
 
   absl::StatusOr<DeployVerdict> Run(const std::string& source, const backups::Key& key,
                                     const ServePlan& plan, const replica::RecoveryReport& report) {
     ASSIGN_OR_RETURN(const auto scratch, ScratchDirectory::CreateBlocking());
     const auto restore = [&](Fiber& fiber, runtime::Environment& environment) {
-      return WithServiceBackup(fiber, environment, source, key, plan, report,
-                               [&](replica::BackupReader& backup) {
-                                 return RestoreAndRehearse(fiber, environment, backup, report);
-                               });
+      return WithServiceBackup(
+          fiber, environment, source, key, plan, report,
+          [&](replica::BackupReader& backup) {
+            return RestoreAndRehearse(fiber, environment, backup, report);
+          },
+          &replayed_);
     };
     const absl::Status checked = RestoreIntoBlocking(
         {.data_dir = scratch->path(), .wal_dir = "", .node = {}, .is_scratch = true}, config_,
@@ -184,6 +190,7 @@ class BackupCheck final {
     });
     if (own.ok()) verdict_.problems.insert(verdict_.problems.end(), own->begin(), own->end());
     if (!verdict_.problems.empty() || !common_) return verdict_;
+    if (!replayed_.empty()) verdict_.notes.push_back("no outcome has changed: " + replayed_);
     const uint32_t first = common_->first_version;
     verdict_.notes.push_back(first < highest_version_
                                  ? absl::StrCat("the upgrade from version ", first, " to ",
@@ -201,6 +208,7 @@ class BackupCheck final {
   replica::NodeConfig config_;
   DeployVerdict verdict_;
   std::vector<std::string> causes_;
+  std::string replayed_;                      // of a log archive
   std::optional<replica::Rehearsed> common_;  // of all groups together
   uint32_t highest_version_ = 0;
 };

@@ -111,7 +111,7 @@ class Replay final {
       std::error_code error;
       absl::Status read =
           absl::InvalidArgumentError("only the first source of --replay can be a backup");
-      if (std::filesystem::is_directory(source, error)) {
+      if (std::filesystem::is_directory(source, error) && !(is_first && plan_.restore_point)) {
         read = ReadDirectory(source, is_first);
       } else if (is_first) {
         read = ReadBackupFile(source);

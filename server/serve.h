@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "framework/backups/log/restore_point.h"
 #include "framework/backups/scheduler.h"
 #include "framework/encryption/directory_keys.h"
 #include "framework/node/config/node_config.h"
@@ -59,6 +60,8 @@ struct ServePlan {
   // the running node uses, and runs on another thread. Null: the node rehearses no restart.
   std::function<absl::StatusOr<ServePlan>(NextProgram)> plan_again;
   int64_t usual_quota_bytes = 0;  // the service's, if --quota-backend-bytes is 0; 0: none
+  // With it, the location of a backup names a log archive.
+  std::optional<backups::RestorePoint> restore_point;
 };
 
 // What differs between a node that owns its process and an embedded one.

@@ -106,6 +106,7 @@ class ServiceCommand final {
     flags_.AddTo(app_);
     AddReplayFlags();
     AddDeployFlags();
+    AddArchiveFlags();
     if (const std::optional<int> done = cli::ParseArguments(app_, words)) return *done;
     absl::StatusOr<server::ServePlan> plan = Plan();
     if (plan.ok() && !plan->only_checks && is_restore()) return Restore(*plan);
@@ -144,6 +145,17 @@ class ServiceCommand final {
     app_.add_flag(FreeFlagName("print-manifest"), prints_manifest_,
                   "Print the types and functions on which stored data depends, and exit")
         ->group("Deploys");
+  }
+
+  void AddArchiveFlags() {
+    app_.add_option(FreeFlagName("at"), at_,
+                    "With --restore-from, --check-deploy or --replay of a schedule's target: read "
+                    "its log archive up to this time, or to its end with 'latest'")
+        ->type_name("TIME")
+        ->group("Log archive");
+    app_.add_option(FreeFlagName("before"), before_, "The same, up to the entry before this one")
+        ->type_name("GROUP:INDEX")
+        ->group("Log archive");
   }
 
   void AddReplayFlags() {
@@ -302,19 +314,29 @@ class ServiceCommand final {
           "--hold-outbox needs --restore-from or --force-new-cluster; the hold then lasts without "
           "the flag");
     }
+    ASSIGN_OR_RETURN(const auto point, backups::RestorePoint::Parse(at_, before_));
+    if (point && backups_.size() != 1 && !is_replay() && !checks_deploy()) {
+      return absl::InvalidArgumentError(
+          "--at and --before need --check-deploy, --replay or one --restore-from");
+    }
     if (options_.check) RETURN_IF_ERROR(options_.check());
-    return server::ServicePlanOf(service_.name(), flags_.settings(), admin_);
+    ASSIGN_OR_RETURN(server::ServePlan plan,
+                     server::ServicePlanOf(service_.name(), flags_.settings(), admin_));
+    plan.restore_point = point;
+    return plan;
   }
 
   int Restore(const server::ServePlan& plan) const {
+    std::string replayed;
     const absl::Status restored = server::RestoreServiceBlocking(
         backups_, backup_key_file_, plan, service_,
-        [this](const std::string& text) { Report("warning: " + text); });
+        [this](const std::string& text) { Report("warning: " + text); }, &replayed);
     if (!restored.ok()) {
       Report(
           absl::StrCat("cannot restore ", absl::StrJoin(backups_, ", "), ": ", restored.message()));
       return server::kExitNodeFailed;
     }
+    if (!replayed.empty()) PrintLine(stdout, replayed);
     std::printf("restored to %s; start the member without --restore-from\n", plan.data_dir.c_str());
     return 0;
   }
@@ -373,6 +395,8 @@ class ServiceCommand final {
   std::string backup_key_file_;
   CLI::Option* deploy_option_ = nullptr;
   std::string deploy_source_;
+  std::optional<std::string> at_;
+  std::optional<std::string> before_;
   bool prints_manifest_ = false;
   std::vector<std::string> environment_;
   std::vector<Setting> service_rows_;

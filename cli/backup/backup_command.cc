@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "cli/backup/backup_archive.h"
 #include "cli/backup/snapshot_file.h"
 #include "cli/printed_text.h"
 #include "cli/progress_bar.h"
@@ -42,6 +43,7 @@ Examples:
   lockstep backup restore monday.backup --data-dir /var/lib/lockstep --name n1 \
       --initial-cluster n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380,n3=http://10.0.0.3:2380 \
       --initial-advertise-peer-urls http://10.0.0.1:2380
+  lockstep backup restore s3://backups/prod --at 2027-01-05T14:02:00Z --backup-key-file backup.key ...
 
 Exit status: 0 done; 1 failed, for example on a corrupt file; 2 bad flags; 3 no endpoint can be reached.)";
 
@@ -49,6 +51,7 @@ struct BackupReadFlags final {
   std::string path = ".";
   std::string key_file;
   std::string format = "table";
+  RestorePointFlags point;
 };
 
 std::string ServiceOf(const replica::BackupManifest& manifest) {
@@ -103,14 +106,6 @@ std::string KindOfGroup(const replica::BackupManifest& manifest, const replica::
   return absl::StrCat("partition [", range->begin, ", ", range->end, ")");
 }
 
-absl::Status WithBackupDevices(
-    const std::function<absl::Status(Fiber&, const server::BackupDevices&)>& work) {
-  server::CommandLoop loop;
-  absl::Status status;
-  loop.Run("backup", [&](Fiber& fiber) { status = work(fiber, {loop.devices(), loop.offload()}); });
-  return status;
-}
-
 struct BackupListing final {
   std::string prefix;
   std::unique_ptr<backups::Target> target{};
@@ -152,7 +147,9 @@ absl::Status ListBackups(const BackupReadFlags& flags, Fiber& fiber,
   std::vector<std::vector<std::string>> rows;
   boost::json::array json;
   for (const std::string& name : listing.names) {
-    if (name.ends_with(backups::kVerifiedSuffix)) continue;
+    if (name.ends_with(backups::kVerifiedSuffix) || backups::SegmentFileName::Parse(name) ||
+        backups::BackupLink::Parse(name))
+      continue;
     const std::string file = listing.prefix + name;
     const auto backup = PeekAtBackup(fiber, listing, name, key);
     if (!backup.ok()) {
@@ -180,6 +177,9 @@ absl::Status ListBackups(const BackupReadFlags& flags, Fiber& fiber,
       flags.format == "json"
           ? boost::json::serialize(json) + "\n"
           : FormatTable({"FILE", "CREATED", "SERVICE", "CLUSTER", "MODE", "GROUPS", "SIZE"}, rows));
+  if (flags.format == "json") return absl::OkStatus();
+  for (const std::string& line : backups::DescribeRanges(backups::ArchiveListing(listing.names)))
+    WriteOutput("The log archive can restore " + ForTerminal(line) + "\n");
   return absl::OkStatus();
 }
 
@@ -204,10 +204,14 @@ Command AddBackupVerify(CLI::App& backup) {
       backup.add_subcommand("verify", "Check all checksums of a backup, and print its groups");
   app->add_option("FILE", flags->path, "Path or S3 URL of the backup")->required();
   AddKeyFlag(*app, flags->key_file);
+  AddRestorePointFlags(*app, flags->point);
   return {app, [flags] {
             const auto key = ReadSnapshotKey(flags->key_file);
             if (!key.ok()) return EndBackupCommand("backup verify", key.status());
-            const auto read = VerifyBackupBlocking(flags->path, *key);
+            const auto point = backups::RestorePoint::Parse(flags->point.at, flags->point.before);
+            if (!point.ok()) return EndBackupCommand("backup verify", point.status());
+            const auto read = *point ? VerifyArchiveBlocking(flags->path, *key, **point)
+                                     : VerifyBackupBlocking(flags->path, *key);
             if (read.ok()) WriteOutput(flags->path + " is intact: " + read->description);
             return EndBackupCommand("backup verify", read.status());
           }};
@@ -215,9 +219,21 @@ Command AddBackupVerify(CLI::App& backup) {
 
 }  // namespace
 
+absl::Status WithBackupDevices(
+    const std::function<absl::Status(Fiber&, const server::BackupDevices&)>& work) {
+  server::CommandLoop loop;
+  absl::Status status;
+  loop.Run("backup", [&](Fiber& fiber) { status = work(fiber, {loop.devices(), loop.offload()}); });
+  return status;
+}
+
 absl::StatusOr<VerifiedBackup> VerifyBackupBlocking(const std::string& path,
                                                     const backups::Key& key) {
   RETURN_IF_ERROR(server::CheckLocationBlocking(path));
+  if (std::error_code error; std::filesystem::is_directory(path, error)) {
+    return absl::FailedPreconditionError(
+        path + " is a directory: name a backup in it, or add --at to use its log archive");
+  }
   VerifiedBackup verified;
   const auto verify = [&](Fiber& fiber, const server::BackupDevices& devices) {
     ProgressBar progress("verified");

@@ -9,6 +9,7 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "cli/backup/backup_archive.h"
 #include "cli/backup/backup_command.h"
 #include "cli/backup/snapshot_file.h"
 #include "cli/printed_text.h"
@@ -19,6 +20,7 @@
 #include "framework/recovery/combined_backup.h"
 #include "framework/recovery/restore.h"
 #include "kv/cluster/backup.h"
+#include "server/backups/located_archive.h"
 #include "server/backups/locations.h"
 #include "server/directory/restore_target.h"
 #include "server/process/build_id.h"
@@ -40,6 +42,7 @@ struct BackupRestoreFlags final {
   bool keeps_tokens = false;
   std::vector<std::string> skip_entries;
   std::vector<std::string> accepted_replays;
+  RestorePointFlags point;
 };
 
 // For programs that set the ids in NodeOptions themselves.
@@ -97,38 +100,56 @@ absl::Status RunBackupRestore(const BackupRestoreFlags& flags) {
   server::RestoreTarget target = flags.target;
   ASSIGN_OR_RETURN(replica::NodeConfig config, replica::ParseMembership(target.node));
   ASSIGN_OR_RETURN(const backups::Key key, ReadSnapshotKey(flags.key_file));
+  ASSIGN_OR_RETURN(const auto point,
+                   backups::RestorePoint::Parse(flags.point.at, flags.point.before));
+  if (point && flags.files.size() > 1)
+    return absl::InvalidArgumentError("--at and --before take one location");
   replica::BackupManifest manifest;
+  std::shared_ptr<const backups::RestorePlan> plan;
   std::string descriptions;
   for (const std::string& file : flags.files) {
-    ASSIGN_OR_RETURN(const auto verified, VerifyBackupBlocking(file, key));
+    ASSIGN_OR_RETURN(const auto verified, point ? VerifyArchiveBlocking(file, key, *point)
+                                                : VerifyBackupBlocking(file, key));
     manifest = verified.manifest;
+    plan = verified.plan;
     absl::StrAppend(&descriptions, descriptions.empty() ? "" : "and an ", verified.description);
   }
   if (flags.has_numbered_members) RETURN_IF_ERROR(UseNamesAsIds(manifest.cluster, config));
   config.node.skip_entries = flags.skip_entries;
   config.node.replay = {.build = server::ReadBuildId(), .accepted = flags.accepted_replays};
   RETURN_IF_ERROR(ConfigureService(flags, manifest, config.node));
+  if (plan != nullptr) {
+    RETURN_IF_ERROR(
+        ConfigureArchiveRestoreBlocking(flags.files.front(), key, *plan, manifest, config.node));
+  }
   if (target.data_dir.empty()) {
     target.data_dir =
         target.node.name + (manifest.service == docs::kHubServiceName ? ".hub" : ".lockstep");
   }
-  const auto restore = [&](Fiber& fiber, runtime::Environment& environment) {
+  const auto restore = [&](Fiber& fiber, runtime::Environment& environment) -> absl::Status {
     ProgressBar progress("restored");
     const auto report = [&](const std::string& text) {
       progress.Clear();
       PrintError(kBackupRestore, "warning: " + text);
     };
+    const auto use = [&](replica::BackupReader& backup) {
+      return replica::RestoreBackup(fiber, environment, config.node, backup, report).status();
+    };
+    if (plan != nullptr) {
+      ASSIGN_OR_RETURN(const auto archive,
+                       server::OpenArchiveTarget(fiber, server::BackupDevices::Of(environment),
+                                                 flags.files.front()));
+      return backups::WithArchive(fiber, *archive, key, *plan, use);
+    }
     std::vector<replica::BackupSource> sources;
     sources.reserve(flags.files.size());
     for (const std::string& file : flags.files) {
-      sources.emplace_back([&](Fiber& own, const replica::BackupUse& use) {
+      sources.emplace_back([&](Fiber& own, const replica::BackupUse& read) {
         return server::WithBackup(own, server::BackupDevices::Of(environment), file, key,
-                                  progress.OnBytes(), use);
+                                  progress.OnBytes(), read);
       });
     }
-    return replica::CombineBackups(fiber, sources, [&](replica::BackupReader& backup) {
-      return replica::RestoreBackup(fiber, environment, config.node, backup, report).status();
-    });
+    return replica::CombineBackups(fiber, sources, use);
   };
   RETURN_IF_ERROR(server::RestoreIntoBlocking(target, config, restore));
   WriteOutput(absl::StrCat("restored member ", target.node.name, " of ", config.node.members.size(),
@@ -148,6 +169,7 @@ Command AddBackupRestore(CLI::App& backup) {
       ->required();
   server::AddRestoreTargetFlags(*app, flags->target);
   AddKeyFlag(*app, flags->key_file);
+  AddRestorePointFlags(*app, flags->point);
   app->add_option("--bump-revision", flags->revision_bump,
                   "Added to each keyspace's revision, so that resumed watches get 'compacted'; 0 "
                   "keeps revision and history (default: 1000000000, and then revisions continue "

@@ -1,5 +1,6 @@
 // `lockstep backup schedule`.
 #include <CLI/CLI.hpp>
+#include <boost/json.hpp>
 #include <memory>
 
 #include "absl/strings/match.h"
@@ -30,7 +31,7 @@ schedules from --backup-schedule instead of `set`. See docs/operations/backups.m
 
 Examples:
   lockstep serve --backup-target s3://backups/prod --backup-key-file backup.key
-  lockstep backup schedule set nightly --every 24h --offset 3h --keep 14
+  lockstep backup schedule set nightly --every 24h --offset 3h --keep 14 --archive
   lockstep backup schedule list)";
 
 struct ScheduleFlags final {
@@ -40,6 +41,7 @@ struct ScheduleFlags final {
   std::string offset = "0s";
   std::string keep = absl::StrCat(backups::Schedule().keep);
   std::string target = backups::kDefaultTarget;
+  bool archives_log = false;
   std::string format = "table";
 };
 
@@ -92,6 +94,26 @@ std::string ScheduleStatus(const Report::Schedule& schedule) {
   return schedule.last_success == 0 ? "waiting" : "ok";
 }
 
+// A line for each schedule that archives the log.
+std::string DescribeArchives(const std::string& schedules_json) {
+  std::string lines;
+  const boost::json::value schedules = boost::json::parse(schedules_json);
+  for (const boost::json::value& schedule : schedules.as_array()) {
+    const boost::json::value* const archive = schedule.as_object().if_contains("archive");
+    if (archive == nullptr || !archive->is_object()) continue;
+    const auto text = [](const boost::json::value& object, const char* name) {
+      const boost::json::value* const field = object.as_object().if_contains(name);
+      return field != nullptr && field->is_string() ? ForTerminal(field->get_string().c_str()) : "";
+    };
+    const std::string until = text(*archive, "until");
+    const std::string error = text(*archive, "error");
+    absl::StrAppend(&lines, text(schedule, "name"), ": the log archive can restore ",
+                    until.empty() ? "no current time" : text(*archive, "from") + " to " + until,
+                    error.empty() ? "" : ": ", error, "\n");
+  }
+  return lines;
+}
+
 int ListSchedules(const std::string& format, Fiber& fiber, Client& client) {
   const Survey survey = SurveyCluster(fiber, client);
   const Probe* const leader = survey.Leader();
@@ -102,7 +124,7 @@ int ListSchedules(const std::string& format, Fiber& fiber, Client& client) {
     return survey.is_reached() ? kExitFailed : kExitUnreachable;
   }
   std::vector<std::vector<std::string>> rows;
-  std::string notes;
+  std::string notes = DescribeArchives(leader->report->schedules_json);
   for (const Report::Schedule& one : leader->report->schedules) {
     if (one.others > 0) {
       absl::StrAppend(&notes, one.name, ": ", one.others,
@@ -144,14 +166,17 @@ std::vector<Command> AddBackupSchedule(CLI::App& backup) {
       ->capture_default_str();
   set->add_option("--target", flags->target, "Name of a --backup-target of the members")
       ->capture_default_str();
+  set->add_flag("--archive", flags->archives_log,
+                "Also send the log to the target every second, for `backup restore --at`");
   list->add_option("-w,--write-out", flags->format, "Output format: table or json")
       ->check(CLI::IsMember({"table", "json"}))
       ->capture_default_str();
   for (CLI::App* const app : {set, remove, list}) AddClientFlags(*app, flags->client);
   const auto run_set = [flags] {
-    return StoreSchedule(*flags, backups::WithPeriodsInHours(absl::StrCat(
-                                     "every=", flags->every, ":offset=", flags->offset,
-                                     ":keep=", flags->keep, ":target=", flags->target)));
+    return StoreSchedule(
+        *flags, backups::WithPeriodsInHours(absl::StrCat(
+                    "every=", flags->every, ":offset=", flags->offset, ":keep=", flags->keep,
+                    ":target=", flags->target, flags->archives_log ? ":archive=on" : "")));
   };
   const auto run_list = [flags] {
     return RunClient(kScheduleCommand, flags->client,

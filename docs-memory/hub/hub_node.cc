@@ -42,8 +42,8 @@ absl::Status FinishHubRestore(bool keeps_tokens, Fiber& fiber, const RestoredSta
   ASSIGN_OR_RETURN(const uint32_t version, machine::ReadMachineVersion(fiber, state.rows));
   if (version >= kHubUsersVersion) {
     state.report(
-        "users who were erased after the backup are back: erase them again with `lockstep docs "
-        "erase-user`");
+        "users who were erased after the backup are back, unless the restore has read that in a "
+        "log archive: erase them again with `lockstep docs erase-user`");
   }
   return absl::OkStatus();
 }

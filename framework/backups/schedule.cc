@@ -37,9 +37,14 @@ absl::Status ParseSetting(const std::string& key, const std::string& value, Sche
     if (CheckName(value).ok()) return absl::OkStatus();
     return absl::InvalidArgumentError("'target' must be the name of a --backup-target, not a path");
   }
+  if (key == "archive") {
+    schedule.archives_log = value == "on";
+    if (value == "on" || value == "off") return absl::OkStatus();
+    return absl::InvalidArgumentError("'archive' must be on or off");
+  }
   if (key != "keep") {
     return absl::InvalidArgumentError(
-        "a schedule has only these settings: every=24h:offset=3h:keep=7:target=NAME");
+        "a schedule has only these settings: every=24h:offset=3h:keep=7:target=NAME:archive=on");
   }
   if (absl::SimpleAtoi(value, &schedule.keep) && schedule.keep >= 1 && schedule.keep <= kKeepMax)
     return absl::OkStatus();

@@ -17,6 +17,7 @@ struct Schedule final {
   Duration offset{0};
   uint32_t keep = 7;
   std::string target = kDefaultTarget;
+  bool archives_log = false;  // the committed entries go to the target too (log/archiver.h)
 
   // Periods start at `offset` plus multiples of `every` since 1970, and each gets one backup. A
   // backup from the future does not count, so a clock that was wrong cannot suspend the schedule.
@@ -25,7 +26,8 @@ struct Schedule final {
 
 // For schedules and targets. INVALID_ARGUMENT says what is allowed.
 absl::Status CheckName(const std::string& name);
-// `settings`: "every=24h:offset=3h:keep=7:target=nas"; only `every` is required. INVALID_ARGUMENT.
+// `settings`: "every=24h:offset=3h:keep=7:target=nas:archive=on"; only `every` is required.
+// INVALID_ARGUMENT.
 absl::StatusOr<Schedule> ParseSchedule(const std::string& name, const std::string& settings);
 
 }  // namespace lockstep::backups

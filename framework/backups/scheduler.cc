@@ -6,6 +6,7 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
+#include "framework/backups/log/archivers.h"
 #include "framework/backups/transfer.h"
 #include "framework/base/random.h"
 #include "framework/base/status_macros.h"
@@ -50,6 +51,9 @@ void NoteArchive(Fiber& fiber, Target& target, const Archive& archive, ScheduleS
   state.others = archive.CountOthers();
   state.last = verified.empty() ? std::nullopt : std::optional(verified.back());
   if (!state.last) return;
+  state.kept_of_period = std::ranges::count_if(verified, [&](const BackupName& one) {
+    return !state.schedule.IsDue(one.time, state.last->time);
+  });
   const auto file = target.Open(fiber, state.last->ToString());
   state.last_bytes = file.ok() ? (*file)->size() : 0;
 }
@@ -79,7 +83,41 @@ bool ShowsDamage(const absl::Status& opens) {
 }
 
 bool NeedsBackup(const ScheduleState& state, WallTime now) {
-  return !state.last || state.schedule.IsDue(state.last->time, now);
+  if (!state.last || state.schedule.IsDue(state.last->time, now)) return true;
+  if (state.archiver == nullptr || !state.archiver->lacks_backup()) return false;
+  // An archive that keeps breaking must not fill the target: wait 4 s, 16 s, 64 s and so on.
+  const Duration age = now - state.last->time;
+  return age < Duration(0) ||
+         age >= Seconds(int64_t{1} << (2 * std::min<size_t>(state.kept_of_period, 12)));
+}
+
+// The backups that an archive takes after a gap must not push those of earlier periods out.
+size_t CountBackupsToKeep(const Schedule& schedule, const std::vector<BackupName>& verified) {
+  if (!schedule.archives_log) return schedule.keep;
+  size_t count = 0;
+  size_t periods = 0;
+  for (auto backup = verified.rbegin(); backup != verified.rend(); ++backup, ++count) {
+    periods += count == 0 || schedule.IsDue(backup->time, std::prev(backup)->time) ? 1 : 0;
+    if (periods > schedule.keep) break;
+  }
+  return std::max<size_t>(count, schedule.keep);
+}
+
+void WriteArchiveMetrics(const ScheduleState& state, const edge::MetricLabels& labels,
+                         edge::MetricText& text) {
+  text.Counter("lockstep_archive_gaps_total", "Times that the log archive needed a new backup",
+               state.archive_gaps, labels);
+  if (state.archiver == nullptr) return;
+  const ArchiveStatus status = state.archiver->status();
+  const ArchiveStatus::Range range = status.restorable.value_or(ArchiveStatus::Range());
+  text.Gauge("lockstep_archive_lag_milliseconds",
+             "The log archive has every write that is older than this",
+             status.lag / Milliseconds(1), labels);
+  text.Gauge("lockstep_archive_restorable_from_timestamp_seconds",
+             "Start of the newest stretch of time that can be restored, or 0",
+             std::chrono::ceil<std::chrono::seconds>(range.from - WallTime()).count(), labels);
+  text.Gauge("lockstep_archive_restorable_until_timestamp_seconds", "Its end, or 0",
+             (range.until - WallTime()) / Seconds(1), labels);
 }
 
 }  // namespace
@@ -99,6 +137,7 @@ struct Scheduler::Host final {
   replica::ShardDirectory& directory;
   const replica::NodeOptions& options;
   replica::GroupClient group;
+  Archivers& archivers;
 };
 
 absl::Status Scheduler::Check(const std::string& name, const std::string& settings) const {
@@ -130,8 +169,9 @@ void Scheduler::Run(Fiber& fiber, runtime::Environment& environment,
   if (options_.schedules.empty() &&
       !replica::GroupModules::OfNode(node).manager().StoredSchedules())
     return;
+  Archivers archivers(*this, node, {environment, directory, options});
   const auto serve = [&](Fiber& own, const std::set<std::string>& urls) {
-    Host host{environment, directory, options, node};
+    Host host{environment, directory, options, node, archivers};
     for (;; work_.Wait(own, own.now() + kSchedulePollPause)) {
       // A copy, because the schedules can change during an attempt.
       for (const auto& [name, state] : States(Refresh(node))) {
@@ -144,6 +184,8 @@ void Scheduler::Run(Fiber& fiber, runtime::Environment& environment,
   const std::string first = options_.targets.empty() ? "" : options_.targets.begin()->second;
   std::set<std::string> served = {first};
   fiber::Scope others(fiber.scheduler());
+  if (!options_.targets.empty())
+    others.Spawn("backup.archivers", [&archivers](Fiber& own) { archivers.Run(own); });
   for (const auto& target : options_.targets) {
     if (!served.insert(target.second).second) continue;
     others.Spawn("backup.target", [&serve, url = target.second](Fiber& own) { serve(own, {url}); });
@@ -161,6 +203,7 @@ void Scheduler::Examine(Fiber& fiber, replica::GroupClient& node, Duration max_a
     // A running backup has read the target itself, and may take long.
     if (!state->is_running && (!state->examined_at || asked - *state->examined_at >= max_age))
       state->is_to_examine = true;
+    if (state->is_to_examine && state->archiver != nullptr) state->archiver->Examine();
   }
   work_.WakeAll();
   for (const auto& [name, state] : states) {
@@ -223,6 +266,7 @@ absl::Status Scheduler::BackUpIfDue(Fiber& fiber, Host& host, const std::string&
       // Retention must not count it, or an intact backup would go in its place.
       RETURN_IF_ERROR(archive.Load(fiber));
       state.last.reset();
+      if (state.archiver != nullptr) state.archiver->Examine();
     } else if (!opens.ok() && !NeedsBackup(state, environment.clock.Wall())) {
       // A backup that the target withholds, such as an archived one, must not stop the next.
       return opens;
@@ -234,6 +278,13 @@ absl::Status Scheduler::BackUpIfDue(Fiber& fiber, Host& host, const std::string&
   // other's, neither would finish.
   absl::Status cleaned =
       archive.AbortUploads(fiber, [&](WallTime began) { return state.schedule.IsDue(began, now); });
+  host.archivers.Update(fiber);
+  // A copy, because the leadership can end during the backup.
+  const std::shared_ptr<Archiver> archiver = state.archiver;
+  if (archiver != nullptr) archiver->BeginBackup(fiber);
+  const absl::Cleanup end_backup = [&archiver] {
+    if (archiver != nullptr) archiver->EndBackup();
+  };
   const absl::Status added = archive.Add(
       fiber, now, environment.random, [&](Fiber& own, const replica::BackupOutput& output) {
         return replica::WriteOnlineBackup(own, environment, host.directory, host.options, output);
@@ -241,10 +292,17 @@ absl::Status Scheduler::BackUpIfDue(Fiber& fiber, Host& host, const std::string&
   if (absl::IsResourceExhausted(added))
     archive.AbortUploads(fiber, [](WallTime) { return true; }).IgnoreError();
   RETURN_IF_ERROR(added);
+  // Until the new backup is linked, the log archive needs the older ones.
+  absl::Status linked = state.schedule.archives_log
+                            ? absl::AbortedError("this member no longer leads")
+                            : absl::OkStatus();
+  if (archiver != nullptr)
+    linked = archiver->LinkBackup(fiber, *target, archive.Verified().back().ToString());
   // This node may have started with an outdated schedule that keeps fewer backups.
   const auto current = Refresh(host.group).find(name);
-  if (current != states_.end() && current->second.get() == &state)
-    cleaned.Update(archive.Prune(fiber, state.schedule.keep));
+  if (linked.ok() && current != states_.end() && current->second.get() == &state)
+    cleaned.Update(archive.Prune(fiber, CountBackupsToKeep(state.schedule, archive.Verified())));
+  if (!absl::IsAborted(linked)) cleaned.Update(linked);
   NoteArchive(fiber, *target, archive, state);
   environment.trace.Emit(runtime::TraceLevel::kInfo, "backup.verified",
                          {{"schedule", name},
@@ -267,6 +325,7 @@ void Scheduler::WriteMetrics(edge::MetricText& text) const {
     text.Gauge("lockstep_backup_last_size_bytes", "Size of that backup", state->last_bytes, labels);
     text.Gauge("lockstep_backup_retained", "Verified backups in the target", state->kept, labels);
     text.Counter("lockstep_backup_failures_total", "Failed attempts", state->failures, labels);
+    if (state->schedule.archives_log) WriteArchiveMetrics(*state, labels, text);
   }
 }
 

@@ -17,6 +17,9 @@
 
 namespace lockstep::backups {
 
+class Archiver;   // log/archiver.h
+class Archivers;  // log/archivers.h
+
 // What the node's operator has set. Stored schedules can only choose among these targets.
 struct SchedulerOptions final {
   std::map<std::string, std::string> targets;    // from name to URL
@@ -46,6 +49,9 @@ struct ScheduleState final {
   bool is_to_examine = false;
   MonoTime retry_at;
   Duration retry_pause{0};
+  size_t kept_of_period = 0;           // backups of the same period as `last`
+  std::shared_ptr<Archiver> archiver;  // null unless the log is archived and this node leads
+  uint64_t archive_gaps = 0;
 
   // Seconds since 1970, or 0.
   int64_t last_success() const { return last ? (last->time - WallTime()) / Seconds(1) : 0; }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "framework/base/check.h"
+#include "framework/log/archive_keeper.h"
 
 namespace lockstep::replica {
 
@@ -119,8 +120,11 @@ bool SegmentSet::IsNeeded(const Segment& segment) const {
 
 bool SegmentSet::IsWanted(const Segment& segment) const {
   return std::any_of(segment.marks.begin(), segment.marks.end(), [this](const auto& mark) {
-    const auto lacked = lacked_after_.find(mark.first);
-    return lacked != lacked_after_.end() && mark.second.last_index > lacked->second;
+    const auto is_lacked_by = [&](GroupId keeper) {
+      const auto lacked = lacked_after_.find(keeper);
+      return lacked != lacked_after_.end() && mark.second.last_index > lacked->second;
+    };
+    return is_lacked_by(mark.first) || is_lacked_by(ArchiveKeeperOf(mark.first));
   });
 }
 

@@ -20,11 +20,12 @@ lockstep_library(node
     monitoring/service_health.cc monitoring/malformed_states.cc monitoring/member_metrics.cc
     holds/entry_resolution.cc holds/held_groups.cc holds/hold_calls.cc
     encryption/record_file.cc encryption/sealed_disk.cc safety/restart_calls.cc storage/older_store.cc peers/link_meter.cc
+    backup/archive_part.cc backup/archive_source.cc
   HEADERS
     client_port.h port_budget.h group_client.h group_host.h group_service.h hosted_groups.h main_group_news.h marks.h mutants.h node.h node_networks.h
     node_options.h public_id.h shard.h timeouts.h wildcard_network.h
     backup/backup_file.h backup/backup_options.h backup/backup_scheduler.h backup/backup_service.h backup/online_backup.h backup/seed.h
-    backup/pins.h backup/history_calls.h backup/placed_backup.h
+    backup/pins.h backup/history_calls.h backup/placed_backup.h backup/archive_part.h backup/archive_source.h
     admin_service.h modules/callback_adapter.h modules/exception_guard.h modules/group_manager.h modules/group_modules.h
     config/initial_cluster.h config/node_config.h config/node_settings.h config/tls_settings.h config/urls.h
     directory/group_records.h directory/identity.h directory/inspect.h directory/outdated.h directory/peer_records.h

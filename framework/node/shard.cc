@@ -15,6 +15,7 @@
 #include "framework/log/sealed_repair.h"
 #include "framework/log/sync_mark.h"
 #include "framework/members/agreement.h"
+#include "framework/node/backup/archive_source.h"
 #include "framework/node/directory/identity.h"
 #include "framework/node/directory/outdated.h"
 #include "framework/node/mutants.h"
@@ -192,6 +193,8 @@ absl::Status Shard::Run(Fiber& fiber) {
   work_ = std::make_unique<fiber::Scope>(environment_.scheduler);
   const auto fail = [this](absl::Status status) { Fail(std::move(status)); };
   FollowMembers();
+  const auto archive = std::make_shared<ArchiveSource>(*this, *log_, *journal_, options_.groups);
+  work_->Spawn("shard.archive", [archive](Fiber& own) { archive->Run(own); });
   work_->Spawn("shard.log", [&](Fiber& writing) {
     absl::Status ended = log_->Run(writing);
     log_failed_ = true;
@@ -204,8 +207,8 @@ absl::Status Shard::Run(Fiber& fiber) {
   work_->Spawn("shard.record", [&](Fiber& recording) { admission_.RecordDirectories(recording); });
   work_->Spawn("shard.keep", [&](Fiber& keeping) { KeepRecords(keeping); });
   work_->Spawn("shard.scrub", [&](Fiber& scrubbing) { fail(scrubber_->Run(scrubbing)); });
-  work_->Spawn("shard.purge", [&](Fiber& purging) {
-    ServeFilePurges(purging, {*this, *log_, store_, snapshots_, options_});
+  work_->Spawn("shard.purge", [this, archive](Fiber& purging) {
+    ServeFilePurges(purging, {*this, *log_, store_, snapshots_, options_, *archive});
   });
   work_->Spawn("shard.tick", [&](Fiber& ticking) { TickGroups(ticking); });
   work_->Spawn("shard.compact", [&](Fiber& compacting) { fail(CompactLogs(compacting)); });

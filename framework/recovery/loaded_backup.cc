@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
+#include "framework/node/backup/archive_part.h"
 #include "framework/replica/outcome_records.h"
 #include "framework/replica/replay_check.h"
 
@@ -15,9 +16,15 @@ absl::Status LoadedBackup::Load(Fiber& fiber, BackupReader& backup) {
   for (const BackupGroup& group : manifest_.groups)
     groups_[group.id] = {group.hosted, store_.Group(group.id), {}};
   for (;;) {
-    ASSIGN_OR_RETURN(const std::optional<BackupChunk> chunk, backup.Next(fiber));
+    ASSIGN_OR_RETURN(std::optional<BackupChunk> chunk, backup.Next(fiber));
     if (!chunk) return absl::OkStatus();
     Group& group = groups_.at(chunk->group);
+    if (IsArchivedChunk(*chunk)) {
+      const std::optional<ArchivedEntries> archived = EntriesOfArchivedChunk(*std::move(chunk));
+      if (!archived) return absl::DataLossError("the archive has malformed entries");
+      group.tail.append_range(archived->entries);
+      continue;
+    }
     group.tail.insert(group.tail.end(), chunk->entries.begin(), chunk->entries.end());
     auto transaction = group.rows->Begin();
     for (const wire::SnapshotRow& row : chunk->rows) {

@@ -10,7 +10,9 @@
 #include "framework/members/agreement.h"
 #include "framework/members/history_keeper.h"
 #include "framework/members/keys.h"
+#include "framework/node/backup/archive_part.h"
 #include "framework/node/backup/placed_backup.h"
+#include "framework/recovery/archived_replay.h"
 #include "framework/recovery/combined_backup.h"
 #include "framework/recovery/log_tail.h"
 #include "framework/recovery/offline_context.h"
@@ -166,9 +168,18 @@ absl::Status RestoredGroups::Load(Fiber& fiber) {
     groups_.at(one.group).machine = one.make_machine();
   }
   for (;;) {
-    ASSIGN_OR_RETURN(const std::optional<BackupChunk> chunk, parts_.backup.Next(fiber));
+    ASSIGN_OR_RETURN(std::optional<BackupChunk> chunk, parts_.backup.Next(fiber));
     if (!chunk) return absl::OkStatus();
     Group& group = groups_.at(chunk->group);
+    if (IsArchivedChunk(*chunk)) {
+      if (group.machine == nullptr) {
+        return absl::FailedPreconditionError(
+            "only the service's own program can apply its archive: run that with --restore-from");
+      }
+      RETURN_IF_ERROR(ReplayArchivedChunk(fiber, parts_.environment, parts_.options, manifest(),
+                                          *group.rows, *group.machine, *std::move(chunk)));
+      continue;
+    }
     std::vector<raft::Entry>& tail = group.seed.entries;
     tail.insert(tail.end(), chunk->entries.begin(), chunk->entries.end());
     auto transaction = group.rows->Begin();

@@ -20,6 +20,7 @@
 #include "framework/diagnostics/restart_module.h"
 #include "framework/edge/tls/tls_expiry.h"
 #include "server/admin/key_files.h"
+#include "server/backups/archive_health.h"
 #include "server/backups/offloaded.h"
 #include "server/tls_files.h"
 
@@ -59,6 +60,7 @@ boost::json::array SchedulesAsJson(backups::Scheduler& scheduler, const replica:
         {"others", state->others},
         {"failures", state->failures},
         {"error", AsUtf8(state->error)}});
+    if (state->schedule.archives_log) all.back().as_object()["archive"] = ArchiveAsJson(*state);
   }
   return all;
 }
@@ -194,6 +196,8 @@ void AddDiagnostics(const ServePlan& plan, const std::shared_ptr<backups::Schedu
     NameResource(fiber, environment.offload, data_dir, report);
     files.AddFacts(fiber, environment.offload, report);
     report["backups"] = SchedulesAsJson(*scheduler, group, environment.clock.Wall());
+    for (const Condition& one : ExamineArchives(scheduler->Refresh(group)))
+      health::AddCondition(one, report);
     if (is_forced) health::AddCondition(ForceIsLeftOn(), report);
   };
   health.examine_backups = std::bind_front(&backups::Scheduler::Examine, scheduler);

@@ -97,7 +97,8 @@ std::vector<Setting> RecoveryTable(ServeSettings& settings) {
       {"backup-target", &settings.backups.targets,
        "Where scheduled backups may go: [NAME=]DIRECTORY or [NAME=]s3://BUCKET/PREFIX"},
       {"backup-schedule", &settings.backups.schedules,
-       "Backups that the leader takes: NAME:every=24h[:offset=3h][:keep=7][:target=NAME]"},
+       "Backups that the leader takes: NAME:every=24h[:offset=3h][:keep=7][:target=NAME]"
+       "[:archive=on]"},
       {"backup-key-file", &settings.backups.key_file,
        "File with the 256-bit key that encrypts scheduled backups"},
       {"backup-unencrypted", &settings.backups.unencrypted,

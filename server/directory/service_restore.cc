@@ -1,17 +1,38 @@
 #include "server/directory/service_restore.h"
 
 #include "framework/base/status_macros.h"
+#include "framework/machine/changing_program.h"
 #include "framework/recovery/combined_backup.h"
+#include "server/backups/located_archive.h"
 #include "server/backups/locations.h"
 #include "server/directory/restore_target.h"
 
 namespace lockstep::server {
+namespace {
+
+// Every typed service has one.
+bool HasOutbox(const replica::NodeOptions& options) {
+  return options.make_machine &&
+         dynamic_cast<machine::ChangingProgram*>(options.make_machine().get()) != nullptr;
+}
+
+}  // namespace
 
 absl::Status WithServiceBackup(Fiber& fiber, runtime::Environment& environment,
                                const std::string& path, backups::Key key, const ServePlan& plan,
-                               const replica::RecoveryReport& report,
-                               const replica::BackupUse& use) {
+                               const replica::RecoveryReport& report, const replica::BackupUse& use,
+                               std::string* replayed) {
   const BackupDevices devices = BackupDevices::Of(environment);
+  if (plan.restore_point) {
+    if (!key) key = plan.backup_schedules.key;
+    ASSIGN_OR_RETURN(const auto target, OpenArchiveTarget(fiber, devices, path));
+    ASSIGN_OR_RETURN(const backups::RestorePlan found,
+                     PlanArchiveRestore(fiber, *target, path, key, *plan.restore_point));
+    backups::ReplayedCommands commands;
+    RETURN_IF_ERROR(backups::WithArchive(fiber, *target, key, found, use, &commands));
+    if (replayed != nullptr) *replayed = DescribeReplay(found, commands);
+    return absl::OkStatus();
+  }
   ASSIGN_OR_RETURN(const BackupLocation found, Locate(fiber, devices, path));
   ASSIGN_OR_RETURN(auto file, found.target->Open(fiber, found.name));
   if (!key && plan.backup_schedules.key) {
@@ -29,16 +50,24 @@ absl::Status WithServiceBackup(Fiber& fiber, runtime::Environment& environment,
 absl::Status RestoreServiceBlocking(const std::vector<std::string>& paths,
                                     const std::string& key_file, const ServePlan& plan,
                                     const NodeService& service,
-                                    const replica::RecoveryReport& report) {
+                                    const replica::RecoveryReport& report, std::string* replayed) {
   ASSIGN_OR_RETURN(const backups::Key key, ReadBackupKeyBlocking("--encrypt-key-file", key_file));
   replica::NodeConfig config = plan.config;
   config.node = NodeOptionsOf(plan, service);
+  if (plan.restore_point && plan.restore_point->goes_back() && !plan.holds_outbox &&
+      HasOutbox(config.node)) {
+    config.node.backup.holds_outbox = true;
+    report(
+        "the outbox is held, because the old cluster may have delivered messages after this point "
+        "that timers and retries will send again with new keys. --replay of the archive with --at "
+        "latest shows them. To deliver, run `lockstep outbox release`");
+  }
   const auto restore = [&](Fiber& fiber, runtime::Environment& environment) {
     std::vector<replica::BackupSource> sources;
     sources.reserve(paths.size());
     for (const std::string& path : paths) {
       sources.emplace_back([&](Fiber& own, const replica::BackupUse& use) {
-        return WithServiceBackup(own, environment, path, key, plan, report, use);
+        return WithServiceBackup(own, environment, path, key, plan, report, use, replayed);
       });
     }
     return replica::CombineBackups(fiber, sources, [&](replica::BackupReader& backup) {

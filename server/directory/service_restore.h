@@ -14,18 +14,20 @@ namespace lockstep::server {
 
 // Calls `use` with the backup at a path or S3 URL. `key` is that of --encrypt-key-file, which
 // overrides the plan's --backup-key-file. The latter is among a member's usual flags, so with it, a
-// backup without encryption is reported and not refused. Suspends.
+// backup without encryption is reported and not refused. With the plan's `restore_point` it reads
+// the log archive there, and describes that in `replayed`, which may be null. Suspends.
 absl::Status WithServiceBackup(Fiber& fiber, runtime::Environment& environment,
                                const std::string& path, backups::Key key, const ServePlan& plan,
-                               const replica::RecoveryReport& report,
-                               const replica::BackupUse& use);
+                               const replica::RecoveryReport& report, const replica::BackupUse& use,
+                               std::string* replayed = nullptr);
 
 // Creates the plan's data directory from a file or an S3 URL. Errors: see RestoreIntoBlocking and
 // RestoreBackup. Blocks.
 absl::Status RestoreServiceBlocking(const std::vector<std::string>& paths,
                                     const std::string& key_file, const ServePlan& plan,
                                     const NodeService& service,
-                                    const replica::RecoveryReport& report);
+                                    const replica::RecoveryReport& report,
+                                    std::string* replayed = nullptr);
 
 }  // namespace lockstep::server
 

@@ -20,6 +20,7 @@ constexpr marks::Mark kMarkBackupCorrupt{"backup.corrupt"};
 
 // A request or a response on its way. The rare long delay lets an old leader overlap a new one.
 absl::Status Travel(Fiber& fiber, BackupBucket& bucket) {
+  if (!bucket.has_delays) return absl::OkStatus();
   const bool is_late = bucket.random.Below(100) < bucket.fault_percent;
   fiber.SleepFor(Milliseconds(static_cast<int64_t>(bucket.random.Below(is_late ? 3000 : 20))));
   return bucket.random.Below(100) < bucket.fault_percent

@@ -41,6 +41,7 @@ struct BackupBucket final {
   std::set<std::string> discarded{};  // files that were deleted, or whose upload was aborted
   uint64_t refusals = 0;              // of correct requests
   std::function<bool()> may_be_unreachable = [] { return false; };
+  bool has_delays = true;
 };
 
 }  // namespace lockstep::sim

@@ -11,6 +11,7 @@
 #include "framework/backups/scheduler.h"
 #include "framework/backups/sealed_snapshot.h"
 #include "framework/edge/http/http_server.h"
+#include "sim/backups/archive_oracle.h"
 #include "sim/backups/backup_bucket.h"
 #include "sim/backups/patience_oracle.h"
 #include "sim/backups/s3_server.h"
@@ -89,7 +90,7 @@ bool WereRequestsDisturbed(World& world) {
 
 class ScheduledBackups final : public Companion {
  public:
-  ScheduledBackups(World& world, uint64_t seed)
+  ScheduledBackups(World& world, uint64_t seed, bool archives_log)
       : bucket_{base::SequentialRandom(seed)}, renews_keys_(seed % 2 == 1) {
     // The server ends with the first client.
     bucket_.may_be_unreachable = [this, &world] {
@@ -105,6 +106,11 @@ class ScheduledBackups final : public Companion {
         absl::StrCat("every=", 1 + bucket_.random.Below(3), "s:keep=", bucket_.keep);
     if (bucket_.random.Below(2) == 0) schedule_.key.emplace(std::string(crypto::kKeyBytes, 'k'));
     uses_s3_ = bucket_.random.Below(4) != 0;
+    if (archives_log) {
+      schedule_.schedules["often"] = absl::StrCat("every=", 3 + bucket_.random.Below(5),
+                                                  "s:keep=", bucket_.keep, ":archive=on");
+      archive_.emplace(bucket_, "often", schedule_.key);
+    }
     schedule_.open = [this](Fiber& fiber, runtime::Environment& environment, const std::string&) {
       // The final checks need an idle cluster.
       if (is_finished_) fiber::Event().Wait(fiber);
@@ -116,11 +122,14 @@ class ScheduledBackups final : public Companion {
   }
 
   void Configure(replica::NodeOptions& options) override {
-    options.backup.scheduler = std::make_shared<backups::Scheduler>(schedule_);
+    const auto scheduler = std::make_shared<backups::Scheduler>(schedule_);
+    options.backup.scheduler = scheduler;
+    if (archive_) archive_->Watch(scheduler, options);
   }
 
   void BeforeClient(Fiber&, fiber::Scope& scope, runtime::Environment& environment,
                     const ClientPlan& plan) override {
+    if (plan.index == 0) first_client_ = &environment;
     if (uses_s3_ && plan.index == 0)
       scope.Spawn("backups.s3", [&](Fiber& own) { ServeS3(own, environment, bucket_); });
   }
@@ -133,6 +142,7 @@ class ScheduledBackups final : public Companion {
     for (const uint64_t before = bucket_.verified; !is_finished_ && bucket_.verified == before;)
       fiber.SleepFor(kPause);
     is_finished_ = true;
+    if (archive_) archive_->Check(fiber, *first_client_);
   }
 
   std::optional<checkers::Violation> violation() const override {
@@ -144,6 +154,8 @@ class ScheduledBackups final : public Companion {
   BackupBucket bucket_;
   const bool renews_keys_;
   backups::SchedulerOptions schedule_;
+  std::optional<ArchiveOracle> archive_;
+  runtime::Environment* first_client_ = nullptr;
   bool uses_s3_ = false;
   bool has_relatives_ = false;
   bool is_finished_ = false;
@@ -153,12 +165,13 @@ class ScheduledBackups final : public Companion {
 
 void MaybeScheduleBackups(uint64_t seed, RunOptions& run) {
   const uint64_t drawn = base::KeyedDraw(seed, "all.backups", 0, 0);
-  if (seed % 8 != 5) return;
+  const bool archives_log = seed % 8 == 1;
+  if (seed % 8 != 5 && !archives_log) return;
   // Only the first group's workload configures the node.
-  run.make_workload = [drawn, make = run.make_workload,
+  run.make_workload = [drawn, archives_log, make = run.make_workload,
                        is_first = true](World& world) mutable -> std::unique_ptr<Workload> {
     if (!std::exchange(is_first, false)) return make(world);
-    return Accompany(make(world), std::make_unique<ScheduledBackups>(world, drawn));
+    return Accompany(make(world), std::make_unique<ScheduledBackups>(world, drawn, archives_log));
   };
 }
 

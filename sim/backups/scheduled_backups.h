@@ -9,7 +9,8 @@
 namespace lockstep::sim {
 
 // If the seed is 5 modulo 8, gives all nodes a schedule that writes to a BackupBucket. The run then
-// also fails if the healed cluster takes no backup. Other seeds stay as they are.
+// also fails if the healed cluster takes no backup. If it is 1 modulo 8, the schedule archives the
+// log too, and an ArchiveOracle judges that. Other seeds stay as they are.
 void MaybeScheduleBackups(uint64_t seed, RunOptions& run);
 
 }  // namespace lockstep::sim

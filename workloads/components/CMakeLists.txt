@@ -33,5 +33,6 @@ lockstep_library(operator_trials SOURCES peers/entry_resolution.cc peers/rivalry
 lockstep_library(shard_trials
   SOURCES node/monitors.cc node/online_backups.cc peers/neighbours.cc peers/routing.cc storage/store_return.cc
   DEPS lockstep_node_trials lockstep_placement)
+lockstep_library(log_archive_trial SOURCES node/log_archive.cc DEPS lockstep_node_trials lockstep_server)
 lockstep_library(components_sim SOURCES run.cc
-  DEPS lockstep_operator_trials lockstep_peer_trials lockstep_shard_trials lockstep_start_trials lockstep_warning_trials)
+  DEPS lockstep_log_archive_trial lockstep_operator_trials lockstep_peer_trials lockstep_shard_trials lockstep_start_trials lockstep_warning_trials)

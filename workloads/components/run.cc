@@ -27,7 +27,7 @@ constexpr TrialKind kTrials[] = {
     {"components.archive", TryArchive, TryOnlineBackups},
     {"components.backup_files", TryBackupFiles, TryStoreReturn},
     {"components.directory", TryDirectory, TryRouting},
-    {"components.s3", TryS3},
+    {"components.s3", TryS3, TryLogArchive},
     {"components.s3_keys", TryS3Keys, TryS3Settings},
     {"components.membership", TryMembership, TryMonitors},
     {"components.snapshots", TrySnapshots, TryNeighbours},

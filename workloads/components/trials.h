@@ -48,6 +48,7 @@ void TryEvents(const Setup& setup);
 void TryFirstStart(const Setup& setup);
 void TryFlags(const Setup& setup);
 void TryLoad(const Setup& setup);
+void TryLogArchive(const Setup& setup);
 void TryMonitors(const Setup& setup);
 void TryOnlineBackups(const Setup& setup);
 void TryPages(const Setup& setup);

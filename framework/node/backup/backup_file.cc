@@ -10,6 +10,7 @@
 #include "framework/members/envelope.h"
 #include "framework/members/keys.h"
 #include "framework/members/member_codec.h"
+#include "framework/node/backup/archive_part.h"
 #include "framework/wire/codec.h"
 
 namespace lockstep::replica {
@@ -206,11 +207,16 @@ absl::StatusOr<BackupReader> BackupReader::Open(Fiber& fiber, BackupInput input)
 // Returns false if the chunk is out of order.
 bool BackupReader::Count(const BackupChunk& chunk) {
   const std::vector<BackupGroup>& groups = manifest_.groups;
-  while (position_ < groups.size() && groups[position_].id != chunk.group) ++position_;
-  if (position_ == groups.size()) return false;
-  BackupGroupSummary& summary = summaries_[position_];
-  if (!chunk.rows.empty() && summary.entries > 0) return false;
+  const bool is_archived = IsArchivedChunk(chunk);
+  size_t position = is_archived ? 0 : position_;
+  while (position < groups.size() && groups[position].id != chunk.group) ++position;
+  if (position == groups.size()) return false;
+  // No rows follow archived entries.
+  position_ = is_archived ? groups.size() : position;
+  BackupGroupSummary& summary = summaries_[position];
+  if (!is_archived && !chunk.rows.empty() && summary.entries > 0) return false;
   for (const wire::SnapshotRow& row : chunk.rows) {
+    if (is_archived) break;
     ++summary.rows;
     summary.bytes += row.key.size() + row.value.size();
     const auto column = static_cast<machine::Column>(row.column);

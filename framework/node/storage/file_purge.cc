@@ -21,6 +21,7 @@ namespace {
 constexpr Duration kFilePurgePause = Milliseconds(20);
 // A follower that is just a little behind should not need a snapshot.
 constexpr Duration kFilePurgeFollowerPatience = Seconds(2);
+constexpr Duration kFilePurgeArchivePatience = Seconds(10);
 
 class FilePurge final {
  public:
@@ -49,6 +50,10 @@ class FilePurge final {
       return absl::UnavailableError("this member is fetching its state");
     const raft::Index applied = replica.status().applied;
     RETURN_IF_ERROR(parts_.store.Flush(fiber));
+    // All members purge at about the same time, which would leave a gap in the archive.
+    parts_.archive.AwaitArchived(
+        fiber, id, replica.status().applied,
+        fiber.now() + std::min(kFilePurgeArchivePatience, (deadline_ - fiber.now()) / 2));
     for (const MonoTime patient_until = fiber.now() + kFilePurgeFollowerPatience;;) {
       const bool is_patient = fiber.now() < patient_until;
       RETURN_IF_ERROR(

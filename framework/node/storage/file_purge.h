@@ -4,6 +4,7 @@
 
 #include <string>
 
+#include "framework/node/backup/archive_source.h"
 #include "framework/node/shard.h"
 
 namespace lockstep::replica {
@@ -14,6 +15,7 @@ struct PurgedShard final {
   machine::OrderedStore& store;
   SnapshotStore& snapshots;
   const ShardOptions& options;
+  ArchiveSource& archive;
 };
 
 // Answers PurgeFiles, one call at a time, until the fiber is unwound.

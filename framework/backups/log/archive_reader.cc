@@ -1,0 +1,266 @@
+#include "framework/backups/log/archive_reader.h"
+
+#include <algorithm>
+#include <map>
+#include <ranges>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "framework/backups/log/segment_cursor.h"
+#include "framework/base/checksum.h"
+#include "framework/base/marks.h"
+#include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
+#include "framework/members/envelope.h"
+#include "framework/replica/keyed_results.h"
+#include "framework/replica/replay_check.h"
+#include "framework/replica/skipped_entries.h"
+
+namespace lockstep::backups {
+namespace {
+
+// A restore loads the state machine anew for each chunk.
+constexpr limits::Tunable<size_t> kReplayChunkBytes{"archive.replay_chunk_bytes", size_t{12} << 20,
+                                                    1, 16'384};
+
+// One group's way from the backup to the restore point.
+class GroupReplay final {
+ public:
+  GroupReplay(GroupId group, const replica::BackupGroupSummary& backup)
+      : group_(group), skips_(group), index_(backup.last_index), time_(backup.last_time) {}
+
+  // DATA_LOSS: the part does not follow what has been taken.
+  absl::Status Take(const replica::ArchivePart& part, const RestorePlan& plan) {
+    if (is_cut_ || part.last.index < index_) return absl::OkStatus();
+    std::optional<replica::ArchivedEntries> archived = part.Decode();
+    if (!archived || part.after.index > index_ ||
+        (index_ > raft::Index(0) && TimeAtIndex(part, *archived) != time_)) {
+      return absl::DataLossError(absl::StrCat("the entries of group ", group_.value(),
+                                              " do not follow its entry ", index_.value()));
+    }
+    if (part.last.index == index_) return absl::OkStatus();
+    for (raft::Entry& entry : archived->entries) {
+      skips_.Foresee(entry);
+      if (entry.index <= index_) continue;
+      is_cut_ = is_cut_ || !plan.Includes(group_, entry);
+      if (is_cut_) continue;
+      index_ = entry.index;
+      time_ = {entry.timestamp_ns};
+      bytes_ += entry.bytes();
+      pending_.push_back({std::move(entry), archived->outcomes.At(index_), archived->outcomes.run});
+    }
+    // Nobody was answered between a skipped entry and the decision to skip it. So if the restore
+    // ends between them, it ends before that entry.
+    settled_ = skips_.SafeToCommit(std::min(index_, part.settled), raft::Index(UINT64_MAX));
+    marks::Sometimes(settled_ < index_, {"archive.entry_awaits_skip"});
+    return absl::OkStatus();
+  }
+
+  // Returns pending entries that can be applied; none if there are no more.
+  replica::ArchivedEntries NextChunk() {
+    replica::ArchivedEntries chunk;
+    size_t count = 0;
+    for (Pending& one : pending_) {
+      const raft::Index index = one.entry.index;
+      // A chunk has the outcomes of consecutive entries, and those that lack one are of one build.
+      const bool fits = one.outcome
+                            ? chunk.outcomes.outcomes.empty() || chunk.outcomes.end() == index
+                            : count == 0 || chunk.outcomes.run == one.run;
+      const bool may_end = skips_.SafeToCommit(index - 1, raft::Index(UINT64_MAX)) == index - 1;
+      if (index > settled_ || (!fits && may_end)) break;
+      if (one.outcome) chunk.outcomes.ReplaceFrom(index, {&*one.outcome, 1});
+      if (count++ == 0) chunk.outcomes.run = one.run;
+      bytes_ -= one.entry.bytes();
+      chunk.entries.push_back(std::move(one.entry));
+    }
+    pending_.erase(pending_.begin(), pending_.begin() + static_cast<ptrdiff_t>(count));
+    return chunk;
+  }
+
+  size_t pending_bytes() const { return bytes_; }
+
+ private:
+  struct Pending final {
+    raft::Entry entry;
+    std::optional<replica::EntryOutcome> outcome;
+    replica::LastRun run;
+  };
+
+  // REQUIRES: index_ is from part.after to part.last.
+  WallTime TimeAtIndex(const replica::ArchivePart& part,
+                       const replica::ArchivedEntries& archived) const {
+    if (index_ == part.after.index) return part.after.time;
+    return {archived.entries[index_ - part.after.index - 1].timestamp_ns};
+  }
+
+  const GroupId group_;
+  replica::SkippedEntries skips_;
+  raft::Index index_;  // of the last entry that is in the backup or was taken
+  WallTime time_;      // of that entry
+  raft::Index settled_;
+  bool is_cut_ = false;  // the restore point is reached
+  std::vector<Pending> pending_;
+  size_t bytes_ = 0;
+};
+
+class ArchiveAsBackup final {
+ public:
+  ArchiveAsBackup(Target& target, const Key& key, const RestorePlan& plan,
+                  ReplayedCommands* commands, const replica::BackupOutput& output)
+      : target_(target), key_(key), plan_(plan), commands_(commands), writer_(output) {}
+
+  absl::Status Write(Fiber& fiber) {
+    if (const absl::Status copied = CopyBackup(fiber); !copied.ok()) {
+      if (!absl::IsDataLoss(copied) && !absl::IsNotFound(copied)) return copied;
+      return absl::DataLossError(
+          absl::StrCat(plan_.range.link.backup, ": ", copied.message(),
+                       ". To start from an older backup, name that in place of the directory"));
+    }
+    SegmentCursor cursor(target_, key_, plan_.listing, plan_.timeline);
+    for (uint64_t sequence = plan_.range.link.sequence + 1; sequence <= plan_.last; ++sequence) {
+      const absl::StatusOr<Segment> segment = cursor.Read(fiber, sequence);
+      const absl::Status taken = segment.ok() ? Take(*segment) : segment.status();
+      if (!taken.ok()) return plan_.RefuseSegment(fiber, target_, key_, sequence, taken);
+      size_t bytes = 0;
+      for (const GroupReplay& group : groups_ | std::views::values) bytes += group.pending_bytes();
+      if (bytes >= kReplayChunkBytes()) RETURN_IF_ERROR(WritePending(fiber));
+    }
+    RETURN_IF_ERROR(WritePending(fiber));
+    return writer_.Finish(fiber);
+  }
+
+ private:
+  replica::BackupManifest ManifestOf(replica::BackupManifest manifest) const {
+    // Members that were restored to different points must refuse each other.
+    const RestorePoint::Entry before = plan_.point.before.value_or(RestorePoint::Entry());
+    manifest.id =
+        base::Checksum64(absl::StrCat(plan_.timeline.BranchAt(plan_.last)->id.random, " ",
+                                      plan_.last, " ", plan_.point.time.value_or(WallTime()).ns,
+                                      " ", before.group.value(), " ", before.index.value()),
+                         manifest.id);
+    for (const replica::BackupGroup& group : plan_.groups) {
+      if (!std::ranges::contains(manifest.groups, group.id, &replica::BackupGroup::id))
+        manifest.groups.push_back(group);
+    }
+    return manifest;
+  }
+
+  absl::Status CopyBackup(Fiber& fiber) {
+    const std::string& name = plan_.range.link.backup;
+    ASSIGN_OR_RETURN(auto file, target_.Open(fiber, name));
+    ASSIGN_OR_RETURN(replica::BackupReader backup, ReadBackup(fiber, std::move(file), name, key_));
+    const replica::BackupManifest manifest = ManifestOf(backup.manifest());
+    RETURN_IF_ERROR(writer_.Begin(fiber, manifest));
+    for (;;) {
+      ASSIGN_OR_RETURN(const std::optional<replica::BackupChunk> chunk, backup.Next(fiber));
+      if (!chunk) break;
+      RETURN_IF_ERROR(writer_.Add(fiber, replica::EncodeBackupChunk(*chunk)));
+    }
+    std::vector<replica::BackupGroupSummary> summaries = backup.summaries();
+    summaries.resize(manifest.groups.size());
+    for (const auto& [group, summary] : std::views::zip(manifest.groups, summaries)) {
+      const raft::Entry last{.term = {},
+                             .index = summary.last_index,
+                             .timestamp_ns = summary.last_time.ns,
+                             .payload = nullptr,
+                             .configuration = nullptr};
+      if (manifest.is_offline || !plan_.Includes(group.id, last))
+        return absl::DataLossError("the backup is newer than the archive says");
+      groups_.try_emplace(group.id, group.id, summary);
+    }
+    return absl::OkStatus();
+  }
+
+  absl::Status Take(const Segment& segment) {
+    for (const Segment::Group& group : segment.groups) {
+      const auto replay = groups_.find(group.part.group);
+      if (replay == groups_.end()) return absl::DataLossError("a segment has an unknown group");
+      RETURN_IF_ERROR(replay->second.Take(group.part, plan_));
+    }
+    return absl::OkStatus();
+  }
+
+  void Count(const replica::ArchivedEntries& chunk) const {
+    if (commands_ == nullptr) return;
+    for (const raft::Entry& entry : chunk.entries) {
+      if (!replica::HasMachineCommand(entry)) continue;
+      ++commands_->all;
+      commands_->without_outcome += chunk.outcomes.At(entry.index) ? 0 : 1;
+    }
+  }
+
+  absl::Status WritePending(Fiber& fiber) {
+    for (auto& [id, group] : groups_) {
+      for (auto chunk = group.NextChunk(); !chunk.entries.empty(); chunk = group.NextChunk()) {
+        Count(chunk);
+        const std::string encoded =
+            replica::EncodeBackupChunk(replica::MakeArchivedChunk(id, std::move(chunk)));
+        RETURN_IF_ERROR(writer_.Add(fiber, encoded));
+      }
+    }
+    return absl::OkStatus();
+  }
+
+  Target& target_;
+  const Key& key_;
+  const RestorePlan& plan_;
+  ReplayedCommands* const commands_;
+  replica::BackupWriter writer_;
+  std::map<GroupId, GroupReplay> groups_;
+};
+
+}  // namespace
+
+absl::Status WithArchive(Fiber& fiber, Target& target, const Key& key, const RestorePlan& plan,
+                         const replica::BackupUse& use, ReplayedCommands* commands) {
+  const auto write = [&](Fiber& own, const replica::BackupOutput& output) {
+    return ArchiveAsBackup(target, key, plan, commands, output).Write(own);
+  };
+  return replica::PipeBackup(fiber, write, use);
+}
+
+absl::StatusOr<bool> VisitLaterCommands(
+    Fiber& fiber, Target& target, const Key& key, const RestorePlan& plan, GroupId group,
+    absl::FunctionRef<void(std::string_view command, WallTime time)> visit) {
+  bool is_complete = true;
+  std::set<std::pair<BranchId, uint64_t>> seen;  // stretches, by their ends
+  for (const Timeline& timeline : plan.listing.Timelines()) {
+    const BranchId& own = plan.timeline.newest().id;
+    if (timeline.newest().id.history != own.history || timeline.until < plan.instant) continue;
+    // The entries between two timelines are in neither.
+    is_complete &= timeline.stretches.front().branch.begun <= plan.instant;
+    SegmentCursor cursor(target, key, plan.listing, timeline);
+    for (const Timeline::Stretch& stretch : timeline.stretches) {
+      if (!seen.emplace(stretch.branch.id, stretch.last).second) continue;
+      uint64_t sequence = plan.listing.FilesOf(stretch.branch.id).front().first;
+      for (const SegmentFileName& file : plan.listing.FilesOf(stretch.branch.id)) {
+        // A segment may have entries from after its time, though hardly from much later.
+        if (plan.instant - file.until > kLeaderClockTolerance)
+          sequence = std::max(sequence, file.last + 1);
+      }
+      if (plan.timeline.Has(stretch.branch.id, stretch.branch.first))
+        sequence = std::max(stretch.branch.first, plan.range.link.sequence + 1);
+      for (; sequence <= stretch.last; ++sequence) {
+        const absl::StatusOr<Segment> segment = cursor.Read(fiber, sequence);
+        if (!segment.ok() && !absl::IsDataLoss(segment.status()) &&
+            !absl::IsFailedPrecondition(segment.status()))
+          return segment.status();
+        const Segment::Group* const found = segment.ok() ? segment->Find(group) : nullptr;
+        const auto archived = found != nullptr ? found->part.Decode() : std::nullopt;
+        is_complete &= archived.has_value();
+        if (!archived) continue;
+        for (const raft::Entry& entry : archived->entries) {
+          if (entry.kind != raft::EntryKind::kCommand || plan.Includes(group, entry)) continue;
+          const auto envelope = replica::DecodeEnvelope(*entry.payload);
+          if (const auto command = replica::MachineCommand(envelope->kind, envelope->command))
+            visit(*command, {entry.timestamp_ns});
+        }
+      }
+    }
+  }
+  return is_complete;
+}
+
+}  // namespace lockstep::backups

@@ -1,0 +1,381 @@
+#include "framework/backups/log/archiver.h"
+
+#include <algorithm>
+#include <ranges>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "framework/backups/log/segment_cursor.h"
+#include "framework/backups/log/upkeep.h"
+#include "framework/base/check.h"
+#include "framework/base/marks.h"
+#include "framework/base/status_macros.h"
+#include "framework/base/tunable.h"
+#include "framework/edge/http/retry_policy.h"
+
+namespace lockstep::backups {
+namespace {
+
+constexpr Duration kSegmentInterval = Seconds(1);
+constexpr limits::Tunable<uint64_t> kSegmentBytes{"archive.segment_bytes", uint64_t{4} << 20, 4096,
+                                                  65'536};
+// A replica that is cut off looks idle, so an idle cluster is asked after this time too.
+constexpr Duration kIdleCheckInterval = Seconds(30);
+constexpr limits::Tunable<int64_t> kUpkeepSeconds{"archive.upkeep_seconds", 60, 1, 4};
+// Listing a large archive takes many requests.
+constexpr Duration kUpkeepPausePerFile = Milliseconds(10);
+constexpr Duration kFirstSegmentWait = Seconds(5);
+
+bool IsUnreadable(const absl::Status& read) {
+  return absl::IsDataLoss(read) || absl::IsFailedPrecondition(read);
+}
+
+}  // namespace
+
+Archiver::Archiver(Parts parts)
+    : parts_(std::move(parts)), environment_(parts_.logs.environment()), complete_at_(now()) {}
+
+void Archiver::Run(Fiber& fiber) {
+  fiber::Scope upkeep(fiber.scheduler());
+  upkeep.Spawn("archive.upkeep", [this](Fiber& own) { RunUpkeep(own); });
+  for (;;) {
+    const MonoTime begun = now();
+    const absl::StatusOr<bool> has_more = Step(fiber);
+    const std::string error(has_more.status().message());
+    if (!error.empty() && error_.empty()) {
+      environment_.trace.Emit(runtime::TraceLevel::kWarning, "archive.failed",
+                              {{"schedule", parts_.schedule}, {"reason", error}});
+    }
+    error_ = error;
+    stepped_.WakeAll();
+    if (!has_more.ok()) goal_.reset();
+    if (has_more.value_or(false)) continue;
+    fiber.SleepUntil(
+        std::max(begun + kSegmentInterval, now() + edge::RetryAfter(has_more.status())));
+  }
+}
+
+absl::StatusOr<bool> Archiver::Step(Fiber& fiber) {
+  ASSIGN_OR_RETURN(const std::vector<replica::BackupGroup> groups, parts_.logs.Groups(fiber));
+  if (history_ == 0) RETURN_IF_ERROR(Resume(fiber));
+  if (!head_) {
+    RETURN_IF_ERROR(Begin(fiber, groups));
+    return false;
+  }
+  if (!goal_ && IsIdle(fiber, groups)) {
+    complete_at_ = now();
+    return false;
+  }
+  return Continue(fiber, groups);
+}
+
+absl::Status Archiver::Resume(Fiber& fiber) {
+  ASSIGN_OR_RETURN(const uint64_t history, parts_.logs.HistoryId(fiber));
+  ASSIGN_OR_RETURN(const auto target, parts_.open_target(fiber));
+  ASSIGN_OR_RETURN(const ArchiveListing listing,
+                   ArchiveListing::Read(fiber, *target, parts_.schedule));
+  const std::vector<Timeline> timelines = listing.Timelines();
+  // Terms, unlike times, never go back.
+  const Timeline* newest = nullptr;
+  for (const Timeline& one : timelines) {
+    if (one.newest().id.history != history) continue;
+    if (newest == nullptr || one.newest().term > newest->newest().term) newest = &one;
+  }
+  if (newest != nullptr) {
+    SegmentCursor cursor(*target, parts_.key, listing, *newest);
+    absl::StatusOr<Segment> last = cursor.Read(fiber, newest->last());
+    // Its writer may not have lived to read it back.
+    if (IsUnreadable(last.status())) last = cursor.Read(fiber, newest->last() - 1);
+    if (!last.ok() && !IsUnreadable(last.status())) return last.status();
+    const Branch* const branch = last.ok() ? newest->BranchAt(last->sequence) : nullptr;
+    const auto own = last.ok() ? listing.TimelineTo(branch->id, last->sequence) : std::nullopt;
+    if (own) {
+      SetHead(*branch, *std::move(last));
+      TakeEvidence(*own);
+      marks::Reach({"archive.resumed"});
+    } else {
+      Abandon(absl::StrCat("its last segments cannot be read: ", last.status().message()));
+    }
+  }
+  history_ = history;
+  return absl::OkStatus();
+}
+
+absl::Status Archiver::Begin(Fiber& fiber, const std::vector<replica::BackupGroup>& groups) {
+  RETURN_IF_ERROR(SetGoal(fiber, groups));
+  Segment segment{.until = goal_->time};
+  for (const replica::BackupGroup& group : groups) {
+    ASSIGN_OR_RETURN(replica::ArchivePart end, parts_.logs.Read(fiber, group.id, std::nullopt, 0));
+    segment.groups.push_back({std::move(end), group.hosted});
+  }
+  RETURN_IF_ERROR(parts_.logs.CheckHasAll(fiber, groups));
+  RETURN_IF_ERROR(Write(fiber, std::move(segment)));
+  complete_at_ = goal_set_at_;
+  goal_.reset();
+  return absl::OkStatus();
+}
+
+bool Archiver::IsIdle(Fiber& fiber, const std::vector<replica::BackupGroup>& groups) {
+  if (!error_.empty() || head_->until < wanted_until_ || now() - goal_set_at_ > kIdleCheckInterval)
+    return false;
+  const replica::ArchiveMarks archived = marks();
+  return std::ranges::all_of(groups, [&](const replica::BackupGroup& group) {
+    return archived.contains(group.id) &&
+           parts_.logs.IsIdleAt(fiber, group.id, archived.at(group.id));
+  });
+}
+
+absl::Status Archiver::SetGoal(Fiber& fiber, const std::vector<replica::BackupGroup>& groups) {
+  goal_set_at_ = now();
+  ASSIGN_OR_RETURN(goal_, parts_.logs.CatchUp(fiber, groups, parts_.term));
+  // File names have no negative times.
+  goal_->time = std::max(goal_->time, WallTime());
+  return absl::OkStatus();
+}
+
+// Adds to `segment` what follows the head. A group that fails stays where it is.
+absl::Status Archiver::Collect(Fiber& fiber, const std::vector<replica::BackupGroup>& groups,
+                               Segment& segment, bool& is_full) {
+  std::map<GroupId, Segment::Group> collected = head_->groups;
+  absl::Status failure;
+  uint64_t bytes = 0;
+  // The first group changes, so that a busy one cannot take every segment.
+  for (size_t i = 0; i < groups.size(); ++i) {
+    const replica::BackupGroup& group = groups[(i + head_->sequence) % groups.size()];
+    replica::ArchivePart& part =
+        collected.try_emplace(group.id, replica::ArchivePart::Of(group.id, {}, {}), group.hosted)
+            .first->second.part;
+    if (bytes >= kSegmentBytes()) continue;
+    auto read = parts_.logs.Read(fiber, group.id, part.last, kSegmentBytes() - bytes);
+    if (absl::IsNotFound(read.status()) || absl::IsAborted(read.status())) return read.status();
+    failure.Update(read.status());
+    if (!read.ok() || read->is_empty()) continue;
+    part = *std::move(read);
+    bytes += part.body.size();
+  }
+  is_full = bytes >= kSegmentBytes() / 2;
+  segment.groups = std::move(collected) | std::views::values | std::views::as_rvalue |
+                   std::ranges::to<std::vector>();
+  return failure;
+}
+
+absl::StatusOr<bool> Archiver::Continue(Fiber& fiber,
+                                        const std::vector<replica::BackupGroup>& groups) {
+  // Without a goal, what the groups have is still archived, but the segment claims no later time.
+  absl::Status trouble;
+  if (!goal_) {
+    const replica::ArchiveMarks archived = marks();
+    trouble = SetGoal(fiber, groups);
+    if (absl::IsAborted(trouble)) return trouble;
+    if (goal_ && head_->until - goal_->time > kLeaderClockTolerance) {
+      Abandon("the cluster's clock was set back");
+      return true;
+    }
+    const auto is_ahead = [&](const auto& mark) {
+      return goal_->applied.contains(mark.first) && goal_->applied.at(mark.first) < mark.second;
+    };
+    if (goal_ && std::ranges::any_of(archived, is_ahead)) {
+      Abandon("it has entries that this cluster lacks, which must be a copy of its writer");
+      return true;
+    }
+  }
+  Segment segment{.until = head_->until};
+  bool is_full = false;
+  const absl::Status collected = Collect(fiber, groups, segment, is_full);
+  if (absl::IsNotFound(collected) || absl::IsAborted(collected)) {
+    Abandon(std::string(collected.message()));
+    return true;
+  }
+  // The entries just read may have created a group.
+  const absl::Status has_all = parts_.logs.CheckHasAll(fiber, groups);
+  if (absl::IsUnimplemented(has_all)) return has_all;
+  trouble.Update(collected);
+  trouble.Update(has_all);
+
+  const bool reaches_goal =
+      goal_ && has_all.ok() && std::ranges::all_of(goal_->applied, [&](const auto& end) {
+        const Segment::Group* const group = segment.Find(end.first);
+        return group != nullptr && group->part.last.index >= end.second;
+      });
+  if (reaches_goal) segment.until = std::max(segment.until, goal_->time);
+  const bool has_entries = std::ranges::any_of(
+      segment.groups, [](const Segment::Group& group) { return !group.part.is_empty(); });
+  if (has_entries || (head_->until < wanted_until_ && head_->until < segment.until))
+    RETURN_IF_ERROR(Write(fiber, std::move(segment)));
+  if (reaches_goal) {
+    complete_at_ = goal_set_at_;
+    goal_.reset();
+  }
+  if (!trouble.ok() && !is_full) return trouble;
+  return has_entries && (is_full || !reaches_goal);
+}
+
+absl::Status Archiver::Write(Fiber& fiber, Segment segment) {
+  segment.history = history_;
+  segment.sequence = head_ ? head_->sequence + 1 : 1;
+  Branch branch{{parts_.schedule, history_, 0}, parts_.term.value()};
+  if (std::exchange(owns_branch_, false)) {
+    branch = head_->branch;
+  } else {
+    branch.id.random = static_cast<uint32_t>(environment_.random.Draw("archive.branch")) | 1U;
+    branch.parent = head_ ? head_->branch.id.random : 0;
+    branch.first = segment.sequence;
+    branch.begun = goal_ ? goal_->time : head_->until;
+    if (!goal_) {
+      ASSIGN_OR_RETURN(const WallTime latest, parts_.logs.LatestTime(fiber));
+      branch.begun = std::max(branch.begun, latest);
+    }
+  }
+  segment.branch = branch.id.random;
+  std::string encoded = segment.Encode();
+  for (Segment::Group& group : segment.groups) group.part.body = std::string();
+  const SegmentFileName name{branch, segment.sequence, segment.sequence, segment.until,
+                             encoded.size()};
+  if (target_ == nullptr) {
+    ASSIGN_OR_RETURN(target_, parts_.open_target(fiber));
+  }
+  const absl::Status stored =
+      StoreSegmentFile(fiber, *target_, parts_.key, environment_.random, name,
+                       [&](uint64_t) -> absl::StatusOr<std::string> { return std::move(encoded); });
+  if (!stored.ok()) {
+    // The next attempt reads the credentials again.
+    target_.reset();
+    return stored;
+  }
+  SetHead(branch, std::move(segment));
+  owns_branch_ = true;
+  marks::Reach({"archive.segment_written"});
+  return absl::OkStatus();
+}
+
+void Archiver::SetHead(const Branch& branch, Segment segment) {
+  CHECK(!head_ || (segment.sequence == head_->sequence + 1 && segment.until >= head_->until));
+  head_ = Head{branch, segment.sequence, segment.until, {}};
+  for (Segment::Group& group : segment.groups) {
+    // Then each archived write can be restored by its time, and not only as part of the end.
+    wanted_until_ = std::max(wanted_until_,
+                             std::min(group.part.last.time, segment.until + kLeaderClockTolerance));
+    group.part.after = group.part.last;
+    group.part.body = std::string();
+    head_->groups.emplace(group.part.group, std::move(group));
+  }
+}
+
+void Archiver::Abandon(const std::string& cause) {
+  head_.reset();
+  goal_.reset();
+  range_start_.reset();
+  owns_branch_ = is_link_current_ = false;
+  wanted_until_ = {};
+  ++evidence_version_;
+  marks::Reach({"archive.gap"});
+  parts_.on_gap(cause);
+}
+
+void Archiver::BeginBackup(Fiber& fiber) {
+  const MonoTime deadline = now() + kFirstSegmentWait;
+  while (!head_ && error_.empty() && stepped_.Wait(fiber, deadline)) {
+  }
+  is_link_current_ = head_.has_value();
+  if (head_) pending_link_ = BackupLink{head_->branch.id, head_->sequence, {}, ""};
+}
+
+absl::Status Archiver::LinkBackup(Fiber& fiber, Target& target, const std::string& backup) {
+  if (pending_link_ && parts_.logs.CheckCanArchive().ok()) {
+    ASSIGN_OR_RETURN(pending_link_->from, parts_.logs.LatestTime(fiber));
+    pending_link_->backup = backup;
+    RETURN_IF_ERROR(Store(fiber, target, pending_link_->ToString(), std::nullopt,
+                          environment_.random, [](Fiber& own, const replica::BackupOutput& output) {
+                            return output(own, "The name of this file says all.\n");
+                          }));
+    marks::Reach({"archive.backup_linked"});
+  } else {
+    is_link_current_ = false;
+  }
+  // The next leader may have gone on from an earlier segment, and then needs the older backups.
+  ASSIGN_OR_RETURN(const std::optional<raft::Term> led, parts_.logs.LedTerm(fiber));
+  if (led != parts_.term) return absl::AbortedError("this member no longer leads");
+  // Older backups are about to go. The next listing shows which have stayed.
+  is_pruning_ = true;
+  ++evidence_version_;
+  range_start_ = is_link_current_ ? pending_link_ : std::nullopt;
+  if (is_link_current_) wanted_until_ = std::max(wanted_until_, pending_link_->from);
+  return absl::OkStatus();
+}
+
+void Archiver::EndBackup() {
+  pending_link_.reset();
+  is_pruning_ = false;
+  Examine();
+}
+
+void Archiver::Examine() {
+  ++evidence_version_;
+  upkeep_due_.Set();
+}
+
+void Archiver::TakeEvidence(const Timeline& own) {
+  const RestorableRange* const range = own.RangeToEnd();
+  range_start_ = range != nullptr ? std::optional(range->link) : std::nullopt;
+  if (range != nullptr) wanted_until_ = std::max(wanted_until_, own.links.back().from);
+}
+
+void Archiver::RunUpkeep(Fiber& fiber) {
+  for (size_t files = 0;;) {
+    const Duration pause =
+        std::max(Seconds(kUpkeepSeconds()), static_cast<int64_t>(files) * kUpkeepPausePerFile);
+    upkeep_due_.Wait(fiber, now() + pause);
+    upkeep_due_.Reset();
+    if (!head_ || is_pruning_) continue;
+    upkeep_error_ = std::string(KeepUp(fiber, files).message());
+  }
+}
+
+absl::Status Archiver::KeepUp(Fiber& fiber, size_t& files) {
+  const BranchId branch = head_->branch.id;
+  const uint64_t sequence = head_->sequence;
+  const uint64_t version = evidence_version_;
+  ASSIGN_OR_RETURN(const auto target, parts_.open_target(fiber));
+  ASSIGN_OR_RETURN(const ArchiveListing listing,
+                   ArchiveListing::Read(fiber, *target, parts_.schedule));
+  files = listing.file_count();
+  if (version != evidence_version_) return absl::OkStatus();
+  const std::optional<Timeline> own = listing.TimelineTo(branch, sequence);
+  if (!own || own->RangeToEnd() == nullptr) {
+    if (range_start_) parts_.on_gap("a segment or its backup is missing from the target");
+    range_start_.reset();
+    // The running backup may be linked before the missing segment. The next listing shows that.
+    is_link_current_ &= own && own->links.empty();
+  }
+  if (!own) {
+    // The next backup needs a segment to be linked to.
+    wanted_until_ = std::max(wanted_until_, head_->until + Nanoseconds(1));
+    return absl::OkStatus();
+  }
+  TakeEvidence(*own);
+  const ArchiveUpkeep upkeep{*target, parts_.key, environment_.random, listing, *own};
+  RETURN_IF_ERROR(DeleteExpiredSegments(fiber, upkeep));
+  RETURN_IF_ERROR(target->AbortUploads(fiber, [&](const std::string& file) {
+    const std::optional<SegmentFileName> name = SegmentFileName::Parse(file);
+    return name && name->branch.id.schedule == parts_.schedule &&
+           name->branch.id.history == history_ && name->branch.term < parts_.term.value();
+  }));
+  return MergeSegmentFiles(fiber, upkeep, pending_link_ ? pending_link_->sequence : 0);
+}
+
+replica::ArchiveMarks Archiver::marks() const {
+  replica::ArchiveMarks marks;
+  if (!head_) return marks;
+  for (const auto& [id, group] : head_->groups) marks[id] = group.part.last.index;
+  return marks;
+}
+
+ArchiveStatus Archiver::status() const {
+  ArchiveStatus status{std::nullopt, now() - complete_at_, lacks_backup(), error_, upkeep_error_};
+  if (head_ && range_start_ && range_start_->from <= head_->until)
+    status.restorable = {range_start_->from, head_->until, range_start_->backup};
+  return status;
+}
+
+}  // namespace lockstep::backups

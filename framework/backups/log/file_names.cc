@@ -1,0 +1,76 @@
+#include "framework/backups/log/file_names.h"
+
+#include <vector>
+
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_format.h"
+#include "absl/strings/str_split.h"
+#include "absl/strings/strip.h"
+#include "framework/backups/archive.h"
+
+namespace lockstep::backups {
+namespace {
+
+constexpr char kArchiveInfix[] = ".log_";
+// Leaves room for arithmetic on numbers and times from a name.
+constexpr uint64_t kSequenceMax = uint64_t{1} << 62;
+constexpr int64_t kNameTimeMax = INT64_MAX - Seconds(86'400).count();
+
+bool ParseBranchId(const std::vector<std::string>& parts, BranchId& id) {
+  id.schedule = std::string(absl::StripSuffix(parts[0], ".log"));
+  return absl::SimpleHexAtoi(parts[1], &id.history) && absl::SimpleHexAtoi(parts[2], &id.random) &&
+         id.random != 0;
+}
+
+std::string BranchIdText(const BranchId& id) {
+  return absl::StrFormat("%s%016x_%08x", ArchivePrefix(id.schedule), id.history, id.random);
+}
+
+bool ParseNameTime(const std::string& text, WallTime& time) {
+  return absl::SimpleAtoi(text, &time.ns) && time.ns >= 0 && time.ns <= kNameTimeMax;
+}
+
+}  // namespace
+
+std::string ArchivePrefix(const std::string& schedule) { return schedule + kArchiveInfix; }
+
+std::optional<SegmentFileName> SegmentFileName::Parse(const std::string& name) {
+  const std::vector<std::string> parts = absl::StrSplit(name, '_');
+  SegmentFileName file;
+  Branch& branch = file.branch;
+  const bool is_valid =
+      parts.size() == 12 && ParseBranchId(parts, branch.id) &&
+      absl::SimpleAtoi(parts[3], &branch.term) && absl::SimpleHexAtoi(parts[4], &branch.parent) &&
+      absl::SimpleAtoi(parts[5], &branch.first) && ParseNameTime(parts[6], branch.begun) &&
+      absl::SimpleAtoi(parts[7], &file.first) && absl::SimpleAtoi(parts[8], &file.last) &&
+      ParseNameTime(parts[9], file.until) && absl::SimpleAtoi(parts[10], &file.bytes) &&
+      absl::SimpleHexAtoi(parts[11], &file.nonce) && branch.first > 0 &&
+      branch.first <= file.first && file.first <= file.last && file.last <= kSequenceMax &&
+      file.ToString() == name;
+  return is_valid ? std::optional(std::move(file)) : std::nullopt;
+}
+
+std::string SegmentFileName::ToString() const {
+  return absl::StrFormat("%s_%d_%08x_%d_%d_%09d_%09d_%d_%d_%08x", BranchIdText(branch.id),
+                         branch.term, branch.parent, branch.first, branch.begun.ns, first, last,
+                         until.ns, bytes, nonce);
+}
+
+std::optional<BackupLink> BackupLink::Parse(const std::string& name) {
+  const std::vector<std::string> parts =
+      absl::StrSplit(absl::StripSuffix(name, ".link"), absl::MaxSplits('_', 5));
+  BackupLink link;
+  if (parts.size() != 6) return std::nullopt;
+  link.backup = parts[5];
+  const bool is_valid = ParseBranchId(parts, link.branch) &&
+                        absl::SimpleAtoi(parts[3], &link.sequence) &&
+                        link.sequence <= kSequenceMax && ParseNameTime(parts[4], link.from) &&
+                        BackupName::Parse(link.backup) && link.ToString() == name;
+  return is_valid ? std::optional(std::move(link)) : std::nullopt;
+}
+
+std::string BackupLink::ToString() const {
+  return absl::StrFormat("%s_%09d_%d_%s.link", BranchIdText(branch), sequence, from.ns, backup);
+}
+
+}  // namespace lockstep::backups

@@ -1,0 +1,315 @@
+#include "framework/backups/log/restore_plan.h"
+
+#include <algorithm>
+#include <map>
+#include <ranges>
+#include <set>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "framework/backups/archive.h"
+#include "framework/backups/log/segment_cursor.h"
+#include "framework/base/status_macros.h"
+
+namespace lockstep::backups {
+namespace {
+
+constexpr size_t kDescribedRangesMax = 20;
+
+std::string NameNewestBackups(const std::vector<const Timeline*>& timelines) {
+  std::string text = "Name one of these backups in place of the directory:";
+  std::set<std::string> named;
+  for (const Timeline* const timeline : timelines) {
+    if (timeline->ranges.empty() || !named.insert(timeline->ranges.back().link.backup).second)
+      continue;
+    absl::StrAppend(&text, "\n  ", timeline->ranges.back().link.backup, ", of history ",
+                    absl::Hex(timeline->newest().id.history), ", is continued until ",
+                    FormatInstant(timeline->ranges.back().until));
+  }
+  return text;
+}
+
+class RestorePlanner final {
+ public:
+  RestorePlanner(Target& target, const Key& key, const ArchiveListing& listing,
+                 const std::string& backup)
+      : target_(target), key_(key), listing_(listing), backup_(backup) {
+    for (Timeline& timeline : listing.Timelines()) {
+      if (!backup.empty()) {
+        if (!std::ranges::contains(timeline.links, backup, &BackupLink::backup)) continue;
+        std::erase_if(timeline.ranges,
+                      [&](const auto& range) { return range.link.backup != backup; });
+      }
+      timelines_.push_back(std::move(timeline));
+    }
+  }
+
+  absl::StatusOr<RestorePlan> Plan(Fiber& fiber, const RestorePoint& point) {
+    if (timelines_.empty()) {
+      return absl::NotFoundError(
+          backup_.empty() ? "there is no log archive here: name the directory or prefix of a "
+                            "schedule with archive=on, or a backup without --at and --before"
+                          : "no log archive continues this backup: restore it without --at and "
+                            "--before, or name its directory");
+    }
+    if (point.before) return PlanBefore(fiber, *point.before);
+    return point.time ? PlanAt(fiber, *point.time) : PlanLatest(fiber);
+  }
+
+ private:
+  std::string WhatCanBeRestored() const {
+    std::vector<std::string> lines = DescribeRanges(listing_);
+    if (lines.empty()) return "No instant can be restored; restore a backup without --at";
+    lines.resize(std::min(lines.size(), kDescribedRangesMax));
+    return absl::StrCat("These instants can be restored, and --at latest takes the very end:\n  ",
+                        absl::StrJoin(lines, "\n  "));
+  }
+
+  absl::Status CheckOneCluster(const std::vector<const Timeline*>& candidates) const {
+    const auto history = [](const Timeline* one) { return one->newest().id.history; };
+    if (history(std::ranges::min(candidates, {}, history)) ==
+        history(std::ranges::max(candidates, {}, history)))
+      return absl::OkStatus();
+    return absl::FailedPreconditionError(
+        "several clusters have archived here, as happens after a restore. " +
+        NameNewestBackups(candidates));
+  }
+
+  // Without a time, any rival counts.
+  absl::Status CheckNoRival(const Timeline& chosen, std::optional<WallTime> time) const {
+    for (const Timeline& other : timelines_) {
+      const std::optional<WallTime> since = chosen.RivalsSince(other);
+      if (!since || (time && *time < *since)) continue;
+      return absl::FailedPreconditionError(absl::StrCat(
+          "the archive has two versions of the time since ", FormatInstant(*since),
+          ": a copy of the cluster has written here too, or its clock was set back. Choose an "
+          "earlier time, or a backup that only one version continues. ",
+          NameNewestBackups({&chosen, &other})));
+    }
+    return absl::OkStatus();
+  }
+
+  // The archive may have stopped long ago, while the schedule's backups went on.
+  absl::Status CheckNoNewerBackup(const Timeline& newest) const {
+    for (const std::string& file : listing_.verified_backups() | std::views::reverse) {
+      if (BackupName::Parse(file)->time - newest.until <= kLeaderClockTolerance ||
+          std::ranges::contains(newest.links, file, &BackupLink::backup))
+        continue;
+      return absl::FailedPreconditionError(absl::StrCat(
+          "the archive ends at ", FormatInstant(newest.until), ", but the backup ", file,
+          " is newer. Restore that without --at. To use the archive anyway, pass its last instant "
+          "to --at. ",
+          WhatCanBeRestored()));
+    }
+    return absl::OkStatus();
+  }
+
+  absl::StatusOr<RestorePlan> PlanLatest(Fiber& fiber) {
+    std::vector<const Timeline*> all;
+    all.reserve(timelines_.size());
+    for (const Timeline& one : timelines_) all.push_back(&one);
+    RETURN_IF_ERROR(CheckOneCluster(all));
+    const Timeline& newest = timelines_.front();
+    RETURN_IF_ERROR(CheckNoRival(newest, std::nullopt));
+    if (backup_.empty()) RETURN_IF_ERROR(CheckNoNewerBackup(newest));
+    if (newest.RangeToEnd() == nullptr) {
+      return absl::DataLossError(
+          absl::StrCat("the archive goes on until ", FormatInstant(newest.until), ", but ",
+                       newest.ranges.empty()
+                           ? "no backup precedes its last segments"
+                           : absl::StrCat("segment ", newest.ranges.back().last + 1, " is missing"),
+                       ". Pass the last good instant to --at. ", WhatCanBeRestored()));
+    }
+    RestorePlan plan{listing_, newest, newest.ranges.back(), newest.last(), {}, newest.until};
+    RETURN_IF_ERROR(ReadToEnd(fiber, plan));
+    return plan;
+  }
+
+  absl::StatusOr<RestorePlan> PlanAt(Fiber& fiber, WallTime time) {
+    std::vector<const Timeline*> candidates;
+    const Timeline* chosen = nullptr;
+    const RestorableRange* newest = nullptr;
+    for (const Timeline& timeline : timelines_) {
+      for (const RestorableRange& range : timeline.ranges) {
+        if (!range.Covers(time)) continue;
+        candidates.push_back(&timeline);
+        if (newest != nullptr && newest->link.from >= range.link.from) continue;
+        chosen = &timeline;
+        newest = &range;
+      }
+    }
+    if (newest == nullptr) {
+      return absl::OutOfRangeError(absl::StrCat(FormatInstant(time), " is outside the archive",
+                                                NameGapAt(time), ". ", WhatCanBeRestored()));
+    }
+    RETURN_IF_ERROR(CheckOneCluster(candidates));
+    RETURN_IF_ERROR(CheckNoRival(*chosen, time));
+    RestorePlan plan{listing_, *chosen, *newest, newest->link.sequence, {.time = time}, time};
+    RETURN_IF_ERROR(ReadToEnd(fiber, plan));
+    return plan;
+  }
+
+  std::string NameGapAt(WallTime time) const {
+    for (const Timeline& timeline : timelines_) {
+      for (const RestorableRange& range : timeline.ranges | std::views::reverse) {
+        if (range.until < time && time <= timeline.until)
+          return absl::StrCat(", because segment ", range.last + 1, " is missing");
+      }
+    }
+    return "";
+  }
+
+  // The first segment from `low` to `high` that has the entry or a later one.
+  absl::StatusOr<std::optional<Segment>> Search(Fiber& fiber, const Timeline& timeline,
+                                                uint64_t low, uint64_t high,
+                                                const RestorePoint::Entry& entry) {
+    SegmentCursor cursor(target_, key_, listing_, timeline);
+    std::optional<Segment> found;
+    for (uint64_t end = high + 1; low < end;) {
+      const uint64_t middle = low + (end - low) / 2;
+      ASSIGN_OR_RETURN(Segment segment, cursor.Read(fiber, middle));
+      const Segment::Group* const group = segment.Find(entry.group);
+      if (group != nullptr && group->part.last.index >= entry.index) {
+        found = std::move(segment);
+        end = middle;
+      } else {
+        low = middle + 1;
+      }
+    }
+    return found;
+  }
+
+  // Nothing if the timeline cannot restore the state before that entry.
+  absl::StatusOr<std::optional<RestorePlan>> PlanBeforeIn(Fiber& fiber, const Timeline& timeline,
+                                                          const RestorePoint::Entry& entry) {
+    uint64_t searched = 0;
+    for (const RestorableRange& oldest : timeline.ranges) {
+      if (std::exchange(searched, oldest.last) == oldest.last) continue;
+      ASSIGN_OR_RETURN(const std::optional<Segment> segment,
+                       Search(fiber, timeline, oldest.link.sequence + 1, oldest.last, entry));
+      if (!segment) continue;
+      const replica::ArchivePart& part = segment->Find(entry.group)->part;
+      if (part.after.index >= entry.index) return std::nullopt;
+      const std::optional<replica::ArchivedEntries> archived = part.Decode();
+      if (!archived) return absl::DataLossError("a segment has malformed entries");
+      const WallTime time{archived->entries[entry.index - part.after.index - 1].timestamp_ns - 1};
+      for (const RestorableRange& range : timeline.ranges | std::views::reverse) {
+        if (range.last == oldest.last && range.link.sequence < segment->sequence &&
+            range.link.from <= time)
+          return RestorePlan{listing_, timeline, range, segment->sequence, {time, entry}, time};
+      }
+    }
+    return std::nullopt;
+  }
+
+  absl::StatusOr<RestorePlan> PlanBefore(Fiber& fiber, const RestorePoint::Entry& entry) {
+    // Every cluster has an entry with that index.
+    std::vector<const Timeline*> candidates;
+    for (const Timeline& one : timelines_) {
+      if (!one.ranges.empty()) candidates.push_back(&one);
+    }
+    if (!candidates.empty()) RETURN_IF_ERROR(CheckOneCluster(candidates));
+    for (const Timeline* const timeline : candidates) {
+      ASSIGN_OR_RETURN(std::optional<RestorePlan> plan, PlanBeforeIn(fiber, *timeline, entry));
+      if (!plan) continue;
+      RETURN_IF_ERROR(CheckNoRival(*timeline, plan->instant));
+      RETURN_IF_ERROR(ReadToEnd(fiber, *plan));
+      return *std::move(plan);
+    }
+    return absl::OutOfRangeError(absl::StrCat("entry ", entry.index.value(), " of group ",
+                                              entry.group.value(), " is outside the archive. ",
+                                              WhatCanBeRestored()));
+  }
+
+  // Moves `plan.last` to the first segment that is complete up to the instant, and takes its
+  // groups. Later segments do not matter, so members that restore from a growing archive agree.
+  absl::Status ReadToEnd(Fiber& fiber, RestorePlan& plan) {
+    while (plan.last < plan.range.last) {
+      const auto files = listing_.FilesWith(plan.timeline.BranchAt(plan.last)->id, plan.last);
+      if (!files.empty() && files.back()->until >= plan.instant) break;
+      const uint64_t next = files.empty() ? plan.last + 1 : files.back()->last + 1;
+      // The file may go on in a branch that this timeline has left.
+      const bool is_whole = files.empty() || plan.timeline.Has(files.back()->branch.id, next - 1);
+      plan.last = std::min(plan.range.last, is_whole ? next : plan.last + 1);
+    }
+    SegmentCursor cursor(target_, key_, listing_, plan.timeline);
+    for (;; ++plan.last) {
+      const absl::StatusOr<Segment> segment = cursor.Read(fiber, plan.last);
+      if (!segment.ok())
+        return plan.RefuseSegment(fiber, target_, key_, plan.last, segment.status());
+      if (segment->until < plan.instant && plan.last < plan.range.last) continue;
+      if (segment->until < plan.instant && !plan.point.before) {
+        return plan.RefuseSegment(fiber, target_, key_, plan.last + 1,
+                                  absl::DataLossError("a segment is missing"));
+      }
+      for (const Segment::Group& group : segment->groups)
+        plan.groups.push_back({group.part.group, group.hosted});
+      return absl::OkStatus();
+    }
+  }
+
+  Target& target_;
+  const Key& key_;
+  const ArchiveListing& listing_;
+  const std::string& backup_;
+  std::vector<Timeline> timelines_;  // that continue `backup_`, with only its range
+};
+
+}  // namespace
+
+absl::StatusOr<RestorePlan> RestorePlan::Make(Fiber& fiber, Target& target, const Key& key,
+                                              const std::string& backup,
+                                              const RestorePoint& point) {
+  ASSIGN_OR_RETURN(const ArchiveListing listing, ArchiveListing::Read(fiber, target, ""));
+  return RestorePlanner(target, key, listing, backup).Plan(fiber, point);
+}
+
+absl::Status RestorePlan::RefuseSegment(Fiber& fiber, Target& target, const Key& key,
+                                        uint64_t sequence, const absl::Status& cause) const {
+  if (!absl::IsDataLoss(cause) && !absl::IsFailedPrecondition(cause)) return cause;
+  // The backup tells a wrong key from a damaged segment.
+  auto file = target.Open(fiber, range.link.backup);
+  RETURN_IF_ERROR(file.status());
+  RETURN_IF_ERROR(ReadBackup(fiber, *std::move(file), range.link.backup, key).status());
+  // An earlier segment may be damaged too, and the instant that is named must work.
+  std::optional<WallTime> good;
+  SegmentCursor cursor(target, key, listing, timeline);
+  for (uint64_t earlier = range.link.sequence + 1; earlier < sequence; ++earlier) {
+    const absl::StatusOr<Segment> segment = cursor.Read(fiber, earlier);
+    if (!segment.ok()) break;
+    if (segment->until >= RoundUpToMilliseconds(range.link.from)) good = segment->until;
+  }
+  return absl::DataLossError(absl::StrCat(
+      cause.message(), ". ",
+      good ? "The last good instant before it is " + FormatInstant(*good) + ": pass that to --at"
+           : "The last good state before it is the backup " + range.link.backup +
+                 ": restore that without --at"));
+}
+
+bool RestorePlan::Includes(GroupId group, const raft::Entry& entry) const {
+  if (point.before && point.before->group == group) return entry.index < point.before->index;
+  return !point.time || entry.timestamp_ns <= point.time->ns;
+}
+
+std::vector<std::string> DescribeRanges(const ArchiveListing& listing) {
+  // A branch that was abandoned repeats a part of a range, and comes after it.
+  std::set<std::string> described;
+  std::vector<std::string> lines;
+  for (const Timeline& timeline : listing.Timelines()) {
+    std::map<uint64_t, const RestorableRange*> oldest;  // by their last segment
+    for (const RestorableRange& range : timeline.ranges) {
+      if (described.insert(range.link.backup).second) oldest.try_emplace(range.last, &range);
+    }
+    for (const RestorableRange* const range : oldest | std::views::values | std::views::reverse) {
+      const WallTime from = RoundUpToMilliseconds(range->link.from);
+      if (from > range->until) continue;
+      lines.push_back(absl::StrCat(FormatInstant(from), " to ", FormatInstant(range->until),
+                                   ", history ", absl::Hex(range->link.branch.history), ", from ",
+                                   range->link.backup));
+    }
+  }
+  return lines;
+}
+
+}  // namespace lockstep::backups

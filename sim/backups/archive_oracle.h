@@ -1,0 +1,74 @@
+// ArchiveOracle: whatever a leader calls restorable must restore, if all nodes die at that moment.
+#ifndef LOCKSTEP_SIM_BACKUPS_ARCHIVE_ORACLE_H_
+#define LOCKSTEP_SIM_BACKUPS_ARCHIVE_ORACLE_H_
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/functional/function_ref.h"
+#include "framework/backups/log/archiver.h"
+#include "framework/backups/log/restore_plan.h"
+#include "framework/backups/scheduler.h"
+#include "framework/recovery/restored_groups.h"
+#include "sim/backups/backup_bucket.h"
+
+namespace lockstep::sim {
+
+// Runs the product's restore on a store in memory, and calls `inspect` in place of the service's
+// hook. Suspends.
+absl::Status RestoreArchiveInMemory(
+    Fiber& fiber, runtime::Environment& environment, replica::NodeOptions options,
+    backups::Target& target, const backups::Key& key, const backups::RestorePlan& plan,
+    absl::FunctionRef<absl::Status(Fiber&, replica::RestoredGroups&)> inspect);
+
+// The restore itself compares each entry's outcome with the original's. The oracle adds that it
+// ends at the right entries, and has the original's rows there.
+class ArchiveOracle final {
+ public:
+  // Borrows the bucket, and reports to its `violation`.
+  ArchiveOracle(BackupBucket& bucket, std::string schedule, backups::Key key)
+      : bucket_(bucket), schedule_(std::move(schedule)), key_(std::move(key)) {}
+
+  // Has the node note its states and claims while it leads.
+  void Watch(const std::shared_ptr<backups::Scheduler>& scheduler, replica::NodeOptions& options);
+  // Ends the watching, and restores a few of the claims. Suspends.
+  void Check(Fiber& fiber, runtime::Environment& environment);
+
+ private:
+  struct State final {
+    GroupId group;
+    WallTime seen;  // the cluster's time after the state was read
+    raft::SnapshotMeta applied;
+    uint64_t hash = 0;
+  };
+  struct Claim final {
+    backups::ArchiveStatus::Range range;
+    std::map<std::string, BackupBucket::File> files;
+    std::vector<State> states;  // of the same leader, so their times are comparable
+    replica::NodeOptions options;
+    bool had_predecessor = false;
+  };
+
+  absl::Status NoteStates(Fiber& fiber, replica::GroupClient& main, std::vector<State>& states);
+  void Observe(Fiber& fiber, backups::Scheduler& scheduler, replica::GroupClient& main);
+  absl::Status CheckClaim(Fiber& fiber, runtime::Environment& environment, const Claim& claim);
+  absl::Status CheckPoint(Fiber& fiber, runtime::Environment& environment, const Claim& claim,
+                          const backups::RestorePoint& point);
+
+  BackupBucket& bucket_;
+  const std::string schedule_;
+  const backups::Key key_;
+  std::optional<raft::Term> first_term_;  // in which a leader archived
+  uint64_t claims_seen_ = 0;
+  std::optional<Claim> drawn_;  // each claim is as likely as the others
+  std::optional<Claim> last_;
+  bool is_finished_ = false;
+};
+
+}  // namespace lockstep::sim
+
+#endif  // LOCKSTEP_SIM_BACKUPS_ARCHIVE_ORACLE_H_

@@ -1,0 +1,476 @@
+// The log archive of three nodes. The model knows the text of both groups at every instant, so each
+// restore is judged exactly: after failovers, outages, purges, and damage to the target.
+#include <algorithm>
+#include <array>
+#include <map>
+#include <memory>
+#include <optional>
+#include <ranges>
+#include <string>
+#include <vector>
+
+#include "framework/backups/log/archive_reader.h"
+#include "framework/base/status_macros.h"
+#include "framework/replica/group_build.h"
+#include "server/backups/archive_health.h"
+#include "sim/backups/archive_oracle.h"
+#include "workloads/components/node/fleet.h"
+#include "workloads/components/storage/memory_target.h"
+#include "workloads/components/trials.h"
+
+namespace lockstep::components {
+namespace {
+
+using backups::RestorePoint;
+using backups::SegmentFileName;
+
+constexpr char kArchivedSchedule[] = "all";
+constexpr uint64_t kArchivingBuild = 7;
+
+// Gives every command another outcome than TextMachine.
+class ChangedMachine final : public machine::StateMachine {
+ public:
+  absl::StatusOr<std::string> Apply(Fiber&, std::string_view, machine::ApplyContext&) override {
+    return "changed";
+  }
+  absl::StatusOr<std::string> Query(Fiber&, std::string_view, const machine::StoreView&) override {
+    return "";
+  }
+  absl::Status Load(Fiber&, const machine::StoreView&) override { return absl::OkStatus(); }
+  uint32_t HighestMachineVersion() const override { return 2; }
+};
+
+class LogArchiveTrial final : public Trial {
+ public:
+  using Trial::Trial;
+
+  void Run() {
+    using Self = LogArchiveTrial;
+    if (OneIn(2)) key_.emplace(Bytes(crypto::kKeyBytes));
+    for (size_t member = 0; member < fleet_.size(); ++member) Start(member);
+    AwaitRestorable();
+    Write(3);
+    Steps(5, [this] {
+      const uint64_t gaps = CountGaps();
+      may_have_gap_ = false;
+      (this->*Pick({&Self::WriteSlowly, &Self::FailOver, &Self::SurviveOutage, &Self::Purge,
+                    &Self::OutlastRetention, &Self::DamageCopy, &Self::DamageCopy,
+                    &Self::LoseSegment, &Self::FailSomeCalls, &Self::ShareTarget,
+                    &Self::ChangeProgram, &Self::DamageHead, &Self::TakeSecondBackup}))();
+      AwaitRestorable();
+      Expect("the archive goes on without a gap", may_have_gap_ || CountGaps() == gaps);
+      CheckRestores();
+    });
+    fleet_.PowerOff(fiber_);
+  }
+
+ private:
+  using Texts = std::array<std::string, 2>;  // of groups 1 and 2
+  struct Written final {
+    WallTime before;  // the command was sent after this
+    WallTime after;   // and answered before this
+    RestorePoint::Entry entry;
+    Texts texts;
+  };
+  struct Shared final {
+    TargetFiles target;
+    std::string settings = "every=8000h:keep=1:archive=on";
+    std::vector<std::shared_ptr<backups::Scheduler>> schedulers{3};
+    std::vector<std::shared_ptr<backups::ScheduleState>> states;  // of all processes
+  };
+
+  static replica::NodeOptions Options() {
+    replica::NodeOptions options = QuietOptions();
+    options.more_groups = {GroupId(2)};
+    options.make_machine = MakeTextMachine;
+    options.log_bytes_retained = 2048;
+    options.replay.build = kArchivingBuild;
+    return options;
+  }
+
+  void Start(size_t member) {
+    backups::SchedulerOptions schedule{{{"default", "bucket/"}}, {}, key_, {}};
+    schedule.open = [&shared = shared_](Fiber&, runtime::Environment&, const std::string&) {
+      return absl::StatusOr<std::unique_ptr<backups::Target>>(MakeMemoryTarget(shared.target));
+    };
+    replica::NodeOptions options = Options();
+    options.backup.scheduler = shared_.schedulers[member] =
+        std::make_shared<backups::Scheduler>(schedule);
+    options.backup.stored_schedules = [&shared = shared_] {
+      return std::map<std::string, std::string>{{kArchivedSchedule, shared.settings}};
+    };
+    fleet_.Start(member, options);
+  }
+
+  std::shared_ptr<backups::ScheduleState> LeaderState() {
+    const size_t leader = fleet_.AwaitLeader(fiber_);
+    std::shared_ptr<backups::ScheduleState> state;
+    fleet_.RunOn(fiber_, leader, [&](Fiber&, replica::GroupClient& client) {
+      state = shared_.schedulers[leader]->Refresh(client).at(kArchivedSchedule);
+    });
+    if (!std::ranges::contains(shared_.states, state)) shared_.states.push_back(state);
+    return state;
+  }
+
+  uint64_t CountGaps() {
+    uint64_t gaps = 0;
+    for (const auto& state : shared_.states) gaps += state->archive_gaps;
+    return gaps;
+  }
+
+  std::string Conditions() {
+    std::string checks;
+    for (const Condition& one : server::ExamineArchives({{kArchivedSchedule, LeaderState()}}))
+      checks += one.check + " ";
+    return checks;
+  }
+
+  WallTime Wall() const { return environment_.clock.Wall(); }
+
+  backups::ArchiveStatus::Range AwaitRestorable() {
+    for (const MonoTime end = now() + Seconds(1500);; Sleep(Milliseconds(500))) {
+      const auto state = LeaderState();
+      if (state->archiver == nullptr) continue;
+      const backups::ArchiveStatus status = state->archiver->status();
+      const WallTime written = written_.empty() ? WallTime() : written_.back().before;
+      if (status.restorable && status.restorable->until >= written && status.lag < Seconds(2) &&
+          Conditions().empty())
+        return *status.restorable;
+      Expect("the archive recovers", now() < end,
+             status.error + status.upkeep_error + state->error);
+    }
+  }
+
+  void Write(int count, size_t bytes = 10) {
+    for (int i = 0; i < count; ++i) {
+      const size_t leader = fleet_.AwaitLeader(fiber_);
+      const size_t group = Below(2);
+      Written one{
+          Wall(), {}, {GroupId(group + 1), {}}, written_.empty() ? Texts() : written_.back().texts};
+      Sleep(Milliseconds(2));
+      one.texts[group] = Ok("a command", fleet_.Ask(fiber_, leader, Word(bytes), one.entry.group));
+      one.entry.index = fleet_.Status(leader, one.entry.group)->applied;
+      Sleep(Milliseconds(2));
+      one.after = Wall();
+      written_.push_back(std::move(one));
+    }
+  }
+
+  absl::StatusOr<Texts> Restore(TargetFiles& files, const RestorePoint& point,
+                                const std::string& backup = "") {
+    return Restore(files, point, backup, key_, Options());
+  }
+
+  absl::StatusOr<Texts> Restore(TargetFiles& files, const RestorePoint& point,
+                                const std::string& backup, const backups::Key& key,
+                                const replica::NodeOptions& options) {
+    const auto target = MakeMemoryTarget(files);
+    ASSIGN_OR_RETURN(const auto plan,
+                     backups::RestorePlan::Make(fiber_, *target, key, backup, point));
+    Texts texts;
+    const auto read = [&](Fiber& own, replica::RestoredGroups& groups) -> absl::Status {
+      for (const size_t group : {0, 1}) {
+        ASSIGN_OR_RETURN(texts[group], groups.Query(own, GroupId(group + 1), ""));
+      }
+      return absl::OkStatus();
+    };
+    RETURN_IF_ERROR(
+        sim::RestoreArchiveInMemory(fiber_, environment_, options, *target, key, plan, read));
+    return texts;
+  }
+
+  // A command that was under way at that time may be there or not.
+  void ExpectTextsAt(WallTime time, const Texts& texts) {
+    Texts answered;
+    Texts sent;
+    for (const Written& one : written_) {
+      if (one.after <= time) answered = one.texts;
+      if (one.before < time) sent = one.texts;
+    }
+    Expect("the restore has the commands up to its time", texts == answered || texts == sent,
+           Text(texts[0].size(), "+", texts[1].size(), " bytes instead of ", answered[0].size(),
+                "+", answered[1].size()));
+  }
+
+  TargetFiles CopyOfTarget() const { return {shared_.target.files, {}}; }
+
+  void CheckRestores() {
+    Write(2);
+    // All nodes die two seconds after the last answer.
+    Sleep(Seconds(2));
+    TargetFiles files = CopyOfTarget();
+    ExpectTextsAt(Wall(), Ok("the end of the archive", Restore(files, {})));
+    const backups::ArchiveStatus::Range range = AwaitRestorable();
+    files = CopyOfTarget();
+    for (const WallTime time : {range.from, range.until})
+      ExpectTextsAt(time, Ok("an end of the claimed range", Restore(files, {.time = time})));
+    HasCode("a time after the archive", Restore(files, {.time = Wall() + Seconds(1)}).status(),
+            absl::StatusCode::kOutOfRange);
+    HasCode("an entry after the archive",
+            Restore(files, {.before = {{GroupId(Between(1, 3)), raft::Index(1'000'000)}}}).status(),
+            absl::StatusCode::kOutOfRange);
+    const size_t at = 1 + Below(written_.size() - 1);
+    const Written& one = written_[at];
+    const auto by_time = Restore(files, {.time = one.before});
+    if (one.before >= range.from) Ok("a claimed instant", by_time.status());
+    if (!by_time.ok())
+      return HasCode("an earlier instant", by_time.status(), absl::StatusCode::kOutOfRange);
+    ExpectTextsAt(one.before, *by_time);
+    if (one.before < range.from) return;
+    Expect("the restore ends before the named entry",
+           Ok("a claimed entry", Restore(files, {.before = one.entry})) == written_[at - 1].texts);
+    CheckLaterCommands(files, at);
+  }
+
+  void CheckLaterCommands(TargetFiles& files, size_t first) {
+    const auto target = MakeMemoryTarget(files);
+    const auto plan = Ok("a plan", backups::RestorePlan::Make(fiber_, *target, key_, "",
+                                                              {.time = written_[first].before}));
+    std::string later;
+    const auto note = [&](std::string_view command, WallTime) { later += command; };
+    const bool is_complete =
+        Ok("the later commands",
+           backups::VisitLaterCommands(fiber_, *target, key_, plan, GroupId(1), note));
+    Expect("the commands after a claimed instant are all there", is_complete);
+    for (size_t at = 1; at < written_.size(); ++at) {
+      const std::string command = written_[at].texts[0].substr(written_[at - 1].texts[0].size());
+      if (command.empty()) continue;
+      Equal("whether a command is among the later ones", later.contains(command), at >= first);
+    }
+  }
+
+  // Long enough for merges.
+  void WriteSlowly() {
+    for (int i = 0; i < 10; ++i, Sleep(Milliseconds(700))) Write(1);
+    Sleep(Seconds(3));
+    const size_t files = shared_.target.files.size();
+    Sleep(Seconds(Pick({3, 35})));
+    Expect("an idle cluster writes nothing", shared_.target.files.size() <= files);
+  }
+
+  void FailOver() {
+    const size_t leader = fleet_.AwaitLeader(fiber_);
+    Write(4, 600);
+    fleet_.host(leader).PowerLoss();
+    Sleep(Seconds(3));
+    Write(2);
+    Start(leader);
+    Sleep(Seconds(1));
+  }
+
+  void RestartAll() {
+    fleet_.PowerOff(fiber_);
+    for (size_t member = 0; member < fleet_.size(); ++member) Start(member);
+    Sleep(Seconds(3));
+  }
+
+  void SetTargetAway(bool is_away) {
+    shared_.target.fault = [is_away](const std::string&) {
+      return is_away ? absl::UnavailableError("the bucket is away") : absl::OkStatus();
+    };
+  }
+
+  // The entries leave the memory, and then the members restart.
+  void SurviveOutage() {
+    SetTargetAway(true);
+    for (int i = 0; i < 12; ++i, Sleep(Seconds(1))) Write(3, 700);
+    Contains("the health of the archive", Conditions(), "archive_lagging");
+    if (OneIn(2)) RestartAll();
+    Write(2);
+    SetTargetAway(false);
+  }
+
+  void Purge() {
+    for (size_t member = 0; member < fleet_.size(); ++member) {
+      Write(2);
+      Ok("a purge", fleet_.Purge(fiber_, member));
+    }
+  }
+
+  // The leader, or every member, drops entries that the archive lacks.
+  void OutlastRetention() {
+    may_have_gap_ = OneIn(2);
+    const uint64_t gaps = CountGaps();
+    SetTargetAway(true);
+    Write(4);
+    const WallTime lost = written_.back().before;
+    const size_t leader = fleet_.AwaitLeader(fiber_);
+    for (size_t member = 0; member < fleet_.size(); ++member) {
+      if (may_have_gap_ || member == leader) fleet_.Purge(fiber_, member).IgnoreError();
+    }
+    SetTargetAway(false);
+    AwaitRestorable();
+    TargetFiles files = CopyOfTarget();
+    const auto restored = Restore(files, {.time = lost});
+    if (restored.ok()) return ExpectTextsAt(lost, *restored);
+    Expect("a gap is counted", CountGaps() > gaps);
+    HasCode("a time in a gap", restored.status(), absl::StatusCode::kOutOfRange);
+  }
+
+  std::vector<SegmentFileName> SegmentFiles(const TargetFiles& target) {
+    std::vector<SegmentFileName> names;
+    for (const std::string& name : target.files | std::views::keys) {
+      if (auto file = SegmentFileName::Parse(name)) names.push_back(*std::move(file));
+    }
+    std::ranges::stable_sort(names, {}, &SegmentFileName::until);
+    return names;
+  }
+
+  // What the refusal offers instead must work.
+  void FollowAdvice(TargetFiles& files, const std::string& refusal) {
+    constexpr size_t kInstantBytes = 24;
+    for (const std::string_view before : {"before it is 2", "Z to 2"}) {
+      const size_t at = refusal.find(before);
+      if (at == std::string::npos) continue;
+      const auto point = Ok(
+          "the named instant",
+          RestorePoint::Parse(refusal.substr(at + before.size() - 1, kInstantBytes), std::nullopt));
+      return ExpectTextsAt(*point->time, Ok("the last good instant", Restore(files, *point)));
+    }
+    Contains("the refusal", refusal, "backup");
+  }
+
+  void DamageCopy() {
+    for (int i = 0; i < 4; ++i, Sleep(Seconds(1))) Write(1);
+    Sleep(Seconds(2));
+    const backups::ArchiveStatus::Range range = AwaitRestorable();
+    for (int round = 0; round < 6; ++round) {
+      TargetFiles files = CopyOfTarget();
+      const std::vector<SegmentFileName> names = SegmentFiles(files);
+      // The loss of the last segment cannot show.
+      const size_t at = names.size() - 2 - Below(std::min<size_t>(names.size() - 1, 4));
+      std::string& bytes = files.files.at(names[at].ToString());
+      const uint64_t damage = Below(6);
+      Given(Text("damage ", damage, " of ", names[at].ToString()));
+      if (damage == 0) bytes[OneIn(2) ? Below(24) : Below(bytes.size())] ^= 1;
+      if (damage == 1) bytes.resize(Below(bytes.size()));
+      if (damage == 2) bytes.swap(files.files.at(names[at + 1].ToString()));
+      if (damage == 3) bytes += "more";
+      if (damage == 4) files.files.erase(names[at].ToString());
+      if (damage == 5) files.files.at(range.backup).back() ^= 1;
+      const RestorePoint point = OneIn(2) ? RestorePoint() : RestorePoint{.time = range.until};
+      const auto restored = Restore(files, point);
+      if (restored.ok()) ExpectTextsAt(point.time.value_or(Wall()), *restored);
+      if (!restored.ok()) FollowAdvice(files, std::string(restored.status().message()));
+    }
+    TargetFiles files = CopyOfTarget();
+    const backups::Key other =
+        key_ && OneIn(2) ? backups::Key() : backups::Key(Bytes(crypto::kKeyBytes));
+    HasCode("a wrong key", Restore(files, {}, "", other, Options()).status(),
+            absl::StatusCode::kFailedPrecondition);
+    HasCode("a backup without an archive", Restore(files, {}, "other.backup").status(),
+            absl::StatusCode::kNotFound);
+    TargetFiles empty;
+    HasCode("an empty target", Restore(empty, {}).status(), absl::StatusCode::kNotFound);
+  }
+
+  void LoseSegment() {
+    may_have_gap_ = true;
+    const uint64_t gaps = CountGaps();
+    for (int i = 0; i < 3; ++i, Sleep(Seconds(1))) Write(1);
+    Sleep(Seconds(2));
+    const std::vector<SegmentFileName> names = SegmentFiles(shared_.target);
+    shared_.target.files.erase(names[names.size() - 1 - Below(2)].ToString());
+    Sleep(Seconds(62));
+    Expect("the leader notices a missing segment", CountGaps() > gaps);
+  }
+
+  // The last leader dies before it has read its segments back.
+  void DamageHead() {
+    const size_t damaged = Between(1, 2);
+    for (int i = 0; i < 3; ++i, Sleep(Seconds(1))) Write(1);
+    fleet_.PowerOff(fiber_);
+    const std::vector<SegmentFileName> names = SegmentFiles(shared_.target);
+    for (size_t back = 1; back <= damaged; ++back)
+      shared_.target.files.at(names[names.size() - back].ToString()).back() ^= 1;
+    // Members need not keep what a segment had that was read back.
+    may_have_gap_ = true;
+    RestartAll();
+    Write(1);
+    Sleep(Seconds(2));
+  }
+
+  void FailSomeCalls() {
+    shared_.target.fault = [random =
+                                base::SequentialRandom(Below(1000))](const std::string&) mutable {
+      return random.Below(8) == 0 ? absl::UnavailableError("injected") : absl::OkStatus();
+    };
+    for (int i = 0; i < 12; ++i, Sleep(Milliseconds(600))) Write(1);
+    SetTargetAway(false);
+  }
+
+  // Retention takes the segments with their backup.
+  void TakeSecondBackup() {
+    const backups::ArchiveStatus::Range before = AwaitRestorable();
+    shared_.settings = "every=4s:keep=1:archive=on";
+    for (int i = 0; i < 9; ++i, Sleep(Seconds(1))) Write(1);
+    shared_.settings = "every=8000h:keep=1:archive=on";
+    Sleep(Seconds(3));
+    Expect("the range moves on", AwaitRestorable().from > before.until);
+    Sleep(Seconds(61));
+    for (const SegmentFileName& file : SegmentFiles(shared_.target))
+      Expect("expired segments are deleted", file.until > before.until, file.ToString());
+  }
+
+  // Adds the same files as those of another cluster, or of a copy of this one.
+  void ShareTarget() {
+    for (int i = 0; i < 5; ++i, Sleep(Seconds(1))) Write(1);
+    const backups::ArchiveStatus::Range range = AwaitRestorable();
+    TargetFiles files = CopyOfTarget();
+    const bool is_copy = OneIn(2);
+    const auto rename = [&](backups::BranchId& id) {
+      id.history += is_copy ? 0 : 1;
+      id.random += 2;
+    };
+    for (const auto& [name, bytes] : shared_.target.files) {
+      if (auto file = SegmentFileName::Parse(name)) {
+        rename(file->branch.id);
+        file->branch.parent += 2;
+        files.files[file->ToString()] = bytes;
+      } else if (auto link = backups::BackupLink::Parse(name)) {
+        rename(link->branch);
+        link->backup.replace(0, 1, "b");
+        files.files[link->backup] = files.files[link->backup + backups::kVerifiedSuffix] = "";
+        files.files[link->ToString()] = bytes;
+      }
+    }
+    for (const RestorePoint& point : {RestorePoint(), RestorePoint{.time = range.until}}) {
+      HasCode("two clusters in one target", Restore(files, point).status(),
+              absl::StatusCode::kFailedPrecondition);
+    }
+    ExpectTextsAt(range.until,
+                  Ok("a named backup", Restore(files, {.time = range.until}, range.backup)));
+    files = CopyOfTarget();
+    const std::string newer = backups::BackupName{"all", Wall() + Seconds(60), 99, 1, 1}.ToString();
+    files.files[newer] = files.files[newer + backups::kVerifiedSuffix] = "";
+    Contains("the refusal of an end before a backup", Restore(files, {}).status().ToString(),
+             newer);
+  }
+
+  void ChangeProgram() {
+    Write(2);
+    Sleep(Seconds(2));
+    TargetFiles files = CopyOfTarget();
+    replica::NodeOptions options = Options();
+    options.make_machine = [] { return std::make_unique<ChangedMachine>(); };
+    options.replay.build = kArchivingBuild + 1;
+    if (OneIn(2)) options.replay.accepted = {replica::BuildToken(options.replay.build)};
+    Contains("the restore with a changed program",
+             Restore(files, {}, "", key_, options).status().ToString(), "replay refused");
+    options.make_machine = nullptr;
+    HasCode("the restore without the program", Restore(files, {}, "", key_, options).status(),
+            absl::StatusCode::kFailedPrecondition);
+  }
+
+  Shared& shared_ = setup_.stage.scenario().Make<Shared>();
+  Fleet& fleet_ = setup_.stage.scenario().Make<Fleet>(setup_.stage, 3);
+  backups::Key key_;
+  std::vector<Written> written_;
+  bool may_have_gap_ = false;
+};
+
+}  // namespace
+
+void TryLogArchive(const Setup& setup) { LogArchiveTrial(setup).Run(); }
+
+}  // namespace lockstep::components
