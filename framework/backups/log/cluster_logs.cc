@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
+#include "framework/fiber/parallel.h"
 #include "framework/machine/history.h"
 #include "framework/members/history_keeper.h"
 #include "framework/node/backup/placed_backup.h"
@@ -22,22 +23,6 @@ constexpr Duration kArchiveCatchUpTimeout = Seconds(1);
 constexpr Duration kArchiveCallTimeout = Seconds(3);
 // Between two checks of the free space, the log may grow by so many of its segments.
 constexpr uint64_t kLogGrowthSegments = 8;
-
-// Runs `task` for all items at once.
-template <typename Item, typename Task>
-void ForAllAtOnce(Fiber& fiber, const std::vector<Item>& items, const Task& task) {
-  size_t running = items.size();
-  fiber::WaitQueue done;
-  fiber::Scope scope(fiber.scheduler());
-  for (const Item& item : items) {
-    scope.Spawn("archive.call", [&](Fiber& own) {
-      task(own, item);
-      --running;
-      done.WakeAll();
-    });
-  }
-  while (running > 0) done.Wait(fiber);
-}
 
 }  // namespace
 
@@ -117,7 +102,8 @@ absl::StatusOr<LogEnds> ClusterLogs::CatchUp(Fiber& fiber,
     return replica.ReadTime().next_entry;
   }));
   absl::Status failure;
-  ForAllAtOnce(fiber, groups, [&](Fiber& own, const replica::BackupGroup& group) {
+  fiber::RunInParallel(fiber, "archive.catch_up", groups.size(), [&](Fiber& own, size_t i) {
+    const replica::BackupGroup& group = groups[i];
     const auto applied = main_.Of(group.id).Ask(
         own, deadline,
         [deadline](Fiber& serving, replica::Replica& replica) -> absl::StatusOr<raft::Index> {
@@ -211,9 +197,9 @@ void ClusterLogs::Keep(Fiber& fiber, const replica::ArchiveMarks& marks) {
   }
   const std::string request = replica::ArchiveKeepRequest(
       marks, options_.disk_reserve_bytes + kLogGrowthSegments * options_.log.segment_bytes);
-  ForAllAtOnce(fiber, calls, [&](Fiber& own, const std::pair<GroupId, NodeId>& call) {
+  fiber::RunInParallel(fiber, "archive.keep", calls.size(), [&](Fiber& own, size_t i) {
     // A member that misses a mark only keeps more.
-    CallShardOf(own, call.first, call.second, request).IgnoreError();
+    CallShardOf(own, calls[i].first, calls[i].second, request).IgnoreError();
   });
 }
 
