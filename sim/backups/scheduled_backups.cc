@@ -141,6 +141,8 @@ class ScheduledBackups final : public Companion {
     bucket_.fault_percent = 0;
     for (const uint64_t before = bucket_.verified; !is_finished_ && bucket_.verified == before;)
       fiber.SleepFor(kPause);
+    // For a few segments after that backup, and a claim about them.
+    if (archive_) fiber.SleepFor(Seconds(3));
     is_finished_ = true;
     if (archive_) archive_->Check(fiber, *first_client_);
   }

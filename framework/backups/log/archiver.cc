@@ -48,6 +48,7 @@ void Archiver::Run(Fiber& fiber) {
                               {{"schedule", parts_.schedule}, {"reason", error}});
     }
     error_ = error;
+    is_refused_ |= absl::IsUnimplemented(has_more.status());
     stepped_.WakeAll();
     if (!has_more.ok()) goal_.reset();
     if (has_more.value_or(false)) continue;
@@ -57,6 +58,7 @@ void Archiver::Run(Fiber& fiber) {
 }
 
 absl::StatusOr<bool> Archiver::Step(Fiber& fiber) {
+  if (is_refused_) return absl::UnimplementedError(error_);
   ASSIGN_OR_RETURN(const std::vector<replica::BackupGroup> groups, parts_.logs.Groups(fiber));
   if (history_ == 0) RETURN_IF_ERROR(Resume(fiber));
   if (!head_) {
@@ -282,8 +284,10 @@ void Archiver::BeginBackup(Fiber& fiber) {
 }
 
 absl::Status Archiver::LinkBackup(Fiber& fiber, Target& target, const std::string& backup) {
-  if (pending_link_ && parts_.logs.CheckCanArchive().ok()) {
-    ASSIGN_OR_RETURN(pending_link_->from, parts_.logs.LatestTime(fiber));
+  const absl::StatusOr<WallTime> latest = parts_.logs.LatestTime(fiber);
+  // An archive that has stopped for good must not keep old backups.
+  if (pending_link_ && !is_refused_ && !absl::IsUnimplemented(latest.status())) {
+    ASSIGN_OR_RETURN(pending_link_->from, latest);
     pending_link_->backup = backup;
     RETURN_IF_ERROR(Store(fiber, target, pending_link_->ToString(), std::nullopt,
                           environment_.random, [](Fiber& own, const replica::BackupOutput& output) {

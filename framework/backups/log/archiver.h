@@ -60,7 +60,7 @@ class Archiver final {
   void Examine();
 
   raft::Term term() const { return parts_.term; }
-  bool lacks_backup() const { return head_ && !range_start_; }
+  bool lacks_backup() const { return head_ && !range_start_ && !is_refused_; }
   // How far the target has each group. Empty while that is unknown.
   replica::ArchiveMarks marks() const;
   ArchiveStatus status() const;
@@ -112,6 +112,7 @@ class Archiver final {
   bool is_pruning_ = false;
   uint64_t evidence_version_ = 0;  // a listing from before a change of this proves nothing
 
+  bool is_refused_ = false;  // the cluster has groups that cannot be archived
   std::string error_;
   std::string upkeep_error_;
   fiber::WaitQueue stepped_;

@@ -24,6 +24,11 @@ constexpr Duration kArchiveCallTimeout = Seconds(3);
 // Between two checks of the free space, the log may grow by so many of its segments.
 constexpr uint64_t kLogGrowthSegments = 8;
 
+absl::Status PlacedGroupsAreNotCovered() {
+  return absl::UnimplementedError(
+      "the log archive does not cover partitions or slots; the schedule's backups do");
+}
+
 }  // namespace
 
 absl::StatusOr<std::optional<raft::Term>> ClusterLogs::LedTerm(Fiber& fiber) {
@@ -49,16 +54,7 @@ absl::StatusOr<uint64_t> ClusterLogs::HistoryId(Fiber& fiber) {
   return main_.Ask(fiber, deadline, read);
 }
 
-absl::Status ClusterLogs::CheckCanArchive() const {
-  const replica::PlacedBackup* const placed =
-      replica::GroupModules::OfNode(main_).manager().placed_backup();
-  if (placed == nullptr || placed->locate().empty()) return absl::OkStatus();
-  return absl::UnimplementedError(
-      "the log archive does not cover partitions or slots; the schedule's backups do");
-}
-
 absl::StatusOr<std::vector<replica::BackupGroup>> ClusterLogs::Groups(Fiber& fiber) {
-  RETURN_IF_ERROR(CheckCanArchive());
   ASSIGN_OR_RETURN(const std::vector<replica::GroupOptions> fixed, replica::GroupsOf(options_));
   ASSIGN_OR_RETURN(const std::vector<replica::HostedGroup> hosted,
                    main_.Hosted(fiber, fiber.now() + replica::kLocalTimeout));
@@ -66,8 +62,9 @@ absl::StatusOr<std::vector<replica::BackupGroup>> ClusterLogs::Groups(Fiber& fib
   groups.reserve(fixed.size() + hosted.size());
   for (const replica::GroupOptions& one : fixed) groups.push_back({one.group, std::nullopt});
   for (const replica::HostedGroup& one : hosted) {
-    if (replica::IsPlacedGroup(options_, environment_, one))
-      return absl::UnimplementedError("the log archive does not cover groups that are placed");
+    if (!unplaced_.contains(one.group) && replica::IsPlacedGroup(options_, environment_, one))
+      return PlacedGroupsAreNotCovered();
+    unplaced_.insert(one.group);
     groups.push_back({one.group, one});
   }
   return groups;
@@ -76,10 +73,10 @@ absl::StatusOr<std::vector<replica::BackupGroup>> ClusterLogs::Groups(Fiber& fib
 absl::Status ClusterLogs::CheckHasAll(Fiber& fiber,
                                       const std::vector<replica::BackupGroup>& groups) {
   std::vector<replica::GroupPlan> plans;
-  const absl::Status listed = replica::GroupModules::OfNode(main_).manager().ListGroups(
-      fiber, fiber.now() + kArchiveCatchUpTimeout, plans);
-  RETURN_IF_ERROR(CheckCanArchive());
-  RETURN_IF_ERROR(listed);
+  RETURN_IF_ERROR(replica::GroupModules::OfNode(main_).manager().ListGroups(
+      fiber, fiber.now() + kArchiveCatchUpTimeout, plans));
+  const auto is_placed = [](const replica::GroupPlan& plan) { return plan.copies > 0; };
+  if (std::ranges::any_of(plans, is_placed)) return PlacedGroupsAreNotCovered();
   for (const replica::GroupPlan& plan : plans) {
     if (!std::ranges::contains(groups, plan.group, &replica::BackupGroup::id))
       return absl::FailedPreconditionError(plan.name + " is not open on this member yet");

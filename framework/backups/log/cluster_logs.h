@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -35,11 +36,10 @@ class ClusterLogs final {
   absl::StatusOr<std::optional<raft::Term>> LedTerm(Fiber& fiber);
   // FAILED_PRECONDITION: the cluster has no history of its own yet.
   absl::StatusOr<uint64_t> HistoryId(Fiber& fiber);
-  // UNIMPLEMENTED: the service has groups that must be restored to a common point.
-  absl::Status CheckCanArchive() const;
-  // Those that this node has opened.
+  // Those that this node has opened. UNIMPLEMENTED: one is a slot or a partition.
   absl::StatusOr<std::vector<replica::BackupGroup>> Groups(Fiber& fiber);
-  // FAILED_PRECONDITION: the cluster lists a group that is not among `groups`.
+  // FAILED_PRECONDITION: the cluster lists a group that is not among `groups`. UNIMPLEMENTED: it
+  // lists a slot or a partition.
   absl::Status CheckHasAll(Fiber& fiber, const std::vector<replica::BackupGroup>& groups);
 
   // Whether the group has a leader and has applied nothing after `index`. Wakes no idle group.
@@ -67,6 +67,7 @@ class ClusterLogs final {
   replica::ShardDirectory& directory_;
   const replica::NodeOptions& options_;
   replica::GroupClient main_;
+  std::set<GroupId> unplaced_;  // finding that out constructs a state machine
 };
 
 }  // namespace lockstep::backups

@@ -210,12 +210,23 @@ class RestorePlanner final {
       if (!one.ranges.empty()) candidates.push_back(&one);
     }
     if (!candidates.empty()) RETURN_IF_ERROR(CheckOneCluster(candidates));
+    std::set<std::string> searched;
     for (const Timeline* const timeline : candidates) {
-      ASSIGN_OR_RETURN(std::optional<RestorePlan> plan, PlanBeforeIn(fiber, *timeline, entry));
-      if (!plan) continue;
-      RETURN_IF_ERROR(CheckNoRival(*timeline, plan->instant));
-      RETURN_IF_ERROR(ReadToEnd(fiber, *plan));
-      return *std::move(plan);
+      // An abandoned branch adds nothing to the timeline that went on, and its end may be damaged.
+      bool is_new = false;
+      for (const RestorableRange& range : timeline->ranges)
+        is_new |= searched.insert(range.link.backup).second;
+      if (!is_new) continue;
+      absl::StatusOr<std::optional<RestorePlan>> plan = PlanBeforeIn(fiber, *timeline, entry);
+      if (absl::IsDataLoss(plan.status())) {
+        return absl::DataLossError(
+            absl::StrCat(plan.status().message(), ". Pass a time to --at instead"));
+      }
+      RETURN_IF_ERROR(plan.status());
+      if (!*plan) continue;
+      RETURN_IF_ERROR(CheckNoRival(*timeline, (*plan)->instant));
+      RETURN_IF_ERROR(ReadToEnd(fiber, **plan));
+      return **std::move(plan);
     }
     return absl::OutOfRangeError(absl::StrCat("entry ", entry.index.value(), " of group ",
                                               entry.group.value(), " is outside the archive. ",
