@@ -190,7 +190,8 @@ class BackupCheck final {
     });
     if (own.ok()) verdict_.problems.insert(verdict_.problems.end(), own->begin(), own->end());
     if (!verdict_.problems.empty() || !common_) return verdict_;
-    if (!replayed_.empty()) verdict_.notes.push_back("no outcome has changed: " + replayed_);
+    if (!replayed_.description.empty())
+      verdict_.notes.push_back("no outcome has changed: " + replayed_.description);
     const uint32_t first = common_->first_version;
     verdict_.notes.push_back(first < highest_version_
                                  ? absl::StrCat("the upgrade from version ", first, " to ",
@@ -208,7 +209,7 @@ class BackupCheck final {
   replica::NodeConfig config_;
   DeployVerdict verdict_;
   std::vector<std::string> causes_;
-  std::string replayed_;                      // of a log archive
+  ArchiveRead replayed_;                      // of a log archive
   std::optional<replica::Rehearsed> common_;  // of all groups together
   uint32_t highest_version_ = 0;
 };

@@ -62,12 +62,14 @@ absl::Status ConfigureArchiveRestoreBlocking(const std::string& location, const 
         "the same --at or --before");
   }
   docs::RepeatedErasures erasures;
+  docs::RepeatedErasures elsewhere;
   const auto find = [&](Fiber& fiber, const server::BackupDevices& devices) -> absl::Status {
     ASSIGN_OR_RETURN(const auto target, server::OpenArchiveTarget(fiber, devices, location));
-    ASSIGN_OR_RETURN(
-        const bool is_complete,
-        backups::VisitLaterCommands(fiber, *target, key, plan, node.group,
-                                    std::bind_front(&docs::RepeatedErasures::Note, &erasures)));
+    const auto note = [&](const backups::LaterCommand& command) {
+      (command.is_of_other_history ? elsewhere : erasures).Note(command.bytes, command.time);
+    };
+    ASSIGN_OR_RETURN(const bool is_complete,
+                     backups::VisitLaterCommands(fiber, *target, key, plan, node.group, note));
     if (!is_complete) {
       PrintError("backup restore",
                  "warning: the archive has a gap after this point, so it may not show all later "
@@ -75,7 +77,16 @@ absl::Status ConfigureArchiveRestoreBlocking(const std::string& location, const 
     }
     return absl::OkStatus();
   };
-  if (plan.point.goes_back()) RETURN_IF_ERROR(WithBackupDevices(find));
+  RETURN_IF_ERROR(WithBackupDevices(find));
+  // Only the operator knows whether that was this hub after a restore, a test copy or another hub.
+  if (const std::string users = elsewhere.ListUsers(); !users.empty()) {
+    PrintError("backup restore",
+               "warning: a hub with another history has archived here too, and has erased these "
+               "namespaces later: " +
+                   ForTerminal(users) +
+                   ". If that was an earlier restore of this hub, erase them again with `lockstep "
+                   "docs erase-user --force` before you reinstate the tokens");
+  }
   erasures.AddTo(node);
   // Members that have seen other erasures have other rows, and must refuse each other.
   if (const std::string seen = erasures.Fingerprint(); !seen.empty())

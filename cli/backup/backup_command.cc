@@ -212,7 +212,10 @@ Command AddBackupVerify(CLI::App& backup) {
             if (!point.ok()) return EndBackupCommand("backup verify", point.status());
             const auto read = *point ? VerifyArchiveBlocking(flags->path, *key, **point)
                                      : VerifyBackupBlocking(flags->path, *key);
-            if (read.ok()) WriteOutput(flags->path + " is intact: " + read->description);
+            if (read.ok()) {
+              WriteOutput((*point ? "what that restore reads of " : "") + flags->path +
+                          " is intact: " + read->description);
+            }
             return EndBackupCommand("backup verify", read.status());
           }};
 }

@@ -1,5 +1,6 @@
 // `lockstep backup schedule`.
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <boost/json.hpp>
 #include <memory>
 
@@ -59,6 +60,16 @@ void WarnOfClearSchedules(const Survey& survey) {
   }
 }
 
+bool ArchivesLog(const Survey& survey, const std::string& name) {
+  const Probe* const leader = survey.Leader();
+  if (leader == nullptr || leader->report->schedules.empty()) return false;
+  const boost::json::value schedules = boost::json::parse(leader->report->schedules_json);
+  return std::ranges::any_of(schedules.as_array(), [&](const boost::json::value& schedule) {
+    const boost::json::value* const archive = schedule.as_object().if_contains("archive");
+    return archive != nullptr && archive->is_object() && schedule.at("name") == name.c_str();
+  });
+}
+
 int StoreSchedule(const ScheduleFlags& flags, const std::string& settings) {
   const absl::Status valid = settings == "off"
                                  ? backups::CheckName(flags.name)
@@ -68,10 +79,16 @@ int StoreSchedule(const ScheduleFlags& flags, const std::string& settings) {
   request.set_name("backups/" + flags.name);
   request.set_value(settings);
   return RunClient(kScheduleCommand, flags.client, [&](Fiber& fiber, Client& client) -> int {
+    const bool stops_archive = settings != "off" && !flags.archives_log &&
+                               ArchivesLog(SurveyCluster(fiber, client), flags.name);
     const Client::Answer answer =
         client.Ask(fiber, "/lockstep.admin.v1.Admin/SetConfig", request, Client::Retry::kIfUnseen);
     if (answer.ok()) {
       WriteOutput("OK\n");
+      if (stops_archive) {
+        PrintError(kScheduleCommand, "warning: this stops the log archive of " + flags.name +
+                                         "; to keep it, repeat the command with --archive");
+      }
       if (settings != "off") WarnOfClearSchedules(SurveyCluster(fiber, client));
     } else if (answer.last.code == edge::GrpcCode::kUnimplemented ||
                absl::StrContains(answer.failures, "not gRPC")) {

@@ -44,6 +44,17 @@ void RepeatedErasures::AddTo(replica::NodeOptions& options) const {
   AddModule(options, std::move(spec));
 }
 
+std::string RepeatedErasures::ListUsers() const {
+  std::string users;
+  for (const auto& [body, ms] : erased_ms_) {
+    const Document user = ParseDocument(body).value_or(Document());
+    Fields fields(user.view());
+    absl::StrAppend(&users, users.empty() ? "" : ", ", fields.String("tenant"), "/",
+                    fields.String("ns"));
+  }
+  return users;
+}
+
 std::string RepeatedErasures::Fingerprint() const {
   std::string all;
   for (const auto& [body, ms] : erased_ms_) absl::StrAppend(&all, body, ms);

@@ -17,6 +17,8 @@ class RepeatedErasures final {
   void Note(std::string_view command, WallTime time);
   // Has the restore erase the users again, before the hub serves. Call it after ConfigureHub.
   void AddTo(replica::NodeOptions& options) const;
+  // Such as "acme/bob, acme/eve"; empty if there is none.
+  std::string ListUsers() const;
   // Equal for equal erasures; empty if there is none.
   std::string Fingerprint() const;
 

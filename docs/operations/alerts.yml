@@ -193,6 +193,22 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Backups of the schedule {{ $labels.schedule }} keep failing at {{ $labels.instance }}"
+      - alert: ArchiveLags
+        expr: lockstep_archive_lag_milliseconds{job="lockstep"} > 60000
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The log archive of the schedule {{ $labels.schedule }} lacks more than a minute of writes"
+          description: "lockstep doctor names the cause. After an hour, the archive gets a gap."
+      - alert: ArchiveUnusable
+        expr: >-
+          lockstep_archive_restorable_until_timestamp_seconds{job="lockstep"} == 0
+          or (lockstep_archive_restorable_until_timestamp_seconds{job="lockstep"} unless lockstep_archive_lag_milliseconds{job="lockstep"})
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The log archive of the schedule {{ $labels.schedule }} cannot restore the present"
+          description: "lockstep doctor names the cause."
       - alert: AlarmRaised
         expr: etcd_debugging_server_alarms{job="lockstep"} == 1
         labels: {severity: critical}

@@ -7,6 +7,7 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "framework/backups/log/archivers.h"
+#include "framework/backups/log/upkeep.h"
 #include "framework/backups/transfer.h"
 #include "framework/base/random.h"
 #include "framework/base/status_macros.h"
@@ -84,7 +85,7 @@ bool ShowsDamage(const absl::Status& opens) {
 
 bool NeedsBackup(const ScheduleState& state, WallTime now) {
   if (!state.last || state.schedule.IsDue(state.last->time, now)) return true;
-  if (state.archiver == nullptr || !state.archiver->lacks_backup()) return false;
+  if (state.archiver == nullptr || !state.archiver->wants_backup()) return false;
   // An archive that keeps breaking must not fill the target: wait 4 s, 16 s, 64 s and so on.
   const Duration age = now - state.last->time;
   return age < Duration(0) ||
@@ -110,9 +111,11 @@ void WriteArchiveMetrics(const ScheduleState& state, const edge::MetricLabels& l
   if (state.archiver == nullptr) return;
   const ArchiveStatus status = state.archiver->status();
   const ArchiveStatus::Range range = status.restorable.value_or(ArchiveStatus::Range());
-  text.Gauge("lockstep_archive_lag_milliseconds",
-             "The log archive has every write that is older than this",
-             status.lag / Milliseconds(1), labels);
+  if (status.has_caught_up) {
+    text.Gauge("lockstep_archive_lag_milliseconds",
+               "The log archive has every write that is older than this",
+               status.lag / Milliseconds(1), labels);
+  }
   text.Gauge("lockstep_archive_restorable_from_timestamp_seconds",
              "Start of the newest stretch of time that can be restored, or 0",
              std::chrono::ceil<std::chrono::seconds>(range.from - WallTime()).count(), labels);
@@ -300,8 +303,13 @@ absl::Status Scheduler::BackUpIfDue(Fiber& fiber, Host& host, const std::string&
     linked = archiver->LinkBackup(fiber, *target, archive.Verified().back().ToString());
   // This node may have started with an outdated schedule that keeps fewer backups.
   const auto current = Refresh(host.group).find(name);
-  if (linked.ok() && current != states_.end() && current->second.get() == &state)
-    cleaned.Update(archive.Prune(fiber, CountBackupsToKeep(state.schedule, archive.Verified())));
+  if (linked.ok() && current != states_.end() && current->second.get() == &state) {
+    const size_t spare = archiver != nullptr && archiver->needs_older_backup() ? 1 : 0;
+    cleaned.Update(
+        archive.Prune(fiber, CountBackupsToKeep(state.schedule, archive.Verified()) + spare));
+    if (archiver == nullptr || archiver->is_refused())
+      cleaned.Update(DeleteStoppedArchive(fiber, *target, name, archive.Verified().back().series));
+  }
   if (!absl::IsAborted(linked)) cleaned.Update(linked);
   NoteArchive(fiber, *target, archive, state);
   environment.trace.Emit(runtime::TraceLevel::kInfo, "backup.verified",

@@ -67,8 +67,7 @@ void SegmentSet::KeepFor(GroupId group, std::optional<raft::Index> after) {
 
 std::optional<Segment> SegmentSet::TakeDroppable(uint64_t followers_bytes_max, MonoTime since) {
   if (segments_.size() < 2 || IsNeeded(segments_.front())) return std::nullopt;
-  const bool may_stay = segments_.front().begun >= since && bytes() <= followers_bytes_max;
-  if (may_stay && IsWanted(segments_.front())) return std::nullopt;
+  if (bytes() <= followers_bytes_max && IsOldestWanted(since)) return std::nullopt;
   Segment segment = std::move(segments_.front());
   segments_.pop_front();
   return segment;
@@ -118,13 +117,17 @@ bool SegmentSet::IsNeeded(const Segment& segment) const {
                      [this](const auto& mark) { return Needs(mark.first, mark.second); });
 }
 
-bool SegmentSet::IsWanted(const Segment& segment) const {
-  return std::any_of(segment.marks.begin(), segment.marks.end(), [this](const auto& mark) {
+bool SegmentSet::IsOldestWanted(MonoTime since) const {
+  const Segment& segment = segments_.front();
+  return std::ranges::any_of(segment.marks, [&](const auto& mark) {
     const auto is_lacked_by = [&](GroupId keeper) {
       const auto lacked = lacked_after_.find(keeper);
       return lacked != lacked_after_.end() && mark.second.last_index > lacked->second;
     };
-    return is_lacked_by(mark.first) || is_lacked_by(ArchiveKeeperOf(mark.first));
+    // A quiet log ends a segment for its age, when its last entry may be a moment old. A follower
+    // can take a snapshot instead, but the archive would have a gap.
+    return (segment.begun >= since && is_lacked_by(mark.first)) ||
+           (segments_[1].begun >= since && is_lacked_by(ArchiveKeeperOf(mark.first)));
   });
 }
 

@@ -54,6 +54,7 @@ class SegmentSet final {
 
   // Takes the oldest segment out if it is not the newest, nobody here needs it, and no follower
   // either, or the segments hold more than `followers_bytes_max`, or it was begun before `since`.
+  // For the log archive, it must have ended before `since`.
   std::optional<Segment> TakeDroppable(uint64_t followers_bytes_max, MonoTime since);
   // The disk does not say when recovered segments were begun, so their age counts from `now`.
   void NoteOpened(MonoTime now);
@@ -82,7 +83,8 @@ class SegmentSet final {
 
  private:
   bool IsNeeded(const Segment& segment) const;
-  bool IsWanted(const Segment& segment) const;
+  // REQUIRES: there are two segments.
+  bool IsOldestWanted(MonoTime since) const;
   // The oldest one that is needed; the newest if none is. REQUIRES: there are segments.
   std::deque<Segment>::const_iterator FirstNeeded() const;
   bool Needs(GroupId group, const GroupMark& mark) const;

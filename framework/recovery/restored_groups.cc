@@ -167,6 +167,7 @@ absl::Status RestoredGroups::Load(Fiber& fiber) {
     if (!Has(one.group)) RETURN_IF_ERROR(Add(fiber, {one.group, std::nullopt}));
     groups_.at(one.group).machine = one.make_machine();
   }
+  ArchivedReplay archived(parts_.environment, parts_.options, manifest());
   for (;;) {
     ASSIGN_OR_RETURN(std::optional<BackupChunk> chunk, parts_.backup.Next(fiber));
     if (!chunk) return absl::OkStatus();
@@ -176,8 +177,7 @@ absl::Status RestoredGroups::Load(Fiber& fiber) {
         return absl::FailedPreconditionError(
             "only the service's own program can apply its archive: run that with --restore-from");
       }
-      RETURN_IF_ERROR(ReplayArchivedChunk(fiber, parts_.environment, parts_.options, manifest(),
-                                          *group.rows, *group.machine, *std::move(chunk)));
+      RETURN_IF_ERROR(archived.Apply(fiber, *group.rows, *group.machine, *std::move(chunk)));
       continue;
     }
     std::vector<raft::Entry>& tail = group.seed.entries;

@@ -19,7 +19,7 @@ boost::json::object ArchiveAsJson(const backups::ScheduleState& state) {
   boost::json::object json{{"gaps", state.archive_gaps}};
   if (state.archiver == nullptr) return json;
   const backups::ArchiveStatus status = state.archiver->status();
-  json["lag_ms"] = status.lag / Milliseconds(1);
+  if (status.has_caught_up) json["lag_ms"] = status.lag / Milliseconds(1);
   json["error"] = health::AsUtf8(status.error.empty() ? status.upkeep_error : status.error);
   if (!status.restorable) return json;
   const WallTime from = backups::RoundUpToMilliseconds(status.restorable->from);
@@ -43,8 +43,9 @@ std::vector<Condition> ExamineArchives(const backups::Scheduler::States& states)
     };
     if (status.lag > kArchiveLagMax) {
       add("archive_lagging",
-          absl::StrCat("may lack the writes of the last ", status.lag / Seconds(1), " s",
-                       status.error.empty() ? "" : ": ", status.error),
+          absl::StrCat("may lack the writes of the last ", status.lag / Seconds(1),
+                       status.has_caught_up ? " s" : " s or more", status.error.empty() ? "" : ": ",
+                       status.error),
           "Remove that cause, or check that " + state->url +
               " is reachable and fast enough. Clients are not affected.");
     }

@@ -14,9 +14,12 @@ std::string BackupNamedBy(const std::string& location) {
 absl::StatusOr<std::unique_ptr<backups::Target>> OpenArchiveTarget(Fiber& fiber,
                                                                    const BackupDevices& devices,
                                                                    const std::string& location) {
-  std::string prefix = location.substr(0, location.size() - BackupNamedBy(location).size());
-  if (!prefix.empty() && !prefix.ends_with('/')) prefix += '/';
-  return OpenTarget(fiber, devices, prefix);
+  return OpenTarget(fiber, devices, LocationOfBackup(location, ""));
+}
+
+std::string LocationOfBackup(const std::string& location, const std::string& backup) {
+  const std::string prefix = location.substr(0, location.size() - BackupNamedBy(location).size());
+  return prefix + (prefix.empty() || prefix.ends_with('/') ? "" : "/") + backup;
 }
 
 absl::StatusOr<backups::RestorePlan> PlanArchiveRestore(Fiber& fiber, backups::Target& target,

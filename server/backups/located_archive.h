@@ -14,6 +14,8 @@ namespace lockstep::server {
 absl::StatusOr<std::unique_ptr<backups::Target>> OpenArchiveTarget(Fiber& fiber,
                                                                    const BackupDevices& devices,
                                                                    const std::string& location);
+// The path or URL of that file in the same target.
+std::string LocationOfBackup(const std::string& location, const std::string& backup);
 // Errors: see RestorePlan::Make. Suspends.
 absl::StatusOr<backups::RestorePlan> PlanArchiveRestore(Fiber& fiber, backups::Target& target,
                                                         const std::string& location,

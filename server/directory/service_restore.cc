@@ -1,5 +1,6 @@
 #include "server/directory/service_restore.h"
 
+#include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
 #include "framework/machine/changing_program.h"
 #include "framework/recovery/combined_backup.h"
@@ -21,7 +22,7 @@ bool HasOutbox(const replica::NodeOptions& options) {
 absl::Status WithServiceBackup(Fiber& fiber, runtime::Environment& environment,
                                const std::string& path, backups::Key key, const ServePlan& plan,
                                const replica::RecoveryReport& report, const replica::BackupUse& use,
-                               std::string* replayed) {
+                               ArchiveRead* read) {
   const BackupDevices devices = BackupDevices::Of(environment);
   if (plan.restore_point) {
     if (!key) key = plan.backup_schedules.key;
@@ -30,7 +31,8 @@ absl::Status WithServiceBackup(Fiber& fiber, runtime::Environment& environment,
                      PlanArchiveRestore(fiber, *target, path, key, *plan.restore_point));
     backups::ReplayedCommands commands;
     RETURN_IF_ERROR(backups::WithArchive(fiber, *target, key, found, use, &commands));
-    if (replayed != nullptr) *replayed = DescribeReplay(found, commands);
+    if (read != nullptr)
+      *read = {DescribeReplay(found, commands), LocationOfBackup(path, found.range.link.backup)};
     return absl::OkStatus();
   }
   ASSIGN_OR_RETURN(const BackupLocation found, Locate(fiber, devices, path));
@@ -54,28 +56,37 @@ absl::Status RestoreServiceBlocking(const std::vector<std::string>& paths,
   ASSIGN_OR_RETURN(const backups::Key key, ReadBackupKeyBlocking("--encrypt-key-file", key_file));
   replica::NodeConfig config = plan.config;
   config.node = NodeOptionsOf(plan, service);
-  if (plan.restore_point && plan.restore_point->goes_back() && !plan.holds_outbox &&
-      HasOutbox(config.node)) {
+  if (plan.restore_point && plan.restore_point->goes_back() && HasOutbox(config.node))
     config.node.backup.holds_outbox = true;
-    report(
-        "the outbox is held, because the old cluster may have delivered messages after this point "
-        "that timers and retries will send again with new keys. --replay of the archive with --at "
-        "latest shows them. To deliver, run `lockstep outbox release`");
-  }
+  ArchiveRead read;
   const auto restore = [&](Fiber& fiber, runtime::Environment& environment) {
     std::vector<replica::BackupSource> sources;
     sources.reserve(paths.size());
     for (const std::string& path : paths) {
       sources.emplace_back([&](Fiber& own, const replica::BackupUse& use) {
-        return WithServiceBackup(own, environment, path, key, plan, report, use, replayed);
+        return WithServiceBackup(own, environment, path, key, plan, report, use, &read);
       });
     }
     return replica::CombineBackups(fiber, sources, [&](replica::BackupReader& backup) {
       return replica::RestoreBackup(fiber, environment, config.node, backup, report).status();
     });
   };
-  return RestoreIntoBlocking({plan.data_dir, plan.wal_dir, {}, plan.encryption_key_file}, config,
-                             restore);
+  RETURN_IF_ERROR(RestoreIntoBlocking({plan.data_dir, plan.wal_dir, {}, plan.encryption_key_file},
+                                      config, restore));
+  if (replayed != nullptr) *replayed = read.description;
+  if (!plan.restore_point || !HasOutbox(config.node)) return absl::OkStatus();
+  if (!config.node.backup.holds_outbox) {
+    report(
+        "a timer that has fired after the archive's end fires again, and its messages get new "
+        "keys. To hold them, restore with --hold-outbox");
+  } else if (plan.restore_point->goes_back()) {
+    report(absl::StrCat(
+        "the outbox is held, because the old cluster may have delivered messages after this point "
+        "that timers will send again with new keys. This program prints the commands around it "
+        "with --replay '",
+        read.backup, "' --at latest. To deliver, run `lockstep outbox release`"));
+  }
+  return absl::OkStatus();
 }
 
 }  // namespace lockstep::server

@@ -12,14 +12,19 @@
 
 namespace lockstep::server {
 
+struct ArchiveRead final {
+  std::string description;  // for the operator
+  std::string backup;       // the path or URL of the one at its start
+};
+
 // Calls `use` with the backup at a path or S3 URL. `key` is that of --encrypt-key-file, which
 // overrides the plan's --backup-key-file. The latter is among a member's usual flags, so with it, a
 // backup without encryption is reported and not refused. With the plan's `restore_point` it reads
-// the log archive there, and describes that in `replayed`, which may be null. Suspends.
+// the log archive there, and describes that in `read`, which may be null. Suspends.
 absl::Status WithServiceBackup(Fiber& fiber, runtime::Environment& environment,
                                const std::string& path, backups::Key key, const ServePlan& plan,
                                const replica::RecoveryReport& report, const replica::BackupUse& use,
-                               std::string* replayed = nullptr);
+                               ArchiveRead* read = nullptr);
 
 // Creates the plan's data directory from a file or an S3 URL. Errors: see RestoreIntoBlocking and
 // RestoreBackup. Blocks.

@@ -63,6 +63,8 @@ TROUBLES = {
     "StoreHalfEmpty": {"etcd_mvcc_db_total_size_in_use_in_bytes": "2e8+0x60", "etcd_mvcc_db_total_size_in_bytes": "5e8+0x60"},
     "BackupStale": {"lockstep_backup_last_success_timestamp_seconds": "0+0x60", "lockstep_backup_interval_seconds": "60+0x60"},
     "BackupsFail": {"lockstep_backup_failures_total": "0+1x60"},
+    "ArchiveLags": {"lockstep_archive_lag_milliseconds": "0+60000x60"},
+    "ArchiveUnusable": {"lockstep_archive_restorable_until_timestamp_seconds": "0+0x60"},
     "AlarmRaised": {"etcd_debugging_server_alarms": "1+0x60"},
     "ReplicasDiverged": {"lockstep_diverged_groups": "1+0x60"},
 }
@@ -212,7 +214,7 @@ def every_alert_finds_its_series(tools, directory):
             done = run([tools.lockstep, "admin", "partitions", "create", "--count=1", "--command-timeout=30s",
                         "--endpoints", cluster.endpoints()])
             check(done.returncode == 0, done.stderr)
-            only_on_some = ("etcd_debugging_server_alarms", 'lockstep_health_condition{job="lockstep",severity="critical"')
+            only_on_some = ("etcd_debugging_server_alarms", "lockstep_archive_", 'lockstep_health_condition{job="lockstep",severity="critical"')
             rules = await_series(prometheus, 3, only_on_some)
             stale = rules["BackupStale"]
             wait_until("a missing backup shows", lambda: prometheus.query(stale), 30)

@@ -46,7 +46,7 @@ def await_archived(tools, nodes, until=""):
 
 def segments(target):
     files = (file for file in target.glob("daily.log_*") if file.suffix not in (".link", ".part"))
-    return sorted(files, key=lambda file: file.name.split("_")[7])
+    return sorted(files, key=lambda file: file.name.split("_")[8])
 
 
 def restore(tools, target, nodes, *flags):

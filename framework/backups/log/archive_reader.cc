@@ -32,7 +32,7 @@ class GroupReplay final {
       : group_(group), skips_(group), index_(backup.last_index), time_(backup.last_time) {}
 
   // DATA_LOSS: the part does not follow what has been taken.
-  absl::Status Take(const replica::ArchivePart& part, const RestorePlan& plan) {
+  absl::Status Take(const replica::ArchivePart& part, uint64_t build, const RestorePlan& plan) {
     if (is_cut_ || part.last.index < index_) return absl::OkStatus();
     std::optional<replica::ArchivedEntries> archived = part.Decode();
     if (!archived || part.after.index > index_ ||
@@ -49,7 +49,7 @@ class GroupReplay final {
       index_ = entry.index;
       time_ = {entry.timestamp_ns};
       bytes_ += entry.bytes();
-      pending_.push_back({std::move(entry), archived->outcomes.At(index_), archived->outcomes.run});
+      pending_.push_back({std::move(entry), archived->outcomes.At(index_), build});
     }
     // Nobody was answered between a skipped entry and the decision to skip it. So if the restore
     // ends between them, it ends before that entry.
@@ -67,11 +67,12 @@ class GroupReplay final {
       // A chunk has the outcomes of consecutive entries, and those that lack one are of one build.
       const bool fits = one.outcome
                             ? chunk.outcomes.outcomes.empty() || chunk.outcomes.end() == index
-                            : count == 0 || chunk.outcomes.run == one.run;
+                            : count == 0 || chunk.outcomes.run.build == one.build;
       const bool may_end = skips_.SafeToCommit(index - 1, raft::Index(UINT64_MAX)) == index - 1;
       if (index > settled_ || (!fits && may_end)) break;
       if (one.outcome) chunk.outcomes.ReplaceFrom(index, {&*one.outcome, 1});
-      if (count++ == 0) chunk.outcomes.run = one.run;
+      if (count++ == 0 || !fits)
+        chunk.outcomes.run.build = fits ? one.build : replica::kUnknownBuild;
       bytes_ -= one.entry.bytes();
       chunk.entries.push_back(std::move(one.entry));
     }
@@ -85,7 +86,7 @@ class GroupReplay final {
   struct Pending final {
     raft::Entry entry;
     std::optional<replica::EntryOutcome> outcome;
-    replica::LastRun run;
+    uint64_t build = 0;
   };
 
   // REQUIRES: index_ is from part.after to part.last.
@@ -174,10 +175,12 @@ class ArchiveAsBackup final {
   }
 
   absl::Status Take(const Segment& segment) {
+    // A new build uploads what its predecessor has applied, too.
+    if (segment.build != build_) build_ = replica::kUnknownBuild;
     for (const Segment::Group& group : segment.groups) {
       const auto replay = groups_.find(group.part.group);
       if (replay == groups_.end()) return absl::DataLossError("a segment has an unknown group");
-      RETURN_IF_ERROR(replay->second.Take(group.part, plan_));
+      RETURN_IF_ERROR(replay->second.Take(group.part, build_, plan_));
     }
     return absl::OkStatus();
   }
@@ -209,7 +212,23 @@ class ArchiveAsBackup final {
   ReplayedCommands* const commands_;
   replica::BackupWriter writer_;
   std::map<GroupId, GroupReplay> groups_;
+  uint64_t build_ = plan_.range.link.build;  // that has applied all entries since the backup
 };
+
+// The branch's first segment that may have entries from after the plan's instant.
+uint64_t FirstLaterSegment(const RestorePlan& plan, const Branch& branch) {
+  if (plan.timeline.Has(branch.id, branch.first)) {
+    const uint64_t restored = plan.point.goes_back() ? plan.range.link.sequence : plan.last;
+    return std::max(branch.first, restored + 1);
+  }
+  uint64_t first = plan.listing.FilesOf(branch.id).front().first;
+  if (branch.IsLaterThan(plan.timeline.newest())) return first;
+  for (const SegmentFileName& file : plan.listing.FilesOf(branch.id)) {
+    // A segment may have entries from after its time, though hardly from much later.
+    if (plan.instant - file.until > kLeaderClockTolerance) first = std::max(first, file.last + 1);
+  }
+  return first;
+}
 
 }  // namespace
 
@@ -221,41 +240,40 @@ absl::Status WithArchive(Fiber& fiber, Target& target, const Key& key, const Res
   return replica::PipeBackup(fiber, write, use);
 }
 
-absl::StatusOr<bool> VisitLaterCommands(
-    Fiber& fiber, Target& target, const Key& key, const RestorePlan& plan, GroupId group,
-    absl::FunctionRef<void(std::string_view command, WallTime time)> visit) {
+absl::StatusOr<bool> VisitLaterCommands(Fiber& fiber, Target& target, const Key& key,
+                                        const RestorePlan& plan, GroupId group,
+                                        absl::FunctionRef<void(const LaterCommand&)> visit) {
   bool is_complete = true;
   std::set<std::pair<BranchId, uint64_t>> seen;  // stretches, by their ends
   for (const Timeline& timeline : plan.listing.Timelines()) {
-    const BranchId& own = plan.timeline.newest().id;
-    if (timeline.newest().id.history != own.history || timeline.until < plan.instant) continue;
+    const Branch& restored = plan.timeline.newest();
+    if (timeline.until < plan.instant && !timeline.newest().IsLaterThan(restored)) continue;
+    const bool is_other = timeline.newest().id.history != restored.id.history;
     // The entries between two timelines are in neither.
-    is_complete &= timeline.stretches.front().branch.begun <= plan.instant;
+    const Branch& root = timeline.stretches.front().branch;
+    is_complete &= is_other || (root.begun <= plan.instant && !root.IsLaterThan(restored));
     SegmentCursor cursor(target, key, plan.listing, timeline);
     for (const Timeline::Stretch& stretch : timeline.stretches) {
       if (!seen.emplace(stretch.branch.id, stretch.last).second) continue;
-      uint64_t sequence = plan.listing.FilesOf(stretch.branch.id).front().first;
-      for (const SegmentFileName& file : plan.listing.FilesOf(stretch.branch.id)) {
-        // A segment may have entries from after its time, though hardly from much later.
-        if (plan.instant - file.until > kLeaderClockTolerance)
-          sequence = std::max(sequence, file.last + 1);
-      }
-      if (plan.timeline.Has(stretch.branch.id, stretch.branch.first))
-        sequence = std::max(stretch.branch.first, plan.range.link.sequence + 1);
-      for (; sequence <= stretch.last; ++sequence) {
+      for (uint64_t sequence = FirstLaterSegment(plan, stretch.branch); sequence <= stretch.last;
+           ++sequence) {
         const absl::StatusOr<Segment> segment = cursor.Read(fiber, sequence);
-        if (!segment.ok() && !absl::IsDataLoss(segment.status()) &&
-            !absl::IsFailedPrecondition(segment.status()))
-          return segment.status();
+        if (!segment.ok() && !IsUnreadable(segment.status())) return segment.status();
         const Segment::Group* const found = segment.ok() ? segment->Find(group) : nullptr;
         const auto archived = found != nullptr ? found->part.Decode() : std::nullopt;
-        is_complete &= archived.has_value();
+        is_complete &= is_other || archived.has_value();
+        // Another cluster's files may all need another key.
+        if (!archived && is_other) break;
         if (!archived) continue;
+        const bool is_planned = plan.timeline.Has(stretch.branch.id, sequence);
         for (const raft::Entry& entry : archived->entries) {
-          if (entry.kind != raft::EntryKind::kCommand || plan.Includes(group, entry)) continue;
+          const bool is_later = is_planned ? !plan.Includes(group, entry)
+                                           : stretch.branch.IsLaterThan(restored) ||
+                                                 entry.timestamp_ns > plan.instant.ns;
+          if (entry.kind != raft::EntryKind::kCommand || !is_later) continue;
           const auto envelope = replica::DecodeEnvelope(*entry.payload);
           if (const auto command = replica::MachineCommand(envelope->kind, envelope->command))
-            visit(*command, {entry.timestamp_ns});
+            visit({*command, {entry.timestamp_ns}, is_other});
         }
       }
     }

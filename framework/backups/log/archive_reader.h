@@ -23,12 +23,18 @@ struct ReplayedCommands final {
 absl::Status WithArchive(Fiber& fiber, Target& target, const Key& key, const RestorePlan& plan,
                          const replica::BackupUse& use, ReplayedCommands* commands = nullptr);
 
-// Calls `visit` for the state machine's commands of that group that the plan leaves out, with the
-// time of each. It also reads what the cluster has archived after a gap, and may repeat a command.
-// Returns whether that was all of them; it goes on after a missing or damaged segment. Suspends.
-absl::StatusOr<bool> VisitLaterCommands(
-    Fiber& fiber, Target& target, const Key& key, const RestorePlan& plan, GroupId group,
-    absl::FunctionRef<void(std::string_view command, WallTime time)> visit);
+struct LaterCommand final {
+  std::string_view bytes;
+  WallTime time;
+  bool is_of_other_history = false;  // of a restore of this cluster, or of another cluster
+};
+
+// Calls `visit` for the state machine's commands of that group that the target has from after the
+// plan's instant, also after a gap. It may repeat one. Returns whether it has seen all that this
+// history has archived; it goes on after a missing or damaged segment. Suspends.
+absl::StatusOr<bool> VisitLaterCommands(Fiber& fiber, Target& target, const Key& key,
+                                        const RestorePlan& plan, GroupId group,
+                                        absl::FunctionRef<void(const LaterCommand&)> visit);
 
 }  // namespace lockstep::backups
 

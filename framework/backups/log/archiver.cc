@@ -18,6 +18,8 @@ namespace lockstep::backups {
 namespace {
 
 constexpr Duration kSegmentInterval = Seconds(1);
+// A target that refuses each segment is asked less often.
+constexpr Duration kRefusedPauseMax = Seconds(10);
 constexpr limits::Tunable<uint64_t> kSegmentBytes{"archive.segment_bytes", uint64_t{4} << 20, 4096,
                                                   65'536};
 // A replica that is cut off looks idle, so an idle cluster is asked after this time too.
@@ -27,14 +29,17 @@ constexpr limits::Tunable<int64_t> kUpkeepSeconds{"archive.upkeep_seconds", 60, 
 constexpr Duration kUpkeepPausePerFile = Milliseconds(10);
 constexpr Duration kFirstSegmentWait = Seconds(5);
 
-bool IsUnreadable(const absl::Status& read) {
-  return absl::IsDataLoss(read) || absl::IsFailedPrecondition(read);
+bool MayPass(const absl::Status& failure) {
+  return absl::IsUnavailable(failure) || absl::IsDeadlineExceeded(failure);
 }
 
 }  // namespace
 
 Archiver::Archiver(Parts parts)
-    : parts_(std::move(parts)), environment_(parts_.logs.environment()), complete_at_(now()) {}
+    : parts_(std::move(parts)),
+      environment_(parts_.logs.environment()),
+      pause_(kSegmentInterval),
+      complete_at_(now()) {}
 
 void Archiver::Run(Fiber& fiber) {
   fiber::Scope upkeep(fiber.scheduler());
@@ -52,21 +57,21 @@ void Archiver::Run(Fiber& fiber) {
     stepped_.WakeAll();
     if (!has_more.ok()) goal_.reset();
     if (has_more.value_or(false)) continue;
-    fiber.SleepUntil(
-        std::max(begun + kSegmentInterval, now() + edge::RetryAfter(has_more.status())));
+    fiber.SleepUntil(std::max(begun + pause_, now() + edge::RetryAfter(has_more.status())));
   }
 }
 
 absl::StatusOr<bool> Archiver::Step(Fiber& fiber) {
   if (is_refused_) return absl::UnimplementedError(error_);
   ASSIGN_OR_RETURN(const std::vector<replica::BackupGroup> groups, parts_.logs.Groups(fiber));
+  ASSIGN_OR_RETURN(build_, parts_.logs.ReadBuild(fiber));
   if (history_ == 0) RETURN_IF_ERROR(Resume(fiber));
   if (!head_) {
     RETURN_IF_ERROR(Begin(fiber, groups));
     return false;
   }
   if (!goal_ && IsIdle(fiber, groups)) {
-    complete_at_ = now();
+    NoteComplete(now());
     return false;
   }
   return Continue(fiber, groups);
@@ -78,13 +83,17 @@ absl::Status Archiver::Resume(Fiber& fiber) {
   ASSIGN_OR_RETURN(const ArchiveListing listing,
                    ArchiveListing::Read(fiber, *target, parts_.schedule));
   const std::vector<Timeline> timelines = listing.Timelines();
-  // Terms, unlike times, never go back.
+  // Times can go back, and so can terms when the data directories are older copies.
+  const auto age = [](const Timeline& one) {
+    return std::pair(one.newest().generation, one.newest().term);
+  };
   const Timeline* newest = nullptr;
   for (const Timeline& one : timelines) {
     if (one.newest().id.history != history) continue;
-    if (newest == nullptr || one.newest().term > newest->newest().term) newest = &one;
+    if (newest == nullptr || age(one) > age(*newest)) newest = &one;
   }
   if (newest != nullptr) {
+    generation_ = newest->newest().generation;
     SegmentCursor cursor(*target, parts_.key, listing, *newest);
     absl::StatusOr<Segment> last = cursor.Read(fiber, newest->last());
     // Its writer may not have lived to read it back.
@@ -113,7 +122,7 @@ absl::Status Archiver::Begin(Fiber& fiber, const std::vector<replica::BackupGrou
   }
   RETURN_IF_ERROR(parts_.logs.CheckHasAll(fiber, groups));
   RETURN_IF_ERROR(Write(fiber, std::move(segment)));
-  complete_at_ = goal_set_at_;
+  NoteComplete(goal_set_at_);
   goal_.reset();
   return absl::OkStatus();
 }
@@ -206,7 +215,7 @@ absl::StatusOr<bool> Archiver::Continue(Fiber& fiber,
   if (has_entries || (head_->until < wanted_until_ && head_->until < segment.until))
     RETURN_IF_ERROR(Write(fiber, std::move(segment)));
   if (reaches_goal) {
-    complete_at_ = goal_set_at_;
+    NoteComplete(goal_set_at_);
     goal_.reset();
   }
   if (!trouble.ok() && !is_full) return trouble;
@@ -215,9 +224,10 @@ absl::StatusOr<bool> Archiver::Continue(Fiber& fiber,
 
 absl::Status Archiver::Write(Fiber& fiber, Segment segment) {
   segment.history = history_;
+  segment.build = build_;
   segment.sequence = head_ ? head_->sequence + 1 : 1;
-  Branch branch{{parts_.schedule, history_, 0}, parts_.term.value()};
-  if (std::exchange(owns_branch_, false)) {
+  Branch branch{{parts_.schedule, history_, 0}, generation_, parts_.term.value()};
+  if (std::exchange(owns_branch_, false) && head_->branch.generation == generation_) {
     branch = head_->branch;
   } else {
     branch.id.random = static_cast<uint32_t>(environment_.random.Draw("archive.branch")) | 1U;
@@ -243,8 +253,10 @@ absl::Status Archiver::Write(Fiber& fiber, Segment segment) {
   if (!stored.ok()) {
     // The next attempt reads the credentials again.
     target_.reset();
+    if (!MayPass(stored)) pause_ = std::min(2 * pause_, kRefusedPauseMax);
     return stored;
   }
+  pause_ = kSegmentInterval;
   SetHead(branch, std::move(segment));
   owns_branch_ = true;
   marks::Reach({"archive.segment_written"});
@@ -264,12 +276,18 @@ void Archiver::SetHead(const Branch& branch, Segment segment) {
   }
 }
 
+void Archiver::NoteComplete(MonoTime at) {
+  complete_at_ = at;
+  has_caught_up_ = true;
+}
+
 void Archiver::Abandon(const std::string& cause) {
   head_.reset();
   goal_.reset();
   range_start_.reset();
   owns_branch_ = is_link_current_ = false;
   wanted_until_ = {};
+  ++generation_;
   ++evidence_version_;
   marks::Reach({"archive.gap"});
   parts_.on_gap(cause);
@@ -280,7 +298,7 @@ void Archiver::BeginBackup(Fiber& fiber) {
   while (!head_ && error_.empty() && stepped_.Wait(fiber, deadline)) {
   }
   is_link_current_ = head_.has_value();
-  if (head_) pending_link_ = BackupLink{head_->branch.id, head_->sequence, {}, ""};
+  if (head_) pending_link_ = BackupLink{head_->branch.id, head_->sequence, {}, build_, ""};
 }
 
 absl::Status Archiver::LinkBackup(Fiber& fiber, Target& target, const std::string& backup) {
@@ -289,10 +307,7 @@ absl::Status Archiver::LinkBackup(Fiber& fiber, Target& target, const std::strin
   if (pending_link_ && !is_refused_ && !absl::IsUnimplemented(latest.status())) {
     ASSIGN_OR_RETURN(pending_link_->from, latest);
     pending_link_->backup = backup;
-    RETURN_IF_ERROR(Store(fiber, target, pending_link_->ToString(), std::nullopt,
-                          environment_.random, [](Fiber& own, const replica::BackupOutput& output) {
-                            return output(own, "The name of this file says all.\n");
-                          }));
+    RETURN_IF_ERROR(StoreMarker(fiber, target, environment_.random, pending_link_->ToString()));
     marks::Reach({"archive.backup_linked"});
   } else {
     is_link_current_ = false;
@@ -304,7 +319,9 @@ absl::Status Archiver::LinkBackup(Fiber& fiber, Target& target, const std::strin
   is_pruning_ = true;
   ++evidence_version_;
   range_start_ = is_link_current_ ? pending_link_ : std::nullopt;
-  if (is_link_current_) wanted_until_ = std::max(wanted_until_, pending_link_->from);
+  if (!is_link_current_) return absl::OkStatus();
+  linked_build_ = pending_link_->build;
+  wanted_until_ = std::max(wanted_until_, pending_link_->from);
   return absl::OkStatus();
 }
 
@@ -320,9 +337,11 @@ void Archiver::Examine() {
 }
 
 void Archiver::TakeEvidence(const Timeline& own) {
-  const RestorableRange* const range = own.RangeToEnd();
+  const RestorableRange* const range = own.IntactRangeToEnd();
   range_start_ = range != nullptr ? std::optional(range->link) : std::nullopt;
-  if (range != nullptr) wanted_until_ = std::max(wanted_until_, own.links.back().from);
+  if (range == nullptr) return;
+  linked_build_ = own.links.back().build;
+  wanted_until_ = std::max(wanted_until_, own.links.back().from);
 }
 
 void Archiver::RunUpkeep(Fiber& fiber) {
@@ -336,18 +355,31 @@ void Archiver::RunUpkeep(Fiber& fiber) {
   }
 }
 
+// A deposed leader may have begun a generation, which a restore would take for the newest.
+void Archiver::Outrank(const ArchiveListing& listing) {
+  for (const BranchId& id : listing.branches()) {
+    const uint32_t generation = listing.FilesOf(id).front().branch.generation;
+    if (id.history != history_ || generation <= generation_) continue;
+    generation_ = generation + 1;
+    wanted_until_ = std::max(wanted_until_, head_->until + Nanoseconds(1));
+  }
+}
+
 absl::Status Archiver::KeepUp(Fiber& fiber, size_t& files) {
   const BranchId branch = head_->branch.id;
   const uint64_t sequence = head_->sequence;
   const uint64_t version = evidence_version_;
   ASSIGN_OR_RETURN(const auto target, parts_.open_target(fiber));
-  ASSIGN_OR_RETURN(const ArchiveListing listing,
-                   ArchiveListing::Read(fiber, *target, parts_.schedule));
+  const auto listed = ArchiveListing::Read(fiber, *target, parts_.schedule);
+  if (!MayPass(listed.status())) is_listable_ = listed.ok();
+  RETURN_IF_ERROR(listed.status());
+  const ArchiveListing& listing = *listed;
   files = listing.file_count();
   if (version != evidence_version_) return absl::OkStatus();
+  Outrank(listing);
   const std::optional<Timeline> own = listing.TimelineTo(branch, sequence);
-  if (!own || own->RangeToEnd() == nullptr) {
-    if (range_start_) parts_.on_gap("a segment or its backup is missing from the target");
+  if (!own || own->IntactRangeToEnd() == nullptr) {
+    if (range_start_) parts_.on_gap("a segment or its backup is missing or damaged");
     range_start_.reset();
     // The running backup may be linked before the missing segment. The next listing shows that.
     is_link_current_ &= own && own->links.empty();
@@ -358,14 +390,16 @@ absl::Status Archiver::KeepUp(Fiber& fiber, size_t& files) {
     return absl::OkStatus();
   }
   TakeEvidence(*own);
-  const ArchiveUpkeep upkeep{*target, parts_.key, environment_.random, listing, *own};
-  RETURN_IF_ERROR(DeleteExpiredSegments(fiber, upkeep));
-  RETURN_IF_ERROR(target->AbortUploads(fiber, [&](const std::string& file) {
+  ArchiveUpkeep upkeep(*target, parts_.key, environment_.random, listing, *own);
+  absl::Status failure = upkeep.DeleteExpired(fiber);
+  failure.Update(target->AbortUploads(fiber, [&](const std::string& file) {
     const std::optional<SegmentFileName> name = SegmentFileName::Parse(file);
     return name && name->branch.id.schedule == parts_.schedule &&
            name->branch.id.history == history_ && name->branch.term < parts_.term.value();
   }));
-  return MergeSegmentFiles(fiber, upkeep, pending_link_ ? pending_link_->sequence : 0);
+  failure.Update(upkeep.Merge(fiber, pending_link_ ? pending_link_->sequence : 0));
+  if (upkeep.has_found_damage()) Examine();
+  return failure;
 }
 
 replica::ArchiveMarks Archiver::marks() const {
@@ -377,7 +411,8 @@ replica::ArchiveMarks Archiver::marks() const {
 
 ArchiveStatus Archiver::status() const {
   ArchiveStatus status{std::nullopt, now() - complete_at_, lacks_backup(), error_, upkeep_error_};
-  if (head_ && range_start_ && range_start_->from <= head_->until)
+  status.has_caught_up = has_caught_up_;
+  if (is_listable_ && head_ && range_start_ && range_start_->from <= head_->until)
     status.restorable = {range_start_->from, head_->until, range_start_->backup};
   return status;
 }

@@ -29,6 +29,8 @@ struct ArchiveStatus final {
   bool lacks_backup;  // no backup precedes the newest segments
   std::string error;  // of the last attempt to write a segment
   std::string upkeep_error;
+  // Until then, `lag` counts only from this leader's election, and the true one may be larger.
+  bool has_caught_up = false;
 };
 
 // Used on shard 0. Methods with a Fiber suspend.
@@ -61,6 +63,11 @@ class Archiver final {
 
   raft::Term term() const { return parts_.term; }
   bool lacks_backup() const { return head_ && !range_start_ && !is_refused_; }
+  // A new build may apply the commands since the last backup differently, so it needs one too.
+  bool wants_backup() const { return lacks_backup() || (range_start_ && linked_build_ != build_); }
+  // The newest backup alone may leave the archive without a start.
+  bool needs_older_backup() const { return !range_start_ && !is_refused_; }
+  bool is_refused() const { return is_refused_; }
   // How far the target has each group. Empty while that is unknown.
   replica::ArchiveMarks marks() const;
   ArchiveStatus status() const;
@@ -86,28 +93,36 @@ class Archiver final {
                        Segment& segment, bool& is_full);
   absl::Status Write(Fiber& fiber, Segment segment);
   void SetHead(const Branch& branch, Segment segment);
+  void NoteComplete(MonoTime at);
   void Abandon(const std::string& cause);
   void TakeEvidence(const Timeline& own);
   [[noreturn]] void RunUpkeep(Fiber& fiber);
+  void Outrank(const ArchiveListing& listing);
   absl::Status KeepUp(Fiber& fiber, size_t& files);
   MonoTime now() const { return environment_.scheduler.now(); }
 
   Parts parts_;
   runtime::Environment& environment_;
   std::unique_ptr<Target> target_;
-  uint64_t history_ = 0;  // 0 until the target has been read
+  uint64_t history_ = 0;     // 0 until the target has been read
+  uint32_t generation_ = 1;  // of the next segment
+  Duration pause_;           // between segments
   std::optional<Head> head_;
   bool owns_branch_ = false;  // the next segment may continue the head's branch
 
   // The next segments are to reach these ends, which were current at `goal_set_at_`.
   std::optional<LogEnds> goal_;
   MonoTime goal_set_at_;
-  MonoTime complete_at_;   // the target has every write from before
+  MonoTime complete_at_;  // the target has every write from before
+  bool has_caught_up_ = false;
   WallTime wanted_until_;  // even an idle cluster writes segments until one reaches this time
 
-  std::optional<BackupLink>
-      range_start_;  // of the oldest backup from which the head can be reached
+  // Of the oldest backup from which the head can be reached.
+  std::optional<BackupLink> range_start_;
+  bool is_listable_ = true;                 // a restore needs that
   std::optional<BackupLink> pending_link_;  // of the running backup, without its name and time
+  uint64_t build_ = 0;                      // see ClusterLogs::ReadBuild
+  uint64_t linked_build_ = 0;               // of the newest link
   bool is_link_current_ = false;            // it is on the head's timeline
   bool is_pruning_ = false;
   uint64_t evidence_version_ = 0;  // a listing from before a change of this proves nothing

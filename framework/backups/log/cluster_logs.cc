@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/marks.h"
+#include "framework/base/random.h"
 #include "framework/base/status_macros.h"
 #include "framework/fiber/parallel.h"
 #include "framework/machine/history.h"
@@ -14,6 +15,7 @@
 #include "framework/node/modules/group_modules.h"
 #include "framework/node/safety/census.h"
 #include "framework/node/timeouts.h"
+#include "framework/replica/group_build.h"
 
 namespace lockstep::backups {
 namespace {
@@ -52,6 +54,18 @@ absl::StatusOr<uint64_t> ClusterLogs::HistoryId(Fiber& fiber) {
             : "the log archive begins with the cluster's first command");
   };
   return main_.Ask(fiber, deadline, read);
+}
+
+absl::StatusOr<uint64_t> ClusterLogs::ReadBuild(Fiber& fiber) {
+  const auto read = [own = options_.replay.build](
+                        Fiber& serving, replica::Replica& replica) -> absl::StatusOr<uint64_t> {
+    RETURN_IF_ERROR(replica.CheckReadable());
+    ASSIGN_OR_RETURN(const auto row, replica.Snapshot()->Get(serving, machine::Column::kSystem,
+                                                             replica::kGroupBuildKey));
+    const uint64_t of_group = row ? base::ReadBigEndian(*row) : own;
+    return of_group == own ? own : base::Mix64(base::Mix64(own) + of_group);
+  };
+  return main_.Ask(fiber, fiber.now() + replica::kLocalTimeout, read);
 }
 
 absl::StatusOr<std::vector<replica::BackupGroup>> ClusterLogs::Groups(Fiber& fiber) {

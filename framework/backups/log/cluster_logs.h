@@ -36,6 +36,9 @@ class ClusterLogs final {
   absl::StatusOr<std::optional<raft::Term>> LedTerm(Fiber& fiber);
   // FAILED_PRECONDITION: the cluster has no history of its own yet.
   absl::StatusOr<uint64_t> HistoryId(Fiber& fiber);
+  // This node's ReplayOptions::build. During a rollout in which the main group follows another
+  // build, it is a mix of both, which no program has.
+  absl::StatusOr<uint64_t> ReadBuild(Fiber& fiber);
   // Those that this node has opened. UNIMPLEMENTED: one is a slot or a partition.
   absl::StatusOr<std::vector<replica::BackupGroup>> Groups(Fiber& fiber);
   // FAILED_PRECONDITION: the cluster lists a group that is not among `groups`. UNIMPLEMENTED: it

@@ -27,11 +27,18 @@ struct BranchId final {
 // upload with an unknown outcome. So no file is ever written twice, and the target needs no lock.
 struct Branch final {
   BranchId id;
+  // Rises with each gap. It orders the branches when a clock or a data directory was set back.
+  uint32_t generation = 0;
   uint64_t term = 0;    // of the main group
   uint32_t parent = 0;  // the branch with segment `first` - 1; 0: none precedes it
   uint64_t first = 1;   // the sequence number of its first segment
   WallTime begun{};
 
+  // Whether the same archive began this one after a gap that followed `other`.
+  bool IsLaterThan(const Branch& other) const {
+    return id.schedule == other.id.schedule && id.history == other.id.history &&
+           generation > other.generation;
+  }
   bool operator==(const Branch&) const = default;
 };
 
@@ -42,6 +49,7 @@ struct SegmentFileName final {
   std::string ToString() const;
   uint64_t count() const { return last - first + 1; }
   bool Has(uint64_t sequence) const { return first <= sequence && sequence <= last; }
+  bool operator==(const SegmentFileName&) const = default;
 
   Branch branch;
   uint64_t first = 1;
@@ -50,6 +58,9 @@ struct SegmentFileName final {
   uint64_t bytes = 0;  // of the segments
   uint32_t nonce = 0;  // keeps apart what two leaders have merged
 };
+
+// A file with this after a SegmentFileName says that the file could not be read.
+inline constexpr char kDamagedSuffix[] = ".damaged";
 
 // Says that a backup has all entries up to a segment, so the later segments continue it.
 struct BackupLink final {
@@ -60,6 +71,7 @@ struct BackupLink final {
   BranchId branch;
   uint64_t sequence = 0;
   WallTime from{};     // the backup has no later entry
+  uint64_t build = 0;  // Segment::build when the backup began
   std::string backup;  // its file name
 };
 

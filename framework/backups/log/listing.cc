@@ -38,6 +38,13 @@ const RestorableRange* Timeline::RangeToEnd() const {
   return found == ranges.end() ? nullptr : &*found;
 }
 
+const RestorableRange* Timeline::IntactRangeToEnd() const {
+  const auto found = std::ranges::find_if(ranges, [this](const RestorableRange& range) {
+    return range.last == last() && range.link.sequence >= damaged_until;
+  });
+  return found == ranges.end() ? nullptr : &*found;
+}
+
 std::optional<WallTime> Timeline::RivalsSince(const Timeline& other) const {
   const BranchId& own = newest().id;
   const BranchId& theirs = other.newest().id;
@@ -71,6 +78,9 @@ ArchiveListing::ArchiveListing(const std::vector<std::string>& names) {
       ++file_count_;
     } else if (std::optional<BackupLink> link = BackupLink::Parse(name)) {
       links_.push_back(*std::move(link));
+    } else if (const auto damaged =
+                   SegmentFileName::Parse(std::string(absl::StripSuffix(name, kDamagedSuffix)))) {
+      damaged_.push_back(*damaged);
     } else if (name.ends_with(kVerifiedSuffix)) {
       marked.emplace(absl::StripSuffix(name, kVerifiedSuffix));
     } else if (BackupName::Parse(name)) {
@@ -149,6 +159,10 @@ std::optional<Timeline> ArchiveListing::TimelineTo(const BranchId& branch,
     timeline.stretches.push_back({parent->second.names.front().branch, child.first - 1});
   }
   std::ranges::reverse(timeline.stretches);
+  for (const SegmentFileName& file : damaged_) {
+    if (timeline.Has(file.branch.id, file.first))
+      timeline.damaged_until = std::max(timeline.damaged_until, file.last);
+  }
   const std::vector<Run> runs = RunsOf(timeline);
   for (const BackupLink& link : links_) {
     if (!timeline.Has(link.branch, link.sequence) || !verified_backups_.contains(link.backup))

@@ -40,6 +40,8 @@ struct Timeline final {
   bool Has(const BranchId& branch, uint64_t sequence) const;
   // The oldest range that reaches the end. Null: the end cannot be restored.
   const RestorableRange* RangeToEnd() const;
+  // Likewise, but without a file that is marked as damaged.
+  const RestorableRange* IntactRangeToEnd() const;
   // Set if both were written side by side from that time on, by copies of one cluster or after its
   // clock was set back. A branch that the next leader has merely abandoned is no rival.
   std::optional<WallTime> RivalsSince(const Timeline& other) const;
@@ -48,6 +50,7 @@ struct Timeline final {
   WallTime until{};                       // of its last segment
   std::vector<BackupLink> links{};        // to verified backups; the oldest first
   std::vector<RestorableRange> ranges{};  // likewise
+  uint64_t damaged_until = 0;             // the last segment of a file that is marked as damaged
 };
 
 class ArchiveListing final {
@@ -71,6 +74,8 @@ class ArchiveListing final {
   size_t file_count() const { return file_count_; }
   // Also those whose backup is gone.
   const std::vector<BackupLink>& links() const { return links_; }
+  // The files that are marked as damaged, also those that are gone.
+  const std::vector<SegmentFileName>& damaged() const { return damaged_; }
   const std::set<std::string>& verified_backups() const { return verified_backups_; }
 
  private:
@@ -91,6 +96,7 @@ class ArchiveListing final {
   std::map<BranchId, Files> branches_;
   std::vector<BackupLink> links_;  // by sequence number and time
   std::set<std::string> verified_backups_;
+  std::vector<SegmentFileName> damaged_;
   size_t file_count_ = 0;
 };
 

@@ -17,15 +17,21 @@ namespace {
 
 constexpr size_t kDescribedRangesMax = 20;
 
-std::string NameNewestBackups(const std::vector<const Timeline*>& timelines) {
+// Names for each timeline its newest backup that leads to `time`, or else its oldest.
+std::string NameBackups(const std::vector<const Timeline*>& timelines,
+                        std::optional<WallTime> time) {
   std::string text = "Name one of these backups in place of the directory:";
   std::set<std::string> named;
   for (const Timeline* const timeline : timelines) {
-    if (timeline->ranges.empty() || !named.insert(timeline->ranges.back().link.backup).second)
-      continue;
-    absl::StrAppend(&text, "\n  ", timeline->ranges.back().link.backup, ", of history ",
-                    absl::Hex(timeline->newest().id.history), ", is continued until ",
-                    FormatInstant(timeline->ranges.back().until));
+    if (timeline->ranges.empty()) continue;
+    const RestorableRange* chosen = &timeline->ranges.front();
+    for (const RestorableRange& range : timeline->ranges) {
+      if (!time || range.link.from <= *time) chosen = &range;
+    }
+    if (!named.insert(chosen->link.backup).second) continue;
+    absl::StrAppend(&text, "\n  ", chosen->link.backup, ", of history ",
+                    absl::Hex(chosen->link.branch.history, absl::kZeroPad16),
+                    ", is continued until ", FormatInstant(chosen->until));
   }
   return text;
 }
@@ -66,14 +72,15 @@ class RestorePlanner final {
                         absl::StrJoin(lines, "\n  "));
   }
 
-  absl::Status CheckOneCluster(const std::vector<const Timeline*>& candidates) const {
+  absl::Status CheckOneCluster(const std::vector<const Timeline*>& candidates,
+                               std::optional<WallTime> time) const {
     const auto history = [](const Timeline* one) { return one->newest().id.history; };
     if (history(std::ranges::min(candidates, {}, history)) ==
         history(std::ranges::max(candidates, {}, history)))
       return absl::OkStatus();
     return absl::FailedPreconditionError(
         "several clusters have archived here, as happens after a restore. " +
-        NameNewestBackups(candidates));
+        NameBackups(candidates, time));
   }
 
   // Without a time, any rival counts.
@@ -85,22 +92,35 @@ class RestorePlanner final {
           "the archive has two versions of the time since ", FormatInstant(*since),
           ": a copy of the cluster has written here too, or its clock was set back. Choose an "
           "earlier time, or a backup that only one version continues. ",
-          NameNewestBackups({&chosen, &other})));
+          NameBackups({&chosen, &other}, time)));
     }
     return absl::OkStatus();
   }
 
-  // The archive may have stopped long ago, while the schedule's backups went on.
-  absl::Status CheckNoNewerBackup(const Timeline& newest) const {
+  // `chosen` may end at a gap, or the archive may have stopped long ago while its backups went on.
+  absl::Status CheckIsTheEnd(const Timeline& chosen) const {
+    const auto refuse = [&](const std::string& later) {
+      return absl::FailedPreconditionError(
+          absl::StrCat("these segments end at ", FormatInstant(chosen.until), ", but ", later,
+                       ". To use them anyway, pass that instant to --at. ", WhatCanBeRestored()));
+    };
+    const Branch& own = chosen.newest();
+    for (const Timeline& other : listing_.Timelines()) {
+      const Branch& theirs = other.newest();
+      if (theirs.id.history != own.id.history || chosen.RivalsSince(other)) continue;
+      // A deposed leader may begin a generation, while its successor goes on with the older one.
+      if (own.IsLaterThan(theirs) && own.term >= theirs.term) continue;
+      if (theirs.IsLaterThan(own) || other.until - chosen.until > kLeaderClockTolerance)
+        return refuse("the archive goes on after a gap");
+    }
+    const BackupName linked = *BackupName::Parse(chosen.links.back().backup);
     for (const std::string& file : listing_.verified_backups() | std::views::reverse) {
-      if (BackupName::Parse(file)->time - newest.until <= kLeaderClockTolerance ||
-          std::ranges::contains(newest.links, file, &BackupLink::backup))
-        continue;
-      return absl::FailedPreconditionError(absl::StrCat(
-          "the archive ends at ", FormatInstant(newest.until), ", but the backup ", file,
-          " is newer. Restore that without --at. To use the archive anyway, pass its last instant "
-          "to --at. ",
-          WhatCanBeRestored()));
+      const BackupName name = *BackupName::Parse(file);
+      if (name.series == linked.series &&
+          (name.schedule != linked.schedule || name.sequence > linked.sequence) &&
+          name.time - chosen.until > kLeaderClockTolerance &&
+          !std::ranges::contains(listing_.links(), file, &BackupLink::backup))
+        return refuse("the backup " + file + " is newer, and restores without --at");
     }
     return absl::OkStatus();
   }
@@ -109,10 +129,13 @@ class RestorePlanner final {
     std::vector<const Timeline*> all;
     all.reserve(timelines_.size());
     for (const Timeline& one : timelines_) all.push_back(&one);
-    RETURN_IF_ERROR(CheckOneCluster(all));
-    const Timeline& newest = timelines_.front();
+    RETURN_IF_ERROR(CheckOneCluster(all, std::nullopt));
+    const Timeline& newest = *std::ranges::find_if(timelines_, [this](const Timeline& one) {
+      return std::ranges::none_of(timelines_, [&](const Timeline& other) {
+        return other.newest().IsLaterThan(one.newest());
+      });
+    });
     RETURN_IF_ERROR(CheckNoRival(newest, std::nullopt));
-    if (backup_.empty()) RETURN_IF_ERROR(CheckNoNewerBackup(newest));
     if (newest.RangeToEnd() == nullptr) {
       return absl::DataLossError(
           absl::StrCat("the archive goes on until ", FormatInstant(newest.until), ", but ",
@@ -121,6 +144,7 @@ class RestorePlanner final {
                            : absl::StrCat("segment ", newest.ranges.back().last + 1, " is missing"),
                        ". Pass the last good instant to --at. ", WhatCanBeRestored()));
     }
+    RETURN_IF_ERROR(CheckIsTheEnd(newest));
     RestorePlan plan{listing_, newest, newest.ranges.back(), newest.last(), {}, newest.until};
     RETURN_IF_ERROR(ReadToEnd(fiber, plan));
     return plan;
@@ -143,7 +167,7 @@ class RestorePlanner final {
       return absl::OutOfRangeError(absl::StrCat(FormatInstant(time), " is outside the archive",
                                                 NameGapAt(time), ". ", WhatCanBeRestored()));
     }
-    RETURN_IF_ERROR(CheckOneCluster(candidates));
+    RETURN_IF_ERROR(CheckOneCluster(candidates, time));
     RETURN_IF_ERROR(CheckNoRival(*chosen, time));
     RestorePlan plan{listing_, *chosen, *newest, newest->link.sequence, {.time = time}, time};
     RETURN_IF_ERROR(ReadToEnd(fiber, plan));
@@ -160,45 +184,44 @@ class RestorePlanner final {
     return "";
   }
 
-  // The first segment from `low` to `high` that has the entry or a later one.
+  // The range's first segment that has the entry or a later one.
   absl::StatusOr<std::optional<Segment>> Search(Fiber& fiber, const Timeline& timeline,
-                                                uint64_t low, uint64_t high,
+                                                const RestorableRange& range,
                                                 const RestorePoint::Entry& entry) {
     SegmentCursor cursor(target_, key_, listing_, timeline);
-    std::optional<Segment> found;
-    for (uint64_t end = high + 1; low < end;) {
+    absl::StatusOr<std::optional<Segment>> found = std::nullopt;
+    uint64_t low = range.link.sequence + 1;
+    for (uint64_t end = range.last + 1; low < end;) {
       const uint64_t middle = low + (end - low) / 2;
-      ASSIGN_OR_RETURN(Segment segment, cursor.Read(fiber, middle));
-      const Segment::Group* const group = segment.Find(entry.group);
-      if (group != nullptr && group->part.last.index >= entry.index) {
-        found = std::move(segment);
-        end = middle;
-      } else {
+      absl::StatusOr<Segment> segment = cursor.Read(fiber, middle);
+      if (!segment.ok() && !IsUnreadable(segment.status())) return segment.status();
+      const Segment::Group* const group = segment.ok() ? segment->Find(entry.group) : nullptr;
+      if (segment.ok() && (group == nullptr || group->part.last.index < entry.index)) {
         low = middle + 1;
+        continue;
       }
+      // The range restores nothing after a damaged segment, so the search goes on before it.
+      found = std::move(segment);
+      end = middle;
     }
-    return found;
+    if (found.ok()) return found;
+    return RestorePlan{listing_, timeline, range, low, {}}.RefuseSegment(fiber, target_, key_, low,
+                                                                         found.status());
   }
 
   // Nothing if the timeline cannot restore the state before that entry.
   absl::StatusOr<std::optional<RestorePlan>> PlanBeforeIn(Fiber& fiber, const Timeline& timeline,
                                                           const RestorePoint::Entry& entry) {
-    uint64_t searched = 0;
-    for (const RestorableRange& oldest : timeline.ranges) {
-      if (std::exchange(searched, oldest.last) == oldest.last) continue;
-      ASSIGN_OR_RETURN(const std::optional<Segment> segment,
-                       Search(fiber, timeline, oldest.link.sequence + 1, oldest.last, entry));
+    for (const RestorableRange& range : timeline.ranges | std::views::reverse) {
+      ASSIGN_OR_RETURN(const std::optional<Segment> segment, Search(fiber, timeline, range, entry));
       if (!segment) continue;
       const replica::ArchivePart& part = segment->Find(entry.group)->part;
-      if (part.after.index >= entry.index) return std::nullopt;
+      if (part.after.index >= entry.index) continue;
       const std::optional<replica::ArchivedEntries> archived = part.Decode();
       if (!archived) return absl::DataLossError("a segment has malformed entries");
       const WallTime time{archived->entries[entry.index - part.after.index - 1].timestamp_ns - 1};
-      for (const RestorableRange& range : timeline.ranges | std::views::reverse) {
-        if (range.last == oldest.last && range.link.sequence < segment->sequence &&
-            range.link.from <= time)
-          return RestorePlan{listing_, timeline, range, segment->sequence, {time, entry}, time};
-      }
+      if (range.link.from <= time)
+        return RestorePlan{listing_, timeline, range, segment->sequence, {time, entry}, time};
     }
     return std::nullopt;
   }
@@ -209,7 +232,7 @@ class RestorePlanner final {
     for (const Timeline& one : timelines_) {
       if (!one.ranges.empty()) candidates.push_back(&one);
     }
-    if (!candidates.empty()) RETURN_IF_ERROR(CheckOneCluster(candidates));
+    if (!candidates.empty()) RETURN_IF_ERROR(CheckOneCluster(candidates, WallTime()));
     std::set<std::string> searched;
     for (const Timeline* const timeline : candidates) {
       // An abandoned branch adds nothing to the timeline that went on, and its end may be damaged.
@@ -217,16 +240,11 @@ class RestorePlanner final {
       for (const RestorableRange& range : timeline->ranges)
         is_new |= searched.insert(range.link.backup).second;
       if (!is_new) continue;
-      absl::StatusOr<std::optional<RestorePlan>> plan = PlanBeforeIn(fiber, *timeline, entry);
-      if (absl::IsDataLoss(plan.status())) {
-        return absl::DataLossError(
-            absl::StrCat(plan.status().message(), ". Pass a time to --at instead"));
-      }
-      RETURN_IF_ERROR(plan.status());
-      if (!*plan) continue;
-      RETURN_IF_ERROR(CheckNoRival(*timeline, (*plan)->instant));
-      RETURN_IF_ERROR(ReadToEnd(fiber, **plan));
-      return **std::move(plan);
+      ASSIGN_OR_RETURN(std::optional<RestorePlan> plan, PlanBeforeIn(fiber, *timeline, entry));
+      if (!plan) continue;
+      RETURN_IF_ERROR(CheckNoRival(*timeline, plan->instant));
+      RETURN_IF_ERROR(ReadToEnd(fiber, *plan));
+      return *std::move(plan);
     }
     return absl::OutOfRangeError(absl::StrCat("entry ", entry.index.value(), " of group ",
                                               entry.group.value(), " is outside the archive. ",
@@ -278,7 +296,7 @@ absl::StatusOr<RestorePlan> RestorePlan::Make(Fiber& fiber, Target& target, cons
 
 absl::Status RestorePlan::RefuseSegment(Fiber& fiber, Target& target, const Key& key,
                                         uint64_t sequence, const absl::Status& cause) const {
-  if (!absl::IsDataLoss(cause) && !absl::IsFailedPrecondition(cause)) return cause;
+  if (!IsUnreadable(cause)) return cause;
   // The backup tells a wrong key from a damaged segment.
   auto file = target.Open(fiber, range.link.backup);
   RETURN_IF_ERROR(file.status());
@@ -315,9 +333,9 @@ std::vector<std::string> DescribeRanges(const ArchiveListing& listing) {
     for (const RestorableRange* const range : oldest | std::views::values | std::views::reverse) {
       const WallTime from = RoundUpToMilliseconds(range->link.from);
       if (from > range->until) continue;
-      lines.push_back(absl::StrCat(FormatInstant(from), " to ", FormatInstant(range->until),
-                                   ", history ", absl::Hex(range->link.branch.history), ", from ",
-                                   range->link.backup));
+      lines.push_back(absl::StrCat(
+          FormatInstant(from), " to ", FormatInstant(range->until), ", history ",
+          absl::Hex(range->link.branch.history, absl::kZeroPad16), ", from ", range->link.backup));
     }
   }
   return lines;

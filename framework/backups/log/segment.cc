@@ -44,6 +44,7 @@ std::string Segment::Encode() const {
     out.List(group.hosted->voters, [&](NodeId voter) { out.U64(voter.value()); });
     out.String(group.hosted->spec);
   });
+  out.U64(build);
   return out.Take();
 }
 
@@ -64,6 +65,7 @@ absl::StatusOr<Segment> Segment::Decode(std::string_view bytes) {
     in.List([&] { group.hosted->voters.emplace_back(in.U64()); });
     group.hosted->spec = in.String();
   });
+  segment.build = in.U64();
   if (!in.done() || ids.size() != segment.groups.size())
     return absl::DataLossError("a segment is malformed");
   return segment;
@@ -146,10 +148,19 @@ absl::Status StoreSegmentFile(
   };
   RETURN_IF_ERROR(Store(fiber, target, name.ToString(), key, random, produce));
   absl::Status read = VerifySegmentFile(fiber, target, key, name);
-  // A damaged beginning looks like another key.
-  if (absl::IsDataLoss(read) || absl::IsFailedPrecondition(read))
+  // With credentials that can only write, each attempt would leave another file. A merged file
+  // stays, because another leader may have read it and deleted its sources.
+  if (IsUnreadable(read) || (absl::IsPermissionDenied(read) && name.count() == 1))
     target.Remove(fiber, name.ToString()).IgnoreError();
   return read;
+}
+
+absl::Status StoreMarker(Fiber& fiber, Target& target, runtime::Random& random,
+                         const std::string& name) {
+  return Store(fiber, target, name, std::nullopt, random,
+               [](Fiber& own, const replica::BackupOutput& output) {
+                 return output(own, "The name of this file says all.\n");
+               });
 }
 
 }  // namespace lockstep::backups

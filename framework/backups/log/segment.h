@@ -35,6 +35,7 @@ struct Segment final {
   // cluster. It may have later ones too.
   WallTime until{};
   std::vector<Group> groups{};
+  uint64_t build = 0;  // see ClusterLogs::ReadBuild
 };
 
 // Holds one segment at a time. Errors name the file. NOT_FOUND: it is gone. DATA_LOSS: it is
@@ -64,6 +65,12 @@ class SegmentFileReader final {
   uint64_t next_sequence_;
 };
 
+// Whether an error of SegmentFileReader is due to the file, so that it would come again. A damaged
+// beginning looks like another key.
+inline bool IsUnreadable(const absl::Status& read) {
+  return absl::IsDataLoss(read) || absl::IsFailedPrecondition(read);
+}
+
 // Reads the whole file. Errors as SegmentFileReader. Suspends.
 absl::Status VerifySegmentFile(Fiber& fiber, Target& target, const Key& key,
                                const SegmentFileName& name);
@@ -75,6 +82,10 @@ absl::Status StoreSegmentFile(
     Fiber& fiber, Target& target, const Key& key, runtime::Random& random,
     const SegmentFileName& name,
     absl::FunctionRef<absl::StatusOr<std::string>(uint64_t sequence)> encoded);
+
+// Stores a file of which only the name matters. Suspends.
+absl::Status StoreMarker(Fiber& fiber, Target& target, runtime::Random& random,
+                         const std::string& name);
 
 }  // namespace lockstep::backups
 

@@ -32,9 +32,13 @@ struct LogPosition final {
   WallTime time;
 };
 
+inline constexpr uint64_t kUnknownBuild = UINT64_MAX;
+
 struct ArchivedEntries final {
   std::vector<raft::Entry> entries;
-  GroupOutcomes outcomes;  // of those entries for which they are known
+  // Of those entries for which they are known. In an archived chunk, `run.build` is the build that
+  // has applied the others, or kUnknownBuild.
+  GroupOutcomes outcomes;
 };
 
 struct ArchivePart final {

@@ -55,7 +55,7 @@ absl::StatusOr<std::vector<raft::Entry>> ReadCompacted(Fiber& fiber, const Log& 
 }
 
 GroupOutcomes OutcomesBetween(const GroupOutcomes& known, raft::Index first, raft::Index end) {
-  GroupOutcomes some{.first = std::max(first, known.first), .outcomes = {}, .run = known.run};
+  GroupOutcomes some{.first = std::max(first, known.first), .outcomes = {}, .run = {}};
   end = std::min(end, known.end());
   if (some.first < end) {
     const auto range =
@@ -227,8 +227,6 @@ absl::StatusOr<ArchivePart> ArchiveSource::Read(Fiber& fiber, Replica& replica,
     const bool has_copy = kept != kept_.end() && !kept->second.outcomes.outcomes.empty();
     archived.outcomes =
         OutcomesBetween(has_copy ? kept->second.outcomes : recorded->second, after.index + 1, end);
-    archived.outcomes.run = {.build = recorded->second.run.build,
-                             .machine_version = recorded->second.run.machine_version};
   }
   RETURN_IF_ERROR(replica.CheckReadable());
   SkippedEntries skips(group);

@@ -5,6 +5,7 @@
 #include <optional>
 #include <vector>
 
+#include "framework/log/archive_keeper.h"
 #include "tests/framework/log/log_test_support.h"
 
 namespace lockstep::replica {
@@ -102,6 +103,17 @@ TEST_F(SegmentSetTest, ASnapshotStandsForAllThatWasWrittenBefore) {
   EXPECT_EQ(known.base, Meta(9, 2));
   EXPECT_EQ(known.last_index, raft::Index(9));
   EXPECT_EQ(known.hard_state, *record.hard_state);
+}
+
+TEST_F(SegmentSetTest, TheArchiveKeepsASegmentFromItsEndOn) {
+  const MonoTime ended = MonoTime() + Seconds(3600);
+  set_.Add(1, MonoTime());
+  Write(kBusy, 1, 1, 3);
+  set_.Add(2, ended);
+  Compact(kBusy, 3);
+  set_.KeepFor(ArchiveKeeperOf(kBusy), raft::Index(2));
+  EXPECT_EQ(Drop(1'000, ended), 0U);
+  EXPECT_EQ(Drop(1'000, ended + Nanoseconds(1)), 1U);
 }
 
 TEST_F(SegmentSetTest, WhatOnlyFollowersLackStaysWithinBounds) {

@@ -56,7 +56,8 @@ class LogArchiveTrial final : public Trial {
       (this->*Pick({&Self::WriteSlowly, &Self::FailOver, &Self::SurviveOutage, &Self::Purge,
                     &Self::OutlastRetention, &Self::DamageCopy, &Self::DamageCopy,
                     &Self::LoseSegment, &Self::FailSomeCalls, &Self::ShareTarget,
-                    &Self::ChangeProgram, &Self::DamageHead, &Self::TakeSecondBackup}))();
+                    &Self::ChangeProgram, &Self::DamageHead, &Self::TakeSecondBackup,
+                    &Self::DamageBeforeMerge, &Self::FindLaterGeneration, &Self::StopArchive}))();
       AwaitRestorable();
       Expect("the archive goes on without a gap", may_have_gap_ || CountGaps() == gaps);
       CheckRestores();
@@ -227,7 +228,7 @@ class LogArchiveTrial final : public Trial {
     const auto plan = Ok("a plan", backups::RestorePlan::Make(fiber_, *target, key_, "",
                                                               {.time = written_[first].before}));
     std::string later;
-    const auto note = [&](std::string_view command, WallTime) { later += command; };
+    const auto note = [&](const backups::LaterCommand& command) { later += command.bytes; };
     const bool is_complete =
         Ok("the later commands",
            backups::VisitLaterCommands(fiber_, *target, key_, plan, GroupId(1), note));
@@ -390,6 +391,46 @@ class LogArchiveTrial final : public Trial {
     Sleep(Seconds(2));
   }
 
+  // The leader either takes a backup after the damage, or has not read the file again.
+  void DamageBeforeMerge() {
+    may_have_gap_ = true;
+    for (int i = 0; i < 2; ++i, Sleep(Seconds(1))) Write(1);
+    const std::string name = SegmentFiles(shared_.target).back().ToString();
+    const std::string intact = shared_.target.files.at(name);
+    shared_.target.files.at(name).back() ^= 1;
+    const WallTime damaged = Wall();
+    for (int i = 0; i < 12; ++i, Sleep(Seconds(1))) Write(1);
+    if (!shared_.target.files.contains(name + backups::kDamagedSuffix)) {
+      if (shared_.target.files.contains(name)) shared_.target.files[name] = intact;
+      return Sleep(Seconds(62));
+    }
+    if (OneIn(2)) FailOver();
+    Expect("the claimed range begins after the damage", AwaitRestorable().from > damaged);
+  }
+
+  // A deposed leader has begun anew, with a clock that was behind.
+  void FindLaterGeneration() {
+    SegmentFileName stray = SegmentFiles(shared_.target).back();
+    stray.branch = {stray.branch.id, stray.branch.generation + 1};
+    stray.branch.id.random += 2;
+    stray.first = stray.last = 1;
+    stray.until = {};
+    shared_.target.files[stray.ToString()] = "";
+    TargetFiles files = CopyOfTarget();
+    Expect("the end is not taken from an earlier generation", !Restore(files, {}).ok());
+    Sleep(Seconds(63));
+  }
+
+  void StopArchive() {
+    may_have_gap_ = true;
+    shared_.settings = "every=2s:keep=1";
+    Sleep(Seconds(12));
+    Equal("the segments without a backup", SegmentFiles(shared_.target).size(), size_t{0});
+    shared_.settings = "every=8000h:keep=1:archive=on";
+    Sleep(Seconds(2));
+    Write(1);
+  }
+
   void FailSomeCalls() {
     shared_.target.fault = [random =
                                 base::SequentialRandom(Below(1000))](const std::string&) mutable {
@@ -441,7 +482,9 @@ class LogArchiveTrial final : public Trial {
     ExpectTextsAt(range.until,
                   Ok("a named backup", Restore(files, {.time = range.until}, range.backup)));
     files = CopyOfTarget();
-    const std::string newer = backups::BackupName{"all", Wall() + Seconds(60), 99, 1, 1}.ToString();
+    const uint64_t series = backups::BackupName::Parse(range.backup)->series;
+    const std::string newer =
+        backups::BackupName{"all", Wall() + Seconds(60), 99, series, 1}.ToString();
     files.files[newer] = files.files[newer + backups::kVerifiedSuffix] = "";
     Contains("the refusal of an end before a backup", Restore(files, {}).status().ToString(),
              newer);
