@@ -2,6 +2,7 @@
 #include <rocksdb/db.h>
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
+#include <rocksdb/sst_file_reader.h>
 
 #include <algorithm>
 #include <optional>
@@ -53,9 +54,21 @@ void DropCaches(FileSystem& files, const std::string& directory) {
   }
 }
 
+// DB::VerifyChecksum takes a table whose stat fails for an empty one, and calls that corruption.
+absl::Status VerifyLiveTables(rocksdb::DB& db) {
+  std::vector<rocksdb::LiveFileMetaData> tables;
+  db.GetLiveFilesMetaData(&tables);
+  for (const rocksdb::LiveFileMetaData& table : tables) {
+    rocksdb::SstFileReader file(db.GetOptions());
+    RETURN_IF_ERROR(FromRocks(file.Open(table.db_path + table.name)));
+    RETURN_IF_ERROR(FromRocks(file.VerifyChecksum()));
+  }
+  return absl::OkStatus();
+}
+
 absl::Status CheckOnce(const RocksStoreOptions& options) {
   ASSIGN_OR_RETURN(const auto database, OpenToRead(options));
-  RETURN_IF_ERROR(FromRocks(database->db->VerifyChecksum()));
+  RETURN_IF_ERROR(VerifyLiveTables(*database->db));
   return CheckManifest(*database->db->GetEnv(), options.path, options.seal.cipher != nullptr)
       .status();
 }
@@ -121,6 +134,11 @@ std::optional<Piece> FindLostPiece(FileSystem& files, const std::string& directo
 }
 
 }  // namespace
+
+absl::Status RocksStore::VerifyFiles(const RocksStoreOptions& options) {
+  ASSIGN_OR_RETURN(const auto database, OpenToRead(options));
+  return VerifyLiveTables(*database->db);
+}
 
 absl::Status RocksStore::Examine(const RocksStoreOptions& options) {
   FileSystem& files = *options.env->GetFileSystem();

@@ -669,11 +669,6 @@ absl::StatusOr<std::unique_ptr<machine::OrderedStore>> RocksStore::OpenReadOnly(
   return std::make_unique<OpenStore>(std::move(database), options, OpenStore::Access::kReadOnly);
 }
 
-absl::Status RocksStore::VerifyFiles(const RocksStoreOptions& options) {
-  ASSIGN_OR_RETURN(const auto database, OpenToRead(options));
-  return FromRocks(database->db->VerifyChecksum());
-}
-
 absl::Status RocksStore::RewriteFiles(RocksStoreOptions options,
                                       const std::function<void(uint64_t, uint64_t)>& progress) {
   uint64_t done = 0, all = 0;

@@ -138,6 +138,7 @@ class GatedFileSystem final : public rocksdb::FileSystemWrapper {
 
   IOStatus GetFileSize(const std::string& path, const IOOptions& options, uint64_t* size,
                        IODebugContext* debug) override {
+    *size = 0;  // as RocksDB's own file system leaves it after a failure
     return At(path).Pass(FileCall::kStat,
                          [&] { return target()->GetFileSize(path, options, size, debug); });
   }

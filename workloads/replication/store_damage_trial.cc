@@ -38,7 +38,8 @@ class StoreDamageTrial final {
           &Self::DamageCurrent, &Self::DeleteManifest, &Self::DamageManifestOfReader,
           &Self::TruncateManifestOfWriter, &Self::FailReadsOfTable, &Self::LeaveSpillFile,
           &Self::WriteToReader, &Self::DeleteDirectory, &Self::FillDisk, &Self::SpillOnFullDisk,
-          &Self::FailOpenOfCurrent, &Self::FailListing, &Self::KeepOldFile}) {
+          &Self::FailOpenOfCurrent, &Self::FailListing, &Self::KeepOldFile,
+          &Self::LoseUnusedFile}) {
       if (trial_.has_failed()) return;
       sample_.Restore();
       sample_.InProcess(
@@ -316,6 +317,23 @@ class StoreDamageTrial final {
         .call = FileCall::kList, .error = EMFILE, .spread = FileFault::Spread::kSameCalls});
     const absl::Status opened = RocksStore::OpenReadOnly(sample_.Options()).status();
     return absl::IsUnavailable(opened) ? absl::OkStatus() : opened;
+  }
+
+  // A verdict of damage discards the store, so neither a failing stat nor an unreadable file that
+  // the store never reads may lead to one.
+  absl::Status LoseUnusedFile(Fiber&) {
+    const std::array<std::string, 3> names = {"LOG.old", "000900.dbtmp", "OPTIONS-000900"};
+    const std::string& name = trial_.OneOf(names);
+    sample_.WriteFile(name, "of no use");
+    sample_.disk().Find(kSampleDirectory + name)->damage.MakeUnreadable(0);
+    sample_.files().Arm(FileFault{.call = FileCall::kStat,
+                                  .error = ENOMEM,
+                                  .spread = FileFault::Spread::kSameCalls,
+                                  .path_part = ".sst"});
+    for (const auto examine : {RocksStore::Examine, RocksStore::VerifyFiles})
+      trial_.ExpectCode(examine(sample_.Options()), absl::StatusCode::kUnavailable,
+                        "examining an intact store without memory");
+    return absl::OkStatus();
   }
 
   absl::Status KeepOldFile(Fiber& fiber) {
