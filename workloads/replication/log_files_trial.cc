@@ -297,6 +297,9 @@ class FlawedLog final {
                     log.status().ToString());
     }
     RETURN_IF_ERROR(log.status());
+    // Peers refuse a member whose batch numbers go back.
+    trial_.Expect(log->last_batch >= last_intact_ || is_misnumbered_, "batch ", log->last_batch,
+                  " follows the intact batch ", last_intact_);
     for (const GroupId id : kLoggedGroups) Judge(id, log->groups[id]);
     return absl::OkStatus();
   }

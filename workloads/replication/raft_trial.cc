@@ -1,9 +1,14 @@
 // Raft cores under a random schedule (workloads/raft), with calm phases, lost states and input that
-// they must refuse. They must be safe after each step, and make progress after healing.
+// they must refuse. They must be safe after each step, and make progress after healing. Single
+// cores with a made-up past show when they campaign, and which sessions they would register.
 #include <algorithm>
+#include <map>
 #include <set>
 
+#include "framework/members/envelope.h"
 #include "framework/raft/conflict.h"
+#include "framework/replica/late_registration.h"
+#include "framework/store/memory_store.h"
 #include "sim/cluster/exemptions.h"
 #include "workloads/raft/schedule.h"
 #include "workloads/replication/trial.h"
@@ -287,11 +292,109 @@ class CoresTrial final {
   std::vector<raft::Message> old_messages_;
 };
 
+// A voter that cannot apply soon would be a slow leader, so it gives the others one timeout's lead.
+void CheckFirstCampaign(Trial& trial) {
+  raft::Options options;
+  options.self = NodeId(1);
+  options.election_ticks = 20;
+  options.heartbeat_ticks = 2;
+  options.unapplied_max = 2;
+  options.random_seed = trial.Number();
+  const raft::Configuration voters = raft::testing::Voters({1, 2, 3});
+  const auto ticks_until_campaign = [&](uint64_t unapplied) {
+    raft::Raft core(options, {{raft::Term(1), NodeId(0), Index(5)},
+                              {Index(0), raft::Term(0), voters},
+                              raft::testing::LogOfTerms({1, 1, 1, 1, 1}),
+                              Index(5 - unapplied),
+                              voters});
+    uint64_t ticks = 0;
+    for (; ticks < 100 && core.role() == raft::Role::kFollower; ++ticks)
+      static_cast<void>(core.Tick());
+    return ticks;
+  };
+  const uint64_t usual = ticks_until_campaign(0);
+  trial.Expect(usual >= options.election_ticks && usual < uint64_t{2} * options.election_ticks,
+               "a voter campaigns after ", usual, " ticks");
+  const uint64_t unapplied = 1 + trial.Below(4);
+  const uint64_t late = ticks_until_campaign(unapplied);
+  trial.Expect(late == usual + (unapplied > options.unapplied_max ? options.election_ticks : 0),
+               "a voter with ", unapplied, " unapplied entries campaigns after ", late,
+               " ticks, and another after ", usual);
+}
+
+std::string RegistrationOf(uint64_t session, NodeId owner) {
+  replica::Envelope envelope;
+  envelope.kind = replica::EnvelopeKind::kRegister;
+  envelope.session = SessionId(session);
+  envelope.owner = owner;
+  return replica::EncodeEnvelope(envelope);
+}
+
+// Entry N registers session N, which closes the last one of its owner. A replica has loaded some of
+// them, applied further ones, and may be installing a snapshot beyond those.
+void CheckLateRegistrations(Trial& trial, Fiber& fiber) {
+  constexpr uint64_t kEntries = 6;
+  const uint64_t applied = trial.Below(kEntries + 1);
+  const uint64_t loaded = trial.Below(applied + 1);
+  const uint64_t snapshot = trial.Below(kEntries + 1);
+  std::vector<raft::Term> terms = {raft::Term(0)};
+  std::vector<NodeId> owners = {NodeId(0)};
+  std::map<NodeId, uint64_t> open;
+  std::vector<raft::Entry> entries;
+  store::MemoryStore store;
+  const auto group = store.Group(GroupId(1));
+  const auto rows = group->Begin();
+  replica::ClientSessions writer;
+  replica::ClientSessions sessions;
+  for (uint64_t index = 1; index <= kEntries; ++index) {
+    terms.push_back(terms.back() + (index == 1 || trial.OneIn(3) ? 1 : 0));
+    const NodeId owner = owners.emplace_back(1 + trial.Below(2));
+    open[owner] = index;
+    if (index <= applied)
+      (index <= loaded ? writer : sessions).Register(SessionId(index), owner, *rows);
+    if (index == loaded) {
+      writer.FinishBatch(*rows);
+      trial.ExpectOk(sessions.Load(fiber, *rows), "loading sessions");
+    }
+    if (index > snapshot)
+      entries.push_back(
+          raft::testing::MakeEntry(terms.back().value(), index, RegistrationOf(index, owner)));
+  }
+  raft::Options options;
+  options.self = NodeId(1);
+  const raft::Configuration voters = raft::testing::Voters({1, 2, 3});
+  const raft::Raft core(options, {{terms.back() + 1, NodeId(0), Index(std::max(applied, snapshot))},
+                                  {Index(snapshot), terms[snapshot], voters},
+                                  std::move(entries),
+                                  Index(applied),
+                                  voters});
+  const auto is_refused = [&](uint64_t session, NodeId owner, raft::Term begun) {
+    return replica::ReopensClosedSession(
+        raft::testing::MakeProposal(RegistrationOf(session, owner)).payload, begun, sessions,
+        terms[loaded], core);
+  };
+  for (uint64_t session = 1; session <= kEntries; ++session) {
+    const bool is_closed = open[owners[session]] != session;
+    const bool is_in_doubt = applied < snapshot && session <= snapshot;
+    trial.Expect(is_refused(session, owners[session], terms[session]) == is_closed ||
+                     (is_in_doubt && !is_closed),
+                 is_closed ? "a closed session is opened again" : "an open session is refused");
+  }
+  const raft::Term unseen = terms[applied < snapshot ? snapshot : loaded] + 1;
+  trial.Expect(!is_refused(kEntries + 1, NodeId(1), unseen), "a new session is refused");
+}
+
 }  // namespace
 
 // Several short histories, because the safety checks take time in proportion to the log.
 void TryRaftCores(Trial& trial) {
   for (uint64_t round = 1; round <= kCoreRounds; ++round) CoresTrial(trial).Run(round * kCoreSteps);
+  Host(trial).RunProcess([&](Fiber& fiber, runtime::Environment&) {
+    for (const uint64_t last = trial.step() + kCoreSteps; trial.NextStep(last);) {
+      CheckFirstCampaign(trial);
+      CheckLateRegistrations(trial, fiber);
+    }
+  });
 }
 
 }  // namespace lockstep::replication

@@ -201,6 +201,11 @@ class StoreUser final {
       trial_.Expect(flushed == value, "GetFlushed misses a flushed row");
     }
     trial_.Expect(store_.LiveBytes() <= store_.DiskBytes(), "more bytes are live than stored");
+    // A quota counts these, so a flushed row must not count twice.
+    uint64_t of_groups = 0;
+    for (const auto& group : groups_) of_groups += group->DiskBytes().value_or(0);
+    trial_.Expect(of_groups <= store_.DiskBytes(), "the groups take ", of_groups, " bytes of ",
+                  store_.DiskBytes());
     ExpectNoSpillFiles();
     return absl::OkStatus();
   }
