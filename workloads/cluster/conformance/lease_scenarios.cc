@@ -1,4 +1,4 @@
-// Leases, and the elections that are built on them.
+// Leases, and the elections and locks that are built on them.
 #include <algorithm>
 #include <cstdint>
 #include <deque>
@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kv/proto/election.pb.h"
+#include "kv/proto/lock.pb.h"
 #include "workloads/cluster/conformance/api_script.h"
 
 namespace lockstep::mixed {
@@ -196,6 +197,88 @@ void ObservedElection(ApiScript& api) {
   api.Succeed("/v3lockpb.Lock/Lock", Strings("lock"));
 }
 
+// A call of Lock ends once no stored key is older than its own. It gets the lock only if its own
+// key has been there ever since.
+class LockQueue final {
+ public:
+  explicit LockQueue(ApiScript& api) : api_(api) {}
+
+  void Step() {
+    if (places_.size() < 2 || (places_.size() < 6 && api_.Chance(45))) {
+      Join();
+    } else {
+      Disturb(places_[api_.Below(places_.size())]);
+    }
+    api_.Sleep(Milliseconds(50));
+    JudgeCalls();
+    std::erase_if(places_, [](const Place& place) { return !place.is_stored && !place.call; });
+    api_.Expect(api_.AllKeys().count(), std::ranges::count(places_, true, &Place::is_stored));
+  }
+
+ private:
+  struct Place final {
+    std::string key() const { return absl::StrCat("lock/", absl::Hex(lease)); }
+
+    int64_t lease = 0;
+    ApiScript::Stream call;  // null: it has ended
+    bool is_stored = true;
+  };
+
+  void Join() {
+    v3lockpb::LockRequest request;
+    request.set_name("lock");
+    request.set_lease(++leases_);
+    api_.Succeed("Lease/LeaseGrant", LeaseOf(leases_, 600));
+    places_.push_back({leases_, api_.Open("/v3lockpb.Lock/Lock", request)});
+    places_.back().call->EndWrites();
+  }
+
+  void Disturb(Place& place) {
+    if (!place.is_stored || (place.call && api_.Chance(20))) {
+      place.call.reset();
+      place.is_stored = false;
+      return;
+    }
+    place.is_stored = false;
+    if (api_.Chance(35)) {
+      api_.Succeed("Lease/LeaseRevoke", Numbers(place.lease));
+      return;
+    }
+    api_.Succeed("/v3lockpb.Lock/Unlock", Strings(place.key()));
+    if (api_.Chance(65)) return;
+    // The same key, created again, is at the end of the queue.
+    api_.Put(place.key(), "", place.lease);
+    places_.push_back({place.lease, nullptr});
+  }
+
+  void JudgeCalls() {
+    bool is_held = false;
+    for (Place& place : places_) {
+      if (place.call && is_held) {
+        api_.ExpectSilence(place.call, Milliseconds(1));
+      } else if (place.call && place.is_stored) {
+        api_.Require(api_.Next<v3lockpb::LockResponse>(place.call).key() == place.key(),
+                     "the lock's key");
+      } else if (place.call) {
+        api_.Expect(api_.End(place.call),
+                    kv::Refusal{kv::GrpcCode::kUnknown, "mutex: session is expired"});
+      }
+      if (!is_held) place.call.reset();
+      is_held = is_held || place.is_stored;
+    }
+  }
+
+  ApiScript& api_;
+  std::vector<Place> places_;  // oldest first
+  int64_t leases_ = 0;
+};
+
+void ContendedLock(ApiScript& api) {
+  api.Start();
+  LockQueue queue(api);
+  for (int step = 0; step < 50; ++step) queue.Step();
+}
+
 }  // namespace
 
 std::vector<ApiScenario> LeaseScenarios() {
@@ -204,7 +287,8 @@ std::vector<ApiScenario> LeaseScenarios() {
           {"lease outage", LeaseOutlastsOutage},
           {"lease promise", LeaseOutlastsPromise},
           {"lease elections", LeaseExpiresAmidElections},
-          {"election", ObservedElection}};
+          {"election", ObservedElection},
+          {"lock queue", ContendedLock}};
 }
 
 }  // namespace lockstep::mixed

@@ -150,6 +150,23 @@ class LayoutCommands final {
           absl::StrCat(count, " requests for the prefix, not ", counted[kind]));
   }
 
+  // The quota counts what the node stores, also if that was written before the quota was set.
+  void SetQuota() {
+    constexpr int64_t kStoredBytes = 40'000;
+    const std::string& last = *bounds_.rbegin();
+    api_.node = Find(last).replicas(0);
+    // No compression shrinks it.
+    std::string value(kStoredBytes, ' ');
+    for (char& byte : value) byte = static_cast<char>(api_.Below(256));
+    api_.Expect(cluster_.Put(last + "~large", value).code, 0);
+    for (const int64_t quota : {kStoredBytes / 2, kStoredBytes * 1000}) {
+      Set("quota-bytes", quota);
+      api_.Sleep(Milliseconds(500));
+      api_.Expect(cluster_.Put(last + "~small", "v").code,
+                  quota < kStoredBytes ? static_cast<int>(edge::GrpcCode::kResourceExhausted) : 0);
+    }
+  }
+
  private:
   using Partition = admin::v1::ExplainResponse::Partition;
   static constexpr uint64_t kValueBytes = 500;
@@ -275,6 +292,7 @@ void RunLayoutCommands(ServedCluster& cluster) {
             {"move", 2, &Self::Move},
             {"load", 1, &Self::Load}});
   script.AskTop();
+  script.SetQuota();
 }
 
 }  // namespace lockstep::mixed

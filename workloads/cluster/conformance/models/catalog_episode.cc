@@ -1,12 +1,17 @@
 // Operators and the planner change the catalog's rows, which must always parse to the model.
+// The holds in the same group decide how much history the partitions keep.
 #include <algorithm>
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 
+#include "absl/strings/str_join.h"
+#include "kv/cluster/history_holds.h"
 #include "kv/cluster/lost_stamps.h"
+#include "kv/cluster/named_holds.h"
 #include "kv/cluster/placement/layout_change.h"
 #include "kv/cluster/placement/layout_service.h"
 #include "kv/cluster/placement/partition_round.h"
+#include "kv/state/command.h"
 #include "workloads/cluster/conformance/cluster_settings.h"
 #include "workloads/cluster/conformance/models/models.h"
 #include "workloads/cluster/conformance/models/polled_round.h"
@@ -278,6 +283,58 @@ class CatalogEpisode final {
   system::Catalog catalog_;
 };
 
+// A system group that has only these rows.
+struct StoredHolds final : replica::GroupClient {
+  using GroupClient::GroupClient;
+
+  absl::StatusOr<std::string> Query(Fiber&, std::string request, replica::Consistency consistency,
+                                    MonoTime) override {
+    const auto range = Parse<pb::RangeRequest>(request.substr(1));
+    pb::RangeResponse response;
+    for (const auto& [key, value] : rows) {
+      // A stale read may miss any hold.
+      if (consistency != replica::Consistency::kLinearizable) break;
+      if (key < range.key() || key >= range.range_end()) continue;
+      response.add_kvs()->set_key(key);
+      response.mutable_kvs()->rbegin()->set_value(value);
+    }
+    return kv::EncodeResponse(response);
+  }
+
+  std::map<std::string, std::string> rows;
+};
+
+// Few stamps, so that holds often begin or expire exactly at the horizon.
+void CheckKeptHistory(Script& script) {
+  using enum system::KeptHolds;
+  replica::ShardDirectory shards(1);
+  StoredHolds group(script.environment(), shards, system::kSystemGroup);
+  const ranges::Stamp horizon = script.Between(4, 8);
+  std::map<system::KeptHolds, ranges::Stamp> kept = {{kAll, horizon}, {kOfBackups, horizon}};
+  for (int64_t left = script.Between(0, 5); left > 0; --left) {
+    const std::string kind = script.OneOf({"00", "named/", "named/backup-"});
+    const std::string owner =
+        kind == "00" ? "" : script.OneOf<const char*>({"", "75", system::HoldRow::kWriters});
+    const ranges::Stamp stamp = script.Between(1, 9);
+    const ranges::Stamp expires = horizon + script.Between(-1, 2);
+    group.rows[absl::StrCat("_/holds/", kind, left)] =
+        absl::StrCat(stamp, " ", expires, owner.empty() ? "" : " ", owner);
+    if (expires < horizon) continue;
+    const auto keep = [&](system::KeptHolds holds) {
+      ranges::Stamp& oldest = kept.try_emplace(holds, horizon).first->second;
+      oldest = std::min(oldest, stamp);
+    };
+    keep(kAll);
+    if (kind == "named/backup-") keep(kOfBackups);
+    if (owner == system::HoldRow::kWriters) keep(kOfWriters);
+  }
+  kept.try_emplace(kOfWriters, kept[kAll]);
+  script.NoteRequest("holds", absl::StrJoin(group.rows, ", ", absl::PairFormatter("=")));
+  for (const auto& [holds, oldest] : kept)
+    script.Expect(script.ValueOf(system::LowerToHolds(script.fiber(), group, horizon, holds)),
+                  oldest);
+}
+
 }  // namespace
 
 void RunCatalogEpisode(Script& script) {
@@ -295,6 +352,7 @@ void RunCatalogEpisode(Script& script) {
             {"removal", 2, &Self::RemoveMember},
             {"retire", 4, &Self::RetireSpare},
             {"corrupt row", 8, &Self::CorruptRow}});
+  for (int left = 50; left > 0; --left) CheckKeptHistory(script);
 }
 
 }  // namespace lockstep::mixed

@@ -88,6 +88,11 @@ class TokenEpisode final {
     }
     if (script_.Chance(20)) keys.resize(100);
     page_ = edge::PlainText(200, boost::json::serialize(boost::json::object{{"keys", keys}}));
+    // A key that the verifier lacks makes it fetch at once.
+    if (problem_.empty() && !usable_.empty()) {
+      for (const std::ptrdiff_t key : usable_)
+        ExpectVerdict(access::Jwt::Parse(kSignedTokens[key].token).value(), "");
+    }
     AwaitFetch(usable_.empty() ? "it has no RSA" : "");
   }
 
@@ -97,7 +102,13 @@ class TokenEpisode final {
         boost::json::serialize(boost::json::object{{"keys", boost::json::array(101)}});
     const std::string body = script_.OneOf<std::string>({"", "[]", R"({"keys":1})", too_many});
     page_ = edge::PlainText(body.empty() ? 404 : 200, body);
-    AwaitFetch(body.empty() ? "HTTP 404" : body == too_many ? "more than 100" : "not a JWKS");
+    problem_ = body.empty() ? "HTTP 404" : body == too_many ? "more than 100" : "not a JWKS";
+    // The first of these is the call that finds the server broken.
+    for (const SignedToken& one : kSignedTokens) {
+      if (!usable_.contains(&one - kSignedTokens))
+        ExpectVerdict(access::Jwt::Parse(one.token).value(), "does not answer");
+    }
+    AwaitFetch(problem_);
   }
 
   void VerifySignature() {
