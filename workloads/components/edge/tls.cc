@@ -26,6 +26,7 @@ class TlsTrial final : public Trial {
     Steps(5, {&TlsTrial::LoadBroken});
     Steps(1, {&TlsTrial::Reload});
     Steps(2, {&TlsTrial::Sign});
+    Steps(20, {&TlsTrial::NameHost});
   }
 
  private:
@@ -40,6 +41,16 @@ class TlsTrial final : public Trial {
   edge::TlsSubject Subject(const std::string& name, Duration from = -kDay,
                            Duration until = 30 * kDay) const {
     return {name + "-cn", {name, "*." + name, "192.0.2.1"}, today_ + from, today_ + until};
+  }
+
+  // A certificate is checked against this name, so only a pair of brackets may be dropped.
+  void NameHost() {
+    const std::string host = PickText({"", "a", "node.example", "192.0.2.1", "2001:db8::1"});
+    const std::string before = PickText({"", "["});
+    const std::string after = PickText({"", "]"});
+    const std::string spelled = before + host + after;
+    Equal("the host of an address", edge::HostOf(spelled + ":443"),
+          before.empty() || after.empty() ? spelled : host);
   }
 
   // Returns whether `checker` must still accept the certificate of `shown`.

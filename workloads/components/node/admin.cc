@@ -262,6 +262,7 @@ class AdminTrial final : public ServedNodeTrial {
 
   void Top() {
     Ask(PickText({"0", "61", "x"}), kInvalidArgument);
+    AskFor<adminpb::TopResponse>("1");
     const auto before = AskFor<adminpb::TopResponse>(PickText({"", "60"}));
     const auto after = AskFor<adminpb::TopResponse>("");
     Equal("the requests between two reports",

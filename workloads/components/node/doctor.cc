@@ -403,6 +403,14 @@ class DoctorTrial final : public Trial {
     for (const std::string& id : Ids(outage.all))
       Says("remove --force " + id,
            noun != "slot" && std::ranges::count(Ids(outage.needed & ~outage.running), id) > 0);
+    // The step that loses nothing names all who could bring a quorum back.
+    std::set<std::string> absent;
+    for (size_t i = 0; i < cluster_.members.size(); ++i) {
+      const health::Report& report = cluster_.members[i].report;
+      if (((outage.needed & ~outage.running) >> i & 1) != 0)
+        absent.insert(report.name.empty() ? report.id : report.name);
+    }
+    Says("Start or reconnect " + absl::StrJoin(absent, ", ") + ". That loses nothing.", true);
   }
 
   // Tries every further loss.

@@ -33,8 +33,10 @@ class FirstStartTrial final : public Trial {
     Fleet& fleet = setup_.stage.scenario().Make<Fleet>(setup_.stage, size_t{3});
     replica::NodeOptions options = QuietOptions();
     options.backup.service = "text";
+    options.raft.first_election_ticks = 2;
     server::GuardAdminMethods({.token = "secret"}, options);
     for (size_t member = 0; member < fleet.size(); ++member) fleet.Start(member, options);
+    WatchFounding();
     fleet.AwaitLeader(fiber_);
     AwaitAllStarted();
     Steps(4, [this] { CallAdmin(); });
@@ -98,6 +100,26 @@ class FirstStartTrial final : public Trial {
       HasCode("a malformed DNS answer", server::ParseSrvRecords(bad).status(),
               absl::StatusCode::kInvalidArgument);
     }
+  }
+
+  // A script that waits for a leader must not take a new cluster for one that needs an upgrade.
+  void WatchFounding() {
+    edge::Metadata metadata;
+    metadata.Add("authorization", "Bearer secret");
+    edge::GrpcChannel channel(environment_.scheduler, environment_.network, "n1:2379");
+    adminpb::StatusResponse status;
+    bool has_answered_alone = false;
+    // The founding takes only a few round trips.
+    for (const MonoTime end = now() + Seconds(20); status.leader() == 0; Sleep(Microseconds(100))) {
+      Expect("a new cluster elects a leader", now() < end);
+      const edge::GrpcResult result =
+          channel.Call(fiber_, replica::kStatusMethod, "", {now() + Seconds(5), &metadata});
+      if (!result.ok()) continue;
+      Expect("a status parses", status.ParseFromString(result.response));
+      has_answered_alone = has_answered_alone || status.leader() == 0;
+    }
+    Expect("a status needs no leader", has_answered_alone);
+    Equal("the first protocol version", status.protocol_version(), wire::kProtocolVersion);
   }
 
   // A member that has never started does not count towards a majority.
@@ -165,7 +187,10 @@ class FirstStartTrial final : public Trial {
   struct ScriptedCluster final {
     explicit ScriptedCluster(FirstStartTrial& trial)
         : port(trial.environment_, trial.server_network_, {}, false) {
-      const auto change = [this](Fiber&, const edge::GrpcRequest&, std::string* response) {
+      const auto change = [this](Fiber&, const edge::GrpcRequest& request, std::string* response) {
+        const auto asked = replica::DecodeMemberChange(std::string(request.message));
+        for (const replica::MemberStep& step : asked.value_or(replica::MemberChange()).steps)
+          steps.push_back(step);
         *response = change_results.at(std::min(changes++, change_results.size() - 1));
         return edge::GrpcStatus(change_code, "");
       };
@@ -184,6 +209,7 @@ class FirstStartTrial final : public Trial {
     edge::GrpcCode change_code = edge::GrpcCode::kOk;
     std::vector<std::string> change_results;  // in order; the last one repeats
     size_t changes = 0;
+    std::vector<replica::MemberStep> steps;  // of all changes
   };
 
   static std::string ResultOf(replica::MemberRefusal refusal) {
@@ -248,11 +274,27 @@ class FirstStartTrial final : public Trial {
                               ResultOf(kNone) + (is_whole ? EncodeMemberList(cluster_.list) : "x")};
     replica::PeerNetwork peers(environment_.network, environment_.network,
                                replica::PeerNetwork::NoCertificates());
-    const absl::Status joined = server::JoinAsNewMember(
-        fiber_, *Connect(fiber_, kAddress), peers, ListOfFleet("text", true).SerializeAsString(),
-        environment_.random, trace_, config);
-    Equal("a replacement", Text(joined.ok(), config.self != NodeId(), cluster.changes),
+    adminpb::MemberListResponse list = ListOfFleet("text", true);
+    adminpb::Member& old = *list.mutable_members(1);
+    old.set_id(7);
+    old.set_islearner(OneIn(2));
+    const absl::Status joined =
+        server::JoinAsNewMember(fiber_, *Connect(fiber_, kAddress), peers, list.SerializeAsString(),
+                                environment_.random, trace_, config);
+    Equal("a replacement", Text(joined.ok(), config.self != NodeId(), cluster.steps.size()),
           Text(is_whole, is_whole, 2));
+    const replica::MemberStep& removal = cluster.steps[0];
+    const replica::MemberStep& addition = cluster.steps[1];
+    Expect("the old member is removed", removal.kind == replica::MemberStep::Kind::kRemove &&
+                                            removal.member.id == NodeId(old.id()));
+    Expect("a member with a new id is added", addition.kind == replica::MemberStep::Kind::kAdd &&
+                                                  addition.member.id != NodeId() &&
+                                                  addition.member.id != removal.member.id);
+    Equal("whether the new member is a learner", addition.member.is_learner, old.islearner());
+    Contains("its peer URL", absl::StrJoin(addition.member.peers, ","), "client:2380");
+    if (is_whole) {
+      Expect("the node has the identity that the cluster knows", config.self == addition.member.id);
+    }
     Equal("its warnings", trace_.Take("bootstrap.replacing").size(), 1);
   }
 

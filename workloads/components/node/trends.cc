@@ -19,6 +19,7 @@ class TrendTrial final : public Trial {
       Rest();
       Fill();
     });
+    Steps(6, [this] { FillBesideTemporaryFiles(); });
   }
 
  private:
@@ -64,6 +65,21 @@ class TrendTrial final : public Trial {
       }
     }
     Contains("the last forecast", forecast.clause, "in about a minute");
+  }
+
+  // Such a file takes as much as half an hour's growth, and is gone at the next sample.
+  void FillBesideTemporaryFiles() {
+    trend_ = {};
+    const int64_t minutes = Between(150, 220);
+    const int64_t period = Between(3, 5);
+    const uint64_t bytes_per_minute = kLimit / static_cast<uint64_t>(minutes);
+    Given(Text("full after ", minutes, " minutes, with a file in one of ", period, " samples"));
+    int64_t sample = 0;
+    for (int64_t left = minutes; left > 30; left -= kPause / kMinute) {
+      const int64_t room = left - (++sample % period == 0 ? 30 : 0);
+      const base::Forecast forecast = NoteLeft(bytes_per_minute * static_cast<uint64_t>(room));
+      Expect("temporary files hide no growth", forecast.is_soon || minutes - left < 60);
+    }
   }
 
   base::Trend trend_;

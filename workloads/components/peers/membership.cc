@@ -27,6 +27,7 @@ class MembershipTrial final : public Trial {
   void Run() {
     using Self = MembershipTrial;
     Steps(900, {&Self::Admit, &Self::CountCopies, &Self::MeetRival});
+    Steps(100, {&Self::CountCopiesOfAllMembers});
   }
 
  private:
@@ -179,6 +180,33 @@ class MembershipTrial final : public Trial {
           (voters & outgoing & 1) != 0 ? serves(current) && current % 2 == 0
                                        : is_next && !is_given_up && !has_copies(31));
     Equal("what a stranger awaits", replica::AwaitedCopies(census, NodeId(9), is_new).size(), 0);
+  }
+
+  // A group without a placement wants a copy on each member that is not a learner.
+  void CountCopiesOfAllMembers() {
+    const uint64_t members = 1 | Below(32);
+    const uint64_t learners = OneIn(2) ? 0 : Below(32) & members & 30;
+    const uint64_t wanted = members & ~learners;
+    const uint64_t voters = OneIn(2) ? wanted : (Below(32) & wanted) | std::bit_floor(wanted);
+    const uint64_t current = UpTo(31) & members;
+    Given(Text(members, " ", learners, " ", voters, " ", current));
+    replica::Census census{{}, {{{GroupId(2), "g"}}}};
+    for (const NodeId id : Nodes(members)) {
+      census.list.members.push_back(StartedMember(id.value()));
+      census.list.members.back().is_learner = (learners >> (id.value() - 1) & 1) != 0;
+    }
+    census.groups[0].configuration.voters = Nodes(voters);
+    for (const NodeId id : Nodes(current)) census.groups[0].current.insert(id);
+    const bool serves = IsMajority(current, voters);
+    Equal("whether a group has all copies", replica::MissingCopies(census).empty(),
+          (voters & current) == wanted);
+    // The questions are about node 1. With a current copy it may become a voter at any moment.
+    const uint64_t next = voters | (current & wanted);
+    Equal("whether a member may stop", replica::RisksOfStopping(census, NodeId(1)).empty(),
+          (serves && next % 2 == 0) ||
+              (IsMajority(current & 30, voters) && IsMajority(current & 30, next)));
+    Equal("whether it awaits a copy", replica::AwaitedCopies(census, NodeId(1), OneIn(2)).size(),
+          voters % 2 == 0 || (serves && current % 2 == 0));
   }
 
   // Both sides have 10 commands of each group in common. The report takes its way over the wire.

@@ -116,6 +116,12 @@ class RivalryTrial final : public Trial {
              !verdict.is_superseded || (verdict.yields && gained > 0));
       Expect("a side that cannot serve is unhealthy",
              verdict.fails_health || (!verdict.yields && sides[own].HasQuorum()));
+      // Without a leader, the rival may only be down for now. That cannot explain writes beside a
+      // second founding of the same cluster.
+      const bool is_founded_twice =
+          pair[own].cluster == pair[other].cluster && pair[own].lineage.forks.empty();
+      Equal("whether the verdict may replace a stored one", verdict.is_conclusive,
+            sides[other].report.has_leader || (is_founded_twice && lost > 0));
       yielding += (is_auto ? verdict.is_superseded : verdict.yields) ? 1 : 0;
     }
     Expect("one side may go on", yielding < 2);
