@@ -26,5 +26,5 @@ lockstep_library(service_clusters_sim
   DEPS lockstep_client lockstep_diagnostics lockstep_restore_attempt lockstep_service lockstep_service_steps_sim lockstep_sim_scenario lockstep_store simulated_samples_schema
   LIBS Boost::json)
 lockstep_library(service_api_sim
-  SOURCES api_run.cc deliveries_run.cc till_cluster.cc tills.cc till_endings.cc troubles_run.cc
+  SOURCES api_run.cc deliveries_run.cc local_group_check.cc till_cluster.cc tills.cc till_endings.cc troubles_run.cc
   DEPS lockstep_service_clusters_sim lockstep_service_machine_sim)

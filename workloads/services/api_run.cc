@@ -1,6 +1,7 @@
 // ServiceApiRun of runs.h.
 #include "workloads/services/api_backups.h"
 #include "workloads/services/api_operator.h"
+#include "workloads/services/local_group_check.h"
 #include "workloads/services/runs.h"
 
 namespace lockstep::services {
@@ -12,8 +13,10 @@ class ApiRun final {
 
   void Run() {
     for (ApiCluster::Member& member : cluster_.members) member.Start(cluster_.stage);
-    cluster_.stage.Boot(cluster_.desk,
-                        [this](Fiber& fiber, runtime::Environment&) { return Direct(fiber); });
+    cluster_.stage.Boot(cluster_.desk, [this](Fiber& fiber, runtime::Environment& environment) {
+      RETURN_IF_ERROR(CheckLocalGroup(fiber, environment, cluster_.stage.seed()));
+      return Direct(fiber);
+    });
     cluster_.stage.Await(Seconds(300), "a step hangs", [this] { return !cluster_.desk.running(); });
   }
 

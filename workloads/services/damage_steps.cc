@@ -377,9 +377,10 @@ class DamageSteps final : public SketchSteps {
     program->HandleConversion(kTableA, kTableB, 2);
     RETURN_IF_ERROR(Found(program));
     RETURN_IF_ERROR(Fill(kTableA));
-    // It fills a chunk by itself.
-    const std::string large(dice_.OneIn(12) ? 1 << 20 : 1, 'u');
-    RETURN_IF_ERROR(Write([&](Transaction& tx) { kTableA.Put(tx, "k0", large); }));
+    // It fills a chunk by itself, before the twins or as one of them.
+    const std::string large(dice_.OneIn(2) ? 1 << 20 : 1, 'u');
+    const std::string key = dice_.Pick({"k0", "k1"});
+    RETURN_IF_ERROR(Write([&](Transaction& tx) { kTableA.Put(tx, key, large); }));
     RETURN_IF_ERROR(UpgradeTo(program));
     Plant(Column::kPrimary, service::TableKey("b", "k1"), "w");
     std::string keys;

@@ -3,10 +3,13 @@
 
 #include <map>
 #include <set>
+#include <utility>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_replace.h"
+#include "absl/strings/str_split.h"
 #include "defaults.pb.h"
+#include "framework/base/checksum.h"
 #include "framework/calls/routes.h"
 #include "framework/fiber/parallel.h"
 #include "framework/gateway/json_values.h"
@@ -51,6 +54,45 @@ using service::Pack;
 using service::TypeGraph;
 
 constexpr size_t kWaitersPerNode = 64;
+
+// Its value has a field of each kind, and refers to itself.
+TypeGraph GraphOfAllKinds(bool is_protobuf) {
+  using enum TypeGraph::Label;
+  TypeGraph graph;
+  graph.Add({"row"});
+  const size_t all = graph.Add({is_protobuf ? "message" : TypeGraph::kStructKind, "All"});
+  const size_t text = graph.Add({is_protobuf ? "string" : "std::string"});
+  graph.AddField(0, {0, "key", text});
+  graph.AddField(0, {1, "value", all});
+  int64_t number = 0;
+  const auto add = [&](size_t node, TypeGraph::Label label = kSingular, const char* oneof = "") {
+    ++number;
+    graph.AddField(all, {number, absl::StrCat("f", number), node, label, oneof});
+  };
+  const char* const scalars =
+      is_protobuf ? "bool,bytes,float,double,int32,int64,uint32,uint64,sint32,sint64,fixed32,"
+                    "fixed64,sfixed32,sfixed64"
+                  : "int8_t,uint8_t,int16_t,uint16_t,int32_t,uint32_t,int64_t,uint64_t,float32_t,"
+                    "float64_t,C++ enum,custom";
+  for (const absl::string_view kind : absl::StrSplit(scalars, ','))
+    add(graph.Add({std::string(kind)}));
+  const size_t scalar = graph.nodes.size() - (is_protobuf ? 1 : 6);
+  if (is_protobuf) {
+    add(graph.Add({"enum", "Color", {{0, "NONE"}, {1, "RED"}, {5, "BLUE"}}}));
+    add(text, kRepeated);
+    add(text, kReserved);
+    for (const size_t member : {text, scalar}) add(member, kSingular, "choice");
+    add(graph.Add({"message", "AllEntry", {{1, "key", text}, {2, "value", all}}}), kRepeated);
+    add(graph.Add({"message", "google.protobuf.Timestamp", {{1, "seconds", scalar}}}));
+    add(graph.Add({"message", "google.protobuf.StringValue", {{1, "value", text}}}));
+  } else {
+    add(graph.Add({"tuple of 2", "", {{0, "", scalar}, {1, "", text}}}));
+    add(graph.Add({TypeGraph::kVectorKind, "", {{0, "", text}}}));
+    add(graph.Add({TypeGraph::kOptionalKind, "", {{0, "", scalar}}}));
+  }
+  add(all);
+  return graph;
+}
 
 // Up to three types that refer to each other at random. The row's value has the first.
 TypeGraph DrawGraph(Dice& dice) {
@@ -121,6 +163,7 @@ class InputSteps final : public SketchSteps {
 
   absl::Status Step() override {
     using Self = InputSteps;
+    if (!std::exchange(has_sampled_all_, true)) RETURN_IF_ERROR(SampleAllKinds());
     return (
         this->*dice_.Pick({&Self::SampleGraph, &Self::SampleGraph, &Self::SampleGraph,
                            &Self::EditManifest, &Self::MarkCursors, &Self::RememberKey,
@@ -130,6 +173,26 @@ class InputSteps final : public SketchSteps {
   }
 
  private:
+  // Stored records depend on the bytes of samples, so no release may change these checksums.
+  absl::Status SampleAllKinds() {
+    for (const bool is_protobuf : {false, true}) {
+      const TypeGraph graph = GraphOfAllKinds(is_protobuf);
+      std::string bytes;
+      for (size_t number = 0; number <= service::kSampleCount; ++number) {
+        const service::Sample sample = number < service::kSampleCount
+                                           ? service::SampleOf(graph, number)
+                                           : service::SampleWith(graph, "seat 17, row 4");
+        RETURN_IF_ERROR(Require(
+            !is_protobuf || google::protobuf::UnknownFieldSet().ParseFromString(sample.value),
+            "a sample is no protobuf message"));
+        absl::StrAppend(&bytes, sample.key, "|", sample.value, "|");
+      }
+      RETURN_IF_ERROR(Same("checksum of all samples", absl::Hex(base::Checksum64(bytes)),
+                           is_protobuf ? "911b5ce1fa0d6db4" : "2778525dafc399d6"));
+    }
+    return absl::OkStatus();
+  }
+
   absl::Status SampleGraph() {
     const TypeGraph graph = DrawGraph(dice_);
     service::ManifestText manifest{"sketch", 1, 0, {{{internal::Storage::kTable, "a"}, graph}}};
@@ -462,6 +525,8 @@ class InputSteps final : public SketchSteps {
   store::MemoryStore store_;
   // It stays empty, because no step commits.
   const std::unique_ptr<machine::GroupStore> group_rows_ = store_.Group(GroupId(1));
+
+  bool has_sampled_all_ = false;
 };
 
 }  // namespace
