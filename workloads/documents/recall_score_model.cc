@@ -5,6 +5,7 @@
 #include <numeric>
 #include <valarray>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "docs-memory/bson/document_builder.h"
@@ -71,6 +72,8 @@ struct RankedNote final {
     if (thread != 0) fields.Add("thread", thread == 1 ? "side" : "main");
     if (author < 2) fields.Add("author", author == 0 ? "Ann" : "Bob");
     if (has_vector()) fields.Add("vector", ArrayOfReals(vector));
+    // Zeros count as no vector.
+    if (!has_vector() && id % 2 == 0) fields.Add("vector", ArrayOfReals(Reals(5)));
     return fields.Build();
   }
   bool has_vector() const { return std::begin(vector) != std::end(vector); }
@@ -282,6 +285,23 @@ bool HasScores(const Document& reply, std::map<int64_t, Real> expected, int64_t 
   return limit == 0 || (limit > 0 && expected.empty());
 }
 
+// Each result explains itself with its cosine, if that is positive. `cosines` is by id.
+bool HasCosines(const Document& reply, const std::vector<Real>& cosines) {
+  constexpr std::string_view kWord = "cosine ";
+  ElementReader results(reply.Find("results").value_or(ValueRef()));
+  for (Element result; results.Next(&result);) {
+    const std::string_view why = FindField(result.value.bytes, "why").value_or(ValueRef()).string();
+    const size_t at = why.find(kWord);
+    Real told = 0;
+    if (at != std::string_view::npos &&
+        !absl::SimpleAtod(std::string(why.substr(at + kWord.size(), 4)), &told))
+      return false;
+    const int64_t id = FindField(result.value.bytes, "id").value_or(ValueRef()).int64();
+    if (std::abs(told - cosines.at(static_cast<size_t>(id))) > 0.008) return false;
+  }
+  return true;
+}
+
 }  // namespace
 
 absl::Status CheckRecallScores(Fiber& fiber, Store& store, base::SequentialRandom& random) {
@@ -299,20 +319,28 @@ absl::Status CheckRecallScores(Fiber& fiber, Store& store, base::SequentialRando
   for (const char* const word : kRankedWords) {
     if (query.empty() || random.Below(2) == 0) query.emplace_back(word);
   }
-  ScoreModel model(std::move(notes));
+  ScoreModel model(notes);
   model.AskWords(query);
   memory::RecallRequest request{.query = absl::StrJoin(query, " "),
                                 .budget = {1 + static_cast<int64_t>(random.Below(16))},
                                 .now_ms = kRankedToday * memory::kDayMs};
   const Reals vector = DrawDirection(random);
+  std::vector<Real> cosines(notes.size());
   if (ScoreModel fused = model; random.Below(3) != 0 && fused.AskVector(vector)) {
     request.vector = ArrayOfReals(vector);
     model = std::move(fused);
+    for (const RankedNote& note : notes) {
+      if (note.has_vector()) cosines[note.id] = std::max(0.0, Cosine(vector, note.vector));
+    }
   }
   ASSIGN_OR_RETURN(
       const auto recalled,
       memory::Recall(fiber, {store.state(), "ranked", {user}, store.now_ms()}, request));
   marks::Reach({"memory.scores_compared"});
+  if (!HasCosines(recalled.reply, cosines)) {
+    return absl::InternalError(absl::StrCat("the cosines are not ", absl::StrJoin(cosines, " "),
+                                            " in ", ToJson(recalled.reply)));
+  }
   if (HasScores(recalled.reply, model.Scores(), request.budget.items)) return absl::OkStatus();
   return absl::InternalError(
       absl::StrCat("the scores for '", request.query, "' are not ",

@@ -2,14 +2,48 @@
 
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
+#include "docs-memory/bson/compare.h"
 #include "docs-memory/bson/error.h"
+#include "docs-memory/bson/parse.h"
 #include "docs-memory/hub/hub_request.h"
 #include "docs-memory/store/offline.h"
 #include "docs-memory/store/sync_reader.h"
+#include "docs-memory/store/synced_purge.h"
 #include "framework/base/marks.h"
 #include "framework/log/log_names.h"
 
 namespace lockstep::docs::alone {
+namespace {
+
+// Several readers answer questions about the queue from other rows, or from a part of it.
+void CompareWithWholeQueue(Turns& turns, const ReadState& state) {
+  Fiber& fiber = turns.fiber;
+  const auto queue = turns.Must(ReadQueue(fiber, state, 0, state.state.sync.queued + 1, SIZE_MAX));
+  if (!turns.Same(queue.size(), state.state.sync.queued, "length of the queue")) return;
+  turns.Same(turns.Must(ReadSyncFacts(fiber, state)).oldest_queued_ms,
+             queue.empty() ? 0 : queue[0].mutation.time_ms, "time of the oldest queued change");
+  if (queue.empty()) return;
+  turns.Same(turns.Must(FirstQueued(fiber, state)), queue[0].number, "first queued number");
+  std::map<std::pair<uint32_t, std::string>, Revision> purges;
+  uint64_t last_purge = 0;
+  for (const auto& [number, mutation] : queue) {
+    Revision& purge = purges[{mutation.collection, KeyOf(mutation.id)}];
+    if (!IsPurge(EditOf(mutation))) continue;
+    purge = mutation.rev;
+    last_purge = number;
+  }
+  for (const auto& [document, purge] : purges) {
+    turns.Same(turns.Must(ReadLastQueuedPurge(fiber, *state.view, document.first, document.second))
+                   .ToText(),
+               purge.ToText(), "last queued purge");
+  }
+  for (const uint64_t from : {last_purge, last_purge + 1}) {
+    turns.Same(turns.Must(HasQueuedPurge(fiber, *state.view, from)),
+               last_purge > 0 && from == last_purge, "presence of a queued purge");
+  }
+}
+
+}  // namespace
 
 Wire::Wire(Turns& turns, LoneHub& hub)
     : turns_(turns),
@@ -22,6 +56,10 @@ Wire::Wire(Turns& turns, LoneHub& hub)
 
 edge::HttpResponse Wire::Handle(Fiber& fiber, const edge::HttpRequest& request) {
   hub_.now_ms = turns_.environment.clock.Wall().ns / 1'000'000;
+  // A store repeats in BSON what the hub cannot read, which would hide a wrong type.
+  turns_.Expect(request.headers.Find("Content-Type") == kBsonType ? ParseDocument(request.body).ok()
+                                                                  : request.body.starts_with('{'),
+                "a request does not have its content type", request.target);
   edge::HttpRequest sent = request;
   // The hub ignores an unknown field. A name of the same length keeps the BSON valid.
   if (hides_filtered_purges)
@@ -99,6 +137,7 @@ void Device::Put(int id, const std::string& text, bool is_mine) {
 }
 
 std::string Device::Sync() {
+  CompareWithWholeQueue(turns_, *ReadStateRef(store_->state()));
   const auto once = [this] {
     Syncer syncer(*store_, turns_.environment, turns_.environment.network, sync);
     absl::Status status = syncer.CheckAccess(turns_.fiber);

@@ -80,6 +80,7 @@ class GuestRun final {
                      {"close", 1, [this] { Close(); }},
                      {"bad request", 2, [this] { AskWrongly(); }},
                      {"key file", 8, [this] { DamageKeyFile(); }}});
+    turns_.Take(2, {{"old state", 1, [this] { ReleaseState(); }}});
   }
 
  private:
@@ -134,6 +135,21 @@ class GuestRun final {
     turns_.Expect(!share::DecodeRequest(bytes.substr(0, turns_.Below(bytes.size()))).ok() &&
                       !share::DecodeRequest(bytes + "x").ok(),
                   "a message of the wrong length is accepted");
+  }
+
+  // The host keeps a state, and so its old rows, exactly as long as a guest may read it.
+  void ReleaseState() {
+    Restart();
+    const std::weak_ptr<const ReadState> pinned = host_->store.hosted()->state();
+    ReadStateRef state = turns_.Must(guest_->store.Newest(fiber_));
+    turns_.Ok(Send(host_->store, InsertOp("d", {Document()})));
+    // Otherwise the guest's cache must let go by itself.
+    if (turns_.OneIn(2)) Compare(guest_->store);
+    fiber_.SleepFor(Seconds(3));
+    if (!turns_.Expect(!pinned.expired(), "a host drops a state that a guest has")) return;
+    state.reset();
+    fiber_.SleepFor(Milliseconds(100));
+    turns_.Expect(pinned.expired(), "a host keeps a state that no guest has");
   }
 
   void ReadFailingRows() {

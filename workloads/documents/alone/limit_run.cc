@@ -1,14 +1,19 @@
 // RunLimits of runs.h.
 #include <algorithm>
+#include <functional>
 #include <map>
+#include <vector>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "absl/strings/strip.h"
 #include "docs-memory/bson/document_builder.h"
 #include "docs-memory/hub/hub_node.h"
 #include "docs-memory/hub/hub_request.h"
 #include "docs-memory/hub/suspended_tokens.h"
 #include "docs-memory/sync/definitions.h"
+#include "framework/edge/http/http_streams.h"
 #include "framework/node/node_options.h"
 #include "workloads/documents/alone/lone_hub.h"
 #include "workloads/documents/alone/runs.h"
@@ -155,6 +160,22 @@ class LimitTurn final {
     turns_.Same(hub_.Send(request).status, 400, "answer to an unknown format");
   }
 
+  // An id is sent only when the position moves, and resumes exactly after the events before it.
+  void ResumeEvents() {
+    std::vector<uint64_t> wanted;  // sequences
+    const uint64_t last = 1 + turns_.Below(6);
+    for (uint64_t sequence = 1; sequence <= last; ++sequence) {
+      const char* const collection = turns_.Pick({"c", "d"});
+      hub_.Granted(hub_.Post(token_, "/v1/put", {{"coll", collection}, {"doc", Document()}}));
+      if (collection[0] == 'c') wanted.push_back(sequence);
+    }
+    std::vector<std::string> ids = Listen("", wanted, last);
+    if (ids.empty()) return;
+    const std::string& id = turns_.Among(ids);
+    std::erase_if(wanted, [&](uint64_t sequence) { return sequence <= CheckpointOf(id); });
+    Listen(id, wanted, last);
+  }
+
   // The characters lie at both ends of each allowed range, and next to them.
   void SpellNames() {
     for (const char c : std::string("/09:@AZ[`az{_.-,")) {
@@ -232,6 +253,34 @@ class LimitTurn final {
  private:
   static constexpr int64_t kHourMs = 3'600'000;
 
+  // Reads the events of the collection "c" up to the first heartbeat. Returns the ids.
+  std::vector<std::string> Listen(const std::string& from, const std::vector<uint64_t>& wanted,
+                                  uint64_t last) {
+    edge::HttpRequest request{
+        "GET",
+        absl::StrCat("/v1/changes?tenant=t&ns=default&coll=c&limit=", 1 + turns_.Below(3)),
+        {},
+        ""};
+    request.headers.Add("Authorization", "Bearer " + token_);
+    request.headers.Add("Accept", "text/event-stream");
+    request.headers.Add("Last-Event-ID", from);
+    edge::HttpResponse stream = hub_.handler().Handle(turns_.fiber, request);
+    if (!turns_.Expect(stream.more != nullptr, "a listener is refused", stream.body)) return {};
+    for (int left = 10; left > 0 && !stream.body.ends_with(edge::kEventHeartbeat); --left)
+      stream.body += stream.more(turns_.fiber).value_or("");
+    std::vector<std::string> ids;
+    std::vector<uint64_t> told;
+    uint64_t position = CheckpointOf(from);
+    for (absl::string_view line : absl::StrSplit(stream.body, '\n')) {
+      if (absl::StartsWith(line, "event: ")) told.push_back(position);
+      if (!absl::ConsumePrefix(&line, "id: ")) continue;
+      const uint64_t next = CheckpointOf(ids.emplace_back(line));
+      turns_.Expect(next > std::exchange(position, next), "an id does not rise", stream.body);
+    }
+    turns_.Expect(told == wanted && position == last, "wrong events", stream.body);
+    return ids;
+  }
+
   Document Retention() { return hub_.Granted(hub_.Get(LoneHub::kAdmin, "/v1/retention", {})); }
   HubReply Post(const std::string& call, const Document& body) {
     return hub_.Post(token_, "/v1/" + call,
@@ -260,6 +309,7 @@ void RunLimits(Turns& turns) {
                   {"own document", 1, [&] { LimitTurn(turns).OmitOwnDocument(); }},
                   {"index", 2, [&] { LimitTurn(turns).DescribeIndex(); }},
                   {"restore", 3, [&] { LimitTurn(turns).Restore(); }}});
+  turns.Take(4, {{"event ids", 1, [&] { LimitTurn(turns).ResumeEvents(); }}});
 }
 
 }  // namespace lockstep::docs::alone

@@ -1,11 +1,13 @@
 #include "workloads/documents/alone/lone_hub.h"
 
 #include "absl/strings/escaping.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "docs-memory/bson/error.h"
 #include "docs-memory/bson/json.h"
 #include "docs-memory/hub/hub_gate.h"
 #include "docs-memory/hub/hub_request.h"
+#include "docs-memory/store/synced_purge.h"
 #include "framework/base/checksum.h"
 #include "framework/base/status_macros.h"
 #include "framework/members/member_book.h"
@@ -42,6 +44,22 @@ std::string QueryOf(const Document& fields) {
     for (const char c : text) query.append("%").append(absl::BytesToHexString({&c, 1}));
   }
   return query;
+}
+
+void FailEachRead(Turns& turns, machine::OrderedStore& store, const replica::ReplicaStatus& status,
+                  absl::FunctionRef<absl::StatusOr<std::string>(machine::GroupStore&)> work) {
+  constexpr int kFailuresMax = 48;
+  FaultyRows faulty(store);
+  const auto rows = faulty.Group(GroupId(1));
+  const raft::Index applied = status.applied;
+  turns.Ok(work(*rows).status());
+  const int reads = faulty.reads;
+  for (int read = reads; read > 0; read -= 1 + reads / kFailuresMax) {
+    faulty.failing_read = faulty.reads + read;
+    const auto failed = work(*rows);
+    if (failed.ok() && status.applied == applied)
+      turns.Expect(false, "a failed read is hidden", *failed);
+  }
 }
 
 }  // namespace
@@ -225,12 +243,14 @@ absl::StatusOr<std::string> LoneHub::Propose(Fiber& fiber, std::string command, 
   RETURN_IF_ERROR(MaybeFail());
   if (trim_limit > 0)
     command = With(Document::FromBytes(command), "space_limit", trim_limit).bytes();
+  const auto apply = [&](machine::GroupStore& rows) {
+    LoneEntry entry(*this, rows);
+    return HubMachine().Apply(fiber, command, entry);
+  };
+  // Purges are rare and take many paths, so a sample of their reads would miss most.
+  if (absl::StrContains(command, kPurgeMark.ToText())) FailEachRead(turns_, store_, status, apply);
   std::optional<std::string> twin;
   if (turns_.OneIn(3)) {
-    const auto apply = [&](machine::GroupStore& rows) {
-      LoneEntry entry(*this, rows);
-      return HubMachine().Apply(fiber, command, entry);
-    };
     twin = RunWithFailingReads(apply);
     RunWithShortRow(apply);
   }

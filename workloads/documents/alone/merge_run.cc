@@ -1,5 +1,6 @@
 // RunMerges of runs.h. A field is a set of values: an edit replaces those that its author saw.
 #include <algorithm>
+#include <iterator>
 #include <map>
 #include <set>
 
@@ -424,8 +425,110 @@ class MergeRun final {
   uint64_t newest_ = 0;  // the sequence of the last push
 };
 
+// One token reaches only the versions with `a` or `b` set, and another reaches all. A merge for the
+// first must neither show it a value of another version, nor take such a version away.
+class FilteredMergeRun final {
+ public:
+  explicit FilteredMergeRun(Turns& turns) : turns_(turns) {}
+
+  void Run() {
+    turns_.Take(50, {{"filtered merge", 1, [this] { ChangeDocument(); }}});
+  }
+
+ private:
+  static bool IsReached(const Head& head) {
+    if (head.deleted) return false;
+    const Document body = Document::FromBytes(head.document);
+    return NumberAt(body, "a") == 1 || NumberAt(body, "b") == 1;
+  }
+
+  static std::string TextOf(const Head& head) {
+    return TextAt(Document::FromBytes(head.document), "text");
+  }
+
+  static Head Changed(Head head, const Document& fields) {
+    Document body = Document::FromBytes(head.document);
+    for (const std::string& name : NamesIn(fields))
+      body = With(body, name, Value(*fields.Find(name)));
+    head.document = body.bytes();
+    return head;
+  }
+
+  std::string RegisterFilter(const char* field) {
+    const Document request{{"tenant", "t"}, {"ns", "n"}, {"filter", Document{{field, 1}}}};
+    return TextAt(hub_.Granted(hub_.Post(wide_, "/v1/filters", request)), "id");
+  }
+
+  // As a new store. The hub may reject it.
+  void Push(const std::string& token, const Head& base, Head head) {
+    const uint64_t node = ++stores_ << 32;
+    head.time_ms = hub_.now_ms += 10;
+    head.rev = {static_cast<uint64_t>(head.time_ms), 0, node};
+    PushChange change{1, "c", id_, {head, base.rev, {}}};
+    change.merge = MakeMergeRequest(MergeRules::kFields, base, head);
+    hub_.Granted(
+        hub_.Post(token, "/v1/push", Encode(PushRequest{"t", "n", node, 0, 0, 0, {change}})));
+    if (IsReached(head)) reached_.push_back(head);
+    const PullAnswer page = turns_.Must(
+        DecodePullAnswer(hub_.Granted(hub_.Post(wide_, "/v1/pull", Encode(pull_))).view()));
+    pull_.epoch = page.epoch;
+    pull_.since = page.checkpoint;
+    if (!page.changes.empty()) heads_ = page.changes[0].heads.all;
+  }
+
+  void ChangeDocument() {
+    const Head none{.rev = {}, .deleted = true, .document = ""};
+    Head first;
+    first.document = Document{{"_id", ++id_}, {"a", 1}, {"b", 0}, {"text", "first"}}.bytes();
+    reached_.clear();
+    Push(wide_, none, first);
+    for (int i = 0; i < 4 && !turns_.has_failed(); ++i) {
+      const bool is_filtered = i >= 2 && !turns_.OneIn(4);
+      const Head base =
+          is_filtered || heads_[0].deleted || turns_.OneIn(4) ? turns_.Among(reached_) : heads_[0];
+      if (is_filtered) {
+        const char* const flag = turns_.Pick({"a", "b", "b"});
+        PushFiltered(base, turns_.OneIn(6) ? none : Changed(base, {{flag, 1}, {"n", i}}));
+      } else if (turns_.OneIn(IsReached(base) ? 6 : 2)) {
+        Push(wide_, base, none);
+      } else {
+        const int is_reached = turns_.OneIn(3) ? 1 : 0;
+        Push(wide_, base, Changed(base, {{"a", is_reached}, {"text", absl::StrCat("v", i)}}));
+      }
+      std::ranges::copy_if(heads_, std::back_inserter(reached_), IsReached);
+    }
+  }
+
+  void PushFiltered(const Head& base, const Head& head) {
+    const std::vector<Head> before = heads_;
+    Push(filtered_, base, head);
+    for (const Head& old : before) {
+      turns_.Expect(old.deleted || IsReached(old) || std::ranges::contains(heads_, old),
+                    "a filtered token replaces another's version");
+    }
+    for (const Head& now : heads_) {
+      turns_.Expect(!IsReached(now) || std::ranges::contains(reached_, TextOf(now), TextOf),
+                    "a merge shows a filtered token another's value");
+    }
+  }
+
+  Turns& turns_;
+  LoneHub hub_{turns_, 5};
+  const std::string wide_ = hub_.MakeToken();
+  const std::string filtered_ =
+      hub_.MakeToken({{"filters", Value::Array({RegisterFilter("a"), RegisterFilter("b")})}});
+  PullRequest pull_ = turns_.Must(DecodePullRequest(Document{{"tenant", "t"}, {"ns", "n"}}.view()));
+  std::vector<Head> heads_;
+  std::vector<Head> reached_;  // all versions of the document that the filtered token could pull
+  uint64_t stores_ = 0;
+  int id_ = 0;
+};
+
 }  // namespace
 
-void RunMerges(Turns& turns) { MergeRun(turns).Run(); }
+void RunMerges(Turns& turns) {
+  MergeRun(turns).Run();
+  if (!turns.has_failed()) FilteredMergeRun(turns).Run();
+}
 
 }  // namespace lockstep::docs::alone

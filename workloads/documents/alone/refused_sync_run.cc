@@ -586,7 +586,38 @@ class RefusedSync final {
         "a store does not adopt the hub's index");
   }
 
+  // A store must keep its working scope if the hub refuses another one.
+  void ChangeScope() {
+    const std::string filtered = hub_.MakeToken({{"filters", Value::Array({RegisterFilter()})}});
+    const std::string push_only = hub_.MakeToken({{"perms", Value::Array({"push"})}});
+    const auto stored = [this] { return *device_.store().state()->state.sync.scope; };
+    Put(1, 10);
+    ExpectSynced();
+    for (int id = 2; id < 7 && !turns_.has_failed(); ++id) {
+      const SyncScope before = stored();
+      const std::string token = device_.sync.hub.token = turns_.Pick({token_, filtered, push_only});
+      SyncScope& scope = device_.sync.scope = {"t", "n", {}, {}};
+      const int kind = turns_.Below(3);
+      if (kind == 1) scope.filter = {{"mine", true}};
+      if (kind == 2) scope.filter_id = 77;  // not registered
+      if (turns_.OneIn(3)) Put(id, 10);
+      const bool is_allowed = token == token_ ? kind != 2 : token == filtered && kind == 1;
+      turns_.Same(device_.Sync().empty(), is_allowed, "success of a sync");
+      turns_.Expect(stored() == (is_allowed ? scope : before), "a store has the wrong scope");
+      turns_.Same(Show(device_.Read()), Show(texts_), "documents after a change of scope");
+      if (is_allowed) ExpectIdleSync();
+    }
+  }
+
  private:
+  // A device polls for years, so a sync without news must not write.
+  void ExpectIdleSync() {
+    Syncer syncer(device_.store(), turns_.environment, turns_.environment.network, device_.sync);
+    const Sequence before = device_.store().state()->state.sequence;
+    turns_.Ok(syncer.Once(turns_.fiber));
+    turns_.Same(device_.store().state()->state.sequence, before, "sequence after an idle sync");
+  }
+
   void Put(int id, size_t bytes) { device_.Put(id, texts_[id] = std::string(bytes, 'x')); }
 
   std::string RegisterFilter() {
@@ -659,6 +690,7 @@ void RunRefusedSyncs(Turns& turns) {
        {"reader after a restore", 1, [&] { RefusedSync(turns, ++number).ReadOnAfterRestore(); }},
        {"restore", 2, [&] { RefusedSync(turns, ++number).MeetRestoredHub(); }},
        {"index", 1, [&] { RefusedSync(turns, ++number).MeetOtherIndex(); }}});
+  turns.Take(2, {{"scope", 1, [&] { RefusedSync(turns, ++number).ChangeScope(); }}});
 }
 
 }  // namespace lockstep::docs::alone

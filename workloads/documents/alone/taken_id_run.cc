@@ -91,6 +91,22 @@ class TakenId final {
     ExpectPurged();
   }
 
+  // A token without filters is the first to repeat Bob's purge.
+  void AfterRepetitionByWideToken() {
+    if (hub_.version() < 5) hub_.Upgrade();
+    Device wide(turns_, wire_, absl::StrCat("wide", number_), token_, "n");
+    AllRows backup = hub_.Rows();
+    WriteAsBob();
+    if (turns_.OneIn(2)) backup = hub_.Rows();
+    if (turns_.OneIn(2)) Sync(wide);
+    PurgeAsBob();
+    Sync(wide);
+    Restore(backup);
+    Sync(wide);
+    Settle();
+    ExpectPurged();
+  }
+
   // A token without filters has purged Bob's document. Ann's stores repeat only a part of that.
   void AfterLostWidePurge() {
     if (hub_.version() < 5) hub_.Upgrade();
@@ -516,6 +532,21 @@ class TakenId final {
     for (int i = 0; i < 8; ++i) SyncAndKeepWork(*devices_[(first + i * stride) % devices_.size()]);
     turns_.Same(RowWith(anns_other_.Rows(), "draft"), "",
                 "row of a document that was erased before");
+    ExpectBobsPurgesFiltered();
+  }
+
+  // Whichever token repeats his purge, it must erase no more than it first did.
+  void ExpectBobsPurgesFiltered() {
+    PullRequest request;
+    request.tenant = "t";
+    request.space = "n";
+    request.wants_filtered_purges = true;
+    const Document page = hub_.Granted(hub_.Post(token_, "/v1/pull", Encode(request)));
+    for (const PulledChange& change : turns_.Must(DecodePullAnswer(page.view())).changes) {
+      turns_.Expect(
+          change.heads.erased.none() || StoreOf(change.heads.erased.node) != bobs_first_store_,
+          "a filtered purge has lost its filters");
+    }
   }
 
   void ExpectPurged() {
@@ -547,6 +578,8 @@ class TakenId final {
   Device anns_other_;
   Device bob_;
   Device bobs_other_;
+  // A store takes a new id when it joins a restored hub.
+  const uint64_t bobs_first_store_ = StoreOf(bob_.store().state()->state.node);
   const std::array<Device*, 4> devices_{&ann_, &anns_other_, &bob_, &bobs_other_};
 };
 
@@ -569,6 +602,8 @@ void RunTakenIds(Turns& turns) {
               {"noted purge", 1, [&] { TakenId(turns, ++number).AfterUpgradeOfOwnStore(); }},
               {"overtaken purge", 1, [&] { TakenId(turns, ++number).BesideNewerVersion(); }},
               {"trimmed id", 1, [&] { TakenId(turns, ++number).AfterTrimming(); }}});
+  turns.Take(1,
+             {{"wide token", 1, [&] { TakenId(turns, ++number).AfterRepetitionByWideToken(); }}});
 }
 
 }  // namespace lockstep::docs::alone

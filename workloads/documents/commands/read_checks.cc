@@ -1,10 +1,13 @@
 // The commands that read, against StoreModel or the same call of the store's C++ API.
 #include <algorithm>
 #include <cstdint>
+#include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "docs-memory/bson/error.h"
+#include "docs-memory/command/cursor_table.h"
 #include "docs-memory/store/collection.h"
 #include "docs-memory/update/diff.h"
 #include "workloads/documents/commands/checks.h"
@@ -56,6 +59,48 @@ void CheckRestore(Session& session, const Term& command, const ChangeEvent& vers
   session.trial.Same("code", reply["code"].text(), Value(CodeOf(prediction.status)));
   session.trial.Same("revision", reply["rev"].exists(), !prediction.changes.empty());
   session.contents.documents = next;
+}
+
+// Gives the documents {n: 0}, {n: 1} and so on. After `count` of them it ends or fails.
+class CountingSource final : public DocumentSource {
+ public:
+  CountingSource(int32_t count, bool fails) : count_(count), fails_(fails) {}
+
+  absl::StatusOr<std::optional<Document>> Next(std::chrono::milliseconds /*wait*/) override {
+    if (next_ < count_) return std::optional(Document{{"n", next_++}});
+    if (fails_) return absl::DataLossError("the source fails");
+    return std::optional<Document>();
+  }
+
+ private:
+  const int32_t count_;
+  const bool fails_;
+  int32_t next_ = 0;
+};
+
+// A client gets each document before a failure, and then the failure. A single batch is complete,
+// or is the failure.
+void CheckBatchesOfFailingSource(Session& session) {
+  Trial& trial = session.trial;
+  const auto count = static_cast<int32_t>(trial.Below(4));
+  const bool fails = trial.OneIn(2);
+  BatchSize size{1 + static_cast<int64_t>(trial.Below(3)), 1000, {}, trial.OneIn(2)};
+  if (!size.is_last && trial.OneIn(2)) size.bytes = trial.Below(40);
+  CursorTable table({1, std::chrono::hours(1)}, session.store);
+  int32_t given = 0;
+  auto batch = table.Open("c", std::make_unique<CountingSource>(count, fails), size);
+  for (int left = count + 1; batch.ok() && left > 0; --left) {
+    ElementReader reader(ValueRef{Type::kArray, batch->documents});
+    for (Element one; reader.Next(&one);)
+      trial.Same("document of a batch", Term(one.value)["n"], given++);
+    if (batch->cursor == 0) break;
+    batch = table.Next(batch->cursor, size);
+  }
+  const bool is_failure = fails && (!size.is_last || count < size.documents);
+  const int64_t in_single_batch = is_failure ? 0 : std::min<int64_t>(count, size.documents);
+  trial.Same("failure of a cursor", !batch.ok(), is_failure);
+  trial.Same("number of documents", int64_t{given}, size.is_last ? in_single_batch : count);
+  trial.Expect(table.count() == 0, "a finished cursor is kept");
 }
 
 }  // namespace
@@ -125,6 +170,7 @@ void CheckCursors(Session& session) {
              Term::Object({{"cursorsKilled", Term::Array({ids[0]})},
                            {"cursorsNotFound", Term::Array(Slice(ids, 1))}}));
   trial.Same("killed cursor", session.Ask(more), gone);
+  for (int left = 30; left > 0; --left) CheckBatchesOfFailingSource(session);
 }
 
 // Reads the recent changes, and now and then resumes with a new cursor.

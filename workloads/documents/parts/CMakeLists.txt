@@ -3,5 +3,6 @@ lockstep_library(docs_thread_checks
   DEPS lockstep_docs_mcp lockstep_docs_query_model lockstep_docs_testing)
 
 lockstep_library(docs_parts_sim
-  SOURCES collection_checks.cc disk_checks.cc format_checks.cc parts_run.cc receipt_checks.cc row_checks.cc synced_checks.cc
+  SOURCES collection_checks.cc disk_checks.cc envelope_checks.cc format_checks.cc parts_run.cc receipt_checks.cc row_checks.cc synced_checks.cc
+    wording_checks.cc
   DEPS lockstep_docs_thread_checks)

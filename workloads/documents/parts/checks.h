@@ -12,6 +12,11 @@ void CheckDiskErrors(Rig& rig);
 // endpoint_checks.cc
 void CheckEmbeddingEndpoint(Rig& rig);
 
+// envelope_checks.cc
+void CheckPushEnvelopes(Rig& rig);
+void CheckPullEnvelopes(Rig& rig);
+void CheckSharedDefinitions(Rig& rig);
+
 // format_checks.cc
 void CheckEncodings(Rig& rig);
 void CheckMetaFields(Rig& rig);
@@ -44,6 +49,10 @@ void CheckPulledDocuments(Rig& rig);
 void CheckScopeChanges(Rig& rig);
 void CheckSyncedExpiry(Rig& rig);
 void CheckDeletedIds(Rig& rig);
+
+// wording_checks.cc
+void CheckRepeatedTexts(Rig& rig);
+void CheckWordsOfText(Rig& rig);
 
 }  // namespace lockstep::docs::queries
 

@@ -21,13 +21,14 @@ invertible-id: 'a`\u0000``b`' | '' | <digit> | -7 | `-`922337203685477580<digit>
 
 // With the number of trials.
 constexpr std::pair<void (*)(Rig&), int> kPartChecks[] = {
-    {CheckEncodings, 4},         {CheckMetaFields, 12},     {CheckPortableNames, 20},
-    {CheckRevisions, 8},         {CheckMetricsText, 2},     {CheckGraphFiles, 2},
-    {CheckEmbeddingEndpoint, 6}, {CheckReceipts, 1},        {CheckAlteredRows, 1},
-    {CheckStoreLimits, 1},       {CheckCollectionCalls, 1}, {CheckPulledDocuments, 1},
-    {CheckScopeChanges, 2},      {CheckDeletedIds, 1},      {CheckSyncedExpiry, 1},
-    {CheckHandshake, 4},         {CheckAuditPages, 1},      {CheckVectorIndexes, 1},
-    {CheckDiskErrors, 1}};
+    {CheckEncodings, 4},          {CheckMetaFields, 12},     {CheckPortableNames, 20},
+    {CheckRevisions, 8},          {CheckMetricsText, 2},     {CheckGraphFiles, 2},
+    {CheckEmbeddingEndpoint, 6},  {CheckReceipts, 1},        {CheckAlteredRows, 1},
+    {CheckStoreLimits, 1},        {CheckCollectionCalls, 1}, {CheckPulledDocuments, 1},
+    {CheckScopeChanges, 2},       {CheckDeletedIds, 1},      {CheckSyncedExpiry, 1},
+    {CheckHandshake, 4},          {CheckAuditPages, 1},      {CheckVectorIndexes, 1},
+    {CheckDiskErrors, 1},         {CheckPushEnvelopes, 8},   {CheckPullEnvelopes, 8},
+    {CheckSharedDefinitions, 12}, {CheckRepeatedTexts, 60},  {CheckWordsOfText, 20}};
 
 absl::Status RunParts(sim::Stage& stage, sim::SimNode& node, Fiber& fiber,
                       runtime::Environment& environment) {
