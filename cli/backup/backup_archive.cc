@@ -80,12 +80,13 @@ absl::Status ConfigureArchiveRestoreBlocking(const std::string& location, const 
   RETURN_IF_ERROR(WithBackupDevices(find));
   // Only the operator knows whether that was this hub after a restore, a test copy or another hub.
   if (const std::string users = elsewhere.ListUsers(); !users.empty()) {
-    PrintError("backup restore",
-               "warning: a hub with another history has archived here too, and has erased these "
-               "namespaces later: " +
-                   ForTerminal(users) +
-                   ". If that was an earlier restore of this hub, erase them again with `lockstep "
-                   "docs erase-user --force` before you reinstate the tokens");
+    PrintError(
+        "backup restore",
+        "warning: several hubs, or copies of one, have archived here. One has erased these "
+        "namespaces later: " +
+            ForTerminal(users) +
+            ". If that was this hub or an earlier restore of it, erase them again with `lockstep "
+            "docs erase-user --force` before you reinstate the tokens");
   }
   erasures.AddTo(node);
   // Members that have seen other erasures have other rows, and must refuse each other.

@@ -147,8 +147,8 @@ absl::Status ListBackups(const BackupReadFlags& flags, Fiber& fiber,
   std::vector<std::vector<std::string>> rows;
   boost::json::array json;
   for (const std::string& name : listing.names) {
-    if (name.ends_with(backups::kVerifiedSuffix) || backups::SegmentFileName::Parse(name) ||
-        backups::BackupLink::Parse(name))
+    if (name.ends_with(backups::kVerifiedSuffix) || name.ends_with(backups::kDamagedSuffix) ||
+        backups::SegmentFileName::Parse(name) || backups::BackupLink::Parse(name))
       continue;
     const std::string file = listing.prefix + name;
     const auto backup = PeekAtBackup(fiber, listing, name, key);

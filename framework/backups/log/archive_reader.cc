@@ -230,6 +230,14 @@ uint64_t FirstLaterSegment(const RestorePlan& plan, const Branch& branch) {
   return first;
 }
 
+// From when on a copy of the cluster may have written this timeline.
+WallTime DisputedSince(const Timeline& timeline, const std::vector<Timeline>& all) {
+  WallTime since{INT64_MAX};
+  for (const Timeline& other : all)
+    since = std::min(since, timeline.RivalsSince(other).value_or(since));
+  return since;
+}
+
 }  // namespace
 
 absl::Status WithArchive(Fiber& fiber, Target& target, const Key& key, const RestorePlan& plan,
@@ -245,13 +253,18 @@ absl::StatusOr<bool> VisitLaterCommands(Fiber& fiber, Target& target, const Key&
                                         absl::FunctionRef<void(const LaterCommand&)> visit) {
   bool is_complete = true;
   std::set<std::pair<BranchId, uint64_t>> seen;  // stretches, by their ends
-  for (const Timeline& timeline : plan.listing.Timelines()) {
+  std::set<BranchId> roots;
+  const std::vector<Timeline> timelines = plan.listing.Timelines();
+  for (const Timeline& timeline : timelines) {
     const Branch& restored = plan.timeline.newest();
     if (timeline.until < plan.instant && !timeline.newest().IsLaterThan(restored)) continue;
     const bool is_other = timeline.newest().id.history != restored.id.history;
     // The entries between two timelines are in neither.
     const Branch& root = timeline.stretches.front().branch;
     is_complete &= is_other || (root.begun <= plan.instant && !root.IsLaterThan(restored));
+    const WallTime disputed = DisputedSince(timeline, timelines);
+    // The next leader has uploaded again what a branch has that it abandoned.
+    const bool is_abandoned = !roots.insert(root.id).second && disputed > timeline.until;
     SegmentCursor cursor(target, key, plan.listing, timeline);
     for (const Timeline::Stretch& stretch : timeline.stretches) {
       if (!seen.emplace(stretch.branch.id, stretch.last).second) continue;
@@ -261,7 +274,7 @@ absl::StatusOr<bool> VisitLaterCommands(Fiber& fiber, Target& target, const Key&
         if (!segment.ok() && !IsUnreadable(segment.status())) return segment.status();
         const Segment::Group* const found = segment.ok() ? segment->Find(group) : nullptr;
         const auto archived = found != nullptr ? found->part.Decode() : std::nullopt;
-        is_complete &= is_other || archived.has_value();
+        is_complete &= is_other || is_abandoned || archived.has_value();
         // Another cluster's files may all need another key.
         if (!archived && is_other) break;
         if (!archived) continue;
@@ -272,8 +285,11 @@ absl::StatusOr<bool> VisitLaterCommands(Fiber& fiber, Target& target, const Key&
                                                  entry.timestamp_ns > plan.instant.ns;
           if (entry.kind != raft::EntryKind::kCommand || !is_later) continue;
           const auto envelope = replica::DecodeEnvelope(*entry.payload);
+          // A restore to a time after two versions have parted has chosen one of them.
+          const bool may_be_copy =
+              entry.timestamp_ns >= disputed.ns && !(is_planned && plan.instant >= disputed);
           if (const auto command = replica::MachineCommand(envelope->kind, envelope->command))
-            visit({*command, {entry.timestamp_ns}, is_other});
+            visit({*command, {entry.timestamp_ns}, is_other || may_be_copy});
         }
       }
     }

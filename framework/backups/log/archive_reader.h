@@ -26,7 +26,7 @@ absl::Status WithArchive(Fiber& fiber, Target& target, const Key& key, const Res
 struct LaterCommand final {
   std::string_view bytes;
   WallTime time;
-  bool is_of_other_history = false;  // of a restore of this cluster, or of another cluster
+  bool is_of_other_history = false;  // or perhaps of a copy of this cluster
 };
 
 // Calls `visit` for the state machine's commands of that group that the target has from after the

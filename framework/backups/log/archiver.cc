@@ -198,6 +198,7 @@ absl::StatusOr<bool> Archiver::Continue(Fiber& fiber,
     Abandon(std::string(collected.message()));
     return true;
   }
+  is_head_own_ |= goal_ && collected.ok();
   // The entries just read may have created a group.
   const absl::Status has_all = parts_.logs.CheckHasAll(fiber, groups);
   if (absl::IsUnimplemented(has_all)) return has_all;
@@ -278,7 +279,7 @@ void Archiver::SetHead(const Branch& branch, Segment segment) {
 
 void Archiver::NoteComplete(MonoTime at) {
   complete_at_ = at;
-  has_caught_up_ = true;
+  has_caught_up_ = is_head_own_ = true;
 }
 
 void Archiver::Abandon(const std::string& cause) {
@@ -295,10 +296,11 @@ void Archiver::Abandon(const std::string& cause) {
 
 void Archiver::BeginBackup(Fiber& fiber) {
   const MonoTime deadline = now() + kFirstSegmentWait;
-  while (!head_ && error_.empty() && stepped_.Wait(fiber, deadline)) {
+  while (!(head_ && is_head_own_) && error_.empty() && stepped_.Wait(fiber, deadline)) {
   }
-  is_link_current_ = head_.has_value();
-  if (head_) pending_link_ = BackupLink{head_->branch.id, head_->sequence, {}, build_, ""};
+  is_link_current_ = head_ && is_head_own_;
+  if (is_link_current_)
+    pending_link_ = BackupLink{head_->branch.id, head_->sequence, {}, build_, ""};
 }
 
 absl::Status Archiver::LinkBackup(Fiber& fiber, Target& target, const std::string& backup) {

@@ -108,6 +108,7 @@ class Archiver final {
   uint32_t generation_ = 1;  // of the next segment
   Duration pause_;           // between segments
   std::optional<Head> head_;
+  bool is_head_own_ = false;  // a head that was read from the target may be a copy's
   bool owns_branch_ = false;  // the next segment may continue the head's branch
 
   // The next segments are to reach these ends, which were current at `goal_set_at_`.

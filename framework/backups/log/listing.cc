@@ -51,6 +51,16 @@ std::optional<WallTime> Timeline::RivalsSince(const Timeline& other) const {
   if (own == theirs || own.history != theirs.history || own.schedule != theirs.schedule)
     return std::nullopt;
   const WallTime parted = std::max(TimeOfParting(*this, other), TimeOfParting(other, *this));
+  // A generation that is begun in the middle of another takes its place, however short it is.
+  for (const auto& [later, earlier] : {std::pair(this, &other), std::pair(&other, this)}) {
+    if (!later->newest().IsLaterThan(earlier->newest())) continue;
+    const WallTime begun = std::ranges::find_if(later->stretches, [&](const Stretch& stretch) {
+                             return stretch.branch.IsLaterThan(earlier->newest());
+                           })->branch.begun;
+    if (earlier->stretches.front().branch.begun <= begun &&
+        earlier->until - begun > kLeaderClockTolerance)
+      return std::min(begun, parted);
+  }
   if (std::min(until, other.until) - parted <= kLeaderClockTolerance) return std::nullopt;
   return parted;
 }

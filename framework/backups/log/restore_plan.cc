@@ -36,6 +36,20 @@ std::string NameBackups(const std::vector<const Timeline*>& timelines,
   return text;
 }
 
+void EndBeforeDamage(const ArchiveListing& listing, const Timeline& timeline,
+                     RestorableRange& range) {
+  for (const SegmentFileName& file : listing.damaged()) {
+    if (!timeline.Has(file.branch.id, file.first) || file.last <= range.link.sequence ||
+        file.first > range.last)
+      continue;
+    range.last = file.first - 1;
+    const Branch* const branch = timeline.BranchAt(range.last);
+    const auto intact =
+        branch != nullptr ? listing.TimelineTo(branch->id, range.last) : std::nullopt;
+    range.until = intact ? intact->until : WallTime();
+  }
+}
+
 class RestorePlanner final {
  public:
   RestorePlanner(Target& target, const Key& key, const ArchiveListing& listing,
@@ -97,8 +111,16 @@ class RestorePlanner final {
     return absl::OkStatus();
   }
 
+  std::optional<ClusterId> ReadCluster(Fiber& fiber, const std::string& backup) {
+    auto file = target_.Open(fiber, backup);
+    if (!file.ok()) return std::nullopt;
+    const auto read = ReadBackup(fiber, *std::move(file), backup, key_);
+    if (!read.ok()) return std::nullopt;
+    return read->manifest().public_cluster.value_or(read->manifest().cluster);
+  }
+
   // `chosen` may end at a gap, or the archive may have stopped long ago while its backups went on.
-  absl::Status CheckIsTheEnd(const Timeline& chosen) const {
+  absl::Status CheckIsTheEnd(Fiber& fiber, const Timeline& chosen) {
     const auto refuse = [&](const std::string& later) {
       return absl::FailedPreconditionError(
           absl::StrCat("these segments end at ", FormatInstant(chosen.until), ", but ", later,
@@ -114,13 +136,19 @@ class RestorePlanner final {
         return refuse("the archive goes on after a gap");
     }
     const BackupName linked = *BackupName::Parse(chosen.links.back().backup);
+    std::set<uint64_t> foreign;  // the series of other clusters
     for (const std::string& file : listing_.verified_backups() | std::views::reverse) {
       const BackupName name = *BackupName::Parse(file);
-      if (name.series == linked.series &&
-          (name.schedule != linked.schedule || name.sequence > linked.sequence) &&
-          name.time - chosen.until > kLeaderClockTolerance &&
-          !std::ranges::contains(listing_.links(), file, &BackupLink::backup))
+      const bool is_same_series = name.series == linked.series;
+      if (name.time - chosen.until <= kLeaderClockTolerance || foreign.contains(name.series) ||
+          (is_same_series && name.schedule == linked.schedule && name.sequence < linked.sequence) ||
+          std::ranges::contains(listing_.links(), file, &BackupLink::backup))
+        continue;
+      // Two schedules of one cluster need not share their series.
+      const auto cluster = is_same_series ? std::nullopt : ReadCluster(fiber, file);
+      if (!cluster || cluster == ReadCluster(fiber, linked.ToString()).value_or(*cluster))
         return refuse("the backup " + file + " is newer, and restores without --at");
+      foreign.insert(name.series);
     }
     return absl::OkStatus();
   }
@@ -144,7 +172,7 @@ class RestorePlanner final {
                            : absl::StrCat("segment ", newest.ranges.back().last + 1, " is missing"),
                        ". Pass the last good instant to --at. ", WhatCanBeRestored()));
     }
-    RETURN_IF_ERROR(CheckIsTheEnd(newest));
+    RETURN_IF_ERROR(CheckIsTheEnd(fiber, newest));
     RestorePlan plan{listing_, newest, newest.ranges.back(), newest.last(), {}, newest.until};
     RETURN_IF_ERROR(ReadToEnd(fiber, plan));
     return plan;
@@ -326,16 +354,17 @@ std::vector<std::string> DescribeRanges(const ArchiveListing& listing) {
   std::set<std::string> described;
   std::vector<std::string> lines;
   for (const Timeline& timeline : listing.Timelines()) {
-    std::map<uint64_t, const RestorableRange*> oldest;  // by their last segment
-    for (const RestorableRange& range : timeline.ranges) {
-      if (described.insert(range.link.backup).second) oldest.try_emplace(range.last, &range);
+    std::map<uint64_t, RestorableRange> oldest;  // by their last segment
+    for (RestorableRange range : timeline.ranges) {
+      EndBeforeDamage(listing, timeline, range);
+      if (described.insert(range.link.backup).second) oldest.try_emplace(range.last, range);
     }
-    for (const RestorableRange* const range : oldest | std::views::values | std::views::reverse) {
-      const WallTime from = RoundUpToMilliseconds(range->link.from);
-      if (from > range->until) continue;
+    for (const RestorableRange& range : oldest | std::views::values | std::views::reverse) {
+      const WallTime from = RoundUpToMilliseconds(range.link.from);
+      if (from > range.until) continue;
       lines.push_back(absl::StrCat(
-          FormatInstant(from), " to ", FormatInstant(range->until), ", history ",
-          absl::Hex(range->link.branch.history, absl::kZeroPad16), ", from ", range->link.backup));
+          FormatInstant(from), " to ", FormatInstant(range.until), ", history ",
+          absl::Hex(range.link.branch.history, absl::kZeroPad16), ", from ", range.link.backup));
     }
   }
   return lines;

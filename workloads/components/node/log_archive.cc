@@ -2,6 +2,7 @@
 // restore is judged exactly: after failovers, outages, purges, and damage to the target.
 #include <algorithm>
 #include <array>
+#include <boost/json.hpp>
 #include <map>
 #include <memory>
 #include <optional>
@@ -13,6 +14,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/replica/group_build.h"
 #include "server/backups/archive_health.h"
+#include "server/backups/located_archive.h"
 #include "sim/backups/archive_oracle.h"
 #include "workloads/components/node/fleet.h"
 #include "workloads/components/storage/memory_target.h"
@@ -49,6 +51,7 @@ class LogArchiveTrial final : public Trial {
     if (OneIn(2)) key_.emplace(Bytes(crypto::kKeyBytes));
     for (size_t member = 0; member < fleet_.size(); ++member) Start(member);
     AwaitRestorable();
+    CheckTypedPoints();
     Write(3);
     Steps(5, [this] {
       const uint64_t gaps = CountGaps();
@@ -57,7 +60,8 @@ class LogArchiveTrial final : public Trial {
                     &Self::OutlastRetention, &Self::DamageCopy, &Self::DamageCopy,
                     &Self::LoseSegment, &Self::FailSomeCalls, &Self::ShareTarget,
                     &Self::ChangeProgram, &Self::DamageHead, &Self::TakeSecondBackup,
-                    &Self::DamageBeforeMerge, &Self::FindLaterGeneration, &Self::StopArchive}))();
+                    &Self::DamageBeforeMerge, &Self::FindLaterGeneration, &Self::StopArchive,
+                    &Self::RefuseCalls}))();
       AwaitRestorable();
       Expect("the archive goes on without a gap", may_have_gap_ || CountGaps() == gaps);
       CheckRestores();
@@ -207,13 +211,16 @@ class LogArchiveTrial final : public Trial {
       ExpectTextsAt(time, Ok("an end of the claimed range", Restore(files, {.time = time})));
     HasCode("a time after the archive", Restore(files, {.time = Wall() + Seconds(1)}).status(),
             absl::StatusCode::kOutOfRange);
-    HasCode("an entry after the archive",
-            Restore(files, {.before = {{GroupId(Between(1, 3)), raft::Index(1'000'000)}}}).status(),
-            absl::StatusCode::kOutOfRange);
+    const absl::Status far =
+        Restore(files, {.before = {{GroupId(Between(1, 3)), raft::Index(1'000'000)}}}).status();
+    // A damaged segment before a gap might have any entry.
+    if (!has_damaged_head_ || !absl::IsDataLoss(far))
+      HasCode("an entry after the archive", far, absl::StatusCode::kOutOfRange);
     const size_t at = 1 + Below(written_.size() - 1);
     const Written& one = written_[at];
     const auto by_time = Restore(files, {.time = one.before});
     if (one.before >= range.from) Ok("a claimed instant", by_time.status());
+    if (has_damaged_head_ && absl::IsDataLoss(by_time.status())) return;
     if (!by_time.ok())
       return HasCode("an earlier instant", by_time.status(), absl::StatusCode::kOutOfRange);
     ExpectTextsAt(one.before, *by_time);
@@ -385,7 +392,7 @@ class LogArchiveTrial final : public Trial {
     for (size_t back = 1; back <= damaged; ++back)
       shared_.target.files.at(names[names.size() - back].ToString()).back() ^= 1;
     // Members need not keep what a segment had that was read back.
-    may_have_gap_ = true;
+    may_have_gap_ = has_damaged_head_ = true;
     RestartAll();
     Write(1);
     Sleep(Seconds(2));
@@ -406,19 +413,29 @@ class LogArchiveTrial final : public Trial {
     }
     if (OneIn(2)) FailOver();
     Expect("the claimed range begins after the damage", AwaitRestorable().from > damaged);
+    TargetFiles files = CopyOfTarget();
+    for (const std::string& line : backups::DescribeRanges(
+             Ok("a listing", backups::ArchiveListing::Read(fiber_, *MakeMemoryTarget(files), ""))))
+      FollowAdvice(files, line);
+    if (shared_.target.files.contains(name)) shared_.target.files[name] = intact;
   }
 
-  // A deposed leader has begun anew, with a clock that was behind.
+  // A deposed leader or a copy has begun anew, perhaps with a clock that was behind.
   void FindLaterGeneration() {
+    for (int i = 0; i < 4; ++i, Sleep(Seconds(1))) Write(1);
     SegmentFileName stray = SegmentFiles(shared_.target).back();
-    stray.branch = {stray.branch.id, stray.branch.generation + 1};
+    const WallTime begun = OneIn(2) ? stray.until + Seconds(-3) : WallTime();
+    stray.branch = {stray.branch.id, stray.branch.generation + 1, stray.branch.term, 0, 1, begun};
     stray.branch.id.random += 2;
     stray.first = stray.last = 1;
-    stray.until = {};
+    stray.until = begun;
     shared_.target.files[stray.ToString()] = "";
     TargetFiles files = CopyOfTarget();
     Expect("the end is not taken from an earlier generation", !Restore(files, {}).ok());
     Sleep(Seconds(63));
+    files = CopyOfTarget();
+    ExpectTextsAt(Wall(), Ok("the end, once the leader has seen it", Restore(files, {})));
+    shared_.target.files.erase(stray.ToString());
   }
 
   void StopArchive() {
@@ -429,6 +446,44 @@ class LogArchiveTrial final : public Trial {
     shared_.settings = "every=8000h:keep=1:archive=on";
     Sleep(Seconds(2));
     Write(1);
+  }
+
+  // The credentials lack one right.
+  void RefuseCalls() {
+    may_have_gap_ = true;
+    const std::string refused = PickText({"List", "Remove", "Open"});
+    shared_.target.fault = [refused](const std::string& call) {
+      return call == refused ? absl::PermissionDeniedError("denied") : absl::OkStatus();
+    };
+    const size_t files = SegmentFiles(shared_.target).size();
+    for (int i = 0; i < 64; ++i, Sleep(Seconds(1))) Write(1);
+    const boost::json::object shown = server::ArchiveAsJson(*LeaderState());
+    Equal("whether a range is claimed", shown.contains("until"), refused != "List");
+    if (refused != "Remove")
+      Contains("the archive's status", boost::json::serialize(shown), "denied");
+    if (refused == "Open")
+      Expect("unreadable uploads do not pile up", SegmentFiles(shared_.target).size() <= files + 1);
+    SetTargetAway(false);
+  }
+
+  void CheckTypedPoints() {
+    const std::optional<std::string> none;
+    const auto parse = [&](const std::optional<std::string>& at,
+                           const std::optional<std::string>& before) {
+      return Ok("a restore point", RestorePoint::Parse(at, before));
+    };
+    Expect("no flag gives no point", !parse(none, none));
+    Expect("latest is the end", !parse("latest", none)->goes_back());
+    Expect("a zone counts", parse("2027-01-05 15:03 +01:00", none)->time ==
+                                parse("2027-01-05T14:03:00.0Z", none)->time);
+    Equal("the index of a token", parse(none, "2:47:ab")->before->index.value(), uint64_t{47});
+    for (const char* const text : {"", "7", "1:0", "a:1", "1:b", "1:2:3:4", "2027-01-05 14:03"}) {
+      for (const auto& [at, before] :
+           {std::pair(std::optional<std::string>(text), none), {none, text}, {"latest", text}}) {
+        HasCode("a malformed point", RestorePoint::Parse(at, before).status(),
+                absl::StatusCode::kInvalidArgument);
+      }
+    }
   }
 
   void FailSomeCalls() {
@@ -479,13 +534,21 @@ class LogArchiveTrial final : public Trial {
       HasCode("two clusters in one target", Restore(files, point).status(),
               absl::StatusCode::kFailedPrecondition);
     }
+    const std::string location =
+        server::LocationOfBackup(PickText({"", "d", "d/", "d/x.backup"}), range.backup);
+    const auto plan = Ok("the plan of a named backup",
+                         server::PlanArchiveRestore(fiber_, *MakeMemoryTarget(files), location,
+                                                    key_, {.time = range.until}));
+    const backups::ReplayedCommands commands{1 + Below(2), Below(2)};
+    Contains("what the restore reports", server::DescribeReplay(plan, commands), range.backup);
     ExpectTextsAt(range.until,
                   Ok("a named backup", Restore(files, {.time = range.until}, range.backup)));
     files = CopyOfTarget();
-    const uint64_t series = backups::BackupName::Parse(range.backup)->series;
+    const uint64_t series = backups::BackupName::Parse(range.backup)->series + Below(2);
     const std::string newer =
-        backups::BackupName{"all", Wall() + Seconds(60), 99, series, 1}.ToString();
-    files.files[newer] = files.files[newer + backups::kVerifiedSuffix] = "";
+        backups::BackupName{"other", Wall() + Seconds(60), 1, series, 1}.ToString();
+    files.files[newer + backups::kVerifiedSuffix] = "";
+    files.files[newer] = OneIn(2) ? "" : files.files.at(range.backup);
     Contains("the refusal of an end before a backup", Restore(files, {}).status().ToString(),
              newer);
   }
@@ -510,6 +573,7 @@ class LogArchiveTrial final : public Trial {
   backups::Key key_;
   std::vector<Written> written_;
   bool may_have_gap_ = false;
+  bool has_damaged_head_ = false;
 };
 
 }  // namespace

@@ -1,7 +1,9 @@
 #include "workloads/documents/alone/protocol_run.h"
 
 #include "absl/strings/str_cat.h"
+#include "docs-memory/hub/repeated_erasures.h"
 #include "framework/base/marks.h"
+#include "framework/node/node_options.h"
 #include "workloads/documents/alone/runs.h"
 
 namespace lockstep::docs::alone {
@@ -142,6 +144,7 @@ void ProtocolRun::EraseUser() {
   Audit("catalog", gone, 1);
   const Document other = ScopeOf(slot);
   turns_.Same(TextAt(hub_.Read("erasure", user), "state"), "present", "state of a user");
+  RepeatErasure(user);
   hub_.Command("erase-user", user);
   Audit("erase-user", {}, 0);
   std::erase_if(state_.audit,
@@ -167,6 +170,38 @@ void ProtocolRun::EraseUser() {
   PurgeFiles(user);
   for (SpaceModel& space : state_.spaces) Compare(space);
   marks::Reach({"hub.user_swept"});
+}
+
+// A restore of today's rows finds the user's erasure among the later commands.
+void ProtocolRun::RepeatErasure(const Document& user) {
+  RepeatedErasures erasures;
+  replica::NodeOptions options;
+  const WallTime time{hub_.now_ms * 1'000'000};
+  erasures.Note("erase-user", time);
+  erasures.Note(Encode(HubCaller().Call("put", {{"doc", "erase-user"}})), time);
+  erasures.Note(Encode(HubCaller().Call("retention", {})), time);
+  erasures.AddTo(options);
+  turns_.Expect(options.modules.empty() && erasures.Fingerprint().empty(),
+                "a restore repeats an erasure that nobody has asked for");
+  erasures.Note(Encode(HubCaller().Call("erase-user", user)), time);
+  erasures.AddTo(options);
+  turns_.Same(erasures.ListUsers(), "t/" + TextAt(user, "ns"), "users to erase again");
+  turns_.Expect(!erasures.Fingerprint().empty(), "members cannot compare their erasures");
+  store::MemoryStore store;
+  const auto group = store.Group(GroupId(1));
+  const auto finish = [&](machine::StoreTransaction& rows) {
+    return options.modules.back()->finish_restore(
+        turns_.fiber, {rows, ClusterId(8), 8, [](const std::string&) {}});
+  };
+  turns_.Expect(absl::IsFailedPrecondition(finish(*group->Begin())),
+                "a hub that cannot erase users is restored with them");
+  ReplaceAllRows(turns_.fiber, *group, hub_.Rows());
+  const auto rows = group->Begin();
+  turns_.Ok(finish(*rows));
+  LoneHub restored(turns_, hub_.version());
+  restored.Load(ReadAllRows(turns_.fiber, *rows));
+  turns_.Same(TextAt(restored.Read("erasure", user), "state"), "deleting",
+              "state of an erased user after a restore");
 }
 
 // The members do what the hub asks, in any order. A purge counts once all have seen the request.

@@ -62,6 +62,7 @@ class ProtocolRun final {
   void Upgrade();
   void Restore();
   void EraseUser();
+  void RepeatErasure(const Document& user);
   void PurgeFiles(const Document& user);
 
   Turns& turns_;
