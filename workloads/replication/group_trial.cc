@@ -325,8 +325,7 @@ void GroupTrial::Nurse(BareMember& member, uint64_t round) {
     EndHold(member);
     // The message says to start the awaited member, or the previous program.
     if (round % 8 == member.id().value() + 2 && AwaitsMember()) {
-      // The builds take turns, because random ones may miss the previous program every time.
-      if (round > 8) Deploy(member, round / 8 % kBuilds);
+      if (round > 8) Deploy(member, trial_.Below(kBuilds));
       member.Stop();
     }
     // If no member serves, one that has given up its state is told to restart with other code.
