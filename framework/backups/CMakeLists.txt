@@ -10,4 +10,5 @@ lockstep_library(backups
     log/archive_reader.h log/archiver.h log/archivers.h log/cluster_logs.h log/file_names.h log/listing.h log/restore_plan.h
     log/restore_point.h log/segment.h log/segment_cursor.h log/upkeep.h
   DEPS lockstep_base lockstep_runtime lockstep_edge lockstep_fiber lockstep_members lockstep_node lockstep_recovery lockstep_ciphers
+    lockstep_machine lockstep_raft lockstep_replica
   LIBS absl::cleanup absl::status absl::statusor absl::str_format absl::strings absl::time Boost::json)
