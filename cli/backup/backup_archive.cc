@@ -71,9 +71,10 @@ absl::Status ConfigureArchiveRestoreBlocking(const std::string& location, const 
     ASSIGN_OR_RETURN(const bool is_complete,
                      backups::VisitLaterCommands(fiber, *target, key, plan, node.group, note));
     if (!is_complete) {
-      PrintError("backup restore",
-                 "warning: the archive has a gap after this point, so it may not show all later "
-                 "erasures of users");
+      PrintError(
+          "backup restore",
+          "warning: the archive has a gap, damage or another key after this point, so it may not "
+          "show all later erasures of users: repeat all that you have made since this point");
     }
     return absl::OkStatus();
   };

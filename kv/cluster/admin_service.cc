@@ -253,6 +253,10 @@ absl::Status AdminService::SetBackupSchedule(Fiber& fiber, const std::string& na
   // A request that cannot succeed must not start the system group.
   RETURN_IF_ERROR(removes ? parts_.follower.Refresh(fiber, deadline).status()
                           : parts_.backups->Check(name, settings));
+  // After a rollback, no member could parse this setting, and the schedule would stop.
+  constexpr uint32_t kLogArchiveVersion = 9;
+  if (settings.contains("archive="))
+    RETURN_IF_ERROR(parts_.follower.main().EnsureAgreed(fiber, kLogArchiveVersion, deadline));
   return parts_.follower.Change(fiber, deadline, plan);
 }
 

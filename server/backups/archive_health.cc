@@ -1,5 +1,6 @@
 #include "server/backups/archive_health.h"
 
+#include <boost/json.hpp>
 #include <string>
 
 #include "absl/strings/str_cat.h"

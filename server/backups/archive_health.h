@@ -2,7 +2,7 @@
 #ifndef LOCKSTEP_SERVER_BACKUPS_ARCHIVE_HEALTH_H_
 #define LOCKSTEP_SERVER_BACKUPS_ARCHIVE_HEALTH_H_
 
-#include <boost/json.hpp>
+#include <boost/json/fwd.hpp>  // lint: allow(heavy) it only declares the types
 #include <vector>
 
 #include "framework/backups/scheduler.h"

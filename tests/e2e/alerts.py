@@ -28,7 +28,7 @@ DASHBOARD = os.path.join(SOURCES, "docs", "operations", "dashboard.json")
 WORDS = {"by", "on", "and", "or", "le", "sum", "max", "count", "rate", "increase", "histogram_quantile", "predict_linear",
          "instance", "job", "grpc_service", "grpc_method"}
 # A hub or a typed service without TLS and backups lacks these.
-OPTIONAL = ("etcd_mvcc_", "etcd_server_quota_", "etcd_debugging_", "lockstep_ranges_", "lockstep_backup_", "lockstep_certificate_",
+OPTIONAL = ("lockstep_archive_", "etcd_mvcc_", "etcd_server_quota_", "etcd_debugging_", "lockstep_ranges_", "lockstep_backup_", "lockstep_certificate_",
             "lockstep_health_condition")
 
 

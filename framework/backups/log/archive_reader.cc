@@ -258,6 +258,7 @@ absl::StatusOr<bool> VisitLaterCommands(Fiber& fiber, Target& target, const Key&
   for (const Timeline& timeline : timelines) {
     const Branch& restored = plan.timeline.newest();
     if (timeline.until < plan.instant && !timeline.newest().IsLaterThan(restored)) continue;
+    if (plan.timeline.Succeeds(timeline)) continue;
     const bool is_other = timeline.newest().id.history != restored.id.history;
     // The entries between two timelines are in neither.
     const Branch& root = timeline.stretches.front().branch;

@@ -179,10 +179,6 @@ absl::StatusOr<bool> Archiver::Continue(Fiber& fiber,
     const replica::ArchiveMarks archived = marks();
     trouble = SetGoal(fiber, groups);
     if (absl::IsAborted(trouble)) return trouble;
-    if (goal_ && head_->until - goal_->time > kLeaderClockTolerance) {
-      Abandon("the cluster's clock was set back");
-      return true;
-    }
     const auto is_ahead = [&](const auto& mark) {
       return goal_->applied.contains(mark.first) && goal_->applied.at(mark.first) < mark.second;
     };
@@ -199,6 +195,10 @@ absl::StatusOr<bool> Archiver::Continue(Fiber& fiber,
     return true;
   }
   is_head_own_ |= goal_ && collected.ok();
+  if (goal_ && head_->until - goal_->time > kLeaderClockTolerance) {
+    Abandon("the cluster's clock was set back");
+    return true;
+  }
   // The entries just read may have created a group.
   const absl::Status has_all = parts_.logs.CheckHasAll(fiber, groups);
   if (absl::IsUnimplemented(has_all)) return has_all;
@@ -226,7 +226,7 @@ absl::StatusOr<bool> Archiver::Continue(Fiber& fiber,
 absl::Status Archiver::Write(Fiber& fiber, Segment segment) {
   segment.history = history_;
   segment.build = build_;
-  segment.sequence = head_ ? head_->sequence + 1 : 1;
+  segment.sequence = head_ ? head_->sequence + 1 : root_sequence_;
   Branch branch{{parts_.schedule, history_, 0}, generation_, parts_.term.value()};
   if (std::exchange(owns_branch_, false) && head_->branch.generation == generation_) {
     branch = head_->branch;
@@ -283,6 +283,8 @@ void Archiver::NoteComplete(MonoTime at) {
 }
 
 void Archiver::Abandon(const std::string& cause) {
+  // A copy of the writer begins at 1, so a restore can tell it from the writer's own gap.
+  root_sequence_ = head_ && is_head_own_ ? head_->sequence + 1 : 1;
   head_.reset();
   goal_.reset();
   range_start_.reset();

@@ -45,11 +45,17 @@ const RestorableRange* Timeline::IntactRangeToEnd() const {
   return found == ranges.end() ? nullptr : &*found;
 }
 
+bool Timeline::Succeeds(const Timeline& other) const {
+  const Branch& root = stretches.front().branch;
+  return root.IsLaterThan(other.newest()) && root.first > other.last();
+}
+
 std::optional<WallTime> Timeline::RivalsSince(const Timeline& other) const {
   const BranchId& own = newest().id;
   const BranchId& theirs = other.newest().id;
   if (own == theirs || own.history != theirs.history || own.schedule != theirs.schedule)
     return std::nullopt;
+  if (Succeeds(other) || other.Succeeds(*this)) return std::nullopt;
   const WallTime parted = std::max(TimeOfParting(*this, other), TimeOfParting(other, *this));
   // A generation that is begun in the middle of another takes its place, however short it is.
   for (const auto& [later, earlier] : {std::pair(this, &other), std::pair(&other, this)}) {

@@ -42,8 +42,11 @@ struct Timeline final {
   const RestorableRange* RangeToEnd() const;
   // Likewise, but without a file that is marked as damaged.
   const RestorableRange* IntactRangeToEnd() const;
-  // Set if both were written side by side from that time on, by copies of one cluster or after its
-  // clock was set back. A branch that the next leader has merely abandoned is no rival.
+  // Whether this one goes on after a gap at the other's end. Their times overlap if the clock was
+  // set back.
+  bool Succeeds(const Timeline& other) const;
+  // Set if both were written side by side from that time on, by copies of one cluster.
+  // A branch that the next leader has merely abandoned is no rival.
   std::optional<WallTime> RivalsSince(const Timeline& other) const;
 
   std::vector<Stretch> stretches;         // the oldest first; never empty

@@ -102,11 +102,11 @@ class RestorePlanner final {
     for (const Timeline& other : timelines_) {
       const std::optional<WallTime> since = chosen.RivalsSince(other);
       if (!since || (time && *time < *since)) continue;
-      return absl::FailedPreconditionError(absl::StrCat(
-          "the archive has two versions of the time since ", FormatInstant(*since),
-          ": a copy of the cluster has written here too, or its clock was set back. Choose an "
-          "earlier time, or a backup that only one version continues. ",
-          NameBackups({&chosen, &other}, time)));
+      return absl::FailedPreconditionError(
+          absl::StrCat("the archive has two versions of the time since ", FormatInstant(*since),
+                       ": a copy of the cluster has written here too. Choose an "
+                       "earlier time, or a backup that only one version continues. ",
+                       NameBackups({&chosen, &other}, time)));
     }
     return absl::OkStatus();
   }
@@ -147,7 +147,10 @@ class RestorePlanner final {
       // Two schedules of one cluster need not share their series.
       const auto cluster = is_same_series ? std::nullopt : ReadCluster(fiber, file);
       if (!cluster || cluster == ReadCluster(fiber, linked.ToString()).value_or(*cluster))
-        return refuse("the backup " + file + " is newer, and restores without --at");
+        return refuse("the backup " + file +
+                      (cluster || is_same_series
+                           ? " is newer, and restores without --at"
+                           : " is newer, and may be this cluster's, though it does not open"));
       foreign.insert(name.series);
     }
     return absl::OkStatus();
@@ -197,6 +200,12 @@ class RestorePlanner final {
     }
     RETURN_IF_ERROR(CheckOneCluster(candidates, time));
     RETURN_IF_ERROR(CheckNoRival(*chosen, time));
+    for (const Timeline* const other : candidates) {
+      if (!chosen->Succeeds(*other) && !other->Succeeds(*chosen)) continue;
+      return absl::FailedPreconditionError(
+          "the archive has that time twice, because the cluster's clock was set back. " +
+          NameBackups({chosen, other}, time));
+    }
     RestorePlan plan{listing_, *chosen, *newest, newest->link.sequence, {.time = time}, time};
     RETURN_IF_ERROR(ReadToEnd(fiber, plan));
     return plan;

@@ -209,6 +209,7 @@ class LogArchiveTrial final : public Trial {
     files = CopyOfTarget();
     for (const WallTime time : {range.from, range.until})
       ExpectTextsAt(time, Ok("an end of the claimed range", Restore(files, {.time = time})));
+    if (OneIn(3)) FollowFutureGeneration(files, range);
     HasCode("a time after the archive", Restore(files, {.time = Wall() + Seconds(1)}).status(),
             absl::StatusCode::kOutOfRange);
     const absl::Status far =
@@ -436,6 +437,25 @@ class LogArchiveTrial final : public Trial {
     files = CopyOfTarget();
     ExpectTextsAt(Wall(), Ok("the end, once the leader has seen it", Restore(files, {})));
     shared_.target.files.erase(stray.ToString());
+  }
+
+  // Adds an earlier generation whose clock was ahead, and whose last segment this one follows.
+  void FollowFutureGeneration(TargetFiles files, const backups::ArchiveStatus::Range& range) {
+    const backups::ArchiveListing listing(files.files | std::views::keys |
+                                          std::ranges::to<std::vector>());
+    const backups::Timeline own = listing.Timelines().front();
+    const backups::Branch& root = own.stretches.front().branch;
+    if (root.first == 1 || root.generation < 2) return;
+    SegmentFileName ahead{{root.id, root.generation - 1}, 1, root.first - 1, Wall() + Seconds(60)};
+    ahead.branch.id.random += 2;
+    const std::string backup = backups::BackupName{"all", {}, 1, 1, 1}.ToString();
+    const backups::BackupLink link{ahead.branch.id, 1, {}, kArchivingBuild, backup};
+    for (const std::string& name :
+         {ahead.ToString(), link.ToString(), backup, backup + backups::kVerifiedSuffix})
+      files.files[name] = "";
+    ExpectTextsAt(Wall(), Ok("the end after a clock was set back", Restore(files, {})));
+    Contains("the refusal of a time that has passed twice",
+             Restore(files, {.time = range.until}).status().ToString(), "twice");
   }
 
   void StopArchive() {
