@@ -127,7 +127,7 @@ class Bench:
                 self.bucket.send_signal(signal.SIGCONT)
             began = time.monotonic()
             archive = self.await_current(cluster)
-            print(f"outage: {json.loads(report)['errors']} failed writes in {self.options.outage} s; the archive was current "
+            print(f"outage: {json.loads(report)['failed']} failed writes in {self.options.outage} s; the archive was current "
                   f"{time.monotonic() - began:.1f} s later, with {archive['gaps']} gaps")
 
     def replay(self) -> None:
@@ -148,9 +148,9 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("build")
     parser.add_argument("--parts", nargs="+", choices=parts, default=parts)
-    parser.add_argument("--rate", type=int, default=10_000, help="puts per second")
+    parser.add_argument("--rate", type=int, default=3000, help="puts per second")
     parser.add_argument("--seconds", type=int, default=10, help="of each load")
-    parser.add_argument("--outage", type=int, default=60, help="seconds")
+    parser.add_argument("--outage", type=int, default=30, help="seconds")
     parser.add_argument("--rounds", type=int, default=5)
     options = parser.parse_args()
     find_weed(options.build)

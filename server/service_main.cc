@@ -153,8 +153,8 @@ class ServiceCommand final {
                     "its log archive up to this time, or to its end with 'latest'")
         ->type_name("TIME")
         ->group("Log archive");
-    app_.add_option(FreeFlagName("before"), before_, "The same, up to the entry before this one")
-        ->type_name("GROUP:INDEX")
+    app_.add_option(FreeFlagName("before"), before_,
+                    "Like --at, but stop just before the log entry GROUP:INDEX")
         ->group("Log archive");
   }
 

@@ -254,9 +254,15 @@ absl::Status AdminService::SetBackupSchedule(Fiber& fiber, const std::string& na
   RETURN_IF_ERROR(removes ? parts_.follower.Refresh(fiber, deadline).status()
                           : parts_.backups->Check(name, settings));
   // After a rollback, no member could parse this setting, and the schedule would stop.
-  constexpr uint32_t kLogArchiveVersion = 9;
+  const auto check_upgrade = [deadline](Fiber& serving, replica::Replica& replica) -> absl::Status {
+    constexpr uint32_t kLogArchiveVersion = 9;
+    RETURN_IF_ERROR(replica.CatchUp(serving, deadline));
+    if (replica.agreed_version() >= kLogArchiveVersion) return absl::OkStatus();
+    return absl::FailedPreconditionError(
+        "the log archive needs a finished upgrade: run `lockstep upgrade finish`");
+  };
   if (settings.contains("archive="))
-    RETURN_IF_ERROR(parts_.follower.main().EnsureAgreed(fiber, kLogArchiveVersion, deadline));
+    RETURN_IF_ERROR(parts_.follower.main().Ask(fiber, deadline, check_upgrade));
   return parts_.follower.Change(fiber, deadline, plan);
 }
 

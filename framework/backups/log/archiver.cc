@@ -235,6 +235,8 @@ absl::Status Archiver::Write(Fiber& fiber, Segment segment) {
     branch.parent = head_ ? head_->branch.id.random : 0;
     branch.first = segment.sequence;
     branch.begun = goal_ ? goal_->time : head_->until;
+    // The target may have been away since the gap.
+    if (!head_) branch.begun = std::min(branch.begun, gap_at_.value_or(branch.begun));
     if (!goal_) {
       ASSIGN_OR_RETURN(const WallTime latest, parts_.logs.LatestTime(fiber));
       branch.begun = std::max(branch.begun, latest);
@@ -283,7 +285,9 @@ void Archiver::NoteComplete(MonoTime at) {
 }
 
 void Archiver::Abandon(const std::string& cause) {
-  // A copy of the writer begins at 1, so a restore can tell it from the writer's own gap.
+  gap_at_ = goal_ ? std::optional(goal_->time) : std::nullopt;
+  // A writer that cannot match the head to its log begins at 1, so a restore can tell it from the
+  // writer's own gap.
   root_sequence_ = head_ && is_head_own_ ? head_->sequence + 1 : 1;
   head_.reset();
   goal_.reset();

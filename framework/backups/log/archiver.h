@@ -107,7 +107,8 @@ class Archiver final {
   uint64_t history_ = 0;        // 0 until the target has been read
   uint32_t generation_ = 1;     // of the next segment
   uint64_t root_sequence_ = 1;  // of the next segment, if there is no head
-  Duration pause_;              // between segments
+  std::optional<WallTime> gap_at_;
+  Duration pause_;  // between segments
   std::optional<Head> head_;
   bool is_head_own_ = false;  // a head that was read from the target may be a copy's
   bool owns_branch_ = false;  // the next segment may continue the head's branch

@@ -100,13 +100,19 @@ class RestorePlanner final {
   // Without a time, any rival counts.
   absl::Status CheckNoRival(const Timeline& chosen, std::optional<WallTime> time) const {
     for (const Timeline& other : timelines_) {
-      const std::optional<WallTime> since = chosen.RivalsSince(other);
+      std::optional<WallTime> since = chosen.RivalsSince(other);
+      // A copy that has had a gap seems to succeed the original too.
+      for (const Timeline& third : timelines_) {
+        if (!since && chosen.Succeeds(other) && chosen.Succeeds(third) &&
+            chosen.stretches.front().branch.begun < other.until)
+          since = other.RivalsSince(third);
+      }
       if (!since || (time && *time < *since)) continue;
-      return absl::FailedPreconditionError(
-          absl::StrCat("the archive has two versions of the time since ", FormatInstant(*since),
-                       ": a copy of the cluster has written here too. Choose an "
-                       "earlier time, or a backup that only one version continues. ",
-                       NameBackups({&chosen, &other}, time)));
+      return absl::FailedPreconditionError(absl::StrCat(
+          "the archive has two versions of the time since ", FormatInstant(*since),
+          ": a copy of the cluster has written here too, or its clock was set back. Choose an "
+          "earlier time, or a backup that only one version continues. ",
+          NameBackups({&chosen, &other}, time)));
     }
     return absl::OkStatus();
   }
@@ -150,7 +156,7 @@ class RestorePlanner final {
         return refuse("the backup " + file +
                       (cluster || is_same_series
                            ? " is newer, and restores without --at"
-                           : " is newer, and may be this cluster's, though it does not open"));
+                           : " is newer and cannot be read, so it may be this cluster's"));
       foreign.insert(name.series);
     }
     return absl::OkStatus();
@@ -200,11 +206,15 @@ class RestorePlanner final {
     }
     RETURN_IF_ERROR(CheckOneCluster(candidates, time));
     RETURN_IF_ERROR(CheckNoRival(*chosen, time));
-    for (const Timeline* const other : candidates) {
-      if (!chosen->Succeeds(*other) && !other->Succeeds(*chosen)) continue;
+    for (const Timeline& other : timelines_) {
+      // The older generation claims all times up to its wrong clock, also where the newer has none.
+      const bool is_twice =
+          (other.Succeeds(*chosen) && other.stretches.front().branch.begun <= time) ||
+          (chosen->Succeeds(other) && std::ranges::contains(candidates, &other));
+      if (!is_twice) continue;
       return absl::FailedPreconditionError(
           "the archive has that time twice, because the cluster's clock was set back. " +
-          NameBackups({chosen, other}, time));
+          NameBackups({chosen, &other}, time));
     }
     RestorePlan plan{listing_, *chosen, *newest, newest->link.sequence, {.time = time}, time};
     RETURN_IF_ERROR(ReadToEnd(fiber, plan));

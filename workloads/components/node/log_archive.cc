@@ -446,6 +446,10 @@ class LogArchiveTrial final : public Trial {
     const backups::Timeline own = listing.Timelines().front();
     const backups::Branch& root = own.stretches.front().branch;
     if (root.first == 1 || root.generation < 2) return;
+    std::erase_if(files.files, [&](const auto& file) {
+      const auto name = SegmentFileName::Parse(file.first);
+      return name && root.IsLaterThan(name->branch);
+    });
     SegmentFileName ahead{{root.id, root.generation - 1}, 1, root.first - 1, Wall() + Seconds(60)};
     ahead.branch.id.random += 2;
     const std::string backup = backups::BackupName{"all", {}, 1, 1, 1}.ToString();
@@ -454,8 +458,10 @@ class LogArchiveTrial final : public Trial {
          {ahead.ToString(), link.ToString(), backup, backup + backups::kVerifiedSuffix})
       files.files[name] = "";
     ExpectTextsAt(Wall(), Ok("the end after a clock was set back", Restore(files, {})));
-    Contains("the refusal of a time that has passed twice",
-             Restore(files, {.time = range.until}).status().ToString(), "twice");
+    for (const WallTime time : {range.until, Wall() + Seconds(30)}) {
+      Contains("the refusal of a time that has passed twice",
+               Restore(files, {.time = time}).status().ToString(), "twice");
+    }
   }
 
   void StopArchive() {
