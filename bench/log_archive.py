@@ -140,7 +140,8 @@ class Bench:
             said = self.restore(place)[1]
             seconds, cpu = time.monotonic() - began, sum(os.times()[2:4]) - before
         commands = int(re.findall(r"has (\d+) commands", said)[0])
-        print(f"replay: {commands} puts of 1 KiB in {seconds:.1f} s and {cpu:.1f} CPU-seconds, or {commands / 2**20 / cpu * 3600:.0f} GiB per CPU-hour")
+        print(f"replay: {commands} puts of 1 KiB in {seconds:.1f} s and {cpu:.1f} CPU-seconds, "
+              f"or {commands / 2**20 / cpu * 3600:.0f} GiB per CPU-hour")
 
 
 def main() -> None:

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "docs-memory/bson/parse.h"
+#include "docs-memory/command/fields.h"
 #include "docs-memory/hub/user_erasure.h"
 #include "framework/base/status_macros.h"
 

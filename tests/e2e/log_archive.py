@@ -269,7 +269,8 @@ def a_skipped_entry_stays_skipped(tools, directory):
         point = instant()
         bank.deposit(2)
         await_archived(tools, bank.nodes, point)
-    for flags, balances in ((["--at", "latest"], bank.balances), (["--at", while_held], held_balances), (["--before", entry], held_balances)):
+    for flags, balances in ((["--at", "latest"], bank.balances), (["--at", while_held], held_balances),
+                            (["--before", entry], held_balances)):
         shutil.rmtree(bank.nodes[0].data_dir)
         restored = crashing_handlers.Bank(tools, directory, count=1)
         restored.nodes[0].command[1] = "TEST_VARIANT=unslotted"

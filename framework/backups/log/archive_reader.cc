@@ -113,7 +113,7 @@ class ArchiveAsBackup final {
       : target_(target), key_(key), plan_(plan), commands_(commands), writer_(output) {}
 
   absl::Status Write(Fiber& fiber) {
-    if (const absl::Status copied = CopyBackup(fiber); !copied.ok()) {
+    if (absl::Status copied = CopyBackup(fiber); !copied.ok()) {
       if (!absl::IsDataLoss(copied) && !absl::IsNotFound(copied)) return copied;
       return absl::DataLossError(
           absl::StrCat(plan_.range.link.backup, ": ", copied.message(),

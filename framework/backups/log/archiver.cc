@@ -200,7 +200,7 @@ absl::StatusOr<bool> Archiver::Continue(Fiber& fiber,
     return true;
   }
   // The entries just read may have created a group.
-  const absl::Status has_all = parts_.logs.CheckHasAll(fiber, groups);
+  absl::Status has_all = parts_.logs.CheckHasAll(fiber, groups);
   if (absl::IsUnimplemented(has_all)) return has_all;
   trouble.Update(collected);
   trouble.Update(has_all);
@@ -250,7 +250,7 @@ absl::Status Archiver::Write(Fiber& fiber, Segment segment) {
   if (target_ == nullptr) {
     ASSIGN_OR_RETURN(target_, parts_.open_target(fiber));
   }
-  const absl::Status stored =
+  absl::Status stored =
       StoreSegmentFile(fiber, *target_, parts_.key, environment_.random, name,
                        [&](uint64_t) -> absl::StatusOr<std::string> { return std::move(encoded); });
   if (!stored.ok()) {

@@ -75,7 +75,7 @@ absl::Status ArchiveUpkeep::MarkDamaged(Fiber& fiber, const SegmentFileName& fil
 absl::Status ArchiveUpkeep::RemoveDuplicates(Fiber& fiber, const SegmentFileName& merged,
                                              Files contained) {
   marks::Reach({"archive.merge_resumed"});
-  const absl::Status read = VerifySegmentFile(fiber, target_, key_, merged);
+  absl::Status read = VerifySegmentFile(fiber, target_, key_, merged);
   if (read.ok()) return Remove(fiber, contained);
   if (!IsUnreadable(read)) return read;
   uint64_t next = merged.first;

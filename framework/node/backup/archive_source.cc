@@ -122,7 +122,7 @@ void ArchiveSource::Run(Fiber& fiber) {
 }
 
 absl::StatusOr<std::string> ArchiveSource::Answer(Fiber& fiber, const std::string& request) {
-  const absl::Status malformed = absl::InvalidArgumentError("a malformed request of the archive");
+  absl::Status malformed = absl::InvalidArgumentError("a malformed request of the archive");
   MemberReader in(request);
   const uint8_t verb = in.U8();
   if (verb == kArchiveKeepVerb) {
