@@ -5,8 +5,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "docs-memory/bson/parse.h"
-#include "docs-memory/command/fields.h"
 #include "docs-memory/hub/user_erasure.h"
+#include "docs-memory/sync/fields.h"
 #include "framework/base/status_macros.h"
 
 namespace lockstep::docs {
@@ -16,7 +16,7 @@ void RepeatedErasures::Note(std::string_view command, WallTime time) {
   if (!command.contains(kEraseUser)) return;
   const absl::StatusOr<Document> call = ParseDocument(command);
   if (!call.ok()) return;
-  Fields fields(call->view());
+  sync_envelope::Fields fields(call->view());
   if (fields.String("c") != kEraseUser) return;
   const int64_t ms = (time - WallTime()) / Milliseconds(1);
   int64_t& first = erased_ms_.try_emplace(fields.DocumentOr("body", {}).bytes(), ms).first->second;
@@ -49,7 +49,7 @@ std::string RepeatedErasures::ListUsers() const {
   std::string users;
   for (const auto& [body, ms] : erased_ms_) {
     const Document user = ParseDocument(body).value_or(Document());
-    Fields fields(user.view());
+    sync_envelope::Fields fields(user.view());
     absl::StrAppend(&users, users.empty() ? "" : ", ", fields.String("tenant"), "/",
                     fields.String("ns"));
   }
