@@ -44,6 +44,18 @@ def await_archived(tools, nodes, until=""):
     return await_schedule(tools, nodes, "the archive", lambda one: one["archive"].get("until", "") > until)["archive"]
 
 
+def await_all_writes(tools, nodes):
+    """Returns the health of the archive once it has every write so far."""
+    began = asked = time.monotonic()
+
+    def has_all(schedule):
+        nonlocal asked
+        waited, asked = asked - began, time.monotonic()
+        return schedule["archive"].get("lag_ms", float("inf")) < 1000 * waited
+
+    return await_schedule(tools, nodes, "all writes", has_all)["archive"]
+
+
 def segments(target):
     files = (file for file in target.glob("daily.log_*") if file.suffix not in (".link", ".part"))
     return sorted(files, key=lambda file: file.name.split("_")[8])
@@ -77,7 +89,7 @@ def a_lost_cluster_returns_to_any_instant(tools, directory):
         admin(tools, rest, "put", "after", "a failover")
         last_write = instant()
         admin(tools, rest, "put", "after", "the last write")
-        check(await_archived(tools, rest, last_write)["gaps"] == 0, "the failover left a gap")
+        check(await_all_writes(tools, rest)["gaps"] == 0, "the failover left a gap")
         check("the log archive can restore 2" in admin(tools, rest, "backup", "schedule", "list"), "the list is silent")
     check(not holders("a-private-value", target) and not holders("a failover", target), "the archive is in clear")
     check("The log archive can restore 2" in expect([tools.lockstep, "backup", "list", str(target), *key]), "no range is listed")
@@ -138,7 +150,7 @@ def bad_input_is_refused_with_the_last_good_instant(tools, directory):
         for number in range(5):
             point = instant()
             put(node, "number", str(number))
-            await_archived(tools, [node], point)
+            await_all_writes(tools, [node])
     shutil.rmtree(node.data_dir)
     command = [tools.lockstep, "backup", "restore", *member_flags(node)]
     other_key = pathlib.Path(directory, "other.key")
@@ -184,7 +196,7 @@ def writes_go_on_while_the_target_is_away(tools, directory):
         node.terminate()
         put(start(tools, cluster), "marker", "later")
         away.rename(target)
-        check(await_archived(tools, [node], point)["gaps"] == 0, "the outage left a gap")
+        check(await_all_writes(tools, [node])["gaps"] == 0, "the outage left a gap")
         wait_until("no finding", lambda: "archive_" not in run(admin_command(tools, [node], "doctor")).stdout, 60)
         check(schedules(tools, [node])[0]["kept"] == 1, "a needless backup was taken")
     with Cluster(tools.serve, 1, directory) as cluster:
@@ -229,9 +241,8 @@ def a_service_checks_a_deploy_and_goes_back_before_a_command(tools, directory):
         ledger.open_accounts(node)
         await_archived(tools, [node])
         for amount in (10, 100, 20):
-            point = instant()
             ledger.must(node, "Transfer", source=1, to=2, amount=amount)
-        await_archived(tools, [node], point)
+        await_all_writes(tools, [node])
     program, end = node.command[2], [str(target), "--at", "latest"]
     check("no outcome has changed" in expect([program, "--check-deploy", *end]), "the check is silent on the archive")
     commands = [json.loads(line) for line in expect([program, "--replay", *end]).splitlines()]
@@ -266,9 +277,8 @@ def a_skipped_entry_stays_skipped(tools, directory):
         bank.skip(entry)
         client.join()
         bank.deposit(1)
-        point = instant()
         bank.deposit(2)
-        await_archived(tools, bank.nodes, point)
+        await_all_writes(tools, bank.nodes)
     for flags, balances in ((["--at", "latest"], bank.balances), (["--at", while_held], held_balances),
                             (["--before", entry], held_balances)):
         shutil.rmtree(bank.nodes[0].data_dir)
