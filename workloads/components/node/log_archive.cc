@@ -10,6 +10,8 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
 #include "framework/backups/log/archive_reader.h"
 #include "framework/base/status_macros.h"
 #include "framework/replica/group_build.h"
@@ -56,12 +58,16 @@ class LogArchiveTrial final : public Trial {
     Steps(5, [this] {
       const uint64_t gaps = CountGaps();
       may_have_gap_ = false;
-      (this->*Pick({&Self::WriteSlowly, &Self::FailOver, &Self::SurviveOutage, &Self::Purge,
-                    &Self::OutlastRetention, &Self::DamageCopy, &Self::DamageCopy,
-                    &Self::LoseSegment, &Self::FailSomeCalls, &Self::ShareTarget,
-                    &Self::ChangeProgram, &Self::DamageHead, &Self::TakeSecondBackup,
-                    &Self::DamageBeforeMerge, &Self::FindLaterGeneration, &Self::StopArchive,
-                    &Self::RefuseCalls}))();
+      (this->*Pick({&Self::WriteSlowly,         &Self::FailOver,
+                    &Self::SurviveOutage,       &Self::Purge,
+                    &Self::OutlastRetention,    &Self::DamageCopy,
+                    &Self::DamageCopy,          &Self::LoseSegment,
+                    &Self::FailSomeCalls,       &Self::ShareTarget,
+                    &Self::ChangeProgram,       &Self::DamageHead,
+                    &Self::TakeSecondBackup,    &Self::DamageBeforeMerge,
+                    &Self::FindLaterGeneration, &Self::StopArchive,
+                    &Self::RefuseCalls,         &Self::FailRestores,
+                    &Self::MisspellNames,       &Self::FailUpkeep}))();
       AwaitRestorable();
       Expect("the archive goes on without a gap", may_have_gap_ || CountGaps() == gaps);
       CheckRestores();
@@ -492,6 +498,72 @@ class LogArchiveTrial final : public Trial {
     SetTargetAway(false);
   }
 
+  // A target that fails once ends the restore with that error, or is asked again.
+  void FailRestores() {
+    for (int i = 0; i < 3; ++i, Sleep(Seconds(1))) Write(1);
+    Sleep(Seconds(2));
+    const Written& last = written_.back();
+    const RestorePoint point = Pick(
+        {RestorePoint(), RestorePoint{.time = last.before}, RestorePoint{.before = last.entry}});
+    bool has_failed = true;
+    for (int failing = 0; has_failed && failing < 40; ++failing) {
+      TargetFiles files = CopyOfTarget();
+      int calls = 0;
+      files.fault = [&](const std::string&) {
+        return calls++ == failing ? absl::UnavailableError("injected") : absl::OkStatus();
+      };
+      const auto restored = Restore(files, point);
+      has_failed = calls > failing;
+      if (restored.ok()) ExpectTextsAt(point.goes_back() ? last.before : Wall(), *restored);
+      if (!restored.ok())
+        Contains("the error of the restore", restored.status().ToString(), "injected");
+    }
+  }
+
+  // Merges and expiries are interrupted at any call.
+  void FailUpkeep() {
+    const std::string failing = PickText({"Remove", "Create", "Read", "Open", "List"});
+    shared_.target.fault =
+        [failing, random = base::SequentialRandom(Below(1000))](const std::string& call) mutable {
+          return call == failing && random.Below(4) == 0 ? absl::UnavailableError("injected")
+                                                         : absl::OkStatus();
+        };
+    shared_.settings = "every=9s:keep=1:archive=on";
+    for (int i = 0; i < 30; ++i, Sleep(Milliseconds(700))) Write(1);
+    shared_.settings = "every=8000h:keep=1:archive=on";
+    SetTargetAway(false);
+    Sleep(Seconds(3));
+  }
+
+  // A file whose name has one malformed field is no part of the archive.
+  void MisspellNames() {
+    for (const std::string& name : shared_.target.files | std::views::keys) {
+      if (!name.starts_with(backups::ArchivePrefix(kArchivedSchedule))) continue;
+      const std::vector<std::string> fields = absl::StrSplit(name, '_');
+      for (size_t at = 1; at < fields.size(); ++at) {
+        std::vector<std::string> changed = fields;
+        changed[at] = PickText(
+            {"x", "", "-1", "+" + fields[at], "18446744073709551616", "9223372036854775807x"});
+        const std::string text = absl::StrJoin(changed, "_");
+        // A backup's schedule may have any name.
+        if (at == 6 && name.ends_with(".link")) continue;
+        Expect("a malformed name is ignored",
+               !SegmentFileName::Parse(text) && !backups::BackupLink::Parse(text), text);
+      }
+    }
+    const SegmentFileName good = SegmentFiles(shared_.target).back();
+    std::vector<SegmentFileName> bad(7, good);
+    bad[0].branch.id.random = 0;
+    bad[1].branch.first = 0;
+    bad[2].branch.first = good.first + 1;
+    bad[3].first = good.last + 1;
+    bad[4].last = UINT64_MAX;
+    bad[5].until = {INT64_MAX};
+    bad[6].branch.generation = UINT32_MAX;
+    for (const SegmentFileName& name : bad)
+      Expect("an impossible name is ignored", !SegmentFileName::Parse(name.ToString()));
+  }
+
   void CheckTypedPoints() {
     const std::optional<std::string> none;
     const auto parse = [&](const std::optional<std::string>& at,
@@ -565,7 +637,22 @@ class LogArchiveTrial final : public Trial {
     const auto plan = Ok("the plan of a named backup",
                          server::PlanArchiveRestore(fiber_, *MakeMemoryTarget(files), location,
                                                     key_, {.time = range.until}));
-    const backups::ReplayedCommands commands{1 + Below(2), Below(2)};
+    const auto target = MakeMemoryTarget(files);
+    backups::ReplayedCommands commands;
+    const auto verify = [this](replica::BackupReader& backup) { return backup.Verify(fiber_); };
+    Ok("the archive as a backup",
+       backups::WithArchive(fiber_, *target, key_, plan, verify, &commands));
+    Expect("the replayed commands are counted",
+           commands.all > 0 && commands.all <= written_.size());
+    const auto earlier =
+        Ok("an earlier plan",
+           backups::RestorePlan::Make(fiber_, *target, key_, range.backup, {.time = range.from}));
+    const auto check = [&](const backups::LaterCommand& command) {
+      Expect("a copy's commands are told from those of another cluster",
+             is_copy || !command.is_of_other_history);
+    };
+    Ok("the later commands",
+       backups::VisitLaterCommands(fiber_, *target, key_, earlier, GroupId(1), check));
     Contains("what the restore reports", server::DescribeReplay(plan, commands), range.backup);
     ExpectTextsAt(range.until,
                   Ok("a named backup", Restore(files, {.time = range.until}, range.backup)));
