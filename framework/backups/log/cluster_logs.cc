@@ -13,6 +13,7 @@
 #include "framework/members/history_keeper.h"
 #include "framework/node/backup/placed_backup.h"
 #include "framework/node/modules/group_modules.h"
+#include "framework/node/peers/node_methods.h"
 #include "framework/node/safety/census.h"
 #include "framework/node/timeouts.h"
 #include "framework/replica/group_build.h"

@@ -9,6 +9,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 #include "framework/log/archive_keeper.h"
+#include "framework/node/peers/node_methods.h"
 #include "framework/replica/outcome_journal.h"
 #include "framework/replica/skipped_entries.h"
 

@@ -15,8 +15,6 @@
 
 namespace lockstep::replica {
 
-inline constexpr uint8_t kArchiveMethod = 22;
-
 // How far the archive has each group.
 using ArchiveMarks = std::map<GroupId, raft::Index>;
 

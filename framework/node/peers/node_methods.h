@@ -23,6 +23,7 @@ enum NodeMethod : uint8_t {
   kSlotReportMethod = 17,
   kRelayPauseMethod = 18,
   kUpgradeMethod = 21,
+  kArchiveMethod = 22,
 };
 
 }  // namespace lockstep::replica
