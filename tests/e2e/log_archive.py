@@ -148,7 +148,6 @@ def bad_input_is_refused_with_the_last_good_instant(tools, directory):
         node = start(tools, cluster)
         await_archived(tools, [node])
         for number in range(5):
-            point = instant()
             put(node, "number", str(number))
             await_all_writes(tools, [node])
     shutil.rmtree(node.data_dir)
