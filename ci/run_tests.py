@@ -2,7 +2,7 @@
 """ci/run_tests.py BUILD [--all | --ci] [CTEST OPTIONS]: builds what the chosen tests need in a configured tree, and runs them.
 
 Without options it takes those of quick_tests.txt. --ci leaves out the other slots of long_tests.txt. ctest's options choose among all.
-With --ci, LOCKSTEP_MINUTES=N skips tests that neither file lists if they would end after N minutes.
+With --ci, LOCKSTEP_MINUTES=N skips tests that neither file lists if they would end after N minutes, and the slot if little of that is left.
 """
 
 import os
@@ -52,7 +52,7 @@ def time_limit_minutes() -> int | None:
 
 def run_until(deadline: float, stages: Stages, tests: dict[str, Test], slot: str, summary: Summary) -> None:
     left = set(tests)
-    for names in rounds(set(tests), quick_tests(), set.union(*slots().values()), lambda: deadline - time.time()):
+    for names in rounds(set(tests), quick_tests(), slots()["always"], slots()[slot], lambda: deadline - time.time()):
         left -= names
         if slot != "lint" and deadline - time.time() < SECONDS_FOR_A_SLOT_AND_TIDY:
             os.environ.setdefault("LOCKSTEP_TIDY", "off")

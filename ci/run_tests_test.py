@@ -106,16 +106,20 @@ class SmallProject(WithFiles):
 class Rounds(unittest.TestCase):
     def sizes(self, *minutes_left: int) -> list[int]:
         clock = iter(minutes_left)
-        taken = list(rounds(set(map(str, range(203))), {"0"}, {"0", "1", "2", "of another slot"}, lambda: 60 * next(clock)))
+        taken = list(rounds(set(map(str, range(203))), {"0"}, {"0", "1"}, {"2", "of another build"}, lambda: 60 * next(clock)))
         self.assertEqual(taken[0], {"0"})
-        self.assertEqual(taken[1], {"1", "2"})
+        self.assertEqual(taken[1], {"1", "2"} if minutes_left[0] >= 23 else {"1"})
         self.assertEqual(sum(map(len, taken)), len(set.union(*taken)), "no test runs twice")
         return [len(names) for names in taken]
 
     def test_the_time_left_decides_how_many_other_tests_run(self) -> None:
-        self.assertEqual(self.sizes(30, 25, 20, 8, 1), [1, 2, 50, 50, 50, 48, 2])
-        self.assertEqual(self.sizes(5, 1), [1, 2, 30])
-        self.assertEqual(self.sizes(-30), [1, 2])
+        self.assertEqual(self.sizes(31, 30, 25, 20, 8, 1), [1, 2, 50, 50, 50, 48, 2])
+        self.assertEqual(self.sizes(25, 5, 1), [1, 2, 30])
+        self.assertEqual(self.sizes(23, -10), [1, 2])
+
+    def test_a_slow_host_leaves_out_the_slot(self) -> None:
+        self.assertEqual(self.sizes(22, 5, 1), [1, 1, 30])
+        self.assertEqual(self.sizes(-20, -30), [1, 1])
 
 
 class ThisProject(unittest.TestCase):
