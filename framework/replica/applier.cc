@@ -512,8 +512,9 @@ bool Applier::BatchEnds(size_t entries, size_t bytes) {
   if (install_ || !HasNextEntry()) return true;
   if (const BuildCheck* const builds = BuildCheckOf(parts_); builds != nullptr && entries > 0) {
     // A replica can give up its state only after the log's first entry, which runs no command.
-    if (applied_.index == raft::Index(0) || builds->ChangesHandsAt(queue_.front().index))
-      return true;
+    if (applied_.index == raft::Index(0)) return true;
+    const raft::Entry& next = queue_.front();
+    if (builds->ChangesHandsAt(next.index) || builds->MayStallAt(next)) return true;
   }
   if (entries >= kApplyBatchEntries() || bytes >= kApplyBatchBytes()) return true;
   return entries > 0 && parts_.fault_points.Fire("applier.full_batch");

@@ -153,6 +153,13 @@ bool BuildCheck::ChangesHandsAt(raft::Index index) const {
                                DecidingBuild(held_.back().index, held_.back().named_build);
 }
 
+bool BuildCheck::MayStallAt(const raft::Entry& entry) const {
+  if (!is_on() || parts_.is_accepted || entry.kind != raft::EntryKind::kCommand) return false;
+  const uint64_t deciding = DecidingBuild(entry.index, group_build_);
+  return deciding != 0 && deciding != parts_.build && !parts_.known->At(entry.index) &&
+         !HasReporterWithState(entry.index) && !LeaderTakesNoPart();
+}
+
 // The leader of a later term may have passed this replica over, while an earlier one renewed it.
 bool BuildCheck::HasLease() const {
   return (now() < lease_end_ && lease_term_ == parts_.replica.raft().term()) || KnowsAllClaims();

@@ -74,7 +74,7 @@ class BuildCheck final {
   // After Confirm has asked for a peer's state, and until Load: the entry that it must include.
   std::optional<raft::Index> wanted_state() const { return wanted_state_; }
 
-  // The applier makes the next nine calls.
+  // The applier makes the next ten calls.
   void Start(const Past& past);
   // Has a bit, in the order of the configuration, for each voter that cannot have got an entry from
   // this replica, or given it one, that it has not applied. The top bit is 0.
@@ -87,6 +87,9 @@ class BuildCheck final {
             std::string_view agreed);
   // Whether another build decides this entry than those that wait in the batch.
   bool ChangesHandsAt(raft::Index index) const;
+  // Whether the wait for this entry's outcome may last. The entries before it must be stored first,
+  // because the awaited voter may need a snapshot that has them.
+  bool MayStallAt(const raft::Entry& entry) const;
   // Peers must not see the hash of an outcome that may yet be dropped. True: Confirm will add it.
   bool HoldsBack(const EntryDigest& digest, std::string_view agreed);
   // Waits until the batch may be stored. Otherwise it must be dropped. ABORTED: all other members
