@@ -19,6 +19,7 @@
 #include "framework/log/log_segments.h"
 #include "framework/log/marks.h"
 #include "framework/log/mutants.h"
+#include "framework/log/segment_cache.h"
 #include "framework/log/sync_mark.h"
 #include "framework/wire/codec.h"
 
@@ -36,6 +37,9 @@ size_t BytesOf(const wire::GroupRecord& record) {
   for (const raft::Entry& entry : record.entries) bytes += entry.bytes();
   return bytes;
 }
+
+// With fewer, the SegmentCache would save little and take memory.
+constexpr limits::Tunable<size_t> kCachingGroupsMin{"log.caching_groups", 8, 1, 4};
 
 absl::Status UnknownContent(GroupId group) {
   return absl::DataLossError(
@@ -58,6 +62,7 @@ class Log::Core final {
         identity_{options.cluster, environment.node, environment.shard},
         sealer_(options.cipher, environment.random),
         keeper_(environment, options_),
+        cache_(environment, options_),
         background_(environment.scheduler) {}
 
   absl::Status Open(Fiber& fiber, std::map<GroupId, RecoveredGroup>* recovered);
@@ -140,7 +145,8 @@ class Log::Core final {
 
   SegmentKeeper keeper_;
   std::unique_ptr<SyncMarkWriter> mark_;  // may be null
-  fiber::Scope background_;               // last: its fibers use what is above
+  SegmentCache cache_;
+  fiber::Scope background_;  // last: its fibers use what is above
 };
 
 absl::Status Log::Core::Open(Fiber& fiber, std::map<GroupId, RecoveredGroup>* recovered) {
@@ -501,8 +507,9 @@ absl::StatusOr<std::vector<raft::Entry>> Log::Core::Read(Fiber& fiber, GroupId g
                                                          raft::Index first) {
   const std::optional<SegmentSet::Place> place = segments_.Find(group, first);
   if (!place) return absl::NotFoundError("the log does not go back as far");
-  return ReadEntries(fiber, environment_.disk, options_,
-                     {identity_, group, place->segment, first, place->last_index});
+  const EntryRange range{identity_, group, place->segment, first, place->last_index};
+  if (segments_.groups().size() >= kCachingGroupsMin()) return cache_.Read(fiber, range);
+  return ReadEntries(fiber, environment_.disk, options_, range);
 }
 
 void Log::Core::Acknowledge() {
