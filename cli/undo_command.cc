@@ -1,6 +1,8 @@
 // `lockstep undo`: shows what has changed since a time or revision, and puts it back.
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <cstdio>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -10,19 +12,23 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
+#include "cli/backup/snapshot_file.h"
 #include "cli/client_command.h"
 #include "cli/command.h"
 #include "cli/keyspace.h"
 #include "cli/kv/kv_requests.h"
 #include "cli/printed_text.h"
+#include "cli/undo_archive.h"
 #include "cli/undo_text.h"
 #include "framework/backups/typed_time.h"
 #include "framework/base/status_macros.h"
 #include "kv/partitions/client/connected.h"
+#include "kv/undo/archived_history.h"
 #include "kv/undo/keyspace_history.h"
 #include "kv/undo/partition_history.h"
 #include "kv/undo/undo.h"
 #include "net/system_devices.h"
+#include "server/backups/locations.h"
 
 namespace lockstep::cli {
 namespace {
@@ -30,7 +36,8 @@ namespace {
 constexpr char kUndoFooter[] = R"(
 Lists the keys that have changed since WHEN, and what would happen to each. With --yes it puts
 them back as they were, by new writes that watches see. It needs the history, so run it before the
-next compaction. After an interruption, run it again with the revisions that it has printed.
+next compaction, or add --archive. After an interruption, run it again with the revisions that it
+has printed.
 
 WHEN is a revision, a time with its zone (2027-01-05T14:03:00Z), a time span ago (10m), or now.
 With --since alone, a key comes back if its deletion is its only change. With --until, all changes
@@ -42,6 +49,7 @@ Examples:
   lockstep undo --prefix /app/ --since 2027-01-05T14:03:00+01:00 --yes
   lockstep undo --prefix /app/ --since 1203 --until 1203 --yes    # one request
   lockstep undo /app/config --since 1h --until now --yes          # later edits too
+  lockstep undo --prefix /app/ --since 2d --archive s3://backups/prod --backup-key-file backup.key
 
 Exit status: 0 success; 1 failure, or a key was refused; 2 usage error; 3 no endpoint is reachable.)";
 
@@ -54,6 +62,8 @@ struct UndoFlags final {
   std::optional<std::string> until;
   bool ignores_leases = false;
   bool applies = false;
+  std::optional<std::string> archive;
+  std::string key_file;
 };
 
 std::optional<absl::Duration> ParseTimeSpan(const std::string& text) {
@@ -117,6 +127,15 @@ absl::StatusOr<undo::Request> UndoRequestOf(const UndoFlags& flags) {
       request.since.value < kFirstLikelyStamp)
     return absl::InvalidArgumentError(
         "--since is too small for a stamp, which counts nanoseconds since 1970");
+  if (flags.archive && flags.keyspace == kPartitionsKeyspace) {
+    return absl::InvalidArgumentError(
+        "--archive applies to etcd keyspaces. For partitions beyond their history, use `lockstep "
+        "backup restore --at` for a second cluster, and copy the keys from there");
+  }
+  if (!flags.archive) return request;
+  if (flags.archive->empty() || flags.archive->ends_with(".backup"))
+    return absl::InvalidArgumentError("--archive needs the directory or S3 prefix of a schedule");
+  RETURN_IF_ERROR(server::CheckLocationBlocking(*flags.archive));
   return request;
 }
 
@@ -161,30 +180,94 @@ int RunUndoOn(Fiber& fiber, undo::History& history, const UndoFlags& flags,
   return FailUndo(absl::UnknownError("some keys were refused"), ". Remove the cause, and " + again);
 }
 
-int RunUndoWith(Fiber& fiber, Client& client, const UndoFlags& flags,
-                const undo::Request& request) {
-  const bool has_partitions = flags.keyspace == kPartitionsKeyspace;
-  // The histories are patient, which a mistyped address does not deserve.
-  const Client::Answer answer =
-      client.AskAll(fiber, has_partitions ? ranges::kBeginMethod : undo::kTimesMethod, "",
-                    Client::Retry::kUntilAnswer, client.deadline());
-  if (!answer.ok()) {
-    const bool is_old = !has_partitions && answer.last.code == edge::GrpcCode::kUnimplemented;
-    PrintError("undo", is_old ? "this endpoint is not a key-value store of Lockstep 0.6.0 or later"
-                              : answer.failures);
-    return ExitCodeOf(answer);
-  }
-  const fiber::Event& stop = client.loop().interrupted();
-  if (!has_partitions) {
-    kv::SteadyClient steady(client, "the cluster");
-    undo::KeyspaceHistory history(steady);
-    return RunUndoOn(fiber, history, flags, request, stop);
-  }
-  net::SystemRandom random;
-  ranges::Client partitions(ranges::EndpointsOver(client), random);
-  undo::PartitionHistory history(partitions);
-  return RunUndoOn(fiber, history, flags, request, stop);
+// Only the archive knows the changes if the history cannot even be read for one key.
+absl::StatusOr<bool> IsCompacted(Fiber& fiber, undo::History& history, undo::Request request,
+                                 const fiber::Event& stop) {
+  request.span = undo::Span::OfKey(std::max(request.span.begin, std::string(1, '\0')));
+  absl::Status planned =
+      undo::Undo(history, request, stop)
+          .MakePlan(fiber, /*will_apply=*/false, [](const auto&, undo::Action) {});
+  if (planned.ok() || absl::IsOutOfRange(planned)) return !planned.ok();
+  return planned;
 }
+
+// A replay of the archive blocks, so the client runs before it, and again afterwards.
+class UndoRun final {
+ public:
+  UndoRun(const UndoFlags& flags, undo::Request request)
+      : flags_(flags), client_options_(flags.client), request_(std::move(request)) {}
+
+  int RunBlocking() {
+    const absl::StatusOr<backups::Key> key = ReadSnapshotKey(flags_.key_file);
+    if (!key.ok()) return FailUndo(key.status());
+    const int exit_code = RunClientBlocking();
+    if (!compacted_) return exit_code;
+    PrintError("undo", "the history is compacted, so the log archive is replayed");
+    auto archived = ReplayArchiveBlocking(*flags_.archive, *key, *compacted_, request_);
+    if (!archived.ok()) return FailUndo(archived.status());
+    archived_ = *std::move(archived);
+    return RunClientBlocking();
+  }
+
+ private:
+  int RunClientBlocking() {
+    const absl::StatusOr<int> exit_code = WithClient(client_options_, server::Interrupts::kTell,
+                                                     std::bind_front(&UndoRun::RunWith, this));
+    return exit_code.ok() ? *exit_code : FailUndo(exit_code.status());
+  }
+
+  int RunWith(Fiber& fiber, Client& client) {
+    // The user is prompted only once.
+    client_options_.password = client.options().password;
+    const bool has_partitions = flags_.keyspace == kPartitionsKeyspace;
+    // The histories are patient, which a mistyped address does not deserve.
+    const Client::Answer answer =
+        client.AskAll(fiber, has_partitions ? ranges::kBeginMethod : undo::kTimesMethod, "",
+                      Client::Retry::kUntilAnswer, client.deadline());
+    if (!answer.ok()) {
+      const bool is_old = !has_partitions && answer.last.code == edge::GrpcCode::kUnimplemented;
+      PrintError("undo", is_old
+                             ? "this endpoint is not a key-value store of Lockstep 0.6.0 or later"
+                             : answer.failures);
+      return ExitCodeOf(answer);
+    }
+    const fiber::Event& stop = client.loop().interrupted();
+    if (!has_partitions) {
+      kv::SteadyClient steady(client, "the cluster");
+      undo::KeyspaceHistory history(steady);
+      return RunOnKeyspace(fiber, history, stop);
+    }
+    net::SystemRandom random;
+    ranges::Client partitions(ranges::EndpointsOver(client), random);
+    undo::PartitionHistory history(partitions);
+    return RunUndoOn(fiber, history, flags_, request_, stop);
+  }
+
+  int RunOnKeyspace(Fiber& fiber, undo::KeyspaceHistory& live, const fiber::Event& stop) {
+    if (archived_) {
+      undo::ArchivedHistory history(live, *std::move(archived_));
+      return RunUndoOn(fiber, history, flags_, history.request(), stop);
+    }
+    const auto is_compacted = flags_.archive ? IsCompacted(fiber, live, request_, stop) : false;
+    if (!is_compacted.ok()) return FailUndo(is_compacted.status());
+    if (!*is_compacted) return RunUndoOn(fiber, live, flags_, request_, stop);
+    const absl::StatusOr<undo::KeyspaceState> state = live.ReadState(fiber);
+    if (!state.ok()) return FailUndo(state.status());
+    // An empty window checks the permission, and the replay may take long.
+    const int64_t newest = state->present.revision;
+    const absl::Status may_read =
+        live.Scan(fiber, request_.span, {newest, newest}, [](auto) { return absl::OkStatus(); });
+    if (absl::IsPermissionDenied(may_read)) return FailUndo(may_read);
+    compacted_ = *state;
+    return kExitOk;
+  }
+
+  const UndoFlags& flags_;
+  ClientOptions client_options_;
+  const undo::Request request_;
+  std::optional<undo::KeyspaceState> compacted_;  // set if the archive is needed
+  std::optional<undo::ArchivedChanges> archived_;
+};
 
 int RunUndo(UndoFlags& flags) {
   const absl::StatusOr<undo::Request> request = UndoRequestOf(flags);
@@ -193,10 +276,7 @@ int RunUndo(UndoFlags& flags) {
     const int entered = EnterEtcdKeyspace("undo", flags.keyspace, flags.client);
     if (entered != kExitOk) return entered;
   }
-  const absl::StatusOr<int> exit_code = WithClient(
-      flags.client, server::Interrupts::kTell,
-      [&](Fiber& fiber, Client& client) { return RunUndoWith(fiber, client, flags, *request); });
-  return exit_code.ok() ? *exit_code : FailUndo(exit_code.status());
+  return UndoRun(flags, *request).RunBlocking();
 }
 
 }  // namespace
@@ -220,6 +300,10 @@ Command AddUndo(CLI::App& root) {
                 "have a new lease");
   app->add_flag("--yes", flags->applies,
                 "Write; without it, the command only shows what it would do");
+  app->add_option("--archive", flags->archive,
+                  "Directory or S3 URL of a log archive, for changes that are compacted")
+      ->option_text("TARGET");
+  AddKeyFlag(*app, flags->key_file);
   AddClientFlags(*app, flags->client);
   AddKeyspaceFlag(*app, flags->keyspace);
   app->footer(kUndoFooter);

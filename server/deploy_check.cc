@@ -90,14 +90,7 @@ class BackupCheck final {
     const absl::Status checked = RestoreIntoBlocking(
         {.data_dir = scratch->path(), .wal_dir = "", .node = {}, .is_scratch = true}, config_,
         restore);
-    // The advice of such an error is for a member's data directory.
-    if (absl::IsResourceExhausted(checked)) {
-      const std::string cause(checked.message());
-      return absl::ResourceExhaustedError(
-          absl::StrCat(cause.substr(0, cause.find(". ")),
-                       "; set TMPDIR to a directory with room for a copy of the data"));
-    }
-    RETURN_IF_ERROR(checked);
+    RETURN_IF_ERROR(ScratchDirectory::Explain(checked));
     return Conclude();
   }
 

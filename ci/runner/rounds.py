@@ -15,7 +15,8 @@ SLOT_SECONDS_MIN = 23 * 60
 def rounds(names: set[str], quick: set[str], always: set[str], slot: set[str], seconds_left: Callable[[], float]) -> Iterator[set[str]]:
     """Run each round before you ask for the next. The quick tests and `always` run however late it is."""
     yield names & quick
-    yield (names & (always | slot if seconds_left() >= SLOT_SECONDS_MIN else always)) - quick
+    required: set[str] = always | slot if seconds_left() >= SLOT_SECONDS_MIN else always
+    yield (names & required) - quick
     # A random order, so that runs which are short of time do not all miss the same tests.
     others = list(names - quick - always - slot)
     random.shuffle(others)

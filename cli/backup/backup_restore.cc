@@ -175,7 +175,8 @@ Command AddBackupRestore(CLI::App& backup) {
                   "keeps revision and history (default: 1000000000, and then revisions continue "
                   "from the clock)");
   app->add_option("--partitions-at", flags->partitions_at,
-                  "Drop partition transactions after this timestamp (default: the backup's)");
+                  "Drop partition transactions after this timestamp (default: the backup's, or "
+                  "that of --at; a later one changes nothing)");
   app->add_flag("--allow-missing-ranges", flags->allows_missing_ranges,
                 "Accept the loss of key ranges that no backup has a current copy of; they get an "
                 "outdated copy, or start empty");

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <ranges>
 #include <tuple>
 
 #include "absl/strings/match.h"
@@ -135,7 +136,11 @@ absl::Status Archive::AbortUploads(Fiber& fiber,
 absl::Status Archive::ReadBack(Fiber& fiber, const std::string& name) {
   ASSIGN_OR_RETURN(auto file, target_.Open(fiber, name));
   ASSIGN_OR_RETURN(replica::BackupReader backup, ReadBackup(fiber, std::move(file), name, key_));
-  return backup.Verify(fiber);
+  RETURN_IF_ERROR(backup.Verify(fiber));
+  added_groups_.clear();
+  for (const auto& [group, summary] : std::views::zip(backup.manifest().groups, backup.summaries()))
+    added_groups_[group.id] = summary;
+  return absl::OkStatus();
 }
 
 absl::Status Archive::Add(Fiber& fiber, WallTime now, runtime::Random& random,

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -18,6 +19,8 @@ namespace lockstep::backups {
 
 // A backup counts once a file with its name and this suffix exists.
 inline constexpr char kVerifiedSuffix[] = ".verified";
+
+using BackupGroups = std::map<GroupId, replica::BackupGroupSummary>;
 
 struct BackupName final {
   std::string schedule;
@@ -68,6 +71,8 @@ class Archive final {
   std::vector<BackupName> Verified() const;
   // The number of verified backups that a copy of this cluster wrote, or that need another key.
   size_t CountOthers() const;
+  // Of the backup that Add has written.
+  const BackupGroups& added_groups() const { return added_groups_; }
 
  private:
   enum class Kind { kUnverified, kOwn, kOther };
@@ -92,6 +97,7 @@ class Archive final {
   std::set<uint64_t> own_series_;
   std::vector<Entry> entries_;  // of own_series_, the oldest first
   uint64_t last_sequence_ = 0;  // of any series
+  BackupGroups added_groups_;
 };
 
 }  // namespace lockstep::backups

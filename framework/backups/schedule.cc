@@ -90,4 +90,11 @@ absl::StatusOr<Schedule> ParseSchedule(const std::string& name, const std::strin
   return schedule;
 }
 
+absl::Status CheckMayArchiveLog(uint32_t agreed_version) {
+  constexpr uint32_t kLogArchiveVersion = 9;
+  if (agreed_version >= kLogArchiveVersion) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      "the log archive needs a finished upgrade: run `lockstep upgrade finish`");
+}
+
 }  // namespace lockstep::backups

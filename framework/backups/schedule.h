@@ -29,6 +29,9 @@ absl::Status CheckName(const std::string& name);
 // `settings`: "every=24h:offset=3h:keep=7:target=nas:archive=on"; only `every` is required.
 // INVALID_ARGUMENT.
 absl::StatusOr<Schedule> ParseSchedule(const std::string& name, const std::string& settings);
+// FAILED_PRECONDITION: the members' agreed protocol version still allows a program without the log
+// archive. It could neither serve its entries to the writer nor parse the schedule.
+absl::Status CheckMayArchiveLog(uint32_t agreed_version);
 
 }  // namespace lockstep::backups
 

@@ -299,15 +299,17 @@ absl::Status Scheduler::BackUpIfDue(Fiber& fiber, Host& host, const std::string&
   absl::Status linked = state.schedule.archives_log
                             ? absl::AbortedError("this member no longer leads")
                             : absl::OkStatus();
-  if (archiver != nullptr)
-    linked = archiver->LinkBackup(fiber, *target, archive.Verified().back().ToString());
+  if (archiver != nullptr) {
+    linked = archiver->LinkBackup(fiber, *target, archive.Verified().back().ToString(),
+                                  archive.added_groups());
+  }
   // This node may have started with an outdated schedule that keeps fewer backups.
   const auto current = Refresh(host.group).find(name);
   if (linked.ok() && current != states_.end() && current->second.get() == &state) {
     const size_t spare = archiver != nullptr && archiver->needs_older_backup() ? 1 : 0;
     cleaned.Update(
         archive.Prune(fiber, CountBackupsToKeep(state.schedule, archive.Verified()) + spare));
-    if (archiver == nullptr || archiver->is_refused())
+    if (archiver == nullptr)
       cleaned.Update(DeleteStoppedArchive(fiber, *target, name, archive.Verified().back().series));
   }
   if (!absl::IsAborted(linked)) cleaned.Update(linked);

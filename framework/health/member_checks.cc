@@ -225,7 +225,8 @@ void CheckMember(const Report& report, const AssessOptions& options, Findings& f
       {kWarning,
        "outbox_held",
        "",
-       "the cluster was restored with --hold-outbox, and delivers no messages",
+       "the cluster was restored with --hold-outbox or to an earlier instant, and delivers no "
+       "messages",
        {{"If it replaces the original cluster, release them.", "lockstep outbox release"}}});
 }
 

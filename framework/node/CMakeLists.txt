@@ -25,7 +25,7 @@ lockstep_library(node
     client_port.h port_budget.h group_client.h group_host.h group_service.h hosted_groups.h main_group_news.h marks.h mutants.h node.h node_networks.h
     node_options.h public_id.h shard.h timeouts.h wildcard_network.h
     backup/backup_file.h backup/backup_options.h backup/backup_scheduler.h backup/backup_service.h backup/online_backup.h backup/seed.h
-    backup/pins.h backup/history_calls.h backup/placed_backup.h backup/archive_part.h backup/archive_source.h
+    backup/pins.h backup/history_calls.h backup/clock_reading.h backup/placed_backup.h backup/archive_part.h backup/archive_source.h
     admin_service.h modules/callback_adapter.h modules/exception_guard.h modules/group_manager.h modules/group_modules.h
     config/initial_cluster.h config/node_config.h config/node_settings.h config/tls_settings.h config/urls.h
     directory/group_records.h directory/identity.h directory/inspect.h directory/outdated.h directory/peer_records.h

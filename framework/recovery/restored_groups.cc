@@ -167,17 +167,17 @@ absl::Status RestoredGroups::Load(Fiber& fiber) {
     if (!Has(one.group)) RETURN_IF_ERROR(Add(fiber, {one.group, std::nullopt}));
     groups_.at(one.group).machine = one.make_machine();
   }
-  ArchivedReplay archived(parts_.environment, parts_.options, manifest());
+  ArchivedReplay archived(parts_.environment, parts_.options, *this);
   for (;;) {
     ASSIGN_OR_RETURN(std::optional<BackupChunk> chunk, parts_.backup.Next(fiber));
-    if (!chunk) return absl::OkStatus();
+    if (!chunk) break;
     Group& group = groups_.at(chunk->group);
     if (IsArchivedChunk(*chunk)) {
       if (group.machine == nullptr) {
         return absl::FailedPreconditionError(
             "only the service's own program can apply its archive: run that with --restore-from");
       }
-      RETURN_IF_ERROR(archived.Apply(fiber, *group.rows, *group.machine, *std::move(chunk)));
+      RETURN_IF_ERROR(archived.Add(fiber, *group.machine, *std::move(chunk)));
       continue;
     }
     std::vector<raft::Entry>& tail = group.seed.entries;
@@ -190,6 +190,7 @@ absl::Status RestoredGroups::Load(Fiber& fiber) {
     }
     RETURN_IF_ERROR(CommitWaiting(fiber, *group.rows, std::move(transaction)));
   }
+  return archived.Finish(fiber);
 }
 
 absl::Status RestoredGroups::ApplyTail(Fiber& fiber, Group& group) {

@@ -8,7 +8,7 @@ lockstep_library(service
     request_generator.cc typed_program.cc value_check.cc value_json.cc
     admin_methods.cc authenticator.cc event_waits.cc group_quota.cc local_group.cc proto_schema.cc reflection.cc relay.cc service.cc service_gate.cc
     service_groups.cc service_monitor.cc typed_port.cc
-    slots/slot_backup.cc slots/slot_set.cc slots/slot_manager.cc slots/slot_map.cc
+    slots/slot_backup.cc slots/slot_causes.cc slots/slot_set.cc slots/slot_manager.cc slots/slot_map.cc
     crashed_batch.cc index_cache.cc unindexed_rows.cc upgrade/migration_trial.cc upgrade/patient_leader.cc upgrade/upgrade_attempt.cc
     upgrade/upgrade_coordinator.cc upgrade/upgrade_members.cc upgrade/upgrade_pause.cc upgrade/upgrade_recovery.cc upgrade/scratch_store.cc
   HEADERS
@@ -20,7 +20,7 @@ lockstep_library(service
     request_generator.h typed_program.h value_json.h
     admin_methods.h authenticator.h event_waits.h group_link.h group_quota.h local_group.h proto_schema.h reflection.h relay.h service_gate.h
     service_groups.h service_monitor.h typed_port.h
-    slots/slot_backup.h slots/slot_set.h slots/slot_manager.h slots/slot_map.h
+    slots/slot_backup.h slots/slot_causes.h slots/slot_set.h slots/slot_manager.h slots/slot_map.h
     index_cache.h upgrade/migration_trial.h upgrade/patient_leader.h upgrade/upgrade_attempt.h
     upgrade/upgrade_coordinator.h upgrade/upgrade_members.h upgrade/upgrade_pause.h upgrade/upgrade_recovery.h upgrade/scratch_store.h
   DEPS lockstep_access lockstep_base lockstep_fiber lockstep_machine lockstep_members lockstep_runtime lockstep_edge lockstep_calls lockstep_gateway

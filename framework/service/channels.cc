@@ -15,24 +15,32 @@ constexpr limits::Tunable<size_t> kLetterBatchBytes{"inbox.batch_bytes", size_t{
 
 }  // namespace
 
+SentCount ReadSentCount(const Rows& rows, uint32_t destination) {
+  return rows.GetAs<SentCount>(kSentCounts + Pack(destination));
+}
+
+uint64_t ReadReceivedCount(const Rows& rows, uint32_t source) {
+  return rows.GetNumber(kReceivedCounts + Pack(source));
+}
+
 ChannelCounts ChannelCounts::Read(const Rows& rows, uint32_t slots) {
   ChannelCounts counts{rows.GetNumber(kSentTotalKey)};
   for (uint32_t slot = 0; slot <= slots; ++slot) {
-    counts.to.push_back(rows.GetAs<SentCount>(kSentCounts + Pack(slot)));
-    counts.from.push_back(rows.GetNumber(kReceivedCounts + Pack(slot)));
+    counts.to.push_back(ReadSentCount(rows, slot));
+    counts.from.push_back(ReadReceivedCount(rows, slot));
   }
   return counts;
 }
 
 void SendLetter(Rows& rows, uint32_t destination, const Letter& letter) {
-  auto count = rows.GetAs<SentCount>(kSentCounts + Pack(destination));
+  auto count = ReadSentCount(rows, destination);
   rows.Set(kLetters + Pack(destination, ++count.sent), Encoded(letter));
   rows.Set(kSentCounts + Pack(destination), Encoded(count));
   rows.Set(kSentTotalKey, Pack(rows.GetNumber(kSentTotalKey) + 1));
 }
 
 LetterBatch ReadLetters(const Rows& rows, uint32_t source, uint32_t destination, uint64_t after) {
-  const auto count = rows.GetAs<SentCount>(kSentCounts + Pack(destination));
+  const auto count = ReadSentCount(rows, destination);
   LetterBatch batch{source, std::max(after, count.deleted) + 1};
   size_t bytes = 0;
   for (uint64_t number = batch.first;
@@ -59,14 +67,14 @@ uint64_t ReceiveLetters(Rows& rows, const LetterBatch& batch, uint32_t version,
 }
 
 void AcknowledgeLetters(Rows& rows, uint32_t destination, uint64_t last) {
-  auto count = rows.GetAs<SentCount>(kSentCounts + Pack(destination));
+  auto count = ReadSentCount(rows, destination);
   while (count.deleted < std::min(last, count.sent))
     rows.Set(kLetters + Pack(destination, ++count.deleted), std::nullopt);
   rows.Set(kSentCounts + Pack(destination), Encoded(count));
 }
 
 void SkipSentTo(Rows& rows, uint32_t destination, uint64_t last) {
-  if (rows.GetAs<SentCount>(kSentCounts + Pack(destination)).sent >= last) return;
+  if (ReadSentCount(rows, destination).sent >= last) return;
   AcknowledgeLetters(rows, destination, last);
   rows.Set(kSentCounts + Pack(destination), Encoded(SentCount{last, last}));
 }

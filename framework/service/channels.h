@@ -41,6 +41,9 @@ struct ChannelCounts final {
   std::vector<uint64_t> from{};  // received, by source
 };
 
+SentCount ReadSentCount(const Rows& rows, uint32_t destination);
+uint64_t ReadReceivedCount(const Rows& rows, uint32_t source);
+
 void SendLetter(Rows& rows, uint32_t destination, const Letter& letter);
 // The next letters after that number, if there are any.
 LetterBatch ReadLetters(const Rows& rows, uint32_t source, uint32_t destination, uint64_t after);

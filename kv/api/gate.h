@@ -92,7 +92,7 @@ class Gate final : public access::Gate {
   edge::GrpcStatus TooLarge(size_t) const override { return ToGrpcStatus(kRequestTooLarge); }
   std::string Summarize(std::string_view method, std::string_view message) override;
   edge::GrpcStatus RefusalIn(const Call& call) const override;
-  int64_t RevisionIn(const Call& call) const override { return RevisionMadeBy(call); }
+  int64_t RevisionIn(const Call& call) const override { return TakeRevisionMadeBy(call); }
   bool LacksPermission(const edge::GrpcStatus& status) const override;
 
   edge::GrpcStatus Admit(const Call& call, Need need);

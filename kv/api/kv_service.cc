@@ -160,10 +160,11 @@ GrpcStatus KvService::Times(const Call& call, const TimesRequest&) {
   GrpcStatus read =
       caller_.Read(call, CommandKind::kTimes, Consistency::kLinearizable, /*is_lookup=*/true);
   if (!read.ok()) return read;
-  // The state machine has no clock. A reader merges the two messages.
-  TimesResponse clock;
-  clock.set_now_ms(Duration(caller_.environment().clock.Wall().ns) / Milliseconds(1));
-  clock.AppendToString(call.response);
+  // The state machine knows neither of these. A reader merges the two messages.
+  TimesResponse rest;
+  rest.set_now_ms(Duration(caller_.environment().clock.Wall().ns) / Milliseconds(1));
+  rest.set_group(caller_.group().group().value());
+  rest.AppendToString(call.response);
   return read;
 }
 

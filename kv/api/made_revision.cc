@@ -5,6 +5,7 @@
 #include "absl/functional/function_ref.h"
 #include "framework/gateway/wire_field.h"
 #include "kv/proto/rpc.pb.h"
+#include "kv/state/command.h"
 
 namespace lockstep::kv {
 namespace {
@@ -49,15 +50,18 @@ bool TxnHasWritten(std::string_view response) {
 
 }  // namespace
 
-int64_t RevisionMadeBy(const access::Call& call) {
+int64_t TakeRevisionMadeBy(const access::Call& call) {
   constexpr int kHeaderField = 1;
   constexpr int kCommitStampField = 1;
   if (call.response == nullptr) return 0;
+  const bool has_revoked_keys = call.method() == "/etcdserverpb.Lease/LeaseRevoke" &&
+                                call.response->ends_with(kDeletedKeysField);
+  if (has_revoked_keys) call.response->resize(call.response->size() - kDeletedKeysField.size());
   const std::string_view response = *call.response;
   if (call.method() == "/lockstep.ranges.v1.Ranges/Commit")
     return NumberInField(response, kCommitStampField);
   const bool has_written =
-      call.method() == "/etcdserverpb.KV/Put" ||
+      has_revoked_keys || call.method() == "/etcdserverpb.KV/Put" ||
       (call.method() == "/etcdserverpb.KV/DeleteRange" && HasDeleted(response)) ||
       (call.method() == "/etcdserverpb.KV/Txn" && TxnHasWritten(response));
   int64_t revision = 0;

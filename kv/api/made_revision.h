@@ -8,9 +8,10 @@
 
 namespace lockstep::kv {
 
-// Of a put, deletion or transaction that has succeeded; the stamp of a commit to the partitions.
-// 0 for other calls, and for one that changed no key: its header has another call's revision.
-int64_t RevisionMadeBy(const access::Call& call);
+// Of a put, deletion, transaction or lease revocation that has succeeded; the stamp of a commit to
+// the partitions. 0 for other calls, and for one that changed no key: its header has another call's
+// revision. Removes kDeletedKeysField from the response.
+int64_t TakeRevisionMadeBy(const access::Call& call);
 
 }  // namespace lockstep::kv
 

@@ -15,6 +15,7 @@ lockstep_library(system
   DEPS lockstep_base lockstep_fiber lockstep_raft lockstep_runtime lockstep_members lockstep_replica lockstep_edge lockstep_node
     lockstep_recovery lockstep_kv_backup lockstep_kv lockstep_kv_api lockstep_kv_state lockstep_kv_proto lockstep_wire
     lockstep_ranges lockstep_ranges_state lockstep_ranges_proto lockstep_system_proto lockstep_placement lockstep_client lockstep_health
+    lockstep_backups
   LIBS absl::cleanup absl::status absl::statusor absl::strings absl::str_format absl::time Boost::json)
 target_sources(lockstep_system PRIVATE named_holds.cc lost_stamps.cc PUBLIC FILE_SET HEADERS FILES named_holds.h lost_stamps.h)
 target_sources(lockstep_system PRIVATE catalog_invariants.cc placement/partition_round.cc)

@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
+#include "framework/backups/schedule.h"
 #include "framework/base/status_macros.h"
 #include "framework/edge/grpc/grpc_method.h"
 #include "kv/cluster/cluster_status.h"
@@ -253,13 +254,9 @@ absl::Status AdminService::SetBackupSchedule(Fiber& fiber, const std::string& na
   // A request that cannot succeed must not start the system group.
   RETURN_IF_ERROR(removes ? parts_.follower.Refresh(fiber, deadline).status()
                           : parts_.backups->Check(name, settings));
-  // After a rollback, no member could parse this setting, and the schedule would stop.
   const auto check_upgrade = [deadline](Fiber& serving, replica::Replica& replica) -> absl::Status {
-    constexpr uint32_t kLogArchiveVersion = 9;
     RETURN_IF_ERROR(replica.CatchUp(serving, deadline));
-    if (replica.agreed_version() >= kLogArchiveVersion) return absl::OkStatus();
-    return absl::FailedPreconditionError(
-        "the log archive needs a finished upgrade: run `lockstep upgrade finish`");
+    return backups::CheckMayArchiveLog(replica.agreed_version());
   };
   if (settings.contains("archive="))
     RETURN_IF_ERROR(parts_.follower.main().Ask(fiber, deadline, check_upgrade));

@@ -15,6 +15,8 @@
 namespace lockstep::system {
 namespace {
 
+using replica::kSoleJumpMax;
+
 constexpr char kBoundKey[] = "_/clock/bound";
 // How far the bound is ahead, and so how far stamps jump at an election.
 constexpr Duration kBoundAhead = Seconds(3);
@@ -22,16 +24,25 @@ constexpr Duration kBoundAhead = Seconds(3);
 constexpr Duration kIdleRaisePause = Seconds(30);
 constexpr Duration kRaiseTimeout = Seconds(2);
 constexpr Duration kRaiseRetryPause = Milliseconds(50);
-constexpr int64_t kPullDivisor = 10;
 // Clocks that differ by less than this agree.
 constexpr Duration kClockTolerance = Milliseconds(250);
 constexpr Duration kPollPause = Seconds(10);
-constexpr Duration kSoleJumpMax = Seconds(int64_t{7} * 86'400);
 
 }  // namespace
 
 std::string RaiseBoundCommand(int64_t bound) {
   return ChangeIfGreaterCommand({{{kBoundKey, SortableNumber(static_cast<uint64_t>(bound))}}});
+}
+
+std::optional<replica::ClockReading> ReadRaisedBound(std::string_view command, WallTime time) {
+  // Such a command ends with its number.
+  constexpr size_t kDigits = 20;
+  int64_t bound = 0;
+  if (command.size() < kDigits ||
+      !absl::SimpleAtoi(std::string(command.substr(command.size() - kDigits)), &bound) ||
+      command != RaiseBoundCommand(bound))
+    return std::nullopt;
+  return replica::ClockReading{time, bound - kBoundAhead.count(), bound};
 }
 
 bool StampClock::DelaysJump(replica::Replica& replica, WallTime clock) {
@@ -78,7 +89,8 @@ void StampClock::Advance(replica::Replica& replica) {
   next_ += passed;
   const WallTime clock = replica.ReadTime().clock;
   if (DelaysJump(replica, clock)) return;
-  next_ += std::clamp(clock.ns - next_, -passed / kPullDivisor, passed / kPullDivisor);
+  const int64_t pull = passed / replica::kStampPullDivisor;
+  next_ += std::clamp(clock.ns - next_, -pull, pull);
 }
 
 absl::StatusOr<bool> StampClock::Begin(Fiber& fiber, replica::Replica& replica, raft::Term term) {

@@ -11,8 +11,10 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "framework/fiber/sync.h"
+#include "framework/node/backup/clock_reading.h"
 #include "framework/raft/types.h"
 #include "framework/replica/leader_office.h"
 #include "framework/runtime/clock.h"
@@ -21,6 +23,8 @@ namespace lockstep::system {
 
 // A command of the system group. It never lowers the bound.
 std::string RaiseBoundCommand(int64_t bound);
+// For PlacedBackup::read_clock.
+std::optional<replica::ClockReading> ReadRaisedBound(std::string_view command, WallTime time);
 
 class StampClock final : public replica::LeaderOffice {
  public:

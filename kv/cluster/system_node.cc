@@ -249,7 +249,12 @@ class SystemModule final : public Module {
       .check =
           [this](const std::map<GroupId, std::string>& descriptions, int64_t timestamp) {
             return CheckPinnedPartitions(catalog(), descriptions, timestamp);
-          }};
+          },
+      .draw_stamp = [this](
+                        Fiber& fiber,
+                        MonoTime deadline) { return gateway_.partitions().Draw(fiber, deadline); },
+      .catalog = kSystemGroup,
+      .read_clock = ReadRaisedBound};
   PartitionSet set_{follower_, gateway_.partitions(), resizer_, setup_->system};
   placement::Controller controller_{environment_, set_, ControllerOptions()};
 };

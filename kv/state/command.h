@@ -65,6 +65,10 @@ enum class CommandKind : uint8_t {
   kChangedKeys = 36,  // ChangedKeysRequest
 };
 
+// Field 1000 with the value 1, which etcd's messages lack. At the end of a kLeaseRevoke, it asks
+// whether keys were deleted. From protocol version 9 on, the response then ends with it if so.
+inline constexpr std::string_view kDeletedKeysField = "\xc0\x3e\x01";
+
 // etcd's name of the request, for logs and metrics: "Put".
 const char* NameOf(CommandKind kind);
 

@@ -4,8 +4,7 @@
 
 namespace lockstep::undo {
 
-WriteState StateOf(const Write& write, const std::string* value, int64_t lease, int64_t revision) {
-  if (revision == write.expected_revision) return WriteState::kPending;
+WriteState StateAfterChange(const Write& write, const std::string* value, int64_t lease) {
   const bool is_done =
       value == nullptr ? !write.value : *value == write.value && lease == write.lease;
   return is_done ? WriteState::kDone : WriteState::kOvertaken;

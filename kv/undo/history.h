@@ -30,6 +30,9 @@ struct Present final {
   int64_t time_ms = 0;  // by the cluster's clock
 };
 
+// A ChangedKey lists at most so many earlier changes.
+inline constexpr size_t kEarlierChangesListed = 8;
+
 struct Change final {
   int64_t revision = 0;
   int64_t time_ms = 0;
@@ -63,6 +66,8 @@ struct Write final {
   int64_t lease = 0;
   int64_t expected_revision = 0;  // of the key's last put; 0: the key must not exist
   int64_t create_revision = 0;    // as in ChangedKey::Old
+  // If the key must not exist: the revision of its last deletion. It must not have existed since.
+  int64_t deleted_at = 0;
 };
 
 enum class WriteState : uint8_t {
@@ -99,8 +104,9 @@ class History {
   virtual std::string Describe(const Change& change) const = 0;
 };
 
-// The key has `value` and `lease` since `revision`. Null and zeros: it does not exist.
-WriteState StateOf(const Write& write, const std::string* value, int64_t lease, int64_t revision);
+// For a key that is not at its expected revision, and has `value` and `lease`. Null: it does not
+// exist.
+WriteState StateAfterChange(const Write& write, const std::string* value, int64_t lease);
 
 // RFC 3339, in UTC.
 std::string FormatMillis(int64_t time_ms);

@@ -1,6 +1,7 @@
 #include "kv/undo/partition_history.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -11,7 +12,6 @@ namespace {
 
 constexpr int64_t kStampsPerMillisecond = 1'000'000;
 constexpr size_t kKeysOfOneRead = 512;
-constexpr size_t kEarlierStampsMax = 8;
 
 Change ChangeOf(const ranges::Change& change) {
   return {change.stamp, change.stamp / kStampsPerMillisecond, !change.value.has_value()};
@@ -36,7 +36,7 @@ struct FedKeys final {
     key.newest = ChangeOf(change);
     if (change.stamp <= until) {
       if (key.changed.revision != 0) key.earlier.insert(key.earlier.begin(), key.changed);
-      if (key.earlier.size() > kEarlierStampsMax) key.earlier.pop_back();
+      if (key.earlier.size() > kEarlierChangesListed) key.earlier.pop_back();
       key.changed = key.newest;
     }
     values.back() = std::move(change.value);
@@ -59,6 +59,7 @@ absl::StatusOr<int64_t> PartitionHistory::RevisionBefore(Fiber& /*fiber*/, int64
 
 absl::Status PartitionHistory::Scan(Fiber& fiber, const Span& span, Window window, Visitor visit) {
   ASSIGN_OR_RETURN(const Present present, ReadPresent(fiber));
+  scanned_until_ = present.revision;
   ranges::ChangeCursor cursor{.range = span, .after = window.after};
   FedKeys fed;
   for (bool is_over = false; !is_over;) {
@@ -128,7 +129,30 @@ absl::StatusOr<bool> PartitionHistory::Apply(Fiber& fiber, std::span<const Write
 
 absl::StatusOr<std::vector<WriteState>> PartitionHistory::Check(Fiber& fiber,
                                                                 std::span<const Write> writes) {
-  return CheckAt(fiber, writes, /*stamp=*/0);
+  ASSIGN_OR_RETURN(const Present present, ReadPresent(fiber));
+  return CheckAt(fiber, writes, present.revision);
+}
+
+absl::StatusOr<std::set<std::string>> PartitionHistory::FindChangedSinceScan(
+    Fiber& fiber, std::span<const Write> writes, ranges::Stamp stamp) {
+  std::set<std::string> missing;
+  for (const Write& write : writes) {
+    if (write.deleted_at != 0) missing.insert(write.key);
+  }
+  std::set<std::string> changed;
+  if (missing.empty() || stamp <= scanned_until_) return changed;
+  ranges::ChangeCursor cursor{.range = {*missing.begin(), *missing.rbegin() + '\0'},
+                              .after = scanned_until_};
+  do {
+    const auto page = client_.ReadChanges(fiber, cursor, {.until = stamp});
+    // The old values may exist nowhere else by now, so they are written anyway.
+    if (absl::IsOutOfRange(page.status())) break;
+    RETURN_IF_ERROR(page.status());
+    for (const ranges::Change& change : *page) {
+      if (missing.contains(change.key)) changed.insert(change.key);
+    }
+  } while (!cursor.resume.empty());
+  return changed;
 }
 
 absl::StatusOr<std::vector<WriteState>> PartitionHistory::CheckAt(Fiber& fiber,
@@ -136,10 +160,15 @@ absl::StatusOr<std::vector<WriteState>> PartitionHistory::CheckAt(Fiber& fiber,
                                                                   ranges::Stamp stamp) {
   std::vector<std::string> keys;
   for (const Write& write : writes) keys.push_back(write.key);
+  ASSIGN_OR_RETURN(const std::set<std::string> changed, FindChangedSinceScan(fiber, writes, stamp));
   std::vector<WriteState> states;
   RETURN_IF_ERROR(ReadKeys(fiber, keys, stamp, [&](size_t index, const ranges::Row* row) {
-    states.push_back(row == nullptr ? StateOf(writes[index], nullptr, 0, 0)
-                                    : StateOf(writes[index], &row->value, 0, row->stamp));
+    const Write& write = writes[index];
+    const bool is_pending = (row == nullptr ? 0 : row->stamp) == write.expected_revision &&
+                            !changed.contains(write.key);
+    states.push_back(is_pending
+                         ? WriteState::kPending
+                         : StateAfterChange(write, row == nullptr ? nullptr : &row->value, 0));
     return absl::OkStatus();
   }));
   return states;

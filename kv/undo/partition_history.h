@@ -2,6 +2,8 @@
 #ifndef LOCKSTEP_KV_UNDO_PARTITION_HISTORY_H_
 #define LOCKSTEP_KV_UNDO_PARTITION_HISTORY_H_
 
+#include <set>
+#include <string>
 #include <vector>
 
 #include "kv/partitions/client/client.h"
@@ -32,8 +34,13 @@ class PartitionHistory final : public History {
 
   absl::StatusOr<std::vector<WriteState>> CheckAt(Fiber& fiber, std::span<const Write> writes,
                                                   ranges::Stamp stamp);
+  // Of the keys that must not exist, those that have changed up to the stamp.
+  absl::StatusOr<std::set<std::string>> FindChangedSinceScan(Fiber& fiber,
+                                                             std::span<const Write> writes,
+                                                             ranges::Stamp stamp);
 
   ranges::Client& client_;
+  ranges::Stamp scanned_until_ = 0;
 };
 
 }  // namespace lockstep::undo

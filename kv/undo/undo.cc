@@ -40,7 +40,8 @@ bool IsKeyOfLock(const std::string& key, int64_t lease) {
 
 Write WriteOf(ChangedKey key) {
   Write write{.key = std::move(key.key),
-              .expected_revision = key.newest.is_deletion ? 0 : key.newest.revision};
+              .expected_revision = key.newest.is_deletion ? 0 : key.newest.revision,
+              .deleted_at = key.newest.is_deletion ? key.newest.revision : 0};
   if (!key.old) return write;
   write.value = std::move(key.old->value);
   write.lease = key.old->lease_has_ended ? 0 : key.old->lease;

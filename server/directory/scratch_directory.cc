@@ -100,4 +100,12 @@ void ScratchDirectory::Remove() const {
   }
 }
 
+absl::Status ScratchDirectory::Explain(const absl::Status& status) {
+  if (!absl::IsResourceExhausted(status)) return status;
+  const std::string cause(status.message());
+  return absl::ResourceExhaustedError(
+      absl::StrCat(cause.substr(0, cause.find(". ")),
+                   "; set TMPDIR to a directory with room for a copy of the data"));
+}
+
 }  // namespace lockstep::server

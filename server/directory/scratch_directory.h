@@ -25,6 +25,8 @@ class ScratchDirectory final {
   ~ScratchDirectory();
 
   const std::string& path() const { return path_; }
+  // The advice of an error for a full disk is for a member's data directory. This replaces it.
+  static absl::Status Explain(const absl::Status& status);
 
  private:
   ScratchDirectory();

@@ -18,15 +18,20 @@
 
 namespace lockstep::sim {
 
-// Runs the product's restore on a store in memory, and calls `inspect` in place of the service's
-// hook. Suspends.
+// Runs the product's restore on a store in memory, which is then discarded. Suspends.
+absl::Status RestoreInMemory(Fiber& fiber, runtime::Environment& environment,
+                             const replica::NodeOptions& options, replica::BackupReader& backup,
+                             const replica::RecoveryReport& report);
+// The same from an archive. It calls `inspect` in place of the service's hook.
 absl::Status RestoreArchiveInMemory(
     Fiber& fiber, runtime::Environment& environment, replica::NodeOptions options,
     backups::Target& target, const backups::Key& key, const backups::RestorePlan& plan,
-    absl::FunctionRef<absl::Status(Fiber&, replica::RestoredGroups&)> inspect);
+    absl::FunctionRef<absl::Status(Fiber&, replica::RestoredGroups&)> inspect,
+    const replica::RecoveryReport& report = [](const std::string&) {});
 
 // The restore itself compares each entry's outcome with the original's. The oracle adds that it
-// ends at the right entries, and has the original's rows there.
+// ends at the right entries, and has the original's rows there. With slots or partitions, the
+// service must also find that its groups fit together.
 class ArchiveOracle final {
  public:
   // Borrows the bucket, and reports to its `violation`.
@@ -44,6 +49,8 @@ class ArchiveOracle final {
     WallTime seen;  // the cluster's time after the state was read
     raft::SnapshotMeta applied;
     uint64_t hash = 0;
+    bool is_stamped = false;  // its entries' times are timestamps
+    bool is_catalog = false;
   };
   struct Claim final {
     backups::ArchiveStatus::Range range;
@@ -53,7 +60,11 @@ class ArchiveOracle final {
     bool had_predecessor = false;
   };
 
-  absl::Status NoteStates(Fiber& fiber, replica::GroupClient& main, std::vector<State>& states);
+  absl::StatusOr<State> ReadAnyState(Fiber& fiber, replica::GroupClient& main);
+  void NotePlacedState(Fiber& fiber, replica::GroupClient& main);
+  static absl::Status CheckState(Fiber& fiber, replica::RestoredGroups& groups,
+                                 const backups::RestorePlan& plan, const State& state,
+                                 bool may_lack_cause, const backups::BackupGroups& base);
   void Observe(Fiber& fiber, backups::Scheduler& scheduler, replica::GroupClient& main);
   absl::Status CheckClaim(Fiber& fiber, runtime::Environment& environment, const Claim& claim);
   absl::Status CheckPoint(Fiber& fiber, runtime::Environment& environment, const Claim& claim,
@@ -63,6 +74,8 @@ class ArchiveOracle final {
   const std::string schedule_;
   const backups::Key key_;
   std::optional<raft::Term> first_term_;  // in which a leader archived
+  // From members that do not lead. The leader may have no replica of these groups.
+  std::vector<State> placed_states_;
   uint64_t claims_seen_ = 0;
   std::optional<Claim> drawn_;  // each claim is as likely as the others
   std::optional<Claim> last_;

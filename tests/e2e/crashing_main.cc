@@ -60,6 +60,15 @@ std::string KeyOfMove(const Move& move) {
   return std::to_string(move.to());
 }
 
+// The payee is `source`, because the command runs in the slot of `to`.
+void Pay(Transaction& tx, Move move) {
+  move.set_amount(-1);
+  Deposit(tx, move);
+  move.set_to(move.source());
+  move.set_amount(1);
+  kIncoming.Send(tx, KeyOfMove(move), move);
+}
+
 class CrashingLedger final : public lockstep::Service {
  public:
   CrashingLedger() : Service("ledger") {
@@ -67,7 +76,9 @@ class CrashingLedger final : public lockstep::Service {
     Handle(Command<Move, Account>{"ledger.Ledger/Transfer", KeyOfMove}, Deposit);
     Handle(Command<Move, Move>{"ledger.Ledger/Schedule", KeyOfMove},
            [](Transaction& tx, const Move& move) {
-             if (move.source() != 0) {
+             if (move.memo() == "pay") {
+               Pay(tx, move);
+             } else if (move.source() != 0) {
                kIncoming.Send(tx, KeyOfMove(move), move);
              } else if (move.delay_ms() == 0) {
                kMail.Send(tx, move);

@@ -1,10 +1,12 @@
 #!/usr/bin/python3
-"""The log archive in a directory: restores to an instant, for the key-value store, a hub and typed services."""
+"""The log archive in a directory: restores to an instant and undoes, for the key-value store, a hub and typed services."""
 
+import contextlib
 import datetime
 import json
 import os
 import pathlib
+import random
 import re
 import secrets
 import shutil
@@ -22,7 +24,9 @@ from hub_users import holders
 from hub_users_support import users_hub
 from large_results import must
 from ports import free_base
+from scaled_backup import is_spread
 from support import Cluster, Node, check, free_ports, main, run, wait_until
+from wrong_clocks import set_clock
 
 SCHEDULE = ["--backup-schedule", "daily:every=300d:archive=on"]
 
@@ -290,7 +294,207 @@ def a_skipped_entry_stays_skipped(tools, directory):
             restored.check_balances()
 
 
+@contextlib.contextmanager
+def repeating(work, clients=4):
+    """Runs `work` again and again in several threads."""
+    stop = threading.Event()
+
+    def repeat():
+        while not stop.is_set():
+            work()
+
+    threads = [threading.Thread(target=repeat) for _ in range(clients)]
+    for thread in threads:
+        thread.start()
+    try:
+        yield
+    finally:
+        stop.set()
+        for thread in threads:
+            thread.join()
+
+
+def partitions_return_to_one_timestamp(tools, directory):
+    target, accounts = make_target(directory), [letter + str(number) for letter in "ahpw" for number in range(8)]
+    tools.client_flags = []
+
+    def numbers(nodes):
+        words = admin(tools, nodes, "ranges", "scan").split()
+        return {key: int(value) for key, value in zip(words[::2], words[1::2]) if key in [*accounts, "round"]}
+
+    def transfer():
+        source, to = random.sample(accounts, 2)
+        run(admin_command(tools, nodes, "ranges", "batch", "add", source, "-7", "add", to, "7"))
+
+    with Cluster(tools.serve, 3, directory, extra=archiving(target)) as cluster:
+        cluster.set_shards(2)
+        nodes = cluster.nodes
+        start(tools, cluster)
+        await_archived(tools, nodes)
+        admin(tools, nodes, "admin", "partitions", "create", "--split-at", "g,n,t")
+        puts = [word for key in accounts for word in ("put", key, "100", "put", key + "-pad", "v" * 16000)]
+        admin(tools, nodes, "ranges", "batch", *puts)
+        points = []
+        with repeating(transfer, 2):
+            # The partitions split and move, until the leader has only some.
+            for name, value in ("replication-factor", "1"), ("split-bytes", "100000"), ("rebalance", "0"):
+                admin(tools, nodes, "admin", "config", "set", "partitions/" + name, value)
+
+            def has_spread():
+                admin(tools, nodes, "ranges", "put", "round", str(len(points)))
+                points.append(instant())
+                return is_spread(tools, nodes[0])
+
+            wait_until("the partitions have split and moved", has_spread, 90)
+            has_spread()
+        last = numbers(nodes)
+        check(await_all_writes(tools, nodes)["gaps"] == 0, "a split or move left a gap")
+    for point in [*random.sample(points[:-1], min(2, len(points) - 1)), points[-1], "latest"]:
+        with Cluster(tools.serve, 1, directory) as cluster:
+            restore(tools, target, cluster.nodes, "--at", point)
+            start(tools, cluster)
+            found = numbers(cluster.nodes)
+            check(found == last if point == "latest" else found["round"] == points.index(point), "%s: %s" % (point, found))
+            check(sum(found[key] for key in accounts) == 100 * len(accounts), "%s has half a transfer: %s" % (point, found))
+
+
+def a_time_stays_exact_while_timestamps_run_ahead(tools, directory):
+    """A restart sets them ahead by seconds, and no segment is written until that has changed again."""
+    target, points = make_target(directory), {}
+    tools.client_flags = []
+    with Cluster(tools.serve, 1, directory, extra=archiving(target)) as cluster:
+        nodes = [start(tools, cluster)]
+        admin(tools, nodes, "admin", "partitions", "create", "--split-at", "g")
+        await_archived(tools, nodes)
+        away = target.rename(directory + "/away")
+        for value in "1234":
+            admin(tools, nodes, "ranges", "put", "key", value)
+            points[instant()] = value
+            if value == "2":
+                nodes[0].kill()
+                start(tools, cluster)
+        time.sleep(5)
+        away.rename(target)
+        await_all_writes(tools, nodes)
+    for point, value in points.items():
+        with Cluster(tools.serve, 1, directory) as cluster:
+            restore(tools, target, cluster.nodes, "--at", point)
+            found = admin(tools, [start(tools, cluster)], "ranges", "scan").split()
+            check(found[:2] == ["key", value], "%s: %s" % (value, found))
+
+
+def an_idle_group_does_not_keep_a_wrong_clock(tools, directory):
+    target = make_target(directory)
+    tools.client_flags = []
+    with Cluster(tools.serve, 1, directory, extra=archiving(target)) as cluster:
+        nodes = [start(tools, cluster)]
+        admin(tools, nodes, "admin", "partitions", "create", "--split-at", "g")
+        set_clock(tools, nodes[0], 1 / 24)
+        put(start(tools, cluster), "written", "an hour ahead")
+        await_archived(tools, nodes)
+        await_all_writes(tools, nodes)
+        set_clock(tools, nodes[0], 0)
+        start(tools, cluster)
+        await_schedule(tools, nodes, "the gap", lambda one: one["archive"].get("gaps") and "until" in one["archive"])
+        admin(tools, nodes, "ranges", "put", "key", "good")
+        point = instant()
+        admin(tools, nodes, "ranges", "put", "key", "bad")
+        await_archived(tools, nodes, point)
+    with Cluster(tools.serve, 1, directory) as cluster:
+        restore(tools, max(target.glob("*.backup"), key=lambda file: int(file.name.split("_")[2])), cluster.nodes, "--at", point)
+        node = start(tools, cluster)
+        check(tools.get(node, "written") == "an hour ahead", "the idle keyspace has lost a write")
+        check(admin(tools, [node], "ranges", "scan").split()[:2] == ["key", "good"], "the partitions are from another time")
+
+
+def slots_lose_no_message_when_all_members_die(tools, directory):
+    target, payers, payees, clients = make_target(directory), range(1, 5), range(5, 9), 4
+    bank = crashing_handlers.Bank(tools, directory, archiving(target))
+    answered = []
+
+    def pay():
+        move = {"to": random.choice(payers), "source": random.choice(payees), "memo": "pay"}
+        if "code" not in crashing_handlers.call(bank.nodes[0], "Schedule", **move):
+            answered.append(time.monotonic())
+
+    def gain(node, accounts):
+        return sum(int(crashing_handlers.call(node, "Last", to=one).get("amount", 0)) - 1 for one in accounts)
+
+    with bank.cluster:
+        bank.open()
+        await_archived(tools, bank.nodes)
+        with repeating(pay, clients):
+            time.sleep(1)
+            asked, point = time.monotonic(), instant()
+            by_point = time.monotonic()
+            await_archived(tools, bank.nodes, point)
+            for node in bank.nodes:
+                node.process.kill()
+            killed = time.monotonic()
+    for flags, earliest, latest in ((["--at", point], asked, by_point), (["--at", "latest"], by_point, killed + 1)):
+        shutil.rmtree(bank.nodes[0].data_dir)
+        restored = crashing_handlers.Bank(tools, directory, count=1)
+        with restored.cluster:
+            node = restored.nodes[0]
+            done = run([*node.command, "--restore-from", str(target), *flags])
+            check(done.returncode == 0 and "inbox messages" not in done.stderr, done.stderr)
+            restored.cluster.start()
+            wait_until("each payment has arrived once", lambda: gain(node, payees) == -gain(node, payers) > 0, 60)
+            paid = gain(node, payees)
+            check(sum(at < earliest for at in answered) <= paid <= sum(at < latest for at in answered) + clients, (flags, paid))
+
+
+def a_compacted_mistake_is_undone(tools, directory):
+    target, key = make_target(directory), ["--backup-key-file", make_key(directory)]
+    tools.client_flags = []
+    base, peer = free_base(2), free_ports(1)[0]
+    cluster = Cluster(tools.serve, 1, directory)
+    flags = ["--backup-target", str(target), *key, *SCHEDULE]
+    node = Node(tools.serve, "n1", directory, base, peer, "n1=http://127.0.0.1:%d" % peer, "e2e", flags)
+    cluster.nodes = [node]
+    with cluster:
+        # An upgraded cluster shows its configured id, which its backups store differently.
+        node.command += ["--max-protocol-version", "7"]
+        put(start(tools, cluster), "old", "v")
+        node.terminate()
+        del node.command[-2:]
+        start(tools, cluster)
+        admin(tools, [node], "upgrade", "finish")
+        put(node, "new", "v")
+        await_archived(tools, [node])
+        admin(tools, [node], "admin", "keyspace", "create", "events", "--port-offset", "1")
+        for name, port in ("main", base), ("events", base + 1):
+            endpoints = ["--endpoints", "127.0.0.1:%d" % port]
+
+            def lockstep(*words, code=0, error=""):
+                return expect([tools.lockstep, *words, *endpoints], code, error)
+
+            def compact():
+                lockstep("compaction", str(json.loads(lockstep("put", "other", "v", "-w", "json"))["header"]["revision"]))
+
+            wait_until("the keyspace", lambda: run([tools.lockstep, "put", "other", "v", *endpoints]).returncode == 0)
+            for letter in "abcd":
+                lockstep("put", "app/" + letter, name)
+            since = instant()
+            lockstep("del", "--prefix", "app/")
+            compact()
+            lockstep("put", "app/b", "later")
+            lockstep("put", "app/c", "later")
+            lockstep("del", "app/c")
+            compact()
+            await_all_writes(tools, [node])
+            undo = ["undo", "--prefix", "app/", "--since"]
+            lockstep(*undo, since, code=1, error="--archive")
+            lockstep(*undo, since, "--archive", str(target), code=1, error="is encrypted")
+            lockstep(*undo, since, "--archive", directory, *key, code=1, error="no log archive of this cluster")
+            preview = lockstep(*undo, since, "--archive", str(target), *key)
+            check(re.findall(r'^restore "app/(.)"', preview, re.M) == ["a", "d"], preview)
+            lockstep(*undo, re.search(r"again with --since (\d+)", preview).group(1), "--archive", str(target), *key, "--yes")
+            check(lockstep("get", "--prefix", "app/").split() == ["app/a", name, "app/b", "later", "app/d", name], "other keys in " + name)
+
+
 if __name__ == "__main__":
     main([a_lost_cluster_returns_to_any_instant, new_keyspaces_and_members_are_archived, bad_input_is_refused_with_the_last_good_instant,
           writes_go_on_while_the_target_is_away, an_erased_user_stays_erased, a_service_checks_a_deploy_and_goes_back_before_a_command,
-          a_skipped_entry_stays_skipped])
+          a_skipped_entry_stays_skipped, partitions_return_to_one_timestamp, slots_lose_no_message_when_all_members_die,
+          a_time_stays_exact_while_timestamps_run_ahead, an_idle_group_does_not_keep_a_wrong_clock, a_compacted_mistake_is_undone])

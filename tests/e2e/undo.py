@@ -78,6 +78,15 @@ def a_deleted_prefix_comes_back_and_later_edits_stay(tools, directory):
         newest = must(node, "kv/range", key=encode("k"))["header"]["revision"]
         check(lines[-1]["revision"] == newest, lines[-1])
 
+        for lease in (1, 2):
+            must(node, "lease/grant", ID=lease, TTL=600)
+        must(node, "kv/put", key=encode("leased"), lease=1)
+        revoked = [must(node, "lease/revoke", ID=lease) for lease in (1, 2)]
+        check([list(one) for one in revoked] == [["header"]] * 2, revoked)
+        with open(f"{directory}/{node.name}/audit.log") as log:
+            lines = [json.loads(line) for line in log]
+        check([line.get("revision") for line in lines[-2:]] == [revoked[0]["header"]["revision"], None], lines[-2:])
+
 
 def an_undo_resumes_after_a_kill_and_outlasts_a_failover(tools, directory):
     with serving(tools, directory, 3) as cluster:

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "framework/backups/archive.h"
 #include "framework/backups/log/segment_cursor.h"
 #include "framework/base/checksum.h"
 #include "framework/base/marks.h"
@@ -31,9 +32,22 @@ class GroupReplay final {
   GroupReplay(GroupId group, const replica::BackupGroupSummary& backup)
       : group_(group), skips_(group), index_(backup.last_index), time_(backup.last_time) {}
 
-  // DATA_LOSS: the part does not follow what has been taken.
-  absl::Status Take(const replica::ArchivePart& part, uint64_t build, const RestorePlan& plan) {
-    if (is_cut_ || part.last.index < index_) return absl::OkStatus();
+  // `linked`: the group's last entry before the first segment. Up to there, times prove nothing,
+  // because the clock may have been set back since. A restore can also cut a partition's rows.
+  bool IsBackupTooNew(raft::Index linked, const RestorePlan& plan) const {
+    raft::Entry last;
+    last.index = index_;
+    last.timestamp_ns = time_.ns;
+    return index_ > linked && !plan.partitions.contains(group_) && !plan.Includes(group_, last);
+  }
+
+  // With `may_extend`, it holds the entries after the restore point for Extend. DATA_LOSS: the part
+  // does not follow what has been taken.
+  absl::Status Take(const replica::ArchivePart& part, uint64_t build, const RestorePlan& plan,
+                    bool may_extend) {
+    // A slot can be ahead of the main group or behind it in a rollout.
+    if (part.build != 0 && part.build != build) build = replica::kUnknownBuild;
+    if ((cut_ && !may_extend) || part.last.index < index_) return absl::OkStatus();
     std::optional<replica::ArchivedEntries> archived = part.Decode();
     if (!archived || part.after.index > index_ ||
         (index_ > raft::Index(0) && TimeAtIndex(part, *archived) != time_)) {
@@ -44,8 +58,8 @@ class GroupReplay final {
     for (raft::Entry& entry : archived->entries) {
       skips_.Foresee(entry);
       if (entry.index <= index_) continue;
-      is_cut_ = is_cut_ || !plan.Includes(group_, entry);
-      if (is_cut_) continue;
+      if (!cut_ && !plan.Includes(group_, entry)) cut_ = index_;
+      if (cut_ && !may_extend) continue;
       index_ = entry.index;
       time_ = {entry.timestamp_ns};
       bytes_ += entry.bytes();
@@ -58,9 +72,18 @@ class GroupReplay final {
     return absl::OkStatus();
   }
 
-  // Returns pending entries that can be applied; none if there are no more.
-  replica::ArchivedEntries NextChunk() {
-    replica::ArchivedEntries chunk;
+  // Call it after each segment that is complete up to a later time, while no group is cut. Its
+  // writer began to read it after the previous such segment, so it has the causes of that one's
+  // entries.
+  void OnCompleteSegment() { caused_ = std::exchange(completed_, index_); }
+
+  // Returns pending entries that can be applied; none if there are no more. Without
+  // `may_lack_causes`, only those whose causes in other groups are known to be restored.
+  replica::ArchivedEntries NextChunk(bool may_lack_causes) {
+    const raft::Index last = skips_.SafeToCommit(
+        std::min({settled_, cut_.value_or(settled_), may_lack_causes ? settled_ : caused_}),
+        raft::Index(UINT64_MAX));
+    replica::ArchivedEntries chunk{{}, {}, may_lack_causes};
     size_t count = 0;
     for (Pending& one : pending_) {
       const raft::Index index = one.entry.index;
@@ -69,7 +92,7 @@ class GroupReplay final {
                             ? chunk.outcomes.outcomes.empty() || chunk.outcomes.end() == index
                             : count == 0 || chunk.outcomes.run.build == one.build;
       const bool may_end = skips_.SafeToCommit(index - 1, raft::Index(UINT64_MAX)) == index - 1;
-      if (index > settled_ || (!fits && may_end)) break;
+      if (index > last || (!fits && may_end)) break;
       if (one.outcome) chunk.outcomes.ReplaceFrom(index, {&*one.outcome, 1});
       if (count++ == 0 || !fits)
         chunk.outcomes.run.build = fits ? one.build : replica::kUnknownBuild;
@@ -81,6 +104,10 @@ class GroupReplay final {
   }
 
   size_t pending_bytes() const { return bytes_; }
+  bool is_cut() const { return cut_.has_value(); }
+  // Of the last entry that it has taken.
+  WallTime time() const { return time_; }
+  void Extend() { cut_.reset(); }
 
  private:
   struct Pending final {
@@ -101,7 +128,9 @@ class GroupReplay final {
   raft::Index index_;  // of the last entry that is in the backup or was taken
   WallTime time_;      // of that entry
   raft::Index settled_;
-  bool is_cut_ = false;  // the restore point is reached
+  raft::Index completed_;           // at the last call of OnCompleteSegment
+  raft::Index caused_;              // at the call before
+  std::optional<raft::Index> cut_;  // the last entry before the restore point, once that is reached
   std::vector<Pending> pending_;
   size_t bytes_ = 0;
 };
@@ -124,15 +153,38 @@ class ArchiveAsBackup final {
       const absl::StatusOr<Segment> segment = cursor.Read(fiber, sequence);
       const absl::Status taken = segment.ok() ? Take(*segment) : segment.status();
       if (!taken.ok()) return plan_.RefuseSegment(fiber, target_, key_, sequence, taken);
-      size_t bytes = 0;
-      for (const GroupReplay& group : groups_ | std::views::values) bytes += group.pending_bytes();
-      if (bytes >= kReplayChunkBytes()) RETURN_IF_ERROR(WritePending(fiber));
+      if (CountPendingBytes() < kReplayChunkBytes()) continue;
+      RETURN_IF_ERROR(WritePending(fiber, /*may_lack_causes=*/false));
+      // It is slower to restore the rest now, but memory is bounded.
+      if (CountPendingBytes() >= kReplayChunkBytes())
+        RETURN_IF_ERROR(WritePending(fiber, /*may_lack_causes=*/true));
     }
-    RETURN_IF_ERROR(WritePending(fiber));
+    ExtendCatalogIfNeeded();
+    RETURN_IF_ERROR(WritePending(fiber, /*may_lack_causes=*/false));
+    RETURN_IF_ERROR(WritePending(fiber, /*may_lack_causes=*/true));
     return writer_.Finish(fiber);
   }
 
  private:
+  // The catalog and the partitions have different clocks. A restore can use a catalog that is a
+  // moment newer, as in every backup, but not one that lacks the target of a split.
+  void ExtendCatalogIfNeeded() {
+    const auto is_unlisted = [this](GroupId group) {
+      return !listed_.contains(group) && groups_.at(group).time() != WallTime();
+    };
+    if (plan_.only_group || std::ranges::none_of(plan_.partitions, is_unlisted)) return;
+    marks::Reach({"archive.catalog_extended"});
+    if (groups_.contains(catalog_)) groups_.at(catalog_).Extend();
+  }
+
+  bool IsLeftOut(GroupId group) const { return plan_.only_group.value_or(group) != group; }
+
+  size_t CountPendingBytes() const {
+    size_t bytes = 0;
+    for (const GroupReplay& group : groups_ | std::views::values) bytes += group.pending_bytes();
+    return bytes;
+  }
+
   replica::BackupManifest ManifestOf(replica::BackupManifest manifest) const {
     // Members that were restored to different points must refuse each other.
     const RestorePoint::Entry before = plan_.point.before.value_or(RestorePoint::Entry());
@@ -141,10 +193,12 @@ class ArchiveAsBackup final {
                                       plan_.last, " ", plan_.point.time.value_or(WallTime()).ns,
                                       " ", before.group.value(), " ", before.index.value()),
                          manifest.id);
+    manifest.timestamp = std::max(manifest.timestamp, plan_.stamp);
     for (const replica::BackupGroup& group : plan_.groups) {
       if (!std::ranges::contains(manifest.groups, group.id, &replica::BackupGroup::id))
         manifest.groups.push_back(group);
     }
+    std::erase_if(manifest.groups, [this](const auto& group) { return IsLeftOut(group.id); });
     return manifest;
   }
 
@@ -157,20 +211,16 @@ class ArchiveAsBackup final {
     for (;;) {
       ASSIGN_OR_RETURN(const std::optional<replica::BackupChunk> chunk, backup.Next(fiber));
       if (!chunk) break;
+      if (IsLeftOut(chunk->group)) continue;
       RETURN_IF_ERROR(writer_.Add(fiber, replica::EncodeBackupChunk(*chunk)));
     }
-    std::vector<replica::BackupGroupSummary> summaries = backup.summaries();
-    summaries.resize(manifest.groups.size());
-    for (const auto& [group, summary] : std::views::zip(manifest.groups, summaries)) {
-      const raft::Entry last{.term = {},
-                             .index = summary.last_index,
-                             .timestamp_ns = summary.last_time.ns,
-                             .payload = nullptr,
-                             .configuration = nullptr};
-      if (manifest.is_offline || !plan_.Includes(group.id, last))
-        return absl::DataLossError("the backup is newer than the archive says");
-      groups_.try_emplace(group.id, group.id, summary);
-    }
+    BackupGroups summaries;
+    for (const auto& [group, one] : std::views::zip(backup.manifest().groups, backup.summaries()))
+      summaries[group.id] = one;
+    listed_.insert_range(summaries | std::views::keys);
+    if (manifest.is_offline) return absl::DataLossError("the backup is not a scheduled one");
+    for (const replica::BackupGroup& group : manifest.groups)
+      groups_.try_emplace(group.id, group.id, summaries[group.id]);
     return absl::OkStatus();
   }
 
@@ -178,9 +228,23 @@ class ArchiveAsBackup final {
     // A new build uploads what its predecessor has applied, too.
     if (segment.build != build_) build_ = replica::kUnknownBuild;
     for (const Segment::Group& group : segment.groups) {
+      if (IsLeftOut(group.part.group)) continue;
       const auto replay = groups_.find(group.part.group);
       if (replay == groups_.end()) return absl::DataLossError("a segment has an unknown group");
-      RETURN_IF_ERROR(replay->second.Take(group.part, build_, plan_));
+      if (!until_ && replay->second.IsBackupTooNew(group.part.after.index, plan_)) {
+        return absl::DataLossError(
+            absl::StrCat(plan_.range.link.backup, " is newer than the archive says"));
+      }
+      const bool is_catalog = group.part.group == segment.catalog;
+      RETURN_IF_ERROR(replay->second.Take(group.part, build_, plan_, is_catalog));
+    }
+    const auto replays = groups_ | std::views::values;
+    const bool is_complete = std::exchange(until_, segment.until).value_or(segment.until) < until_;
+    if (is_complete && std::ranges::none_of(replays, &GroupReplay::is_cut))
+      std::ranges::for_each(replays, &GroupReplay::OnCompleteSegment);
+    catalog_ = segment.catalog;
+    if (is_complete && groups_.contains(catalog_) && !groups_.at(catalog_).is_cut()) {
+      for (const Segment::Group& group : segment.groups) listed_.insert(group.part.group);
     }
     return absl::OkStatus();
   }
@@ -194,9 +258,11 @@ class ArchiveAsBackup final {
     }
   }
 
-  absl::Status WritePending(Fiber& fiber) {
+  absl::Status WritePending(Fiber& fiber, bool may_lack_causes) {
     for (auto& [id, group] : groups_) {
-      for (auto chunk = group.NextChunk(); !chunk.entries.empty(); chunk = group.NextChunk()) {
+      for (;;) {
+        replica::ArchivedEntries chunk = group.NextChunk(may_lack_causes);
+        if (chunk.entries.empty()) break;
         Count(chunk);
         const std::string encoded =
             replica::EncodeBackupChunk(replica::MakeArchivedChunk(id, std::move(chunk)));
@@ -212,6 +278,9 @@ class ArchiveAsBackup final {
   ReplayedCommands* const commands_;
   replica::BackupWriter writer_;
   std::map<GroupId, GroupReplay> groups_;
+  GroupId catalog_;
+  std::set<GroupId> listed_;                 // the catalog has these groups at the restore point
+  std::optional<WallTime> until_;            // of the last segment
   uint64_t build_ = plan_.range.link.build;  // that has applied all entries since the backup
 };
 

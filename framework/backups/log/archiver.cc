@@ -13,6 +13,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
 #include "framework/edge/http/retry_policy.h"
+#include "framework/fiber/parallel.h"
 
 namespace lockstep::backups {
 namespace {
@@ -22,16 +23,13 @@ constexpr Duration kSegmentInterval = Seconds(1);
 constexpr Duration kRefusedPauseMax = Seconds(10);
 constexpr limits::Tunable<uint64_t> kSegmentBytes{"archive.segment_bytes", uint64_t{4} << 20, 4096,
                                                   65'536};
+constexpr limits::Tunable<size_t> kGroupsReadAtOnce{"archive.groups_read_at_once", 16, 1, 3};
 // A replica that is cut off looks idle, so an idle cluster is asked after this time too.
 constexpr Duration kIdleCheckInterval = Seconds(30);
 constexpr limits::Tunable<int64_t> kUpkeepSeconds{"archive.upkeep_seconds", 60, 1, 4};
 // Listing a large archive takes many requests.
 constexpr Duration kUpkeepPausePerFile = Milliseconds(10);
 constexpr Duration kFirstSegmentWait = Seconds(5);
-
-bool MayPass(const absl::Status& failure) {
-  return absl::IsUnavailable(failure) || absl::IsDeadlineExceeded(failure);
-}
 
 }  // namespace
 
@@ -53,7 +51,6 @@ void Archiver::Run(Fiber& fiber) {
                               {{"schedule", parts_.schedule}, {"reason", error}});
     }
     error_ = error;
-    is_refused_ |= absl::IsUnimplemented(has_more.status());
     stepped_.WakeAll();
     if (!has_more.ok()) goal_.reset();
     if (has_more.value_or(false)) continue;
@@ -62,14 +59,10 @@ void Archiver::Run(Fiber& fiber) {
 }
 
 absl::StatusOr<bool> Archiver::Step(Fiber& fiber) {
-  if (is_refused_) return absl::UnimplementedError(error_);
   ASSIGN_OR_RETURN(const std::vector<replica::BackupGroup> groups, parts_.logs.Groups(fiber));
   ASSIGN_OR_RETURN(build_, parts_.logs.ReadBuild(fiber));
   if (history_ == 0) RETURN_IF_ERROR(Resume(fiber));
-  if (!head_) {
-    RETURN_IF_ERROR(Begin(fiber, groups));
-    return false;
-  }
+  if (!head_) return Begin(fiber, groups);
   if (!goal_ && IsIdle(fiber, groups)) {
     NoteComplete(now());
     return false;
@@ -113,28 +106,30 @@ absl::Status Archiver::Resume(Fiber& fiber) {
   return absl::OkStatus();
 }
 
-absl::Status Archiver::Begin(Fiber& fiber, const std::vector<replica::BackupGroup>& groups) {
+absl::StatusOr<bool> Archiver::Begin(Fiber& fiber,
+                                     const std::vector<replica::BackupGroup>& groups) {
   RETURN_IF_ERROR(SetGoal(fiber, groups));
-  Segment segment{.until = goal_->time};
+  const LogEnds goal = *goal_;
+  Segment segment{.until = goal.time, .stamp = goal.stamp};
+  // The log's last reading is not archived.
+  if (goal.stamp != 0) segment.clock = {{goal.time, goal.stamp}};
   for (const replica::BackupGroup& group : groups) {
     ASSIGN_OR_RETURN(replica::ArchivePart end, parts_.logs.Read(fiber, group.id, std::nullopt, 0));
-    segment.groups.push_back({std::move(end), group.hosted});
+    segment.groups.push_back({std::move(end), group.hosted, parts_.logs.IsStamped(group.id)});
   }
-  RETURN_IF_ERROR(parts_.logs.CheckHasAll(fiber, groups));
-  RETURN_IF_ERROR(Write(fiber, std::move(segment)));
-  NoteComplete(goal_set_at_);
+  ASSIGN_OR_RETURN(const bool has_all, parts_.logs.HasAll(fiber, groups));
+  if (has_all) {
+    RETURN_IF_ERROR(Write(fiber, std::move(segment)));
+    NoteComplete(goal_set_at_);
+  }
   goal_.reset();
-  return absl::OkStatus();
+  return !has_all;
 }
 
 bool Archiver::IsIdle(Fiber& fiber, const std::vector<replica::BackupGroup>& groups) {
-  if (!error_.empty() || head_->until < wanted_until_ || now() - goal_set_at_ > kIdleCheckInterval)
-    return false;
-  const replica::ArchiveMarks archived = marks();
-  return std::ranges::all_of(groups, [&](const replica::BackupGroup& group) {
-    return archived.contains(group.id) &&
-           parts_.logs.IsIdleAt(fiber, group.id, archived.at(group.id));
-  });
+  return error_.empty() && head_->until >= wanted_until_ &&
+         now() - goal_set_at_ <= kIdleCheckInterval &&
+         parts_.logs.AreIdleAt(fiber, groups, marks());
 }
 
 absl::Status Archiver::SetGoal(Fiber& fiber, const std::vector<replica::BackupGroup>& groups) {
@@ -149,23 +144,38 @@ absl::Status Archiver::SetGoal(Fiber& fiber, const std::vector<replica::BackupGr
 absl::Status Archiver::Collect(Fiber& fiber, const std::vector<replica::BackupGroup>& groups,
                                Segment& segment, bool& is_full) {
   std::map<GroupId, Segment::Group> collected = head_->groups;
-  absl::Status failure;
-  uint64_t bytes = 0;
-  // The first group changes, so that a busy one cannot take every segment.
-  for (size_t i = 0; i < groups.size(); ++i) {
-    const replica::BackupGroup& group = groups[(i + head_->sequence) % groups.size()];
-    replica::ArchivePart& part =
-        collected.try_emplace(group.id, replica::ArchivePart::Of(group.id, {}, {}), group.hosted)
-            .first->second.part;
-    if (bytes >= kSegmentBytes()) continue;
-    auto read = parts_.logs.Read(fiber, group.id, part.last, kSegmentBytes() - bytes);
-    if (absl::IsNotFound(read.status()) || absl::IsAborted(read.status())) return read.status();
-    failure.Update(read.status());
-    if (!read.ok() || read->is_empty()) continue;
-    part = *std::move(read);
-    bytes += part.body.size();
+  std::vector<replica::ArchivePart*> unread;
+  for (const replica::BackupGroup& group : groups) {
+    const auto [one, is_new] =
+        collected.try_emplace(group.id, replica::ArchivePart::Of(group.id, {}, {}), group.hosted);
+    if (is_new) one->second.is_stamped = parts_.logs.IsStamped(group.id);
+    const raft::Index archived = one->second.part.last.index;
+    // Until the head is known to be this cluster's, a read also compares its last entry.
+    const bool is_at_goal = is_head_own_ && goal_ && goal_->applied.contains(group.id) &&
+                            goal_->applied.at(group.id) <= archived;
+    if (!is_at_goal && parts_.logs.MayHaveMore(group.id, archived))
+      unread.push_back(&one->second.part);
   }
-  is_full = bytes >= kSegmentBytes() / 2;
+  // So no busy group takes every segment, and a backlog is read in the order of the log's files.
+  std::ranges::stable_sort(unread, {}, [](const auto* part) { return part->last.time; });
+  absl::Status failure;
+  absl::Status gap;
+  uint64_t bytes = 0;
+  for (const auto some : unread | std::views::chunk(kGroupsReadAtOnce())) {
+    if (bytes >= kSegmentBytes()) break;
+    const uint64_t share = (kSegmentBytes() - bytes) / some.size();
+    fiber::RunInParallel(fiber, "archive.read", some.size(), [&](Fiber& own, size_t i) {
+      replica::ArchivePart& part = *some.begin()[static_cast<ptrdiff_t>(i)];
+      auto read = parts_.logs.Read(own, part.group, part.last, share);
+      const bool is_gap = absl::IsNotFound(read.status()) || absl::IsAborted(read.status());
+      (is_gap ? gap : failure).Update(read.status());
+      if (!read.ok() || read->is_empty()) return;
+      part = *std::move(read);
+      bytes += part.body.size();
+      is_full |= part.body.size() >= share / 2;
+    });
+    RETURN_IF_ERROR(gap);
+  }
   segment.groups = std::move(collected) | std::views::values | std::views::as_rvalue |
                    std::ranges::to<std::vector>();
   return failure;
@@ -187,7 +197,7 @@ absl::StatusOr<bool> Archiver::Continue(Fiber& fiber,
       return true;
     }
   }
-  Segment segment{.until = head_->until};
+  Segment segment{.until = head_->until, .stamp = head_->stamp, .clock = head_->clock};
   bool is_full = false;
   const absl::Status collected = Collect(fiber, groups, segment, is_full);
   if (absl::IsNotFound(collected) || absl::IsAborted(collected)) {
@@ -200,17 +210,29 @@ absl::StatusOr<bool> Archiver::Continue(Fiber& fiber,
     return true;
   }
   // The entries just read may have created a group.
-  absl::Status has_all = parts_.logs.CheckHasAll(fiber, groups);
-  if (absl::IsUnimplemented(has_all)) return has_all;
+  const absl::StatusOr<bool> has_all = parts_.logs.HasAll(fiber, groups);
+  if (has_all.ok() && (!*has_all || (goal_ && goal_->applied.size() != groups.size()))) {
+    goal_.reset();
+    return true;
+  }
+  if (has_all.ok() && HasLostPartition()) {
+    Abandon("a partition was lost and repaired");
+    return true;
+  }
   trouble.Update(collected);
-  trouble.Update(has_all);
+  trouble.Update(has_all.status());
 
   const bool reaches_goal =
       goal_ && has_all.ok() && std::ranges::all_of(goal_->applied, [&](const auto& end) {
         const Segment::Group* const group = segment.Find(end.first);
         return group != nullptr && group->part.last.index >= end.second;
       });
-  if (reaches_goal) segment.until = std::max(segment.until, goal_->time);
+  if (reaches_goal) {
+    segment.until = std::max(segment.until, goal_->time);
+    segment.stamp = std::max(segment.stamp, goal_->stamp);
+  }
+  if (const Segment::Group* const catalog = segment.Find(parts_.logs.catalog()))
+    parts_.logs.ReadClock(catalog->part, segment.clock);
   const bool has_entries = std::ranges::any_of(
       segment.groups, [](const Segment::Group& group) { return !group.part.is_empty(); });
   if (has_entries || (head_->until < wanted_until_ && head_->until < segment.until))
@@ -223,9 +245,17 @@ absl::StatusOr<bool> Archiver::Continue(Fiber& fiber,
   return has_entries && (is_full || !reaches_goal);
 }
 
+// Its last entries are gone, so no later time can be restored from the backups before.
+bool Archiver::HasLostPartition() const {
+  return std::ranges::any_of(head_->groups, [this](const auto& one) {
+    return one.second.is_stamped && !parts_.logs.IsStamped(one.first);
+  });
+}
+
 absl::Status Archiver::Write(Fiber& fiber, Segment segment) {
   segment.history = history_;
   segment.build = build_;
+  segment.catalog = parts_.logs.catalog();
   segment.sequence = head_ ? head_->sequence + 1 : root_sequence_;
   Branch branch{{parts_.schedule, history_, 0}, generation_, parts_.term.value()};
   if (std::exchange(owns_branch_, false) && head_->branch.generation == generation_) {
@@ -268,11 +298,16 @@ absl::Status Archiver::Write(Fiber& fiber, Segment segment) {
 
 void Archiver::SetHead(const Branch& branch, Segment segment) {
   CHECK(!head_ || (segment.sequence == head_->sequence + 1 && segment.until >= head_->until));
-  head_ = Head{branch, segment.sequence, segment.until, {}};
+  const bool is_first = !head_;
+  head_ = Head{branch, segment.sequence, segment.until, segment.stamp, {}, {}};
+  if (!segment.clock.empty()) head_->clock = {segment.clock.back()};
   for (Segment::Group& group : segment.groups) {
     // Then each archived write can be restored by its time, and not only as part of the end.
-    wanted_until_ = std::max(wanted_until_,
-                             std::min(group.part.last.time, segment.until + kLeaderClockTolerance));
+    WallTime last = group.part.last.time;
+    if (group.is_stamped) last = segment.until + (last - WallTime{segment.stamp});
+    if (is_first || !group.part.is_empty())
+      wanted_until_ =
+          std::max(wanted_until_, std::min(last, segment.until + kLeaderClockTolerance));
     group.part.after = group.part.last;
     group.part.body = std::string();
     head_->groups.emplace(group.part.group, std::move(group));
@@ -305,15 +340,26 @@ void Archiver::BeginBackup(Fiber& fiber) {
   while (!(head_ && is_head_own_) && error_.empty() && stepped_.Wait(fiber, deadline)) {
   }
   is_link_current_ = head_ && is_head_own_;
-  if (is_link_current_)
-    pending_link_ = BackupLink{head_->branch.id, head_->sequence, {}, build_, ""};
+  if (!is_link_current_) return;
+  pending_link_ = BackupLink{head_->branch.id, head_->sequence, {}, build_, ""};
+  pending_marks_ = marks();
 }
 
-absl::Status Archiver::LinkBackup(Fiber& fiber, Target& target, const std::string& backup) {
-  const absl::StatusOr<WallTime> latest = parts_.logs.LatestTime(fiber);
-  // An archive that has stopped for good must not keep old backups.
-  if (pending_link_ && !is_refused_ && !absl::IsUnimplemented(latest.status())) {
-    ASSIGN_OR_RETURN(pending_link_->from, latest);
+absl::Status Archiver::LinkBackup(Fiber& fiber, Target& target, const std::string& backup,
+                                  const BackupGroups& groups) {
+  // A backup leaves out a partition without keys that it cannot reach. The segments cannot continue
+  // that one.
+  const bool has_all = std::ranges::all_of(pending_marks_, [&](const auto& mark) {
+    return groups.contains(mark.first) || mark.second == raft::Index(0);
+  });
+  if (pending_link_ && has_all) {
+    ASSIGN_OR_RETURN(pending_link_->from, parts_.logs.LatestTime(fiber));
+    // A slot's clock may be ahead. But an entry from before the link may have the time of a clock
+    // that was corrected since, and a restore can cut a partition before its end.
+    for (const auto& [group, summary] : groups) {
+      if (summary.last_index > pending_marks_[group] && !parts_.logs.IsStamped(group))
+        pending_link_->from = std::max(pending_link_->from, summary.last_time);
+    }
     pending_link_->backup = backup;
     RETURN_IF_ERROR(StoreMarker(fiber, target, environment_.random, pending_link_->ToString()));
     marks::Reach({"archive.backup_linked"});

@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 
+#include "framework/backups/archive.h"
 #include "framework/backups/log/cluster_logs.h"
 #include "framework/backups/log/listing.h"
 #include "framework/backups/log/segment.h"
@@ -56,18 +57,18 @@ class Archiver final {
   void BeginBackup(Fiber& fiber);
   // After the backup is verified, and before an older one is deleted. ABORTED: this node no longer
   // leads, so nothing may be deleted.
-  absl::Status LinkBackup(Fiber& fiber, Target& target, const std::string& backup);
+  absl::Status LinkBackup(Fiber& fiber, Target& target, const std::string& backup,
+                          const BackupGroups& groups);
   void EndBackup();
   // Has the target listed again soon, because files may be gone.
   void Examine();
 
   raft::Term term() const { return parts_.term; }
-  bool lacks_backup() const { return head_ && !range_start_ && !is_refused_; }
+  bool lacks_backup() const { return head_ && !range_start_; }
   // A new build may apply the commands since the last backup differently, so it needs one too.
   bool wants_backup() const { return lacks_backup() || (range_start_ && linked_build_ != build_); }
   // The newest backup alone may leave the archive without a start.
-  bool needs_older_backup() const { return !range_start_ && !is_refused_; }
-  bool is_refused() const { return is_refused_; }
+  bool needs_older_backup() const { return !range_start_; }
   // How far the target has each group. Empty while that is unknown.
   replica::ArchiveMarks marks() const;
   ArchiveStatus status() const;
@@ -78,19 +79,22 @@ class Archiver final {
     Branch branch;
     uint64_t sequence = 0;
     WallTime until;
+    int64_t stamp = 0;
+    std::vector<replica::ClockReading> clock;  // the last reading, if there is one
     std::map<GroupId, Segment::Group> groups;  // their parts are empty, and at the segment's end
   };
 
   // These return whether there is more to write at once.
   absl::StatusOr<bool> Step(Fiber& fiber);
+  absl::StatusOr<bool> Begin(Fiber& fiber, const std::vector<replica::BackupGroup>& groups);
   absl::StatusOr<bool> Continue(Fiber& fiber, const std::vector<replica::BackupGroup>& groups);
 
   absl::Status Resume(Fiber& fiber);
-  absl::Status Begin(Fiber& fiber, const std::vector<replica::BackupGroup>& groups);
   bool IsIdle(Fiber& fiber, const std::vector<replica::BackupGroup>& groups);
   absl::Status SetGoal(Fiber& fiber, const std::vector<replica::BackupGroup>& groups);
   absl::Status Collect(Fiber& fiber, const std::vector<replica::BackupGroup>& groups,
                        Segment& segment, bool& is_full);
+  bool HasLostPartition() const;
   absl::Status Write(Fiber& fiber, Segment segment);
   void SetHead(const Branch& branch, Segment segment);
   void NoteComplete(MonoTime at);
@@ -124,13 +128,13 @@ class Archiver final {
   std::optional<BackupLink> range_start_;
   bool is_listable_ = true;                 // a restore needs that
   std::optional<BackupLink> pending_link_;  // of the running backup, without its name and time
+  replica::ArchiveMarks pending_marks_;     // of the segment that it names
   uint64_t build_ = 0;                      // see ClusterLogs::ReadBuild
   uint64_t linked_build_ = 0;               // of the newest link
   bool is_link_current_ = false;            // it is on the head's timeline
   bool is_pruning_ = false;
   uint64_t evidence_version_ = 0;  // a listing from before a change of this proves nothing
 
-  bool is_refused_ = false;  // the cluster has groups that cannot be archived
   std::string error_;
   std::string upkeep_error_;
   fiber::WaitQueue stepped_;

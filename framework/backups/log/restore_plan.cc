@@ -262,6 +262,12 @@ class RestorePlanner final {
     for (const RestorableRange& range : timeline.ranges | std::views::reverse) {
       ASSIGN_OR_RETURN(const std::optional<Segment> segment, Search(fiber, timeline, range, entry));
       if (!segment) continue;
+      if (segment->Find(entry.group)->is_stamped) {
+        return absl::OutOfRangeError(absl::StrCat(
+            "group ", entry.group.value(),
+            " is a partition, and all partitions end at one timestamp: use --at with a later time, "
+            "and --partitions-at with the last timestamp to keep"));
+      }
       const replica::ArchivePart& part = segment->Find(entry.group)->part;
       if (part.after.index >= entry.index) continue;
       const std::optional<replica::ArchivedEntries> archived = part.Decode();
@@ -319,10 +325,36 @@ class RestorePlanner final {
         return plan.RefuseSegment(fiber, target_, key_, plan.last + 1,
                                   absl::DataLossError("a segment is missing"));
       }
-      for (const Segment::Group& group : segment->groups)
+      for (const Segment::Group& group : segment->groups) {
         plan.groups.push_back({group.part.group, group.hosted});
-      return absl::OkStatus();
+        if (group.is_stamped) plan.partitions.insert(group.part.group);
+      }
+      plan.stamp = segment->stamp;
+      return plan.point.time && plan.stamp != 0 ? FindStamp(fiber, cursor, *segment, plan)
+                                                : absl::OkStatus();
     }
+  }
+
+  // Lowers `plan.stamp` to the timestamp of the plan's instant. The two differ by seconds after an
+  // election, and by more after a wrong clock.
+  absl::Status FindStamp(Fiber& fiber, SegmentCursor& cursor, Segment segment, RestorePlan& plan) {
+    const auto begins_later = [&] {
+      return !segment.clock.empty() && segment.clock.front().time > plan.instant;
+    };
+    // A backlog takes several segments.
+    while (begins_later() && segment.sequence > plan.range.link.sequence + 1) {
+      absl::StatusOr<Segment> earlier = cursor.Read(fiber, segment.sequence - 1);
+      if (!earlier.ok())
+        return plan.RefuseSegment(fiber, target_, key_, segment.sequence - 1, earlier.status());
+      segment = *std::move(earlier);
+    }
+    // Without a reading, the clock had not begun, and no partition had been written to.
+    int64_t stamp = plan.instant.ns;
+    for (const replica::ClockReading& reading : segment.clock) {
+      if (reading.time <= plan.instant) stamp = reading.StampAt(plan.instant);
+    }
+    plan.stamp = std::min(plan.stamp, stamp);
+    return absl::OkStatus();
   }
 
   Target& target_;
@@ -364,6 +396,7 @@ absl::Status RestorePlan::RefuseSegment(Fiber& fiber, Target& target, const Key&
 }
 
 bool RestorePlan::Includes(GroupId group, const raft::Entry& entry) const {
+  if (partitions.contains(group)) return entry.timestamp_ns <= stamp;
   if (point.before && point.before->group == group) return entry.index < point.before->index;
   return !point.time || entry.timestamp_ns <= point.time->ns;
 }

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -36,6 +37,10 @@ struct RestorePlan final {
   RestorePoint point;  // with `before`, it has the time just before that entry too
   WallTime instant{};  // to which it restores
   std::vector<replica::BackupGroup> groups{};  // those of the last segment
+  // The partitions end at this timestamp, which all of them have reached. 0 without partitions.
+  int64_t stamp = 0;
+  std::set<GroupId> partitions{};
+  std::optional<GroupId> only_group{};  // if the caller sets it, the other groups are left out
 };
 
 // A line for each stretch of time that can be restored, with the backup at its start.

@@ -14,6 +14,7 @@ namespace lockstep::backups {
 namespace {
 
 constexpr uint64_t kSegmentVersion = 1;
+constexpr uint64_t kTimeMax = uint64_t{1} << 62;  // in 2116
 constexpr std::string_view kSegmentMagic = "LKSTSEGM";
 // The magic, the length and the checksum.
 constexpr size_t kSegmentHeaderBytes = 24;
@@ -43,8 +44,15 @@ std::string Segment::Encode() const {
     if (!group.hosted) return;
     out.List(group.hosted->voters, [&](NodeId voter) { out.U64(voter.value()); });
     out.String(group.hosted->spec);
+    out.U8(group.is_stamped ? 1 : 0);
   });
   out.U64(build);
+  out.U64(static_cast<uint64_t>(stamp));
+  out.List(clock, [&](const replica::ClockReading& one) {
+    for (const int64_t number : {one.time.ns, one.stamp, one.bound})
+      out.U64(static_cast<uint64_t>(number));
+  });
+  out.U64(catalog.value());
   return out.Take();
 }
 
@@ -64,8 +72,14 @@ absl::StatusOr<Segment> Segment::Decode(std::string_view bytes) {
     group.hosted = replica::HostedGroup{group.part.group, {}, {}};
     in.List([&] { group.hosted->voters.emplace_back(in.U64()); });
     group.hosted->spec = in.String();
+    group.is_stamped = in.U8() != 0;
   });
   segment.build = in.U64();
+  // No sum or difference of these may overflow.
+  const auto read_time = [&] { return static_cast<int64_t>(std::min(in.U64(), kTimeMax)); };
+  segment.stamp = read_time();
+  in.List([&] { segment.clock.push_back({{read_time()}, read_time(), read_time()}); });
+  segment.catalog = GroupId(in.U64());
   if (!in.done() || ids.size() != segment.groups.size())
     return absl::DataLossError("a segment is malformed");
   return segment;

@@ -13,6 +13,7 @@
 #include "framework/backups/log/file_names.h"
 #include "framework/backups/transfer.h"
 #include "framework/node/backup/archive_part.h"
+#include "framework/node/backup/clock_reading.h"
 
 namespace lockstep::backups {
 
@@ -20,6 +21,7 @@ struct Segment final {
   struct Group final {
     replica::ArchivePart part;  // empty for an idle group
     std::optional<replica::HostedGroup> hosted;
+    bool is_stamped = false;  // a partition
   };
 
   // FAILED_PRECONDITION: it has a newer format. DATA_LOSS: it is malformed.
@@ -36,6 +38,12 @@ struct Segment final {
   WallTime until{};
   std::vector<Group> groups{};
   uint64_t build = 0;  // see ClusterLogs::ReadBuild
+  // With its predecessors, it has every entry of the partitions up to this timestamp. 0 if there
+  // were none at `until`.
+  int64_t stamp = 0;
+  // They translate a time into a timestamp: the last one of the earlier segments, and the new ones.
+  std::vector<replica::ClockReading> clock{};
+  GroupId catalog{};  // the group that lists the partitions, or 0
 };
 
 // Holds one segment at a time. Errors name the file. NOT_FOUND: it is gone. DATA_LOSS: it is

@@ -1,6 +1,8 @@
 #include "framework/node/backup/archive_part.h"
 
+#include <algorithm>
 #include <memory>
+#include <span>
 #include <utility>
 
 #include "framework/base/check.h"
@@ -12,6 +14,8 @@ namespace {
 
 // The row of an archived chunk. A chunk's entries have no room for configurations or outcomes.
 constexpr std::string_view kArchivedChunkKey = "archived";
+// In its place, for ArchivedEntries::may_lack_causes.
+constexpr std::string_view kLastArchivedChunksKey = "archived-near-end";
 
 std::string EncodeOutcomesAndConfigurations(const ArchivedEntries& archived) {
   std::vector<raft::SnapshotMeta> configurations;
@@ -46,6 +50,17 @@ bool DecodeOutcomesAndConfigurations(std::string_view bytes, ArchivedEntries& ar
 
 }  // namespace
 
+GroupOutcomes OutcomesBetween(const GroupOutcomes& known, raft::Index first, raft::Index end) {
+  GroupOutcomes some{.first = std::max(first, known.first), .outcomes = {}, .run = {}};
+  end = std::min(end, known.end());
+  if (some.first < end) {
+    const auto range =
+        std::span(known.outcomes).subspan(some.first - known.first, end - some.first);
+    some.outcomes.assign(range.begin(), range.end());
+  }
+  return some;
+}
+
 LogPosition LogPosition::Read(MemberReader& in) {
   return {raft::Index(in.U64()), raft::Term(in.U64()), {static_cast<int64_t>(in.U64())}};
 }
@@ -72,8 +87,8 @@ ArchivePart ArchivePart::Of(GroupId group, const LogPosition& after,
 }
 
 ArchivePart ArchivePart::Read(MemberReader& in) {
-  return {GroupId(in.U64()), LogPosition::Read(in), LogPosition::Read(in), raft::Index(in.U64()),
-          in.String()};
+  return {GroupId(in.U64()),     LogPosition::Read(in), LogPosition::Read(in),
+          raft::Index(in.U64()), in.String(),           in.U64()};
 }
 
 void ArchivePart::Write(MemberWriter& out) const {
@@ -82,6 +97,7 @@ void ArchivePart::Write(MemberWriter& out) const {
   last.Write(out);
   out.U64(settled.value());
   out.String(body);
+  out.U64(build);
 }
 
 std::optional<ArchivedEntries> ArchivePart::Decode() const {
@@ -111,19 +127,22 @@ std::optional<ArchivedEntries> ArchivePart::Decode() const {
 BackupChunk MakeArchivedChunk(GroupId group, ArchivedEntries archived) {
   CHECK(!archived.entries.empty());
   BackupChunk chunk{group};
-  chunk.rows.push_back({static_cast<uint8_t>(machine::Column::kSystem),
-                        std::string(kArchivedChunkKey), EncodeOutcomesAndConfigurations(archived)});
+  const std::string key(archived.may_lack_causes ? kLastArchivedChunksKey : kArchivedChunkKey);
+  chunk.rows.push_back({static_cast<uint8_t>(machine::Column::kSystem), key,
+                        EncodeOutcomesAndConfigurations(archived)});
   chunk.entries = std::move(archived.entries);
   return chunk;
 }
 
 bool IsArchivedChunk(const BackupChunk& chunk) {
   return !chunk.entries.empty() && chunk.rows.size() == 1 &&
-         chunk.rows.front().key == kArchivedChunkKey;
+         (chunk.rows.front().key == kArchivedChunkKey ||
+          chunk.rows.front().key == kLastArchivedChunksKey);
 }
 
 std::optional<ArchivedEntries> EntriesOfArchivedChunk(BackupChunk chunk) {
-  ArchivedEntries archived{std::move(chunk.entries), {}};
+  ArchivedEntries archived{
+      std::move(chunk.entries), {}, chunk.rows.front().key == kLastArchivedChunksKey};
   if (!DecodeOutcomesAndConfigurations(chunk.rows.front().value, archived)) return std::nullopt;
   return archived;
 }

@@ -39,7 +39,12 @@ struct ArchivedEntries final {
   // Of those entries for which they are known. In an archived chunk, `run.build` is the build that
   // has applied the others, or kUnknownBuild.
   GroupOutcomes outcomes;
+  // In an archived chunk: an entry may have a cause in another group that the restore leaves out.
+  bool may_lack_causes = false;
 };
+
+// Those of the entries from `first` up to `end`, without it.
+GroupOutcomes OutcomesBetween(const GroupOutcomes& known, raft::Index first, raft::Index end);
 
 struct ArchivePart final {
   // REQUIRES: the entries follow `after`.
@@ -57,6 +62,7 @@ struct ArchivePart final {
   // an entry cannot be applied without its decision.
   raft::Index settled;
   std::string body{};  // stays encoded until a restore
+  uint64_t build = 0;  // the group's (group_build.h) when the entries were read; 0: it has none
 };
 
 // A restore reads an archive as a backup, whose rows are followed by chunks of this kind, of any

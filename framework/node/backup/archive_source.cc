@@ -1,15 +1,17 @@
 #include "framework/node/backup/archive_source.h"
 
 #include <algorithm>
-#include <span>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "framework/base/bytes.h"
 #include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
 #include "framework/base/tunable.h"
+#include "framework/fiber/parallel.h"
 #include "framework/log/archive_keeper.h"
 #include "framework/node/peers/node_methods.h"
+#include "framework/replica/group_build.h"
 #include "framework/replica/outcome_journal.h"
 #include "framework/replica/skipped_entries.h"
 
@@ -18,6 +20,7 @@ namespace {
 
 constexpr uint8_t kArchiveReadVerb = 'r';
 constexpr uint8_t kArchiveKeepVerb = 'k';
+constexpr uint8_t kArchiveEndsVerb = 'e';
 constexpr Duration kArchiveKeepTime = Seconds(5);
 // An entry leaves the journal after a flush of the store and a compaction, which take longer.
 constexpr Duration kOutcomeCopyPause = Milliseconds(100);
@@ -55,15 +58,25 @@ absl::StatusOr<std::vector<raft::Entry>> ReadCompacted(Fiber& fiber, const Log& 
   return entries;
 }
 
-GroupOutcomes OutcomesBetween(const GroupOutcomes& known, raft::Index first, raft::Index end) {
-  GroupOutcomes some{.first = std::max(first, known.first), .outcomes = {}, .run = {}};
-  end = std::min(end, known.end());
-  if (some.first < end) {
-    const auto range =
-        std::span(known.outcomes).subspan(some.first - known.first, end - some.first);
-    some.outcomes.assign(range.begin(), range.end());
+void WriteMarks(const ArchiveMarks& marks, MemberWriter& out) {
+  out.U64(marks.size());
+  for (const auto& [group, index] : marks) {
+    out.U64(group.value());
+    out.U64(index.value());
   }
-  return some;
+}
+
+ArchiveMarks ReadMarks(MemberReader& in) {
+  ArchiveMarks marks;
+  in.List([&] {
+    const GroupId group(in.U64());
+    marks[group] = raft::Index(in.U64());
+  });
+  return marks;
+}
+
+absl::Status MalformedArchiveRequest() {
+  return absl::InvalidArgumentError("a malformed request of the archive");
 }
 
 }  // namespace
@@ -83,12 +96,24 @@ std::string ArchiveKeepRequest(const ArchiveMarks& marks, uint64_t reserve_bytes
   MemberWriter out;
   out.U8(kArchiveKeepVerb);
   out.U64(reserve_bytes);
-  out.U64(marks.size());
-  for (const auto& [group, index] : marks) {
-    out.U64(group.value());
-    out.U64(index.value());
-  }
+  WriteMarks(marks, out);
   return out.Take();
+}
+
+std::string ArchiveEndsRequest(const std::vector<GroupId>& groups, std::optional<int64_t> stamp) {
+  MemberWriter out;
+  out.U8(kArchiveEndsVerb);
+  out.List(groups, [&](GroupId group) { out.U64(group.value()); });
+  out.U8(stamp ? 1 : 0);
+  if (stamp) out.U64(static_cast<uint64_t>(*stamp));
+  return out.Take();
+}
+
+ArchiveMarks DecodeArchiveEnds(const std::string& reply) {
+  MemberReader in(reply);
+  ArchiveMarks ends = ReadMarks(in);
+  if (!in.done()) ends.clear();
+  return ends;
 }
 
 ArchiveSource::ArchiveSource(Shard& shard, Log& log, const OutcomeJournal& journal,
@@ -123,24 +148,20 @@ void ArchiveSource::Run(Fiber& fiber) {
 }
 
 absl::StatusOr<std::string> ArchiveSource::Answer(Fiber& fiber, const std::string& request) {
-  absl::Status malformed = absl::InvalidArgumentError("a malformed request of the archive");
   MemberReader in(request);
   const uint8_t verb = in.U8();
+  if (verb == kArchiveEndsVerb) return AnswerEnds(fiber, in);
   if (verb == kArchiveKeepVerb) {
     const uint64_t reserve_bytes = in.U64();
-    ArchiveMarks marks;
-    in.List([&] {
-      const GroupId group(in.U64());
-      marks[group] = raft::Index(in.U64());
-    });
-    if (!in.done()) return malformed;
+    const ArchiveMarks marks = ReadMarks(in);
+    if (!in.done()) return MalformedArchiveRequest();
     Keep(fiber, marks, reserve_bytes);
     return "";
   }
   const GroupId group(in.U64());
   const uint64_t bytes = std::min(in.U64(), kArchiveReadBytesMax);
   const auto after = in.U8() != 0 ? std::optional(LogPosition::Read(in)) : std::nullopt;
-  if (verb != kArchiveReadVerb || !in.done()) return malformed;
+  if (verb != kArchiveReadVerb || !in.done()) return MalformedArchiveRequest();
   Replica* const replica = shard_.group(group);
   if (replica == nullptr)
     return absl::UnavailableError(absl::StrCat("group ", group.value(), " is not open"));
@@ -153,6 +174,33 @@ absl::StatusOr<std::string> ArchiveSource::Answer(Fiber& fiber, const std::strin
   ASSIGN_OR_RETURN(const ArchivePart part, Read(fiber, *replica, from, bytes));
   MemberWriter out;
   part.Write(out);
+  return out.Take();
+}
+
+absl::StatusOr<std::string> ArchiveSource::AnswerEnds(Fiber& fiber, MemberReader& in) {
+  std::vector<GroupId> groups;
+  in.List([&] { groups.emplace_back(in.U64()); });
+  const auto stamp = in.U8() != 0 ? std::optional(static_cast<int64_t>(in.U64())) : std::nullopt;
+  if (!in.done()) return MalformedArchiveRequest();
+  std::erase_if(groups, [this](GroupId group) {
+    const Replica* const replica = shard_.group(group);
+    return replica == nullptr || replica->is_dormant() || !replica->CheckReadable().ok();
+  });
+  ArchiveMarks ends;
+  if (stamp) {
+    const MonoTime deadline = fiber.now() + kArchiveCatchUpTimeout;
+    fiber::RunInParallel(fiber, "archive.catch_up", groups.size(), [&](Fiber& own, size_t i) {
+      Replica& replica = *shard_.group(groups[i]);
+      const absl::Status reached = *stamp == 0
+                                       ? replica.CatchUp(own, deadline)
+                                       : replica.CatchUpWithAccepted(own, {*stamp}, deadline);
+      if (reached.ok()) ends[groups[i]] = replica.status().applied;
+    });
+  } else {
+    for (const GroupId group : groups) ends[group] = shard_.group(group)->raft().last_index();
+  }
+  MemberWriter out;
+  WriteMarks(ends, out);
   return out.Take();
 }
 
@@ -231,8 +279,11 @@ absl::StatusOr<ArchivePart> ArchiveSource::Read(Fiber& fiber, Replica& replica,
   }
   RETURN_IF_ERROR(replica.CheckReadable());
   SkippedEntries skips(group);
-  RETURN_IF_ERROR(skips.Load(fiber, *replica.Snapshot()));
+  const auto view = replica.Snapshot();
+  RETURN_IF_ERROR(skips.Load(fiber, *view));
+  ASSIGN_OR_RETURN(const auto build, view->Get(fiber, machine::Column::kSystem, kGroupBuildKey));
   ArchivePart part = ArchivePart::Of(group, after, archived);
+  if (build && build->size() == sizeof(uint64_t)) part.build = base::ReadBigEndian(*build);
   part.settled = skips.SafeToCommit(part.last.index, raft::Index(UINT64_MAX));
   return part;
 }

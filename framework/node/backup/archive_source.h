@@ -18,6 +18,9 @@ namespace lockstep::replica {
 // How far the archive has each group.
 using ArchiveMarks = std::map<GroupId, raft::Index>;
 
+// A group without a quorum delays the segments of the others by this much.
+inline constexpr Duration kArchiveCatchUpTimeout = Seconds(1);
+
 // The following are the requests of kArchiveMethod.
 
 // The reply is an ArchivePart with the applied entries that follow `after`: about `bytes` of them,
@@ -28,6 +31,12 @@ std::string ArchiveReadRequest(GroupId group, const std::optional<LogPosition>& 
 // For the next seconds, the shard keeps what follows the marks. Other groups keep their last mark,
 // which is 0 at first. It keeps nothing while the disk has less than `reserve_bytes` free.
 std::string ArchiveKeepRequest(const ArchiveMarks& marks, uint64_t reserve_bytes);
+// Asks where the logs of these groups end, and wakes none. With `stamp`, each replica first applies
+// all that is committed, or all up to that timestamp if it is not 0, and tells its applied index.
+// The reply lacks the groups for which that fails.
+std::string ArchiveEndsRequest(const std::vector<GroupId>& groups, std::optional<int64_t> stamp);
+// Empty if the reply is malformed.
+ArchiveMarks DecodeArchiveEnds(const std::string& reply);
 
 // Used on the shard's thread. Methods with a Fiber suspend.
 class ArchiveSource final {
@@ -50,6 +59,7 @@ class ArchiveSource final {
   };
 
   absl::StatusOr<std::string> Answer(Fiber& fiber, const std::string& request);
+  absl::StatusOr<std::string> AnswerEnds(Fiber& fiber, MemberReader& in);
   void Keep(Fiber& fiber, const ArchiveMarks& marks, uint64_t reserve_bytes);
   void Release();
   void CopyOutcomes(GroupId group, Kept& kept);

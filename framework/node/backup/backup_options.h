@@ -18,6 +18,7 @@ namespace lockstep::replica {
 
 struct BackupGroup;     // backup_file.h
 class BackupScheduler;  // backup_scheduler.h
+struct Envelope;        // framework/members/envelope.h
 struct PlacedBackup;    // placed_backup.h
 class RestoredGroups;   // framework/recovery/restored_groups.h
 
@@ -51,6 +52,12 @@ struct BackupOptions final {
   std::shared_ptr<const PlacedBackup> placed{};
   // A restore or ForceNewCluster with these options sets machine::History::holds_outbox.
   bool holds_outbox = false;
+  // For groups that send each other messages. Near the end of a restore from the log archive, says
+  // whether the other groups' rows have all that caused this command. The command and the rest of
+  // its log wait until they do, and are left out if they never do. Once true, it must stay true.
+  // May suspend.
+  std::function<absl::StatusOr<bool>(Fiber&, RestoredGroups&, GroupId, const Envelope&)>
+      has_causes{};
 };
 
 }  // namespace lockstep::replica

@@ -4,9 +4,12 @@
 
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
+#include "framework/node/backup/clock_reading.h"
 #include "framework/node/backup/pins.h"
 #include "framework/node/node_options.h"
 
@@ -19,6 +22,15 @@ struct PlacedBackup final {
   // Checks that the groups which could be pinned have all data up to the timestamp. It gets the
   // results of DescribePinned. After an error, the backup starts again with BackupOptions::prepare.
   std::function<absl::Status(const std::map<GroupId, std::string>&, int64_t timestamp)> check;
+  // Set if the entries of the placed groups get their times from one clock. Returns a new timestamp
+  // of that clock, at which the log archive can cut all of them. May suspend.
+  std::function<absl::StatusOr<int64_t>(Fiber&, MonoTime deadline)> draw_stamp{};
+  // With `draw_stamp`: the group that lists the placed groups. A restore needs it to list all that
+  // have entries up to the timestamp.
+  GroupId catalog{};
+  // With `draw_stamp`: the reading in a command of that group with this time, if it has one. The
+  // clock must not jump without such a command.
+  std::function<std::optional<ClockReading>(std::string_view command, WallTime)> read_clock{};
 };
 
 // A HostedGroup::spec with this prefix marks a placed group for tools that lack its program.

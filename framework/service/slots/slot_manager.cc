@@ -12,6 +12,7 @@
 #include "framework/service/service_format.h"
 #include "framework/service/shard_pools.h"
 #include "framework/service/slots/slot_backup.h"
+#include "framework/service/slots/slot_causes.h"
 #include "framework/service/typed_machine.h"
 
 namespace lockstep::service {
@@ -85,6 +86,10 @@ void SlotManager::Configure(replica::NodeOptions& options, Handlers handlers,
   };
   options.backup.finish_restore = [=](Fiber& fiber, replica::RestoredGroups& groups) {
     return RestoreSlots(fiber, groups, main, handlers.slots().count);
+  };
+  options.backup.has_causes = [main](Fiber& fiber, replica::RestoredGroups& groups, GroupId group,
+                                     const replica::Envelope& envelope) {
+    return HasCausesInSlots(fiber, groups, main, group, envelope);
   };
 }
 

@@ -35,6 +35,7 @@ LeaseService::LeaseService(Caller& caller, Space& space, const ServiceOptions& o
       space_(space),
       ttl_min_(options.lease_ttl_min),
       election_timeout_(options.election_timeout),
+      has_audit_log_(options.has_audit_log),
       renewals_(
           caller, [this](Fiber& fiber, MonoTime deadline) { return Agree(fiber, deadline); },
           options.request_timeout),
@@ -97,7 +98,11 @@ GrpcStatus LeaseService::Grant(const Call& call, etcdserverpb::LeaseGrantRequest
 
 GrpcStatus LeaseService::LeaseRevoke(const Call& call) {
   GrpcStatus agreed = Agree(call.fiber, caller_.Deadline(call));
-  return agreed.ok() ? caller_.Write(call, CommandKind::kLeaseRevoke) : agreed;
+  if (!agreed.ok()) return agreed;
+  // TakeRevisionMadeBy removes the answer from the response.
+  const std::string_view question = has_audit_log_ ? kDeletedKeysField : "";
+  return caller_.Complete(
+      call, caller_.Propose(call, CommandKind::kLeaseRevoke, call.message(), question));
 }
 
 GrpcStatus LeaseService::LeaseKeepAlive(const Call& call, edge::GrpcServerStream& stream) {

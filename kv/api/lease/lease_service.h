@@ -57,6 +57,7 @@ class LeaseService final {
   Space& space_;
   int64_t ttl_min_;
   Duration election_timeout_;
+  bool has_audit_log_;
   uint64_t last_id_ = 0;    // 0: none was drawn
   bool is_agreed_ = false;  // they do not take it back
   LeaseRenewals renewals_;

@@ -123,10 +123,12 @@ absl::StatusOr<std::string> Lessor::Revoke(Fiber& fiber, std::string_view body,
   const auto request = ParseMessage<etcdserverpb::LeaseRevokeRequest>(body);
   if (!request) return EncodeRefusal(kUnknownCommand);
   if (!leases_.Has(request->id())) return EncodeRefusal(kLeaseNotFound);
-  RETURN_IF_ERROR(End(fiber, request->id(), store).status());
+  ASSIGN_OR_RETURN(const int64_t deleted, End(fiber, request->id(), store));
   etcdserverpb::LeaseRevokeResponse response;
   response.mutable_header()->set_revision(head_.revision);
-  return EncodeResponse(response);
+  // Only programs that give revisions a time know the field, and all members must answer alike.
+  const bool is_asked = applied_time_ms_ != 0 && body.ends_with(kDeletedKeysField);
+  return EncodeResponse(response).append(is_asked && deleted > 0 ? kDeletedKeysField : "");
 }
 
 absl::StatusOr<std::string> Lessor::Renew(std::string_view body, machine::StoreTransaction& store,

@@ -47,6 +47,9 @@ class Changes final {
   // The newest revision before this request.
   int64_t base_revision() const { return base_revision_; }
 
+  // True from protocol version 9 on.
+  bool has_time() const { return time_ms_ != 0; }
+
   // The key's newest version with an empty value, if the cache knows it. Valid until the next
   // change. Does not suspend.
   std::optional<Newest> Recent(std::string_view key) const;

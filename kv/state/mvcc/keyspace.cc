@@ -39,7 +39,10 @@ class HistoryCursor final {
  public:
   HistoryCursor(Fiber& fiber, const machine::StoreView& view, const KeyRange& range)
       : range_(range), rows_(view.NewIterator(Column::kHistory)) {
-    rows_->Seek(fiber, HistoryPrefix(range.begin()));
+    const std::string from = HistoryPrefix(range.begin());
+    // After a compaction, a seek would pass over the deleted rows of all keys that follow.
+    if (range.is_point()) rows_->SetBounds(from, HistoryPrefix(std::string(range.begin()) + '\0'));
+    rows_->Seek(fiber, from);
     decoded_ = Decode();
   }
 
@@ -218,6 +221,17 @@ absl::Status VisitHistories(Fiber& fiber, const machine::StoreView& view, const 
   return WalkHistories(fiber, view, range, [&](const std::string& key, const KeyHistory& history) {
     return visitor(key, [&](int64_t revision) { return history.Find(fiber, revision); });
   });
+}
+
+// VisitHistories would seek in kPrimary, and so pass over all deleted keys that follow this one.
+absl::StatusOr<std::optional<Revision>> FindLastChange(Fiber& fiber, const machine::StoreView& view,
+                                                       const std::string& key) {
+  ASSIGN_OR_RETURN(const auto row, GetNewestRow(fiber, view, key));
+  HistoryCursor blocks(fiber, view, KeyRange(key, ""));
+  ASSIGN_OR_RETURN(const KeyHistory history, KeyHistory::Of(key, row, blocks));
+  ASSIGN_OR_RETURN(const std::optional<Revision> last, history.Find(fiber, INT64_MAX));
+  RETURN_IF_ERROR(blocks.status());
+  return last;
 }
 
 absl::StatusOr<Change> ReadChangeOfKey(Fiber& fiber, const machine::StoreView& view,

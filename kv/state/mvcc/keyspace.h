@@ -55,6 +55,9 @@ using HistoryVisitor =
 // Visits the keys of the range that exist or have a stored version, in order.
 absl::Status VisitHistories(Fiber& fiber, const machine::StoreView& view, const KeyRange& range,
                             HistoryVisitor visitor);
+// The key's newest stored change, which may be a deletion.
+absl::StatusOr<std::optional<Revision>> FindLastChange(Fiber& fiber, const machine::StoreView& view,
+                                                       const std::string& key);
 // The result refers into `row`. DATA_LOSS: the key has no such change.
 absl::StatusOr<Change> ReadChangeOfKey(Fiber& fiber, const machine::StoreView& view,
                                        std::string_view key, Revision at, std::string& row);

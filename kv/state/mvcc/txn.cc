@@ -133,6 +133,12 @@ class TxnRun final {
 };
 
 absl::StatusOr<bool> TxnRun::HoldsForRange(Fiber& fiber, const Compare& compare) {
+  // An older member ignores the field, and all must take the same branch.
+  if (compare.unchanged_since() != 0 && (changes_ == nullptr || changes_->has_time())) {
+    NoteRead(fiber);
+    ASSIGN_OR_RETURN(const auto last, FindLastChange(fiber, view_, compare.key()));
+    if (last && last->main > compare.unchanged_since()) return false;
+  }
   if (changes_ != nullptr && compare.range_end().empty() && compare.target() != Compare::VALUE) {
     if (const auto known = changes_->Recent(compare.key())) return Holds(compare, known->record);
   }

@@ -36,5 +36,5 @@ lockstep_library(kv_methods
     methods/hold_commands.cc methods/method_table.cc methods/layout_commands.cc methods/methods.cc methods/partial_restores.cc methods/repair_commands.cc
     methods/served_cluster.cc methods/undo_commands.cc
   DEPS lockstep_conformance lockstep_client lockstep_diagnostics lockstep_kv_undo lockstep_restore_attempt lockstep_system lockstep_system_proto
-    lockstep_system_sim lockstep_telemetry
+    lockstep_sim_backups lockstep_system_sim lockstep_telemetry
   LIBS protobuf::libprotobuf)

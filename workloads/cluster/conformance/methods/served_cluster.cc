@@ -115,7 +115,7 @@ void ServedCluster::Configure(replica::NodeOptions& options, kv::KvNodeOptions k
   const replica::NodeOptions usual;
   options.log_bytes_retained = usual.log_bytes_retained;
   options.compaction_interval = usual.compaction_interval;
-  options.backup.scheduler = std::make_shared<IdleScheduler>();
+  options.backup.scheduler = make_scheduler ? make_scheduler() : std::make_shared<IdleScheduler>();
   diagnostics::AddHealthModel(options, {});
   AddModule<MethodLister>(options, &registered);
   system::Configure(options, std::move(kv), system_options);

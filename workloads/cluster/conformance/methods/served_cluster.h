@@ -2,7 +2,9 @@
 #ifndef LOCKSTEP_WORKLOADS_CLUSTER_CONFORMANCE_METHODS_SERVED_CLUSTER_H_
 #define LOCKSTEP_WORKLOADS_CLUSTER_CONFORMANCE_METHODS_SERVED_CLUSTER_H_
 
+#include <functional>
 #include <map>
+#include <memory>
 #include <set>
 #include <string>
 
@@ -54,6 +56,8 @@ class ServedCluster final {
   bool has_failing_queries = false;
   bool has_failing_calls = false;
   system::SystemOptions system_options{.planner_pause = Milliseconds(250)};
+  // If set, it makes each node's scheduler. Otherwise no backup is taken.
+  std::function<std::shared_ptr<replica::BackupScheduler>()> make_scheduler;
   std::set<std::string> registered;  // the methods of the client port
 
  private:

@@ -1,17 +1,21 @@
 // `lockstep undo` on an etcd keyspace or the partitions. The model is a list of whole states.
 #include <algorithm>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
 #include <vector>
 
 #include "absl/strings/match.h"
+#include "framework/backups/scheduler.h"
 #include "framework/wire/frames.h"
 #include "kv/partitions/client/connected.h"
+#include "kv/undo/archived_history.h"
 #include "kv/undo/keyspace_history.h"
 #include "kv/undo/partition_history.h"
 #include "kv/undo/undo.h"
+#include "sim/backups/archive_oracle.h"
 #include "sim/cluster/exemptions.h"
 #include "workloads/cluster/conformance/methods/methods.h"
 #include "workloads/cluster/conformance/migration_clusters.h"
@@ -25,7 +29,11 @@ constexpr std::string_view kMarkedProtobuf{"k8s\0\x12\x04\x0a\x02\x4a\0", 10};
 
 class UndoCommands final {
  public:
-  explicit UndoCommands(ServedCluster& cluster) : cluster_(cluster) { Record(); }
+  // `archive` is null, or the target of the cluster's log archive.
+  UndoCommands(ServedCluster& cluster, const sim::BackupBucket* archive)
+      : cluster_(cluster), archive_(archive) {
+    Record();
+  }
 
   void Put() {
     const int64_t lease = leases_.empty() || api_.Chance(60) ? 0 : PickFrom(api_, leases_);
@@ -50,13 +58,7 @@ class UndoCommands final {
 
   void Delete() {
     const std::string key = DrawKey();
-    const ranges::Span span = api_.Chance(50) ? ranges::Span::OfKey(key) : ranges::Span{key, "l"};
-    if (has_partitions_) {
-      api_.ValueOf(partitions_.Apply(api_.fiber(),
-                                     {{ranges::Write::Op::kDeleteRange, span.begin, span.end}}));
-    } else {
-      api_.Succeed("KV/DeleteRange", RangeOf(span.begin, span.end));
-    }
+    DeleteKeys(api_.Chance(50) ? ranges::Span::OfKey(key) : ranges::Span{key, "l"});
     Record();
   }
 
@@ -76,30 +78,25 @@ class UndoCommands final {
     api_.Succeed("KV/Compact", Numbers(compacted_ = revision));
   }
 
+  // As an import does.
+  void Advance() {
+    if (archive_ == nullptr) return;
+    api_.Succeed("/lockstep.kv.Revisions/Advance",
+                 Numbers(compacted_ = states_.back().revision + 5));
+    Put();
+  }
+
   void Undo() {
-    const auto pick = [&] {
-      return states_.size() - 1 - api_.Below(std::min<size_t>(states_.size(), 12));
-    };
-    Choice choice{.first = pick(), .last = states_.size() - 1};
-    undo::Request& request = choice.request;
-    request.span = api_.OneOf<ranges::Span>(
-        {{"", ""}, {"k", "l"}, {"k1", "k6"}, ranges::Span::OfKey(DrawKey())});
-    request.ignores_leases = api_.Chance(30);
-    request.since = MomentAfter(states_[choice.first], 1);
-    if (api_.Chance(60)) {
-      choice.last = std::max(choice.first, pick());
-      // A stamp and a time of the same state are not in order.
-      request.until =
-          choice.last == choice.first ? request.since : MomentAfter(states_[choice.last], 0);
-      if (choice.last == choice.first) --request.until->value;
-    }
+    const Choice choice = DrawChoice();
+    const undo::Request& request = choice.request;
     const fiber::Event never;
     undo::Undo preview(history(), request, never);
     const absl::Status planned =
         preview.MakePlan(api_.fiber(), false, [](const auto&, undo::Action) {});
     if (states_[choice.first].revision < compacted_) {
       return api_.Require(
-          absl::IsOutOfRange(planned) && absl::StrContains(planned.message(), "compacted"),
+          absl::IsOutOfRange(planned) && (absl::StrContains(planned.message(), "compacted") ||
+                                          absl::StrContains(planned.message(), "an import")),
           "a refusal that names the compaction, not " + planned.ToString());
     }
     api_.ExpectOk(planned);
@@ -108,6 +105,71 @@ class UndoCommands final {
     if (api_.Chance(15)) RefuseAllWrites(request, CountWrites(preview.plan()));
     Apply(choice, preview.plan());
     Record();
+  }
+
+  // Clients go on writing while the archive is replayed.
+  void UndoFromArchive() {
+    if (archive_ == nullptr) return;
+    Choice choice = DrawChoice();
+    const undo::KeyspaceState live = CompactAndArchive();
+    if (undo::Moment& since = choice.request.since; since.kind == undo::Moment::Kind::kTime)
+      since = api_.OneOf({since, {undo::Moment::Kind::kAgo, live.present.time_ms - since.value}});
+    auto archived = Replay(choice.request, live, *archive_);
+    // A time after the last command needs no archive.
+    if (states_[choice.first].revision == states_.back().revision && !archived.ok())
+      return api_.Require(absl::StrContains(archived.status().message(), "ends before --since"),
+                          "no other refusal than " + archived.status().ToString());
+    api_.ExpectOk(archived.status());
+    for (int64_t steps = api_.Between(0, 4); steps > 0; --steps)
+      (this->*api_.OneOf(
+                  {&UndoCommands::Put, &UndoCommands::Delete, &UndoCommands::ChangeLease}))();
+    if (!choice.request.until) choice.last = states_.size() - 1;
+    const Writes wanted = Wanted(choice);
+    undo::Outcome outcome;
+    api_.ExpectOk(RunArchived(*archived, outcome));
+    const Rows rows = CheckRows(wanted);
+    api_.Expect(static_cast<int64_t>(outcome.written), std::ssize(wanted));
+    api_.ExpectOk(RunArchived(*archived, outcome));
+    api_.Require(outcome.written == 0 && ReadRows() == rows, "a repeated undo writes nothing");
+    Record();
+  }
+
+  void UndoFromBadArchive() {
+    if (archive_ == nullptr) return;
+    const undo::Request request{{}, {undo::Moment::Kind::kRevision, states_.back().revision + 1}};
+    PutAll();
+    const undo::KeyspaceState live = CompactAndArchive();
+    const auto expect = [&](const absl::Status& status, const std::string& words) {
+      api_.Require(absl::StrContains(status.message(), words),
+                   words + ", not " + status.ToString());
+    };
+    undo::KeyspaceState other = live;
+    other.cluster = ClusterId(live.cluster.value() + 1);
+    expect(Replay(request, other, *archive_).status(), "no log archive of this cluster");
+    other = live;
+    other.group = GroupId(77);
+    expect(Replay(request, other, *archive_).status(), "does not have this keyspace");
+    expect(Replay(request, live, *archive_, backups::Key(std::string(crypto::kKeyBytes, 'k')))
+               .status(),
+           "encrypted");
+    expect(Replay({{}, {undo::Moment::Kind::kRevision, live.present.revision + 9}}, live, *archive_)
+               .status(),
+           "ends before --since");
+    sim::BackupBucket damaged = *archive_;
+    for (auto& [name, file] : damaged.files) {
+      if (backups::SegmentFileName::Parse(name)) file.bytes.back() ^= 1;
+    }
+    expect(Replay(request, live, damaged).status(), "cannot be replayed from");
+
+    undo::ArchivedChanges archived = api_.ValueOf(Replay(request, live, *archive_));
+    undo::Outcome outcome;
+    ++archived.end_time_ms;
+    expect(RunArchived(archived, outcome), "a copy of the cluster");
+    --archived.end_time_ms;
+    PutAll();
+    CompactAndArchive();
+    expect(RunArchived(archived, outcome), "compacted beyond revision");
+    api_.Require(ReadRows() == states_.back().rows, "no write after a refusal");
   }
 
   void UndoBadWindow() {
@@ -263,6 +325,7 @@ class UndoCommands final {
     int64_t revision = 0;
     int64_t time_ms = 0;  // after the last change, and before the next
     Rows rows;
+    std::set<std::string> passing{};  // but these were created and deleted on the way here
   };
   // Undoes what has happened from the state `first` to the state `last`.
   struct Choice final {
@@ -275,6 +338,71 @@ class UndoCommands final {
   undo::History& history() {
     return has_partitions_ ? static_cast<undo::History&>(partition_history_) : keyspace_history_;
   }
+
+  Choice DrawChoice() {
+    const auto pick = [&] {
+      return states_.size() - 1 - api_.Below(std::min<size_t>(states_.size(), 12));
+    };
+    Choice choice{.first = pick(), .last = states_.size() - 1};
+    undo::Request& request = choice.request;
+    request.span = api_.OneOf<ranges::Span>(
+        {{"", ""}, {"k", "l"}, {"k1", "k6"}, ranges::Span::OfKey(DrawKey())});
+    request.ignores_leases = api_.Chance(30);
+    request.since = MomentAfter(states_[choice.first], 1);
+    if (api_.Chance(60)) {
+      choice.last = std::max(choice.first, pick());
+      // A stamp and a time of the same state are not in order.
+      request.until =
+          choice.last == choice.first ? request.since : MomentAfter(states_[choice.last], 0);
+      if (choice.last == choice.first) --request.until->value;
+    }
+    return choice;
+  }
+
+  // Returns the rows after an undo.
+  Rows CheckRows(const Writes& wanted) {
+    Rows rows = ReadRows();
+    Rows expected = states_.back().rows;
+    for (const auto& [key, row] : wanted) {
+      expected.erase(key);
+      if (!row) continue;
+      const Row found = rows.contains(key) ? rows.at(key) : Row();
+      expected[key] = {row->value, row->lease, found.revision, found.created};
+    }
+    api_.Require(rows == expected,
+                 "the keys" + Show(expected) + " after an undo, not" + Show(rows));
+    return rows;
+  }
+
+  absl::StatusOr<undo::ArchivedChanges> Replay(const undo::Request& request,
+                                               const undo::KeyspaceState& live,
+                                               sim::BackupBucket archive,
+                                               const backups::Key& key = {}) {
+    const auto restore = [&](const replica::NodeOptions& options, replica::BackupReader& backup) {
+      return sim::RestoreInMemory(api_.fiber(), api_.environment(), options, backup,
+                                  [](const std::string&) {});
+    };
+    return undo::ReplayArchive(api_.fiber(), *archive.Connect(0), key, live, request, {}, restore);
+  }
+
+  // Compacts all of the history, and waits until the archive has that.
+  undo::KeyspaceState CompactAndArchive() {
+    if (states_.back().revision > compacted_)
+      api_.Succeed("KV/Compact", Numbers(compacted_ = states_.back().revision));
+    api_.Sleep(Milliseconds(2200));
+    return api_.ValueOf(keyspace_history_.ReadState(api_.fiber()));
+  }
+
+  absl::Status RunArchived(undo::ArchivedChanges archived, undo::Outcome& outcome) {
+    undo::ArchivedHistory history(keyspace_history_, std::move(archived));
+    const fiber::Event never;
+    undo::Undo undo(history, history.request(), never);
+    absl::Status status = undo.MakePlan(api_.fiber(), true, [](const auto&, undo::Action) {});
+    if (status.ok()) status = undo.Apply(api_.fiber(), [](const auto&, const auto&) {});
+    outcome = undo.outcome();
+    return status;
+  }
+
   std::string DrawKey() { return absl::StrCat("k", api_.Below(kUndoneKeys)); }
 
   // Some are objects of Kubernetes, or look like one.
@@ -290,6 +418,15 @@ class UndoCommands final {
   void PutKey(const std::string& key, const std::string& value, int64_t lease) {
     if (has_partitions_) return api_.Expect(cluster_.Put(key, value).code, 0);
     api_.Put(key, value, lease);
+  }
+
+  void DeleteKeys(const ranges::Span& span) {
+    if (has_partitions_) {
+      api_.ValueOf(other_client_.Apply(api_.fiber(),
+                                       {{ranges::Write::Op::kDeleteRange, span.begin, span.end}}));
+    } else {
+      api_.Succeed("KV/DeleteRange", RangeOf(span.begin, span.end));
+    }
   }
 
   void Revoke(int64_t lease) {
@@ -314,7 +451,7 @@ class UndoCommands final {
   void Record() {
     api_.Sleep(Milliseconds(20));
     const undo::Present present = api_.ValueOf(history().ReadPresent(api_.fiber()));
-    states_.push_back({present.revision, present.time_ms, ReadRows()});
+    states_.push_back({present.revision, present.time_ms, ReadRows(), std::exchange(passing_, {})});
     api_.Sleep(Milliseconds(20));
   }
 
@@ -332,7 +469,10 @@ class UndoCommands final {
   // From the state `from` to the state `to`.
   int CountChanges(const std::string& key, size_t from, size_t to) const {
     int count = 0;
-    for (; from < to; ++from) count += RowAt(from, key) != RowAt(from + 1, key) ? 1 : 0;
+    for (; from < to; ++from) {
+      count += RowAt(from, key) != RowAt(from + 1, key) ? 1 : 0;
+      count += states_[from + 1].passing.contains(key) ? 2 : 0;
+    }
     return count;
   }
 
@@ -414,8 +554,10 @@ class UndoCommands final {
   void Disturb(const Choice& choice, Writes& wanted) {
     if (wanted.empty() || api_.Chance(50)) return;
     const auto [key, row] = PickFrom(api_, wanted);
-    if (!has_partitions_ && states_.back().rows.contains(key) && api_.Chance(40)) {
-      api_.Succeed("KV/DeleteRange", RangeOf(key));
+    // A key that was missing is missing again, but its deletion is a later edit.
+    if (api_.Chance(40)) {
+      if (!states_.back().rows.contains(key)) PutKey(*passing_.insert(key).first, "meanwhile", 0);
+      DeleteKeys(ranges::Span::OfKey(key));
       wanted[key].reset();
       return;
     }
@@ -471,16 +613,7 @@ class UndoCommands final {
                       ? Run(again, outcome)
                       : undone);
 
-    const Rows rows = ReadRows();
-    Rows expected = states_.back().rows;
-    for (const auto& [key, row] : wanted) {
-      expected.erase(key);
-      if (!row) continue;
-      const Row found = rows.contains(key) ? rows.at(key) : Row();
-      expected[key] = {row->value, row->lease, found.revision, found.created};
-    }
-    api_.Require(rows == expected,
-                 "the keys" + Show(expected) + " after an undo, not" + Show(rows));
+    const Rows rows = CheckRows(wanted);
     if (!has_partitions_ && !plan.exceeds_memory && !has_refused) CheckOrder(choice, rows);
     api_.ExpectOk(Run(again, outcome));
     api_.Require(outcome.written == 0 && ReadRows() == rows, "a repeated undo writes nothing");
@@ -507,14 +640,19 @@ class UndoCommands final {
 
   ServedCluster& cluster_;
   ApiScript& api_ = cluster_.api;
-  const bool has_partitions_ = api_.Chance(35);
+  const sim::BackupBucket* const archive_;
+  const bool has_partitions_ = archive_ == nullptr && api_.Chance(35);
   CopyEndpoints endpoints_{api_, 1};
   kv::SteadyClient steady_{endpoints_, "the cluster"};
   ranges::Client partitions_{ranges::EndpointsOver(endpoints_), api_.environment().random};
+  // Its calls are not intercepted.
+  CopyEndpoints other_endpoints_{api_, 1};
+  ranges::Client other_client_{ranges::EndpointsOver(other_endpoints_), api_.environment().random};
   undo::KeyspaceHistory keyspace_history_{steady_};
   undo::PartitionHistory partition_history_{partitions_};
   std::vector<State> states_;
-  std::set<int64_t> leases_;  // that run
+  std::set<std::string> passing_;  // for the next state
+  std::set<int64_t> leases_;       // that run
   int64_t last_lease_ = 0;
   int64_t compacted_ = 0;
 };
@@ -546,6 +684,20 @@ void UndoAcrossUpgrade(ApiScript& api) {
   expect_refusal({kAgo, 1000}, "leaves only the times after revision 4");
 }
 
+// Returns the target. The nodes share it.
+std::shared_ptr<sim::BackupBucket> ArchiveLog(ServedCluster& cluster) {
+  auto bucket = std::make_shared<sim::BackupBucket>(sim::BackupBucket{.has_delays = false});
+  backups::SchedulerOptions options;
+  options.targets[backups::kDefaultTarget] = "bucket/";
+  options.schedules["all"] =
+      absl::StrCat("every=", cluster.api.OneOf({"4s", "8000h"}), ":keep=100:archive=on");
+  options.open = [bucket](Fiber&, runtime::Environment&, const std::string&) {
+    return absl::StatusOr<std::unique_ptr<backups::Target>>(bucket->Connect(0));
+  };
+  cluster.make_scheduler = [options] { return std::make_shared<backups::Scheduler>(options); };
+  return bucket;
+}
+
 }  // namespace
 
 void RunUndoCommands(ServedCluster& cluster) {
@@ -553,8 +705,17 @@ void RunUndoCommands(ServedCluster& cluster) {
   if (cluster.api.Chance(10)) return UndoAcrossUpgrade(cluster.api);
   const bool has_quota = cluster.api.Chance(80);
   cluster.api.settings.quota_backend_bytes = has_quota ? 1 << 20 : -1;
+  // The largest transaction of the script has 110 puts.
+  const bool has_many_keys = cluster.api.Chance(30);
+  if (!has_many_keys && cluster.api.Chance(30)) cluster.api.settings.max_txn_ops = 3;
+  const auto archive = cluster.api.Chance(30) ? ArchiveLog(cluster) : nullptr;
   cluster.api.Start();
-  Self script(cluster);
+  if (archive != nullptr) {
+    // The archive begins with the first command, and its backup may follow one without a link.
+    cluster.api.Put("a");
+    cluster.api.Sleep(Seconds(8));
+  }
+  Self script(cluster, archive.get());
   RunSteps(cluster.api, script, 100,
            {{"put", 30, &Self::Put},
             {"put all", 3, &Self::PutAll},
@@ -562,11 +723,14 @@ void RunUndoCommands(ServedCluster& cluster) {
             {"delete", 15, &Self::Delete},
             {"lease", 8, &Self::ChangeLease},
             {"compact", 2, &Self::Compact},
+            {"advance", 1, &Self::Advance},
             {"bad window", 1, &Self::UndoBadWindow},
             {"undo beside a compaction", 1, &Self::UndoBesideCompaction},
             {"undo with a failing write", 1, &Self::UndoWithFailingWrite},
+            {"undo from the archive", 5, &Self::UndoFromArchive},
+            {"undo from a bad archive", 1, &Self::UndoFromBadArchive},
             {"undo", 12, &Self::Undo}});
-  if (cluster.api.Chance(30)) return script.UndoManyKeys();
+  if (has_many_keys) return script.UndoManyKeys();
   if (has_quota && cluster.api.Chance(40)) return script.UndoBeyondQuota();
   script.UndoAsUser();
 }
