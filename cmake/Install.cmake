@@ -43,7 +43,7 @@ configure_file(${PROJECT_SOURCE_DIR}/docs-memory/c/lockstep-docs.pc.in ${PROJECT
 install(FILES ${PROJECT_BINARY_DIR}/lockstep-docs.pc DESTINATION lib/pkgconfig)
 
 # Typed services and their client, likewise: a program that calls RunNode itself needs no protobuf.
-foreach(name calls client kv_cache kv_proto gateway planner placement service sim_scenario)
+foreach(name calls client kv_cache kv_proto gateway planner placement service sim_backups sim_scenario)
   set_target_properties(lockstep_${name} PROPERTIES EXPORT_NAME ${name})
   add_dependencies(lockstep_packaged lockstep_${name})
   install(TARGETS lockstep_${name} EXPORT lockstep-service-targets

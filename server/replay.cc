@@ -27,6 +27,8 @@
 #include "server/directory/encryption_keys.h"
 #include "server/directory/log_place.h"
 #include "server/directory/node_directory.h"
+#include "server/directory/restore_target.h"
+#include "server/directory/scratch_directory.h"
 #include "server/directory/service_restore.h"
 
 namespace lockstep::server {
@@ -60,6 +62,8 @@ class PrintingMachine final : public machine::ForwardingMachine {
 
   absl::StatusOr<std::string> Apply(Fiber& fiber, std::string_view command,
                                     machine::ApplyContext& entry) override {
+    // An archive's entries are not cut, because each group ends at another time.
+    if (entry.index() > plan_.last) return "";
     replica::RecordingContext recording(fiber, entry);
     BreakIfAsked(entry);
     ASSIGN_OR_RETURN(std::string result, ForwardingMachine::Apply(fiber, command, recording));
@@ -84,7 +88,9 @@ class PrintingMachine final : public machine::ForwardingMachine {
 
   void Print(Fiber& fiber, machine::ApplyContext& entry, const std::string& note,
              const machine::AppliedCommand& applied) {
-    if (entry.index() < plan_.first_printed) return;
+    if (entry.index() < plan_.first_printed || entry.index() > plan_.last ||
+        entry.time() < plan_.printed_since)
+      return;
     const std::string own = DescribeApplied(fiber, entry.store(), applied);
     const std::string line =
         absl::StrCat(R"({"group":)", group_.value(), R"(,"index":)", entry.index(), R"(,"time":")",
@@ -99,6 +105,76 @@ class PrintingMachine final : public machine::ForwardingMachine {
   const ReplayPlan& plan_;
 };
 
+std::optional<GroupId> ChosenGroup(const ReplayPlan& replay, const replica::NodeOptions& options) {
+  if (!replay.slot) return std::nullopt;
+  return *replay.slot == 0 ? options.group : service::GroupOfSlot(*replay.slot);
+}
+
+absl::Status NoSuchSlot() {
+  return absl::NotFoundError(
+      "the source has no replica of that slot; see `lockstep service slots`");
+}
+
+// The options of a restore whose state machines print, and which ends before the service's hook.
+replica::NodeOptions PrintingRestore(replica::NodeOptions options, const ReplayPlan& replay) {
+  options.make_machine = [make = options.make_machine, group = options.group, &replay] {
+    return std::make_unique<PrintingMachine>(make(), group, replay);
+  };
+  if (options.describe_hosted) {
+    options.describe_hosted = [describe = options.describe_hosted, &replay](
+                                  const replica::HostedGroup& hosted,
+                                  runtime::Environment& environment) {
+      absl::StatusOr<replica::HostedService> service = describe(hosted, environment);
+      if (service.ok()) {
+        service->machine =
+            std::make_unique<PrintingMachine>(std::move(service->machine), hosted.group, replay);
+      }
+      return service;
+    };
+  }
+  options.replay = {};
+  // Each group shows all its entries, even if a restore would leave some out.
+  options.backup.has_causes = nullptr;
+  return options;
+}
+
+// An archive can be larger than the memory, so this is a restore into a scratch directory.
+absl::Status ReplayArchiveBlocking(const ReplayPlan& replay, const ServePlan& plan,
+                                   const NodeService& service,
+                                   const std::function<void(const std::string&)>& report) {
+  if (replay.sources.size() > 1)
+    return absl::InvalidArgumentError("with --at or --before, --replay takes one location");
+  ASSIGN_OR_RETURN(const backups::Key key,
+                   ReadBackupKeyBlocking("--encrypt-key-file", replay.backup_key_file));
+  replica::NodeConfig config = plan.config;
+  config.node = PrintingRestore(NodeOptionsOf(plan, service), replay);
+  bool has_ended = false;
+  config.node.backup.finish_restore = [&has_ended](Fiber&, replica::RestoredGroups&) {
+    has_ended = true;
+    return absl::CancelledError("the replay has ended");
+  };
+  ArchiveRead read;
+  read.only_group = ChosenGroup(replay, config.node);
+  read.omits_outcomes = true;
+  const auto restore = [&](Fiber& fiber, runtime::Environment& environment) {
+    const auto apply = [&](replica::BackupReader& backup) {
+      if (backup.manifest().groups.empty()) return NoSuchSlot();
+      const absl::Status restored =
+          replica::RestoreBackup(fiber, environment, config.node, backup, [](const std::string&) {
+          }).status();
+      return has_ended ? absl::OkStatus() : restored;
+    };
+    return WithServiceBackup(fiber, environment, replay.sources.front(), key, plan, report, apply,
+                             &read);
+  };
+  ASSIGN_OR_RETURN(const auto scratch, ScratchDirectory::CreateBlocking());
+  RETURN_IF_ERROR(ScratchDirectory::Explain(RestoreIntoBlocking(
+      {.data_dir = scratch->path(), .wal_dir = "", .node = {}, .is_scratch = true}, config,
+      restore)));
+  report(read.description);
+  return absl::OkStatus();
+}
+
 class Replay final {
  public:
   Replay(const ReplayPlan& replay, const ServePlan& plan, const NodeService& service,
@@ -111,7 +187,7 @@ class Replay final {
       std::error_code error;
       absl::Status read =
           absl::InvalidArgumentError("only the first source of --replay can be a backup");
-      if (std::filesystem::is_directory(source, error) && !(is_first && plan_.restore_point)) {
+      if (std::filesystem::is_directory(source, error)) {
         read = ReadDirectory(source, is_first);
       } else if (is_first) {
         read = ReadBackupFile(source);
@@ -207,9 +283,7 @@ class Replay final {
   absl::Status ApplyAll(Fiber& fiber, runtime::Environment& environment) {
     bool has_group = false;
     for (auto& [id, group] : state_.groups()) {
-      if (replay_.slot &&
-          id != (*replay_.slot == 0 ? options_.group : service::GroupOfSlot(*replay_.slot)))
-        continue;
+      if (ChosenGroup(replay_, options_).value_or(id) != id) continue;
       has_group = true;
       ASSIGN_OR_RETURN(const raft::SnapshotMeta applied, replica::ReadApplied(fiber, *group.rows));
       replica::CutLogTail(group.tail, raft::Index(replay_.last));
@@ -225,9 +299,7 @@ class Replay final {
       RETURN_IF_ERROR(replica::ApplyLogTail(fiber, environment, id, *group.rows, printing,
                                             std::move(group.tail), options_.skip_entries));
     }
-    return has_group ? absl::OkStatus()
-                     : absl::NotFoundError(
-                           "the source has no replica of that slot; see `lockstep service slots`");
+    return has_group ? absl::OkStatus() : NoSuchSlot();
   }
 
   const ReplayPlan& replay_;
@@ -242,6 +314,7 @@ class Replay final {
 absl::Status ReplayBlocking(const ReplayPlan& replay, const ServePlan& plan,
                             const NodeService& service,
                             const std::function<void(const std::string&)>& report) {
+  if (plan.restore_point) return ReplayArchiveBlocking(replay, plan, service, report);
   return Replay(replay, plan, service, report).Run();
 }
 

@@ -21,6 +21,7 @@
 #include "absl/strings/substitute.h"
 #include "disk/access_probes.h"
 #include "framework/arguments/arguments.h"
+#include "framework/backups/typed_time.h"
 #include "framework/base/status_macros.h"
 #include "lockstep/serve.h"
 #include "server/admin/token_file.h"
@@ -166,11 +167,28 @@ class ServiceCommand final {
         "Print what each logged command of a stopped data directory changes, and exit. A backup "
         "before the directory gives an earlier start");
     replay_options_ = {
-        add("replay-from", replay_.first_printed, "Index of the first entry to print"),
+        add("replay-from", replay_from_,
+            "Index of the first entry to print, or its time with a zone"),
         add("replay-until", replay_.last, "Index of the last entry to apply"),
         add("replay-slot", replay_.slot, "Replay only this slot; 0 is the main group"),
         add("replay-break", replay_.breaks_at, "Under gdb, stop before the entry with this index")};
     for (CLI::Option* const option : replay_options_) option->type_name("NUMBER");
+    replay_options_.front()->type_name("START");
+  }
+
+  absl::Status ParseReplayFrom() {
+    if (replay_from_.empty()) return absl::OkStatus();
+    // As for the other numbers, so that 0x10 and 1_000 work.
+    if (CLI::detail::lexical_cast(replay_from_, replay_.first_printed)) return absl::OkStatus();
+    const std::optional<backups::TypedTime> typed = backups::ParseTypedTime(replay_from_);
+    if (!typed || !typed->has_zone) {
+      return absl::InvalidArgumentError(
+          "--replay-from needs an entry's index, or a time with its zone such as "
+          "2027-01-05T14:03:00Z");
+    }
+    replay_.first_printed = 0;
+    replay_.printed_since = typed->time;
+    return absl::OkStatus();
   }
 
   void AdaptNodeFlags() {
@@ -304,6 +322,7 @@ class ServiceCommand final {
       if (option->count() > 0 && !is_replay())
         return absl::InvalidArgumentError(option->get_name() + " requires --replay");
     }
+    RETURN_IF_ERROR(ParseReplayFrom());
     if (!backup_key_file_.empty() && !is_restore() && !is_replay() && !checks_deploy())
       return absl::InvalidArgumentError("--encrypt-key-file requires --restore-from or --replay");
     if (is_restore() && !flags_.settings().join.empty()) {
@@ -390,6 +409,7 @@ class ServiceCommand final {
   server::AdminAccess admin_;
   std::string token_file_;
   server::ReplayPlan replay_;
+  std::string replay_from_;
   std::vector<CLI::Option*> replay_options_;
   std::vector<std::string> backups_;
   std::string backup_key_file_;

@@ -5,7 +5,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
-#include "framework/node/backup/archive_part.h"
 #include "framework/replica/outcome_records.h"
 #include "framework/replica/replay_check.h"
 
@@ -19,12 +18,6 @@ absl::Status LoadedBackup::Load(Fiber& fiber, BackupReader& backup) {
     ASSIGN_OR_RETURN(std::optional<BackupChunk> chunk, backup.Next(fiber));
     if (!chunk) return absl::OkStatus();
     Group& group = groups_.at(chunk->group);
-    if (IsArchivedChunk(*chunk)) {
-      const std::optional<ArchivedEntries> archived = EntriesOfArchivedChunk(*std::move(chunk));
-      if (!archived) return absl::DataLossError("the archive has malformed entries");
-      group.tail.append_range(archived->entries);
-      continue;
-    }
     group.tail.insert(group.tail.end(), chunk->entries.begin(), chunk->entries.end());
     auto transaction = group.rows->Begin();
     for (const wire::SnapshotRow& row : chunk->rows) {

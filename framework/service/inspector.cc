@@ -27,6 +27,21 @@ bool IsMessageRow(std::string_view key) {
          key.starts_with(kQueuedMessages) || key.starts_with(kOrderedMessages);
 }
 
+// The rows of the messages that a command of the leader reports as delivered.
+std::set<std::string> DeliveredRows(const CallParts& call) {
+  std::vector<Outcome> outcomes;
+  if (call.method == kOutcomesCommand)
+    outcomes = Codec<std::vector<Outcome>>::Decode(call.message).value_or(outcomes);
+  if (call.method == kDeliveredCommand && call.message.size() % (2 * sizeof(uint64_t)) == 0)
+    outcomes = DecodeDelivered(call.message);
+  std::set<std::string> keys;
+  for (const Outcome& outcome : outcomes) {
+    if (outcome.verdict == Outcome::Verdict::kDelivered)
+      keys.insert(kQueuedMessages + Pack(outcome.position));
+  }
+  return keys;
+}
+
 }  // namespace
 
 const std::optional<TypeGraph>& Inspector::TypeOf(internal::Storage storage,
@@ -237,9 +252,13 @@ std::string Inspector::Describe(const machine::AppliedCommand& applied) {
     if (IsWaitingResult(applied.result)) json += R"(,"waits":true)";
   }
   std::vector<std::string> changes;
+  const std::set<std::string> delivered = DeliveredRows(call);
   for (const machine::AppliedCommand::Change& change : applied.changes) {
-    if (const std::string members = ChangeJson(change); !members.empty())
-      changes.push_back("{" + members + "}");
+    const std::string members = ChangeJson(change);
+    if (members.empty()) continue;
+    const bool is_delivered =
+        change.column == machine::Column::kIndex && delivered.contains(change.key);
+    changes.push_back("{" + members + (is_delivered ? R"(,"is_delivered":true})" : "}"));
   }
   return absl::StrCat(json, R"(,"changes":[)", absl::StrJoin(changes, ","), "]");
 }

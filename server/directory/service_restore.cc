@@ -17,6 +17,18 @@ bool HasOutbox(const replica::NodeOptions& options) {
          dynamic_cast<machine::ChangingProgram*>(options.make_machine().get()) != nullptr;
 }
 
+std::string ExplainHeldOutbox(const backups::RestorePoint& point, const ArchiveRead& read) {
+  const std::string instant = backups::FormatInstant(read.instant);
+  return absl::StrCat(
+      "the outbox is held, because the old cluster may have delivered messages after ", instant,
+      " that timers will send again with new keys. ",
+      point.goes_back()
+          ? absl::StrCat("To list them, run this program with --replay '", read.backup,
+                         "' --at latest --replay-from ", instant, " | grep '\"is_delivered\"'")
+          : "The archive ends there, so ask their receivers",
+      ". To deliver, run `lockstep outbox release`");
+}
+
 }  // namespace
 
 absl::Status WithServiceBackup(Fiber& fiber, runtime::Environment& environment,
@@ -27,12 +39,17 @@ absl::Status WithServiceBackup(Fiber& fiber, runtime::Environment& environment,
   if (plan.restore_point) {
     if (!key) key = plan.backup_schedules.key;
     ASSIGN_OR_RETURN(const auto target, OpenArchiveTarget(fiber, devices, path));
-    ASSIGN_OR_RETURN(const backups::RestorePlan found,
+    ASSIGN_OR_RETURN(backups::RestorePlan found,
                      PlanArchiveRestore(fiber, *target, path, key, *plan.restore_point));
+    ArchiveRead unused;
+    ArchiveRead& archive = read != nullptr ? *read : unused;
+    found.only_group = archive.only_group;
+    found.omits_outcomes = archive.omits_outcomes;
     backups::ReplayedCommands commands;
     RETURN_IF_ERROR(backups::WithArchive(fiber, *target, key, found, use, &commands));
-    if (read != nullptr)
-      *read = {DescribeReplay(found, commands), LocationOfBackup(path, found.range.link.backup)};
+    archive.description = DescribeReplay(found, commands);
+    archive.backup = LocationOfBackup(path, found.range.link.backup);
+    archive.instant = found.instant;
     return absl::OkStatus();
   }
   ASSIGN_OR_RETURN(const BackupLocation found, Locate(fiber, devices, path));
@@ -56,8 +73,8 @@ absl::Status RestoreServiceBlocking(const std::vector<std::string>& paths,
   ASSIGN_OR_RETURN(const backups::Key key, ReadBackupKeyBlocking("--encrypt-key-file", key_file));
   replica::NodeConfig config = plan.config;
   config.node = NodeOptionsOf(plan, service);
-  if (plan.restore_point && plan.restore_point->goes_back() && HasOutbox(config.node))
-    config.node.backup.holds_outbox = true;
+  const bool may_send_again = plan.restore_point && HasOutbox(config.node);
+  config.node.backup.holds_outbox |= may_send_again;
   ArchiveRead read;
   const auto restore = [&](Fiber& fiber, runtime::Environment& environment) {
     std::vector<replica::BackupSource> sources;
@@ -74,18 +91,7 @@ absl::Status RestoreServiceBlocking(const std::vector<std::string>& paths,
   RETURN_IF_ERROR(RestoreIntoBlocking({plan.data_dir, plan.wal_dir, {}, plan.encryption_key_file},
                                       config, restore));
   if (replayed != nullptr) *replayed = read.description;
-  if (!plan.restore_point || !HasOutbox(config.node)) return absl::OkStatus();
-  if (!config.node.backup.holds_outbox) {
-    report(
-        "a timer that has fired after the archive's end fires again, and its messages get new "
-        "keys. To hold them, restore with --hold-outbox");
-  } else if (plan.restore_point->goes_back()) {
-    report(absl::StrCat(
-        "the outbox is held, because the old cluster may have delivered messages after this point "
-        "that timers will send again with new keys. This program prints the commands around it "
-        "with --replay '",
-        read.backup, "' --at latest. To deliver, run `lockstep outbox release`"));
-  }
+  if (may_send_again) report(ExplainHeldOutbox(*plan.restore_point, read));
   return absl::OkStatus();
 }
 

@@ -2,6 +2,7 @@
 #ifndef LOCKSTEP_SERVER_DIRECTORY_SERVICE_RESTORE_H_
 #define LOCKSTEP_SERVER_DIRECTORY_SERVICE_RESTORE_H_
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -13,8 +14,13 @@
 namespace lockstep::server {
 
 struct ArchiveRead final {
+  // The caller may set these; see RestorePlan.
+  std::optional<GroupId> only_group;
+  bool omits_outcomes = false;
+
   std::string description;  // for the operator
   std::string backup;       // the path or URL of the one at its start
+  WallTime instant;         // at which it ends
 };
 
 // Calls `use` with the backup at a path or S3 URL. `key` is that of --encrypt-key-file, which

@@ -90,8 +90,15 @@ bool WereRequestsDisturbed(World& world) {
 
 class ScheduledBackups final : public Companion {
  public:
-  ScheduledBackups(World& world, uint64_t seed, bool archives_log)
-      : bucket_{base::SequentialRandom(seed)}, renews_keys_(seed % 2 == 1) {
+  enum class Kind : uint8_t {
+    kBackups,
+    kArchive,
+    // It opens no port, because the test's own hosts and clients may have any.
+    kArchiveOfUser,
+  };
+
+  ScheduledBackups(World& world, uint64_t seed, Kind kind)
+      : bucket_{base::SequentialRandom(seed)}, kind_(kind), renews_keys_(seed % 2 == 1) {
     // The server ends with the first client.
     bucket_.may_be_unreachable = [this, &world] {
       return is_finished_ || WereRequestsDisturbed(world);
@@ -105,8 +112,8 @@ class ScheduledBackups final : public Companion {
     schedule_.schedules["often"] =
         absl::StrCat("every=", 1 + bucket_.random.Below(3), "s:keep=", bucket_.keep);
     if (bucket_.random.Below(2) == 0) schedule_.key.emplace(std::string(crypto::kKeyBytes, 'k'));
-    uses_s3_ = bucket_.random.Below(4) != 0;
-    if (archives_log) {
+    uses_s3_ = bucket_.random.Below(4) != 0 && kind != Kind::kArchiveOfUser;
+    if (kind != Kind::kBackups) {
       schedule_.schedules["often"] = absl::StrCat("every=", 3 + bucket_.random.Below(5),
                                                   "s:keep=", bucket_.keep, ":archive=on");
       archive_.emplace(bucket_, "often", schedule_.key);
@@ -114,6 +121,7 @@ class ScheduledBackups final : public Companion {
     schedule_.open = [this](Fiber& fiber, runtime::Environment& environment, const std::string&) {
       // The final checks need an idle cluster.
       if (is_finished_) fiber::Event().Wait(fiber);
+      was_opened_ = true;
       if (!has_relatives_) has_relatives_ = AddBackupsOfRelatives(bucket_);
       return uses_s3_
                  ? CheckPatience(ConnectToS3(fiber, environment, kS3Address, renews_keys_), bucket_)
@@ -138,11 +146,13 @@ class ScheduledBackups final : public Companion {
     constexpr Duration kPause = Milliseconds(100);
     if (plan.index != 0) return;
     while (plan.go_on()) fiber.SleepFor(kPause);
+    // A test with several groups has a companion for each, and the node runs only the first.
+    is_finished_ = kind_ == Kind::kArchiveOfUser && !was_opened_;
     bucket_.fault_percent = 0;
     for (const uint64_t before = bucket_.verified; !is_finished_ && bucket_.verified == before;)
       fiber.SleepFor(kPause);
     // For a few segments after that backup, and a claim about them.
-    if (archive_) fiber.SleepFor(Seconds(3));
+    if (archive_ && !is_finished_) fiber.SleepFor(Seconds(3));
     is_finished_ = true;
     if (archive_) archive_->Check(fiber, *first_client_);
   }
@@ -154,11 +164,13 @@ class ScheduledBackups final : public Companion {
 
  private:
   BackupBucket bucket_;
+  const Kind kind_;
   const bool renews_keys_;
   backups::SchedulerOptions schedule_;
   std::optional<ArchiveOracle> archive_;
   runtime::Environment* first_client_ = nullptr;
   bool uses_s3_ = false;
+  bool was_opened_ = false;
   bool has_relatives_ = false;
   bool is_finished_ = false;
 };
@@ -173,8 +185,17 @@ void MaybeScheduleBackups(uint64_t seed, RunOptions& run) {
   run.make_workload = [drawn, archives_log, make = run.make_workload,
                        is_first = true](World& world) mutable -> std::unique_ptr<Workload> {
     if (!std::exchange(is_first, false)) return make(world);
-    return Accompany(make(world), std::make_unique<ScheduledBackups>(world, drawn, archives_log));
+    using enum ScheduledBackups::Kind;
+    return Accompany(make(world), std::make_unique<ScheduledBackups>(
+                                      world, drawn, archives_log ? kArchive : kBackups));
   };
+}
+
+std::unique_ptr<Workload> MaybeArchiveLog(World& world, std::unique_ptr<Workload> workload) {
+  if (!world.draws().Chance("backups.archives_log", 0, kMillion / 8)) return workload;
+  return Accompany(std::move(workload), std::make_unique<ScheduledBackups>(
+                                            world, world.draws().Entropy("backups.bucket", 0),
+                                            ScheduledBackups::Kind::kArchiveOfUser));
 }
 
 }  // namespace lockstep::sim

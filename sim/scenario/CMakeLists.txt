@@ -6,6 +6,6 @@ lockstep_library(sim_scenario
   HEADERS answer_model.h call_text.h extra_hosts.h http_mock.h observed_machine.h protocol_run.h replayed_machine.h scenario_workload.h
     notify_check.h pending_work.h script.h service_model.h service_upgrade.h settings_check.h stage.h starting_state.h
     effect_faults.h handler_drill.h handler_events.h message_key.h outcome_tally.h scratch_state.h what_if.h
-  DEPS lockstep_backups lockstep_calls lockstep_recovery lockstep_replica lockstep_service lockstep_base lockstep_checkers lockstep_edge lockstep_machine lockstep_members lockstep_sim lockstep_sim_cluster lockstep_sim_report lockstep_store lockstep_wire
+  DEPS lockstep_backups lockstep_calls lockstep_recovery lockstep_replica lockstep_service lockstep_base lockstep_checkers lockstep_edge lockstep_machine lockstep_members lockstep_sim lockstep_sim_backups lockstep_sim_cluster lockstep_sim_report lockstep_store lockstep_wire
   LIBS Boost::json)
 target_link_libraries(lockstep_sim_scenario PUBLIC lockstep_client)

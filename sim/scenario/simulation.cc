@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "framework/base/check.h"
+#include "sim/backups/scheduled_backups.h"
 #include "sim/scenario/scenario_workload.h"
 #include "sim/scenario/service_upgrade.h"
 #include "sim/scenario/starting_state.h"
@@ -70,7 +71,10 @@ Simulation::operator sim::RunOptions() const {
     if (old_service_ == nullptr) plan.old_service = service_;
   }
   options.make_workload = [plan](sim::World& world) {
-    return sim::MakeScenarioWorkload(world, plan);
+    std::unique_ptr<sim::Workload> workload = sim::MakeScenarioWorkload(world, plan);
+    // After an upgrade, only the new program could restore, and a test cannot say when.
+    if (plan.service == nullptr || plan.old_service != nullptr) return workload;
+    return sim::MaybeArchiveLog(world, std::move(workload));
   };
   return options;
 }

@@ -19,9 +19,11 @@ import threading
 import time
 import uuid
 
+from backup_schedules import make_target
 from console import Console
 from elastic_cluster import ElasticCluster, metric
 from hub_api import same
+from log_archive import archiving, await_all_writes, await_archived, instant
 from slot_layout import await_even_slots
 from support import FIXED_MEMORY, Failure, check, main, run, wait_until
 
@@ -269,6 +271,32 @@ def production_comes_to_the_desk(tools, directory):
         check(done.returncode == 1 and "ledger" in done.stdout + done.stderr and "kv" in done.stdout + done.stderr, done)
 
 
+def going_back_lists_the_payouts_since(tools, directory):
+    target = make_target(directory)
+    tools.client_flags = []
+    with Ledger(tools, directory, 1, founders=1) as ledger:
+        node = ledger.nodes[0]
+        node.command += archiving(target)
+        ledger.open()
+        ledger.must("Open", id="ann", history=[100])
+        await_archived(tools, [node])
+        ledger.provider.broken = {7}
+        ledger.must("Payout", account="ann", amount=20)
+        wait_until("the first payout", lambda: '"payout.settled"' in node.log())
+        point = instant()
+        for amount in 30, 7:
+            ledger.must("Payout", account="ann", amount=amount)
+        wait_until("the dead letter", lambda: ledger.listed("outbox", "list", "--dead"), 60)
+        await_all_writes(tools, [node])
+    shutil.rmtree(node.data_dir)
+    restored = run([*node.command, "--restore-from", str(target), "--at", point])
+    advice = re.search(r"run this program with (.*)\. To deliver", restored.stderr)
+    check(restored.returncode == 0 and advice, restored.stderr)
+    listed = run(["sh", "-c", shlex.join(ledger.programs[0]) + " " + advice.group(1)])
+    changes = [change for line in listed.stdout.splitlines() for change in json.loads(line)["changes"]]
+    same([change["message"]["move"]["amount"] for change in changes if change.get("is_delivered")], ["30"])
+
+
 def no_slot_waits_for_absent_founders(tools, directory):
     with Ledger(tools, directory, 2, founders=5) as ledger:
         del ledger.nodes[3:]
@@ -460,5 +488,5 @@ def it_grows_to_six_nodes_and_migrates_under_kills(tools, directory):
 if __name__ == "__main__":
     main([tenants_are_apart_and_leave_no_secret, a_payout_with_a_bad_answer_waits_for_the_operator,
           a_feed_resumes_and_a_stalled_one_hurts_nobody, members_stop_cleanly_while_feeds_wait, no_slot_waits_for_absent_founders,
-          a_stale_side_pays_nothing_and_sends_its_callers_on, inbox_deliveries_are_no_writes,
+          a_stale_side_pays_nothing_and_sends_its_callers_on, inbox_deliveries_are_no_writes, going_back_lists_the_payouts_since,
           production_comes_to_the_desk, the_doctor_brings_back_a_lost_slot, it_grows_to_six_nodes_and_migrates_under_kills])

@@ -250,17 +250,21 @@ def a_service_checks_a_deploy_and_goes_back_before_a_command(tools, directory):
     check("no outcome has changed" in expect([program, "--check-deploy", *end]), "the check is silent on the archive")
     commands = [json.loads(line) for line in expect([program, "--replay", *end]).splitlines()]
     large = [one["index"] for one in commands if "Transfer" in json.dumps(one)][1]
+    changed = expect(["env", "TEST_VARIANT=limit", program, "--replay", *end, "--replay-from", str(large), "--replay-until", str(large)])
+    check("error" in json.loads(changed), "a replay shows what the changed program does: " + changed)
+    expect([program, "--replay", *end, "--replay-slot", "3"], 1, "no replica of that slot")
+    expect([program, "--replay", *end, "--replay-from", "2027-01-05T14:03:00"], 2, "with its zone")
     verdict = expect(["env", "TEST_VARIANT=limit", program, "--check-deploy", *end], 1)
     check("the entry at index %d of group 1 (command: 'ledger.Ledger/Transfer'" % large in verdict, verdict)
     shutil.rmtree(node.data_dir)
     expect([tools.lockstep, "backup", "restore", *end, *member_flags(node)], 1, "--restore-from")
-    for flags, balance, is_held in ((["--before", "1:%d" % large], 10010, True), (["--at", "latest"], 10130, False)):
+    for flags, balance in ((["--before", "1:%d" % large], 10010), (["--at", "latest"], 10130)):
         with ledger.cluster(tools, directory, 1) as cluster:
             node = cluster.nodes[0]
-            expect([*node.command, "--restore-from", str(target), *flags], 0, "the outbox is held" if is_held else "")
+            expect([*node.command, "--restore-from", str(target), *flags], 0, "the outbox is held")
             ledger.start([node])
             check(ledger.balance(node, 2) == balance, "%s: %d" % (flags, ledger.balance(node, 2)))
-            check(("outbox release" in run(admin_command(tools, [node], "doctor")).stdout) == is_held, "the hold of the outbox")
+            check("outbox release" in run(admin_command(tools, [node], "doctor")).stdout, "the hold of the outbox")
         shutil.rmtree(node.data_dir)
 
 

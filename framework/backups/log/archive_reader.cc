@@ -264,6 +264,7 @@ class ArchiveAsBackup final {
         replica::ArchivedEntries chunk = group.NextChunk(may_lack_causes);
         if (chunk.entries.empty()) break;
         Count(chunk);
+        if (plan_.omits_outcomes) chunk.outcomes = {};
         const std::string encoded =
             replica::EncodeBackupChunk(replica::MakeArchivedChunk(id, std::move(chunk)));
         RETURN_IF_ERROR(writer_.Add(fiber, encoded));

@@ -40,7 +40,10 @@ struct RestorePlan final {
   // The partitions end at this timestamp, which all of them have reached. 0 without partitions.
   int64_t stamp = 0;
   std::set<GroupId> partitions{};
-  std::optional<GroupId> only_group{};  // if the caller sets it, the other groups are left out
+
+  // The caller may set these.
+  std::optional<GroupId> only_group{};  // the other groups are left out
+  bool omits_outcomes = false;          // so that a changed program may decide otherwise
 };
 
 // A line for each stretch of time that can be restored, with the backup at its start.
