@@ -5,6 +5,7 @@ cost:   the nodes' CPU time for the same puts with and without the archive, in a
 loss:   all nodes are killed under load. It prints the age of the oldest acknowledged write that the archive lacks.
 outage: the bucket is stopped under load, and later goes on.
 replay: the speed of a restore.
+switch: a planned and a forced promotion of a standby, under load, at each of --megabytes.
 """
 
 import argparse
@@ -28,11 +29,12 @@ from typing import Any
 from contenders import cpu_seconds
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "tests/e2e"))
+from any_service import admin  # noqa: E402
 from backup import member_flags  # noqa: E402
 from backup_s3 import find_weed, seaweedfs  # noqa: E402
 from backup_schedules import await_schedule, make_key, put  # noqa: E402
 from namespaces import enter_namespace  # noqa: E402
-from support import Cluster, Tools, check, run  # noqa: E402
+from support import Cluster, Tools, check, run, wait_until  # noqa: E402
 
 
 class Bench:
@@ -143,15 +145,79 @@ class Bench:
         print(f"replay: {commands} puts of 1 KiB in {seconds:.1f} s and {cpu:.1f} CPU-seconds, "
               f"or {commands / 2**20 / cpu * 3600:.0f} GiB per CPU-hour")
 
+    def promote(self, primary: Any, standby: Any, is_forced: bool) -> str:
+        """Returns how long the command took, and the longest time in which neither cluster took a write."""
+        endpoints, answered, stop = ["--endpoints", standby.endpoints()], [], threading.Event()
+
+        def write() -> None:
+            while not stop.wait(0.01):
+                for node in primary.nodes[0], standby.nodes[0]:
+                    with contextlib.suppress(Exception):
+                        put(node, "probe", "v")
+                        answered.append(time.monotonic())
+
+        def is_current() -> bool:
+            return run([self.tools.lockstep, "standby", "status", *endpoints]).returncode == 0
+
+        standby.start()
+        wait_until("the standby", is_current, 3600)
+        load, writer = self.load(primary, 60), threading.Thread(target=write)
+        writer.start()
+        time.sleep(random.uniform(3, 4))
+        for node in primary.nodes if is_forced else ():
+            node.kill()
+        began = time.monotonic()
+        done = run([self.tools.lockstep, "standby", "promote", self.url, *endpoints, *self.key, *(["--force"] * is_forced)], timeout=300)
+        seconds = time.monotonic() - began
+        time.sleep(0.5)
+        stop.set()
+        writer.join()
+        load.kill()
+        load.communicate()
+        check(done.returncode == 0 and answered[-1] > began + seconds, done.stdout + done.stderr)
+        pause = max(later - earlier for earlier, later in zip(answered, answered[1:]))
+        return f"{'forced' if is_forced else 'planned'} {seconds:.1f} s, without writes for {pause:.1f} s"
+
+    def switch_once(self, megabytes: int, place: str) -> None:
+        self.url = "s3://backups/" + os.path.basename(place)
+        flags = ["--backup-target", self.url, *self.key]
+
+        def region(name: str, *more: str) -> Any:
+            os.mkdir(os.path.join(place, name))
+            return Cluster(self.tools.serve, self.options.members, os.path.join(place, name), name,
+                           [*flags, "--quota-backend-bytes", str(2**36), *more])
+
+        with region("first") as first, region("second", "--standby-of", self.url) as second, \
+                region("third", "--standby-of", self.url) as third:
+            first.start()
+            self.tools.await_leader(first.nodes)
+            keys = str(megabytes * 10**6 // 4096)
+            check(run([os.path.join(self.tools.build, "bin", "lockstep-bench"), "put", "--endpoints", first.endpoints(), "--sequential",
+                       "--random-values", "--value-size", "4096", "--key-size", "24", "--keys", keys, "--count", keys, "--timeout", "60"],
+                      timeout=3600).returncode == 0, "the load")
+            admin(self.tools, first.nodes, "backup", "schedule", "set", "daily", "--every", "300d", "--archive")
+            planned = self.promote(first, second, False)
+            for node in first.nodes:
+                node.kill()
+            print(f"switch at {megabytes} MB: {planned}; {self.promote(second, third, True)}", flush=True)
+
+    def switch(self) -> None:
+        for megabytes in self.options.megabytes:
+            for _ in range(self.options.rounds):
+                with tempfile.TemporaryDirectory(dir=self.directory) as place:
+                    self.switch_once(megabytes, place)
+
 
 def main() -> None:
-    parts = ["cost", "loss", "outage", "replay"]
+    parts = ["cost", "loss", "outage", "replay", "switch"]
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("build")
     parser.add_argument("--parts", nargs="+", choices=parts, default=parts)
     parser.add_argument("--rate", type=int, default=3000, help="puts per second")
     parser.add_argument("--seconds", type=int, default=10, help="of each load")
     parser.add_argument("--outage", type=int, default=30, help="seconds")
+    parser.add_argument("--megabytes", type=int, nargs="+", default=[100], help="of values before a switch")
+    parser.add_argument("--members", type=int, default=3, help="of each cluster in a switch")
     parser.add_argument("--rounds", type=int, default=5)
     options = parser.parse_args()
     find_weed(options.build)

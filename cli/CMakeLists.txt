@@ -48,8 +48,8 @@ file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/generated/cli/counter_files.inc CONT
 # All subcommands together.
 lockstep_library(application
   SOURCES application.cc clock_command.cc entry_command.cc log_level_command.cc new_command.cc service_command.cc ui_command.cc
-    top_command.cc top_text.cc undo_archive.cc undo_command.cc undo_text.cc
-  HEADERS application.h entry_command.h service_command.h top_command.h top_text.h ui_command.h undo_archive.h undo_text.h
+    top_command.cc top_text.cc standby_command.cc undo_archive.cc undo_command.cc undo_text.cc
+  HEADERS application.h entry_command.h service_command.h standby_command.h top_command.h top_text.h ui_command.h undo_archive.h undo_text.h
   DEPS lockstep_cli lockstep_console lockstep_doctor lockstep_etcdctl lockstep_kv_undo lockstep_partition_commands LIBS absl::str_format CLI11::CLI11)
 
 # Half of glibc's CPU time per call, and it gives memory back.

@@ -15,6 +15,7 @@
 #include "cli/etcdctl/console.h"
 #include "cli/partitions/commands.h"
 #include "cli/service_command.h"
+#include "cli/standby_command.h"
 #include "cli/top_command.h"
 #include "cli/ui_command.h"
 #include "framework/arguments/arguments.h"
@@ -130,6 +131,7 @@ void Application::AddAll(std::string_view first_word) {
   Add(AddSnapshot(*app_));
   Add(AddBackup(*app_));
   Add(doctor::AddBackupSchedule(*app_->get_subcommand("backup")));
+  Add(AddStandby(*app_));
   Add({doctor::AddDoctor(*app_)});
   Add({AddImport(*app_), AddAuditLog(*app_), AddNew(*app_)});
   if (!is_client) Add(AddDocs(*app_));

@@ -122,6 +122,9 @@ struct RestoredState final {
   ClusterId cluster;                               // the new id, which can seed epochs
   uint32_t protocol_version;                       // which every member of the new cluster knows
   std::function<void(const std::string&)> report;  // takes a sentence for the operator
+  // After a planned switch to a standby: the rows have all that clients of the old cluster have
+  // seen.
+  bool is_lossless = false;
 };
 
 // What a node knows of a module before it starts. A restore uses it without starting the module.

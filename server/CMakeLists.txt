@@ -21,7 +21,7 @@ lockstep_library(server
     process/long_turns.cc process/memory_limit.cc process/process_figures.cc process/serve_process.cc process/service_manager.cc directory/encryption_keys.cc
     backups/s3_access.cc config/dialing_tls.cc directory/scratch_directory.cc process/host_limits.cc process/process_health.cc process/loop_watch.cc
     restart/certificate_gate.cc restart/check_restart.cc restart/host_rehearsal.cc restart/running_rehearsal.cc restart/tls_trials.cc
-    backups/target_check.cc process/client_refusals.cc
+    backups/target_check.cc process/client_refusals.cc standby/run_standby.cc standby/standby_member.cc standby/standby_page.cc standby/standby_port.cc
     process/program_file.cc restart/data_check.cc restart/live_files.cc restart/peer_rehearsal.cc restart/stored_data.cc
   HEADERS
     deploy_check.h replay.h serve.h serve_force.h serve_identity.h serve_join.h tls_files.h
@@ -36,7 +36,7 @@ lockstep_library(server
     process/long_turns.h process/memory_limit.h process/process_figures.h process/serve_process.h process/service_manager.h directory/encryption_keys.h
     backups/s3_access.h config/dialing_tls.h directory/scratch_directory.h process/host_limits.h process/process_health.h process/loop_watch.h
     restart/certificate_gate.h restart/check_restart.h restart/host_rehearsal.h restart/rehearsal_loop.h restart/running_rehearsal.h restart/tls_trials.h
-    backups/target_check.h process/client_refusals.h
+    backups/target_check.h process/client_refusals.h standby/run_standby.h standby/standby_member.h standby/standby_page.h standby/standby_port.h
     config/next_program.h process/program_file.h restart/data_check.h restart/live_files.h restart/peer_rehearsal.h restart/stored_data.h
   DEPS lockstep_access lockstep_calls lockstep_client lockstep_arguments lockstep_base lockstep_fiber lockstep_runtime lockstep_log lockstep_machine lockstep_replica lockstep_members lockstep_edge lockstep_store
     lockstep_net lockstep_disk lockstep_node lockstep_ciphers lockstep_encryption lockstep_recovery lockstep_backups lockstep_diagnostics lockstep_health lockstep_telemetry lockstep_server_proto

@@ -46,6 +46,7 @@
 #include "server/restart/running_rehearsal.h"
 #include "server/serve_force.h"
 #include "server/serve_identity.h"
+#include "server/standby/run_standby.h"
 #include "server/tls_files.h"
 
 namespace lockstep::server {
@@ -219,6 +220,7 @@ absl::Status ServeWith(const net::JsonTrace::Options& lines, ServePlan& plan,
                        const NodeService& service, NodeOwner& owner) {
   RETURN_IF_ERROR(CheckIsNotEtcdsBlocking(plan.data_dir));
   RETURN_IF_ERROR(CheckIsRestored(plan.data_dir));
+  if (plan.standby_of.empty()) RETURN_IF_ERROR(CheckIsNoStandbyBlocking(plan.data_dir));
   ASSIGN_OR_RETURN(const auto directory, disk::DataDirectory::LockBlocking(plan.data_dir));
   RETURN_IF_ERROR(CheckMasterKeysBlocking(directory->path(), plan.master_keys));
   ASSIGN_OR_RETURN(const PlacedLogs logs,
@@ -237,6 +239,15 @@ absl::Status ServeWith(const net::JsonTrace::Options& lines, ServePlan& plan,
   } else {
     RETURN_IF_ERROR(RemoveForcedMarkBlocking(plan.data_dir));
   }
+  const auto make_options = [&] {
+    return ReplicaOptions(plan, service, *directory, memory, cipher);
+  };
+  if (!plan.standby_of.empty()) {
+    if (plan.prepare) RETURN_IF_ERROR(plan.prepare());
+    const absl::Status promoted = RunStandbyBlocking(plan, directory->path(), make_options, lines);
+    if (absl::IsCancelled(promoted)) return absl::OkStatus();
+    RETURN_IF_ERROR(promoted);
+  }
   net::JsonTrace bootstrap_trace(lines, NodeId(), ShardId(0));
   const absl::Status settled = SettleIdentity(directory->path(), plan, bootstrap_trace);
   if (absl::IsCancelled(settled)) return absl::OkStatus();
@@ -244,7 +255,7 @@ absl::Status ServeWith(const net::JsonTrace::Options& lines, ServePlan& plan,
   if (plan.prepare) RETURN_IF_ERROR(plan.prepare());
   // Declared first, because the service's callbacks may own objects that use it.
   std::unique_ptr<net::NodeRuntime> runtime;
-  replica::NodeOptions options = ReplicaOptions(plan, service, *directory, memory, cipher);
+  replica::NodeOptions options = make_options();
   if (!options.make_machine) {
     return absl::InvalidArgumentError("the service's Configure did not set make_machine");
   }

@@ -62,6 +62,8 @@ struct ServePlan {
   int64_t usual_quota_bytes = 0;  // the service's, if --quota-backend-bytes is 0; 0: none
   // With it, the location of a backup names a log archive.
   std::optional<backups::RestorePoint> restore_point;
+  std::string standby_of{};           // a target's URL, which ends with '/'; empty: no standby
+  bool standby_purges_files = false;  // Standby::Parts
 };
 
 // What differs between a node that owns its process and an embedded one.

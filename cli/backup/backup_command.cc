@@ -16,6 +16,7 @@
 #include "cli/progress_bar.h"
 #include "cli/table.h"
 #include "framework/backups/archive.h"
+#include "framework/backups/standby/switch_files.h"
 #include "framework/base/status_macros.h"
 #include "framework/members/envelope.h"
 #include "framework/node/admin_service.h"
@@ -148,6 +149,8 @@ absl::Status ListBackups(const BackupReadFlags& flags, Fiber& fiber,
   boost::json::array json;
   for (const std::string& name : listing.names) {
     if (name.ends_with(backups::kVerifiedSuffix) || name.ends_with(backups::kDamagedSuffix) ||
+        (name.starts_with(backups::kSwitchFilePrefix) &&
+         (name.ends_with(".bell") || backups::SwitchFileName::Parse(name))) ||
         backups::SegmentFileName::Parse(name) || backups::BackupLink::Parse(name))
       continue;
     const std::string file = listing.prefix + name;

@@ -181,6 +181,8 @@ absl::StatusOr<server::ServePlan> HubPlanOf(HubServeFlags& flags) {
     if (plan.join) plan.join->token = *token;
   }
   RETURN_IF_ERROR(SettleJwt(flags));
+  // Erased users must not stay in a standby's files.
+  plan.standby_purges_files = true;
   return plan;
 }
 

@@ -25,6 +25,7 @@ absl::Status FinishHubRestore(bool keeps_tokens, Fiber& fiber, const RestoredSta
   if (state.protocol_version >= replica::kHistoriesVersion)
     RETURN_IF_ERROR(RememberHubEpoch(fiber, state.rows));
   SetHubEpoch(state.cluster.value() >> 1, state.rows);
+  if (state.is_lossless) return absl::OkStatus();
   if (keeps_tokens || state.protocol_version < replica::kHistoriesVersion) {
     state.report("tokens that were revoked after the backup work again: revoke them once more");
   } else {

@@ -200,6 +200,13 @@ groups:
         annotations:
           summary: "The log archive of the schedule {{ $labels.schedule }} lacks more than a minute of writes"
           description: "lockstep doctor names the cause. After an hour, the archive gets a gap."
+      - alert: StandbyNotCurrent
+        expr: lockstep_standby_current == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The standby {{ $labels.instance }} lacks writes of its primary, or that has stopped archiving"
+          description: "lockstep standby status names the kind of the problem, and the member logs it as standby.stalled."
       - alert: ArchiveUnusable
         expr: >-
           lockstep_archive_restorable_until_timestamp_seconds{job="lockstep"} == 0

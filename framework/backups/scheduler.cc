@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "framework/backups/log/archivers.h"
 #include "framework/backups/log/upkeep.h"
+#include "framework/backups/standby/fence_watch.h"
 #include "framework/backups/transfer.h"
 #include "framework/base/random.h"
 #include "framework/base/status_macros.h"
@@ -15,6 +16,7 @@
 #include "framework/node/backup/online_backup.h"
 #include "framework/node/directory/identity.h"
 #include "framework/node/modules/group_modules.h"
+#include "framework/node/public_id.h"
 #include "framework/node/timeouts.h"
 
 namespace lockstep::backups {
@@ -143,10 +145,27 @@ struct Scheduler::Host final {
   Archivers& archivers;
 };
 
+absl::Status CheckArchivesApart(const SchedulerOptions& options, const Schedule& schedule,
+                                const std::string& other_name, const Schedule& other) {
+  if (!schedule.archives_log || !other.archives_log ||
+      options.targets.at(schedule.target) != options.targets.at(other.target))
+    return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      "the schedule '" + other_name +
+      "' archives the log in that target already: choose another target, or leave out the archive");
+}
+
 absl::Status Scheduler::Check(const std::string& name, const std::string& settings) const {
-  if (!options_.schedules.contains(name)) return ResolveSchedule(options_, name, settings).status();
-  return absl::FailedPreconditionError("--backup-schedule defines '" + name +
-                                       "' already: choose another name");
+  if (options_.schedules.contains(name)) {
+    return absl::FailedPreconditionError("--backup-schedule defines '" + name +
+                                         "' already: choose another name");
+  }
+  ASSIGN_OR_RETURN(const Schedule schedule, ResolveSchedule(options_, name, settings));
+  for (const auto& [other, state] : states_) {
+    if (other != name && !state->url.empty())
+      RETURN_IF_ERROR(CheckArchivesApart(options_, schedule, other, state->schedule));
+  }
+  return absl::OkStatus();
 }
 
 const Scheduler::States& Scheduler::Refresh(const replica::GroupClient& node) {
@@ -161,6 +180,13 @@ const Scheduler::States& Scheduler::Refresh(const replica::GroupClient& node) {
     state->settings = settings;
     state->schedule = ParseSchedule(name, settings).value_or(Schedule());
     state->error = std::string(ResolveSchedule(options_, name, settings).status().message());
+    // A flag may have been added beside a stored schedule.
+    for (const auto& [other, own] : options_.schedules) {
+      const absl::StatusOr<Schedule> flagged = ResolveSchedule(options_, other, own);
+      if (!state->error.empty() || options_.schedules.contains(name) || !flagged.ok()) continue;
+      state->error =
+          std::string(CheckArchivesApart(options_, state->schedule, other, *flagged).message());
+    }
     if (state->error.empty()) state->url = options_.targets.at(state->schedule.target);
   }
   return states_;
@@ -187,8 +213,11 @@ void Scheduler::Run(Fiber& fiber, runtime::Environment& environment,
   const std::string first = options_.targets.empty() ? "" : options_.targets.begin()->second;
   std::set<std::string> served = {first};
   fiber::Scope others(fiber.scheduler());
-  if (!options_.targets.empty())
+  if (!options_.targets.empty()) {
     others.Spawn("backup.archivers", [&archivers](Fiber& own) { archivers.Run(own); });
+    others.Spawn("standby.fences",
+                 [&](Fiber& own) { FenceWatch(*this, environment, node).Run(own); });
+  }
   for (const auto& target : options_.targets) {
     if (!served.insert(target.second).second) continue;
     others.Spawn("backup.target", [&serve, url = target.second](Fiber& own) { serve(own, {url}); });
@@ -277,6 +306,12 @@ absl::Status Scheduler::BackUpIfDue(Fiber& fiber, Host& host, const std::string&
   }
   const WallTime now = environment.clock.Wall();
   if (!NeedsBackup(state, now)) return absl::OkStatus();
+  // A standby may still need the archive as it was at the fence. Nothing new is written meanwhile.
+  const auto is_fenced = [&] {
+    return state.schedule.archives_log && host.directory.public_id().gives_way();
+  };
+  if (is_fenced() && (state.archiver == nullptr || !state.archiver->lacks_backup()))
+    return absl::OkStatus();
   // An upload of this period may come from a running copy of the cluster. If each aborted the
   // other's, neither would finish.
   absl::Status cleaned =
@@ -305,7 +340,7 @@ absl::Status Scheduler::BackUpIfDue(Fiber& fiber, Host& host, const std::string&
   }
   // This node may have started with an outdated schedule that keeps fewer backups.
   const auto current = Refresh(host.group).find(name);
-  if (linked.ok() && current != states_.end() && current->second.get() == &state) {
+  if (linked.ok() && !is_fenced() && current != states_.end() && current->second.get() == &state) {
     const size_t spare = archiver != nullptr && archiver->needs_older_backup() ? 1 : 0;
     cleaned.Update(
         archive.Prune(fiber, CountBackupsToKeep(state.schedule, archive.Verified()) + spare));

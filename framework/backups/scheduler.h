@@ -95,6 +95,10 @@ class Scheduler final : public replica::BackupScheduler {
 // As ParseSchedule. FAILED_PRECONDITION: the target is not among the options.
 absl::StatusOr<Schedule> ResolveSchedule(const SchedulerOptions& options, const std::string& name,
                                          const std::string& settings);
+// FAILED_PRECONDITION: both archive the log in one target, where a standby could not choose between
+// them. REQUIRES: both are resolved.
+absl::Status CheckArchivesApart(const SchedulerOptions& options, const Schedule& schedule,
+                                const std::string& other_name, const Schedule& other);
 
 }  // namespace lockstep::backups
 

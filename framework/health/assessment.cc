@@ -64,6 +64,14 @@ boost::json::array NodesAsJson(const Survey& survey) {
 Assessment Assess(const Survey& survey, const AssessOptions& options) {
   Assessment assessment;
   Findings& findings = assessment.findings;
+  // A standby has no leader and knows no other member, and the repairs for that would destroy it.
+  for (const Probe& probe : survey.examined) {
+    for (const Condition& one : probe.report->conditions) {
+      if (one.check == "standby" && probe.report->leader.empty())
+        findings.push_back({one.severity, one.check, probe.report->name, one.problem, one.repair});
+    }
+  }
+  if (!findings.empty()) return assessment;
   CheckSecondCluster(survey, findings);
   // All other advice assumes that the members belong together.
   if (!findings.empty()) return assessment;

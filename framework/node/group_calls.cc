@@ -9,6 +9,8 @@
 #include "framework/edge/group_protocol.h"
 #include "framework/node/group_service.h"
 #include "framework/node/main_group_news.h"
+#include "framework/node/modules/group_modules.h"
+#include "framework/node/public_id.h"
 #include "framework/node/safety/giving_way.h"
 #include "framework/replica/keyed_results.h"
 #include "framework/replica/postponement.h"
@@ -45,7 +47,9 @@ absl::StatusOr<std::string> ProposeWithKey(Fiber& fiber, GroupClient& client,
   // A subclass may check, change or fake commands in Propose, which Ask would bypass.
   if (!key && typeid(client) != typeid(GroupClient))
     return client.Propose(fiber, std::string(command), deadline);
-  if (GivesWay(fiber, client)) return GivingWayError();
+  PublicId& id = GroupModules::DirectoryOf(client).public_id();
+  const PublicId::RunningWrite write(id);
+  if (id.gives_way()) return GivingWayError(id);
   if (!key) {
     return client.Ask(
         fiber, deadline,

@@ -103,8 +103,11 @@ ClusterId GroupClient::PublicCluster(ClusterId configured) const {
 
 absl::StatusOr<std::string> GroupClient::Propose(Fiber& fiber, std::string command,
                                                  MonoTime deadline, machine::Purpose purpose) {
-  if (purpose != machine::Purpose::kUpkeep && directory_.public_id().gives_way())
-    return GivingWayError();
+  std::optional<PublicId::RunningWrite> write;
+  if (purpose != machine::Purpose::kUpkeep) {
+    write.emplace(directory_.public_id());
+    if (directory_.public_id().gives_way()) return GivingWayError(directory_.public_id());
+  }
   return Ask(
       fiber, deadline,
       [command = std::move(command), deadline, purpose](Fiber& serving, Replica& replica) mutable {
@@ -115,7 +118,7 @@ absl::StatusOr<std::string> GroupClient::Propose(Fiber& fiber, std::string comma
 absl::StatusOr<std::string> GroupClient::Query(Fiber& fiber, std::string request,
                                                Consistency consistency, MonoTime deadline) {
   if (consistency == Consistency::kLinearizable && directory_.public_id().gives_way())
-    return GivingWayError();
+    return GivingWayError(directory_.public_id());
   return Ask(fiber, deadline,
              [request = std::move(request), consistency, deadline,
               &slot = directory_.slot(directory_.ShardOf(group_))](
@@ -128,7 +131,7 @@ absl::StatusOr<std::string> GroupClient::Query(Fiber& fiber, std::string request
 }
 
 absl::Status GroupClient::CatchUp(Fiber& fiber, MonoTime deadline, Duration max_staleness) {
-  if (directory_.public_id().gives_way()) return GivingWayError();
+  if (directory_.public_id().gives_way()) return GivingWayError(directory_.public_id());
   return Ask(fiber, deadline, [deadline, max_staleness](Fiber& serving, Replica& replica) {
     return replica.CatchUp(serving, deadline, max_staleness);
   });
@@ -146,7 +149,8 @@ absl::StatusOr<raft::Index> GroupClient::AwaitApplied(Fiber& fiber, raft::Index 
 
 absl::StatusOr<ReplicaStatus> GroupClient::Status(Fiber& fiber, MonoTime deadline) {
   // A client thread asks only to learn whether its streams may go on.
-  if (!is_on_shard() && directory_.public_id().gives_way()) return GivingWayError();
+  if (!is_on_shard() && directory_.public_id().gives_way())
+    return GivingWayError(directory_.public_id());
   return Ask(fiber, deadline, [](Fiber&, Replica& replica) { return replica.status(); });
 }
 
@@ -386,7 +390,7 @@ absl::StatusOr<uint64_t> GroupClient::AskLeader(Fiber& fiber, uint64_t count, Mo
 }
 
 absl::Status GroupClient::CatchUpWithAccepted(Fiber& fiber, WallTime stamp, MonoTime deadline) {
-  if (directory_.public_id().gives_way()) return GivingWayError();
+  if (directory_.public_id().gives_way()) return GivingWayError(directory_.public_id());
   return Ask(fiber, deadline, [stamp, deadline](Fiber& serving, Replica& replica) {
     return replica.CatchUpWithAccepted(serving, stamp, deadline);
   });

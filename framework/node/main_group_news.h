@@ -31,6 +31,8 @@ struct MainGroupNews final {
   uint64_t history = 0;                  // its HistoryTag
   // Only on shard 0: where each shard's replicas are held (holds/held_groups.h).
   std::map<ShardId, std::vector<HeldEntry>> held;
+  // Only on shard 0, while it runs. Slot::rivals is the same, but cannot fence the node.
+  RivalWatch* rivals = nullptr;
 };
 
 std::shared_ptr<const FoundingOptions> MainGroupFounding(runtime::Environment& environment,

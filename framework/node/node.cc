@@ -110,7 +110,7 @@ class NodeShard final {
         slot.shard = nullptr;
         slot.requests = nullptr;
         slot.safety = nullptr;
-        slot.rivals = nullptr;
+        slot.rivals = slot.news->rivals = nullptr;
         // The members stay: if this shard comes back, nobody tells it again.
       }
     } published{slot_};
@@ -397,6 +397,8 @@ class NodeShard final {
     ReplicaOptions replica = CommonReplicaOptions(options_);
     replica.group = group.group;
     replica.members = InitialList(identity_.initial);
+    // So that it opens the further keyspaces that the mirror has.
+    if (options_.mirror != nullptr) replica.members.founders = {environment_.node};
     const bool is_first = group.group == options_.group;
     if (is_first) replica.hash_history_bytes = kFirstGroupHashHistoryBytes();
     // A further group may get its first entry in the middle of a rolling upgrade.
@@ -460,7 +462,7 @@ class NodeShard final {
 
   void StartSafetyChecks(fiber::Scope& scope) {
     slot_.safety = &safety_;
-    slot_.rivals = &rivals_;
+    slot_.rivals = slot_.news->rivals = &rivals_;
     scope.Spawn("node.copies", [this](Fiber& own) { safety_.Serve(own); });
     scope.Spawn("node.rivals", [this](Fiber& own) { rivals_.Run(own); });
   }
@@ -618,6 +620,7 @@ absl::Status RunShard(Fiber& fiber, runtime::Environment& given, const NodeOptio
 
 absl::Status RunNode(Fiber& fiber, runtime::Environment& environment, const NodeOptions& options,
                      NodeShared& shared, fiber::Event& stop) {
+  if (options.mirror != nullptr) shared.directory.public_id().SetIsStandby();
   absl::Status ended = RunShard(fiber, environment, options, shared, stop);
   if (environment.shard != ShardId(0)) return ended;
   for (uint32_t i = 1; i < shared.directory.shard_count(); ++i) {

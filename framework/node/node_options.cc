@@ -114,6 +114,7 @@ ReplicaOptions CommonReplicaOptions(const NodeOptions& options) {
   replica.skip_entries = options.skip_entries;
   replica.replay = options.replay;
   replica.fiber_stack_bytes = options.fiber_stack_bytes;
+  replica.mirror = options.mirror;
   return replica;
 }
 

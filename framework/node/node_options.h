@@ -211,6 +211,8 @@ struct NodeOptions final {
   // For a restart: if the first group turns out to be unused, it begins as with `is_new_cluster`.
   // Serve and Node set it.
   bool may_be_new_cluster = false;
+  // Set only for the node that serves a standby's reads (framework/replica/mirror.h).
+  Mirror* mirror = nullptr;
 };
 
 // A group with that id, and otherwise the options of the node's first group.

@@ -21,15 +21,35 @@ class PublicId final {
 
   // See safety/giving_way.h.
   void SetGivesWay(bool gives_way) { gives_way_.store(gives_way); }
-  bool gives_way() const { return gives_way_.load(); }
+  bool gives_way() const { return gives_way_.load() || is_standby(); }
+  // A standby always gives way.
+  void SetIsStandby() { is_standby_.store(true); }
+  bool is_standby() const { return is_standby_.load(); }
   // Until then, gives_way() may be false only because this node has just started.
   void SetLookedForRivals() { has_looked_for_rivals_.store(true); }
   bool has_looked_for_rivals() const { return has_looked_for_rivals_.load(); }
 
+  // Counts a client's write while it lives. Create it before asking gives_way(). Then whoever sets
+  // that and sees no write afterwards knows that none will be acknowledged any more.
+  class RunningWrite final {
+   public:
+    explicit RunningWrite(PublicId& id) : count_(id.running_writes_) { ++count_; }
+    RunningWrite(const RunningWrite&) = delete;
+    RunningWrite& operator=(const RunningWrite&) = delete;
+    ~RunningWrite() { --count_; }
+
+   private:
+    std::atomic<uint64_t>& count_;
+  };
+  bool has_running_writes() const { return running_writes_.load() > 0; }
+
  private:
   std::atomic<bool> has_looked_for_rivals_{false};
   std::atomic<bool> gives_way_{false};
+  std::atomic<bool> is_standby_{false};
   std::atomic<uint64_t> value_{0};
+  // In a cache line of its own, because every read loads the others.
+  alignas(64) std::atomic<uint64_t> running_writes_{0};
 };
 
 }  // namespace lockstep::replica

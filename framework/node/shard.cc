@@ -73,7 +73,10 @@ absl::StatusOr<std::unique_ptr<Shard>> Shard::Open(Fiber& fiber, runtime::Enviro
                                                    ShardOptions options,
                                                    ReplicaObserver* observer) {
   auto shard = std::unique_ptr<Shard>(new Shard(environment, store, std::move(options), observer));
-  ASSIGN_OR_RETURN(shard->listener_, environment.network.Listen(shard->options_.listen));
+  // The node that serves a standby's reads has no peers.
+  if (!shard->options_.listen.empty()) {
+    ASSIGN_OR_RETURN(shard->listener_, environment.network.Listen(shard->options_.listen));
+  }
   RETURN_IF_ERROR(shard->snapshots_.Open(fiber));
   // (Whoever claimed the directory has judged it.)
   (void)shard->identity_.Read(fiber);
@@ -200,8 +203,10 @@ absl::Status Shard::Run(Fiber& fiber) {
     log_failed_ = true;
     fail(std::move(ended));
   });
-  work_->Spawn("shard.accept",
-               [&](Fiber& accepting) { fail(transport_.Serve(accepting, *listener_)); });
+  if (listener_ != nullptr) {
+    work_->Spawn("shard.accept",
+                 [&](Fiber& accepting) { fail(transport_.Serve(accepting, *listener_)); });
+  }
   work_->Spawn("shard.dial", [&](Fiber& dialing) { transport_.Run(dialing); });
   for (auto& [id, replica] : groups_) RunReplica(*replica);
   work_->Spawn("shard.record", [&](Fiber& recording) { admission_.RecordDirectories(recording); });

@@ -35,8 +35,9 @@ using FillStores =
 absl::Status CheckHasNoMember(Fiber& fiber, runtime::Disk& disk);
 
 // Deletes the data of all shards and builds them anew. Takes cluster, node, shard count and initial
-// members from `identity`, and `open_store` and `store_name` from `options`. One call builds all
-// shards. Durable on return. RESOURCE_EXHAUSTED: a disk is full. Suspends.
+// members from `identity` (the cluster only after `fill`), and `open_store` and `store_name` from
+// `options`. One call builds all shards. Durable on return. RESOURCE_EXHAUSTED: a disk is full.
+// Suspends.
 absl::Status BuildDirectory(Fiber& fiber, runtime::Environment& environment,
                             const NodeOptions& options, const Identity& identity,
                             const FillStores& fill);

@@ -8,6 +8,7 @@
 #include "absl/time/time.h"
 #include "framework/base/status_macros.h"
 #include "framework/node/config/initial_cluster.h"
+#include "framework/recovery/new_cluster.h"
 
 namespace lockstep::replica {
 namespace {
@@ -56,12 +57,8 @@ absl::Status ReplaceWithBackup(Fiber& fiber, runtime::Environment& environment,
   const BackupManifest& manifest = backup.manifest();
   RETURN_IF_ERROR(CheckCanRestore(environment, options, manifest));
   MemberList members = InitialList(identity.initial);
-  members.version = manifest.members.version + 1;
   members.removed = std::move(removed);
-  const auto is_hosted = [](const BackupGroup& group) { return group.hosted.has_value(); };
-  if (!manifest.members.founders.empty() || std::ranges::any_of(manifest.groups, is_hosted)) {
-    for (const Member& member : members.members) members.founders.push_back(member.id);
-  }
+  SucceedMembers(manifest, members);
   const auto fill = [&](Fiber& filling, const ShardStores& stores) {
     auto seeds = RestoredGroups::Restore(
         filling, {environment, options, stores, backup, identity.cluster, members, report});
@@ -74,24 +71,8 @@ absl::Status ReplaceWithBackup(Fiber& fiber, runtime::Environment& environment,
 absl::StatusOr<Identity> RestoreBackup(Fiber& fiber, runtime::Environment& environment,
                                        const NodeOptions& options, BackupReader& backup,
                                        const RecoveryReport& report) {
-  const auto self = options.members.find(environment.node);
-  if (self == options.members.end() || self->second.empty()) {
-    return absl::InvalidArgumentError("this node is not among the members of the new cluster");
-  }
-  RETURN_IF_ERROR(CheckHasNoMember(fiber, environment.disk));
-  Identity identity;
-  identity.node = environment.node;
-  identity.shard_count = static_cast<uint32_t>(self->second.size());
-  identity.initial = InitialMembers(options.members, options.names);
-  // Members that start with different states must refuse each other.
-  // A sole member has nobody to agree with, so it also differs from earlier restores of this file.
-  const uint64_t nonce =
-      identity.initial.size() == 1 ? environment.random.Draw("restore.cluster") : 0;
-  identity.cluster = RestoredCluster(
-      options.cluster,
-      absl::StrCat(backup.manifest().id, "v", options.protocol_version_max,
-                   options.make_machine ? "+" : "-", options.backup.holds_outbox ? "held" : "live",
-                   EncodeMembers(identity.initial), nonce == 0 ? "" : absl::StrCat(nonce)));
+  ASSIGN_OR_RETURN(const Identity identity,
+                   NewIdentity(fiber, environment, options, backup.manifest().id));
   RETURN_IF_ERROR(ReplaceWithBackup(fiber, environment, options, identity, {}, backup, report));
   return ReadIdentity(fiber, environment.disk, ShardPath(ShardId(0)));
 }

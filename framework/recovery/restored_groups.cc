@@ -43,13 +43,13 @@ bool IsPlaced(const GroupSeed& seed) {
   return seed.hosted && seed.hosted->spec.starts_with(kPlacedSpecPrefix);
 }
 
-absl::Status MarkRestored(Fiber& fiber, const GroupSeed& seed, const BackupOptions& options,
+absl::Status MarkRestored(Fiber& fiber, const GroupSeed& seed, bool holds_outbox,
                           machine::StoreTransaction& rows) {
   // Entries must be applied at the version at which the old cluster applied them.
   if (seed.entries.empty() && seed.agreed_version >= kHistoriesVersion)
     rows.Put(Column::kSystem, kAgreedKey, EncodeVersion(seed.agreed_version));
   const raft::Index last = seed.entries.empty() ? seed.applied.index : seed.entries.back().index;
-  return EndHistory(fiber, last, options.holds_outbox, rows);
+  return EndHistory(fiber, last, holds_outbox, rows);
 }
 
 absl::StatusOr<uint64_t> ReadHistoryTag(Fiber& fiber, const machine::StoreView& view) {
@@ -85,60 +85,66 @@ void CheckSeed(const GroupSeed& seed, const MemberList& members) {
 
 absl::StatusOr<std::vector<GroupSeed>> RestoredGroups::Restore(Fiber& fiber, const Parts& parts) {
   RestoredGroups restored(parts);
-  RETURN_IF_ERROR(restored.Load(fiber));
-  for (auto& [id, group] : restored.groups_) {
-    RETURN_IF_ERROR(restored.ApplyTail(fiber, group));
+  ArchivedReplay archived(parts.environment, parts.options, restored);
+  RETURN_IF_ERROR(restored.Load(fiber, archived));
+  RETURN_IF_ERROR(archived.Finish(fiber));
+  return restored.Finish(fiber);
+}
+
+absl::StatusOr<std::vector<GroupSeed>> RestoredGroups::Finish(Fiber& fiber) {
+  for (auto& [id, group] : groups_) {
+    RETURN_IF_ERROR(ApplyTail(fiber, group));
     // Without the machine, the service's program may be older than this one. It would ignore a
     // hold.
-    const bool excludes_older = group.machine != nullptr || parts.options.backup.holds_outbox;
+    const bool excludes_older = group.machine != nullptr || holds_outbox_;
     // A slot marks its cursors only if its new history begins at kLineageVersion.
     const bool is_raised = !group.seed.hosted || (IsPlaced(group.seed) && group.machine != nullptr);
-    if (is_raised && excludes_older && parts.options.protocol_version_max >= kHistoriesVersion) {
+    if (is_raised && excludes_older && parts_.options.protocol_version_max >= kHistoriesVersion) {
       const uint32_t version = group.machine == nullptr
                                    ? kHistoriesVersion
-                                   : std::min(kLineageVersion, parts.options.protocol_version_max);
+                                   : std::min(kLineageVersion, parts_.options.protocol_version_max);
       group.seed.agreed_version = std::max(group.seed.agreed_version, version);
     }
   }
   uint64_t tag = 0;
-  if (restored.Has(parts.options.group)) {
-    ASSIGN_OR_RETURN(tag, ReadHistoryTag(fiber, *restored.Rows(parts.options.group).Snapshot()));
-    const Group& first = restored.groups_.at(parts.options.group);
+  if (Has(parts_.options.group)) {
+    ASSIGN_OR_RETURN(tag, ReadHistoryTag(fiber, *Rows(parts_.options.group).Snapshot()));
+    const Group& first = groups_.at(parts_.options.group);
     if (first.machine == nullptr && first.seed.agreed_version < kLineageVersion &&
-        parts.members.members.size() > 1) {
-      restored.Report(
+        members_.members.size() > 1) {
+      Report(
           "the service's program may be older than 0.6.0, so each restore of this backup with "
           "these "
           "flags shows the same cluster id; for a random id, restore it with --restore-from of a "
           "program built with 0.6.0 or later");
     }
   }
-  for (auto& [id, group] : restored.groups_) {
+  for (auto& [id, group] : groups_) {
     RETURN_IF_ERROR(
-        RecordFork(fiber, group.seed, AncestorKey(restored.manifest().cluster, tag), *group.rows));
+        RecordFork(fiber, group.seed, AncestorKey(manifest().cluster, tag), *group.rows));
   }
-  const auto& finish = parts.options.backup.finish_restore;
-  if (finish) RETURN_IF_ERROR(finish(fiber, restored));
-  for (const auto& spec : parts.options.modules) {
+  const auto& finish = parts_.options.backup.finish_restore;
+  if (finish) RETURN_IF_ERROR(finish(fiber, *this));
+  for (const auto& spec : parts_.options.modules) {
     if (!spec->finish_restore) continue;
-    Group& first = restored.groups_.at(parts.options.group);
+    Group& first = groups_.at(parts_.options.group);
     auto rows = first.rows->Begin();
     RETURN_IF_ERROR(spec->finish_restore(
-        fiber, {*rows, parts.cluster, first.seed.agreed_version, parts.report}));
+        fiber, {*rows, cluster_, first.seed.agreed_version, parts_.report, is_lossless_}));
     RETURN_IF_ERROR(CommitWaiting(fiber, *first.rows, std::move(rows)));
   }
   std::vector<GroupSeed> seeds;
-  for (auto& [id, group] : restored.groups_) {
+  for (auto& [id, group] : groups_) {
     // A slot checks its key functions against its rows only until MarkRestored raises its protocol.
     if (IsPlaced(group.seed) && group.machine != nullptr)
       RETURN_IF_ERROR(group.machine->Load(fiber, *group.rows->Snapshot()));
-    RETURN_IF_ERROR(restored.ReplaceMembers(fiber, group));
+    RETURN_IF_ERROR(ReplaceMembers(fiber, group));
     auto transaction = group.rows->Begin();
     transaction->Delete(Column::kSystem, kCopiesKey);
     if (!group.seed.hosted || IsPlaced(group.seed))
-      RETURN_IF_ERROR(MarkRestored(fiber, group.seed, parts.options.backup, *transaction));
+      RETURN_IF_ERROR(MarkRestored(fiber, group.seed, holds_outbox_, *transaction));
     RETURN_IF_ERROR(CommitWaiting(fiber, *group.rows, std::move(transaction)));
-    if (base::AreCostlyChecksOn()) CheckSeed(group.seed, parts.members);
+    if (base::AreCostlyChecksOn()) CheckSeed(group.seed, members_);
     seeds.push_back(std::move(group.seed));
   }
   return seeds;
@@ -159,7 +165,7 @@ absl::Status RestoredGroups::Add(Fiber& fiber, const BackupGroup& added) {
   return RowSegments(added.id, store, *group.rows, CommitWaiting).Open(fiber);
 }
 
-absl::Status RestoredGroups::Load(Fiber& fiber) {
+absl::Status RestoredGroups::Load(Fiber& fiber, ArchivedReplay& archived) {
   for (const BackupGroup& group : manifest().groups) RETURN_IF_ERROR(Add(fiber, group));
   ASSIGN_OR_RETURN(const std::vector<GroupOptions> fixed, GroupsOf(parts_.options));
   for (const GroupOptions& one : fixed) {
@@ -167,19 +173,14 @@ absl::Status RestoredGroups::Load(Fiber& fiber) {
     if (!Has(one.group)) RETURN_IF_ERROR(Add(fiber, {one.group, std::nullopt}));
     groups_.at(one.group).machine = one.make_machine();
   }
-  ArchivedReplay archived(parts_.environment, parts_.options, *this);
   for (;;) {
     ASSIGN_OR_RETURN(std::optional<BackupChunk> chunk, parts_.backup.Next(fiber));
-    if (!chunk) break;
-    Group& group = groups_.at(chunk->group);
+    if (!chunk) return absl::OkStatus();
     if (IsArchivedChunk(*chunk)) {
-      if (group.machine == nullptr) {
-        return absl::FailedPreconditionError(
-            "only the service's own program can apply its archive: run that with --restore-from");
-      }
-      RETURN_IF_ERROR(archived.Add(fiber, *group.machine, *std::move(chunk)));
+      RETURN_IF_ERROR(AddArchived(fiber, archived, *std::move(chunk)));
       continue;
     }
+    Group& group = groups_.at(chunk->group);
     std::vector<raft::Entry>& tail = group.seed.entries;
     tail.insert(tail.end(), chunk->entries.begin(), chunk->entries.end());
     auto transaction = group.rows->Begin();
@@ -190,7 +191,14 @@ absl::Status RestoredGroups::Load(Fiber& fiber) {
     }
     RETURN_IF_ERROR(CommitWaiting(fiber, *group.rows, std::move(transaction)));
   }
-  return archived.Finish(fiber);
+}
+
+absl::Status RestoredGroups::AddArchived(Fiber& fiber, ArchivedReplay& archived,
+                                         BackupChunk chunk) {
+  machine::StateMachine* const machine = groups_.at(chunk.group).machine.get();
+  if (machine != nullptr) return archived.Add(fiber, *machine, std::move(chunk));
+  return absl::FailedPreconditionError(
+      "only the service's own program can apply its archive: run that with --restore-from");
 }
 
 absl::Status RestoredGroups::ApplyTail(Fiber& fiber, Group& group) {
@@ -227,12 +235,11 @@ absl::Status RestoredGroups::ApplyTail(Fiber& fiber, Group& group) {
 absl::Status RestoredGroups::ReplaceMembers(Fiber& fiber, Group& group) {
   GroupSeed& seed = group.seed;
   raft::Configuration nodes;
-  for (const Member& member : parts_.members.members) nodes.voters.push_back(member.id);
+  for (const Member& member : members_.members) nodes.voters.push_back(member.id);
   seed.applied.configuration = group.ids.ReplicasAt(nodes);
   auto transaction = group.rows->Begin();
   transaction->Put(Column::kSystem, kAppliedKey, wire::EncodeSnapshotMeta(seed.applied));
-  if (!seed.hosted)
-    transaction->Put(Column::kSystem, kMembersKey, EncodeMemberList(parts_.members));
+  if (!seed.hosted) transaction->Put(Column::kSystem, kMembersKey, EncodeMemberList(members_));
   // Only the tail needs the old members' sessions.
   if (seed.entries.empty()) {
     transaction->DeleteRange(Column::kSystem, "S", "T");

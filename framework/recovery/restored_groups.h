@@ -15,6 +15,8 @@
 
 namespace lockstep::replica {
 
+class ArchivedReplay;
+
 // Receives a sentence for the operator about data that may be missing. Does not suspend.
 using RecoveryReport = std::function<void(const std::string&)>;
 
@@ -36,9 +38,12 @@ class RestoredGroups final {
   // members.
   static absl::StatusOr<std::vector<GroupSeed>> Restore(Fiber& fiber, const Parts& parts);
 
-  const BackupManifest& manifest() const { return parts_.backup.manifest(); }
+  const BackupManifest& manifest() const { return manifest_; }
   // The new cluster's id. It is equal on all members, so it can seed new ids and epochs.
-  ClusterId cluster() const { return parts_.cluster; }
+  ClusterId cluster() const { return cluster_; }
+  // After a planned switch to a standby: the rows have all that the old cluster's clients have
+  // seen, so revisions and tokens may go on as they are.
+  bool is_lossless() const { return is_lossless_; }
   void Report(const std::string& sentence) const { parts_.report(sentence); }
 
   bool Has(GroupId group) const { return groups_.contains(group); }
@@ -63,14 +68,24 @@ class RestoredGroups final {
     ReplicaIds ids;
   };
 
+  friend class FollowingGroups;
+
   explicit RestoredGroups(const Parts& parts) : parts_(parts) {}
 
   absl::Status Add(Fiber& fiber, const BackupGroup& added);
-  absl::Status Load(Fiber& fiber);
+  absl::Status Load(Fiber& fiber, ArchivedReplay& archived);
+  absl::Status AddArchived(Fiber& fiber, ArchivedReplay& archived, BackupChunk chunk);
+  absl::StatusOr<std::vector<GroupSeed>> Finish(Fiber& fiber);
   absl::Status ApplyTail(Fiber& fiber, Group& group);
   absl::Status ReplaceMembers(Fiber& fiber, Group& group);
 
   const Parts parts_;
+  // A standby's promotion changes these.
+  BackupManifest manifest_ = parts_.backup.manifest();
+  ClusterId cluster_ = parts_.cluster;
+  MemberList members_ = parts_.members;
+  bool holds_outbox_ = parts_.options.backup.holds_outbox;
+  bool is_lossless_ = false;
   std::map<GroupId, Group> groups_;
 };
 

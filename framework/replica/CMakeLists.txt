@@ -13,7 +13,7 @@ lockstep_library(replica
           apply_failure.h crash_report.h digesting_transaction.h divergence_check.h hash_comparison.h hash_history.h
           premise_observer.h proposal_tracker.h placement.h majority_clock.h time_jumps.h divergence_alarm.h dormancy.h founding.h malformed_row.h term_history.h well_formed.h version_agreement.h
           crash_file.h watched_call.h crashed_queries.h entry_decision.h entry_hold.h held_entry.h skipped_entries.h
-          logged_commands.h same_program.h state_gap.h
+          logged_commands.h mirror.h same_program.h state_gap.h
   DEPS lockstep_base lockstep_fiber lockstep_runtime lockstep_machine lockstep_raft lockstep_wire lockstep_log
           lockstep_members
   LIBS absl::status absl::statusor absl::strings absl::str_format absl::cleanup absl::flat_hash_map absl::inlined_vector absl::span)

@@ -28,6 +28,7 @@
 #include "framework/replica/logged_commands.h"
 #include "framework/replica/majority_clock.h"
 #include "framework/replica/marks.h"
+#include "framework/replica/mirror.h"
 #include "framework/replica/mutants.h"
 #include "framework/replica/premise_observer.h"
 #include "framework/replica/promotion_check.h"
@@ -316,7 +317,17 @@ absl::Status Replica::CheckState(raft::InitialState& initial) {
 
 bool Replica::AwaitsState() const { return applier_->applied().index < raft_->snapshot().index; }
 
+std::unique_ptr<machine::StoreView> Replica::Snapshot() {
+  const bool is_mirrored = options_.mirror != nullptr && CheckReadable().ok();
+  return is_mirrored ? options_.mirror->Snapshot(options_.group) : group_store_->Snapshot();
+}
+
 absl::Status Replica::CheckReadable() const {
+  if (options_.mirror != nullptr) {
+    return options_.mirror->PositionOf(options_.group).applied > raft::Index(0)
+               ? absl::OkStatus()
+               : absl::UnavailableError("the standby has no rows of this group yet");
+  }
   if (is_dormant()) return absl::UnavailableError("the group has moved to other nodes");
   if (AwaitsState()) {
     return absl::UnavailableError("the state of this node is being fetched from the leader");
@@ -431,6 +442,11 @@ absl::StatusOr<std::string> Replica::ProposeKeyed(Fiber& fiber, std::string keye
 
 absl::StatusOr<std::string> Replica::ProposeAs(Fiber& fiber, EnvelopeKind kind, std::string command,
                                                MonoTime deadline, machine::Purpose purpose) {
+  if (options_.mirror != nullptr) {
+    constexpr Duration kRefusalPause = Milliseconds(100);  // upkeep may retry at once
+    fiber.SleepUntil(std::min(deadline, fiber.now() + kRefusalPause));
+    return StandbyError();
+  }
   const bool is_upkeep = purpose != machine::Purpose::kRequest;
   if (log_.out_of_space()) return absl::ResourceExhaustedError(kDiskIsFull);
   if (!is_upkeep && environment_.fault_points.Fire("replica.too_many_proposals")) {
@@ -471,6 +487,8 @@ absl::StatusOr<std::string> Replica::ProposeAs(Fiber& fiber, EnvelopeKind kind, 
 }
 
 absl::Status Replica::CatchUp(Fiber& fiber, MonoTime deadline, Duration max_staleness) {
+  // GroupClient refuses clients' linearizable reads. This lets them log in (giving_way.h).
+  if (options_.mirror != nullptr) return CheckReadable();
   RETURN_IF_ERROR(CheckApplies(*hold_, alarm_->builds()));
   PremiseObserver* const premises = PremisesOf(observer_, options_.group);
   const PremiseObserver::Begin begin = BeginRequest(premises);
@@ -497,6 +515,10 @@ absl::StatusOr<std::string> Replica::Query(Fiber& fiber, std::string_view reques
   if (consistency == Consistency::kLinearizable) RETURN_IF_ERROR(CatchUp(fiber, deadline));
   RETURN_IF_ERROR(CheckReadable());
   const auto view = group_store_->Snapshot();
+  const auto run = [&] {
+    if (options_.mirror == nullptr) return hold_->queries().Run(fiber, request, *view);
+    return options_.mirror->Query(fiber, options_.group, request, deadline);
+  };
   // Also when this fiber is unwound.
   struct Open {
     uint64_t& count;
@@ -510,8 +532,7 @@ absl::StatusOr<std::string> Replica::Query(Fiber& fiber, std::string_view reques
     fiber.timeline()->Add({runtime::Stage::kQuery, begun, ended, options_.group});
   };
   absl::StatusOr<std::string> answer;
-  if (const auto thrown =
-          ExceptionOf([&] { answer = hold_->queries().Run(fiber, request, *view); })) {
+  if (const auto thrown = ExceptionOf([&] { answer = run(); })) {
     environment_.trace.Emit(runtime::TraceLevel::kWarning, "replica.query_threw",
                             {{"group", options_.group.value()}, {"error", *thrown}});
     return absl::InternalError("Query threw " + *thrown);
@@ -522,6 +543,8 @@ absl::StatusOr<std::string> Replica::Query(Fiber& fiber, std::string_view reques
 }
 
 bool Replica::AwaitApplied(Fiber& fiber, raft::Index index, MonoTime deadline) {
+  if (options_.mirror != nullptr)
+    return options_.mirror->AwaitApplied(fiber, options_.group, index, deadline);
   if (applier_->applied().index >= index) return true;
   const runtime::StageTimer applying(fiber, runtime::Stage::kCatchUp, options_.group);
   while (applier_->applied().index < index) {
@@ -738,7 +761,7 @@ void Replica::LeaveIfFull() {
 }
 
 void Replica::Tick(uint64_t number) {
-  if (is_dormant() || alarm_->has_conflict()) return;
+  if (is_dormant() || alarm_->has_conflict() || options_.mirror != nullptr) return;
   if (versions_->AllowsShortcuts()) raft_->EnableShortcuts();
   Step(Core().Tick(number));
   // Gives it a time to continue from if the voters' clocks part.
@@ -814,7 +837,7 @@ absl::Status Replica::ProposeAgreement(Fiber& fiber, std::string command, MonoTi
 }
 
 absl::Status Replica::AwaitFounding(Fiber& fiber, MonoTime deadline) {
-  return founding_->BeforeCommand(fiber, deadline);
+  return options_.mirror != nullptr ? absl::OkStatus() : founding_->BeforeCommand(fiber, deadline);
 }
 
 absl::Status Replica::AgreeOn(Fiber& fiber, uint32_t version, MonoTime deadline) {
@@ -822,7 +845,8 @@ absl::Status Replica::AgreeOn(Fiber& fiber, uint32_t version, MonoTime deadline)
 }
 
 absl::Status Replica::EnsureAgreed(Fiber& fiber, uint32_t version, MonoTime deadline) {
-  return versions_->EnsureAgreed(fiber, version, deadline);
+  if (options_.mirror == nullptr) return versions_->EnsureAgreed(fiber, version, deadline);
+  return status().agreed_version >= version ? absl::OkStatus() : StandbyError();
 }
 
 absl::Status Replica::FinishUpgrade(Fiber& fiber, MonoTime deadline) {
@@ -941,25 +965,33 @@ bool Replica::AwaitPlace(Fiber& fiber, NodeId node, Place place, MonoTime deadli
 
 ReplicaStatus Replica::status() const {
   const bool store_lacks_space = LacksSpace(store_);
-  return {.role = raft_->role(),
-          .leader = leader(),
-          .term = raft_->term(),
-          .commit = raft_->commit(),
-          .applied = applier_->applied().index,
-          .last_index = raft_->last_index(),
-          .configuration = ids().NodesOf(raft_->configuration()),
-          .awaits_state = AwaitsState() && !is_dormant(),
-          .abstains = raft_->hard_state().abstains,
-          .no_space = log_.out_of_space() || store_lacks_space,
-          .quiesced = raft_->quiesced(),
-          .has_lease = raft_->has_lease(),
-          .disk_stalls = disk_stalls_,
-          .agreed_version = agreed_version(),
-          .store_no_space = store_lacks_space,
-          .machine_version = applier_->machine_version(),
-          .highest_machine_version = machine_->HighestMachineVersion(),
-          .divergence = divergence(),
-          .verified = alarm_->check() != nullptr ? alarm_->check()->Verified() : raft::Index(0)};
+  ReplicaStatus status{
+      .role = raft_->role(),
+      .leader = leader(),
+      .term = raft_->term(),
+      .commit = raft_->commit(),
+      .applied = applier_->applied().index,
+      .last_index = raft_->last_index(),
+      .configuration = ids().NodesOf(raft_->configuration()),
+      .awaits_state = AwaitsState() && !is_dormant(),
+      .abstains = raft_->hard_state().abstains,
+      .no_space = log_.out_of_space() || store_lacks_space,
+      .quiesced = raft_->quiesced(),
+      .has_lease = raft_->has_lease(),
+      .disk_stalls = disk_stalls_,
+      .agreed_version = agreed_version(),
+      .store_no_space = store_lacks_space,
+      .machine_version = applier_->machine_version(),
+      .highest_machine_version = machine_->HighestMachineVersion(),
+      .divergence = divergence(),
+      .verified = alarm_->check() != nullptr ? alarm_->check()->Verified() : raft::Index(0)};
+  if (options_.mirror != nullptr) {
+    const Mirror::Position position = options_.mirror->PositionOf(options_.group);
+    status.commit = status.applied = status.last_index = position.applied;
+    status.agreed_version = position.agreed_version;
+    status.machine_version = position.machine_version;
+  }
+  return status;
 }
 
 uint64_t Replica::store_bytes() const {

@@ -43,6 +43,7 @@ class Dormancy;
 class EntryHold;
 class Founding;
 class MajorityClock;
+class Mirror;
 class OutcomeJournal;
 class VersionAgreement;
 class WriteWindow;
@@ -152,6 +153,7 @@ struct ReplicaOptions final {
   std::function<bool()> looks_for_rivals{};
   // Of the node's fibers. Larger stacks may repair a crash, so they end a hold (entry_hold.h).
   size_t fiber_stack_bytes = 0;
+  Mirror* mirror = nullptr;  // set on a standby
 };
 
 // What a replica holds for others, and its bounds.
@@ -422,7 +424,7 @@ class Replica final : private ApplySink, private EffectListener {
   // UNAVAILABLE: the state is being replaced or has diverged, so clients must not see it.
   absl::Status CheckReadable() const;
   // A pinned view of the state, and what it reflects is in its kAppliedKey row.
-  std::unique_ptr<machine::StoreView> Snapshot() { return group_store_->Snapshot(); }
+  std::unique_ptr<machine::StoreView> Snapshot();
   machine::StateMachine& machine() { return *machine_; }
   // Hears events that the state machine publishes, in index order; null to stop.
   void SetSubscriber(std::function<void(raft::Index, const std::string&)> subscriber);

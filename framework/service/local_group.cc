@@ -12,6 +12,7 @@
 #include "framework/node/main_group_news.h"
 #include "framework/node/safety/giving_way.h"
 #include "framework/node/timeouts.h"
+#include "framework/replica/mirror.h"
 #include "framework/service/rows.h"
 #include "framework/service/service_format.h"
 
@@ -84,7 +85,10 @@ absl::StatusOr<std::string> LocalGroup::Read(Fiber& fiber, GroupCall call, MonoT
   }
   if (call.is_of_client) {
     RETURN_IF_ERROR(replica::AwaitFirstState(fiber, client(), deadline));
-    if (!is_version_set_) is_version_set_ = SetFirstVersion(fiber, deadline).ok();
+    if (!is_version_set_) {
+      const absl::Status set = SetFirstVersion(fiber, deadline);
+      is_version_set_ = set.ok() || set == replica::StandbyError();
+    }
     RETURN_IF_ERROR(Start(fiber, deadline));
   }
   return client().Query(fiber, std::move(call.bytes), replica::Consistency::kSerializable,

@@ -36,7 +36,12 @@ absl::Status FinishRestore(Fiber& fiber, replica::RestoredGroups& groups, GroupI
                            RestoreOptions restore) {
   restore.skips_to_clock &=
       restore.revision_bump > 0 && groups.AgreedVersion(main) >= replica::kHistoriesVersion;
-  RETURN_IF_ERROR(BumpKeyspace(fiber, groups.Rows(main), restore));
+  const auto bump = [&](GroupId keyspace) {
+    // After a planned switch, watches resume and tokens stay valid.
+    return groups.is_lossless() ? absl::OkStatus()
+                                : BumpKeyspace(fiber, groups.Rows(keyspace), restore);
+  };
+  RETURN_IF_ERROR(bump(main));
   if (!groups.Has(kSystemGroup)) return groups.SetHostedGroups(fiber, {});
   ASSIGN_OR_RETURN(const std::vector<SystemRow> rows,
                    RowsOfAnswer(groups.Query(fiber, kSystemGroup, RowsQuery(kRowsPrefix))));
@@ -55,9 +60,7 @@ absl::Status FinishRestore(Fiber& fiber, replica::RestoredGroups& groups, GroupI
     RETURN_IF_ERROR(
         TookEffect(groups.Apply(fiber, kSystemGroup, ChangeCommand({{}, {row.key}}))).status());
   }
-  for (const auto& [name, group] : catalog.keyspaces) {
-    RETURN_IF_ERROR(BumpKeyspace(fiber, groups.Rows(group), restore));
-  }
+  for (const auto& [name, group] : catalog.keyspaces) RETURN_IF_ERROR(bump(group));
   return absl::OkStatus();
 }
 

@@ -6,6 +6,8 @@
 #include "framework/base/costly_checks.h"
 #include "framework/base/status_macros.h"
 #include "framework/node/backup/history_calls.h"
+#include "framework/node/modules/group_modules.h"
+#include "framework/node/public_id.h"
 #include "framework/node/safety/giving_way.h"
 #include "framework/node/timeouts.h"
 #include "kv/cluster/catalog_invariants.h"
@@ -123,6 +125,10 @@ absl::Status CatalogFollower::Sync(Fiber& fiber, MonoTime deadline) {
 }
 
 absl::Status CatalogFollower::Change(Fiber& fiber, MonoTime deadline, Plan plan) {
+  // It is proposed as upkeep, so that a full queue does not keep it out.
+  replica::PublicId& id = replica::GroupModules::DirectoryOf(main_).public_id();
+  const replica::PublicId::RunningWrite write(id);
+  if (id.gives_way()) return replica::GivingWayError(id);
   RETURN_IF_ERROR(Found(fiber, deadline));
   // One at a time: only one of those that overlap could succeed, and all would fill the log.
   if (!changing_.Acquire(fiber, deadline)) {

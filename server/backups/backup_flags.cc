@@ -28,7 +28,12 @@ absl::Status AddBackupTarget(const std::string& flag, const HostInputs& host,
 absl::Status AddFlagSchedule(const std::string& flag, backups::SchedulerOptions& options) {
   std::pair<std::string, std::string> schedule = absl::StrSplit(flag, absl::MaxSplits(':', 1));
   schedule.second = backups::WithPeriodsInHours(schedule.second);
-  RETURN_IF_ERROR(backups::ResolveSchedule(options, schedule.first, schedule.second).status());
+  ASSIGN_OR_RETURN(const backups::Schedule added,
+                   backups::ResolveSchedule(options, schedule.first, schedule.second));
+  for (const auto& [name, settings] : options.schedules) {
+    RETURN_IF_ERROR(backups::CheckArchivesApart(
+        options, added, name, *backups::ResolveSchedule(options, name, settings)));
+  }
   if (options.schedules.insert(schedule).second) return absl::OkStatus();
   return absl::InvalidArgumentError("two schedules are called '" + schedule.first + "'");
 }

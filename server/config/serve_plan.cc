@@ -7,6 +7,7 @@
 #include "framework/base/status_macros.h"
 #include "framework/telemetry/log_level.h"
 #include "server/backups/backup_flags.h"
+#include "server/backups/locations.h"
 #include "server/bootstrap/auto_bootstrap.h"
 #include "server/bootstrap/srv_discovery.h"
 #include "server/config/dialing_tls.h"
@@ -126,6 +127,23 @@ absl::Status PlanMachine(ServeSettings settings, ServePlan& plan) {
   return CheckSettings(ResourceTable(settings));
 }
 
+absl::StatusOr<std::string> StandbyTargetOf(const ServeSettings& settings, const HostFacts& host) {
+  std::string url = settings.standby_of;
+  if (url.empty()) return url;
+  // Each member builds the new cluster's first state by itself, so all must know the same members.
+  const bool joins = !settings.join.empty() || settings.node.initial_cluster_state != "new";
+  if (!host.identity && (joins || settings.force_new_cluster)) {
+    return absl::InvalidArgumentError(
+        "--standby-of founds a new cluster with the members of --initial-cluster: leave out "
+        "--join, "
+        "--initial-cluster-state and --force-new-cluster");
+  }
+  if (!url.ends_with('/')) url += '/';
+  const absl::Status checked = CheckLocationBlocking(url, host.inputs);
+  if (checked.ok()) return url;
+  return absl::InvalidArgumentError(absl::StrCat("--standby-of: ", checked.message()));
+}
+
 std::string DataDirOf(const ServeSettings& settings, const std::string& ending) {
   return settings.data_dir.empty() ? settings.node.name + ending : settings.data_dir;
 }
@@ -177,6 +195,7 @@ absl::StatusOr<ServePlan> PlanOf(const ServeSettings& settings, const std::strin
   plan.shared_settings = settings.shared;
   plan.forces_new_cluster = settings.force_new_cluster;
   plan.holds_outbox = settings.hold_outbox;
+  ASSIGN_OR_RETURN(plan.standby_of, StandbyTargetOf(settings, host));
   plan.open_ports = FindOpenPorts(settings.node, plan.config);
   return plan;
 }

@@ -103,6 +103,9 @@ std::vector<Setting> RecoveryTable(ServeSettings& settings) {
        "File with the 256-bit key that encrypts scheduled backups"},
       {"backup-unencrypted", &settings.backups.unencrypted,
        "Write scheduled backups without encryption"},
+      {"standby-of", &settings.standby_of,
+       "Follow the log archive in this directory or s3://BUCKET/PREFIX until `lockstep standby "
+       "promote`"},
       {"force-new-cluster", &settings.force_new_cluster,
        "After a lost quorum: keep this member's data and remove all other members"},
       {"skip-entry", &settings.machine.skip_entries,

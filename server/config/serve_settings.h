@@ -54,6 +54,7 @@ struct ServeSettings final {
   // Why these flags cannot start a member without data. A member with data ignores it.
   absl::Status bootstrap_error{};
   Node::Options::Encryption encryption{};
+  std::string standby_of{};
 };
 
 std::vector<Setting> StartTable(ServeSettings& settings);

@@ -40,6 +40,21 @@ absl::Status SendReadyBlocking(std::string path) {
   return absl::OkStatus();
 }
 
+bool SendReady(Fiber& fiber, runtime::Environment& environment, const std::string& path) {
+  absl::Status sent;
+  environment.offload.Run(fiber, runtime::Lane::kGeneral, [&] { sent = SendReadyBlocking(path); });
+  if (!sent.ok()) {
+    environment.trace.Emit(runtime::TraceLevel::kWarning, "serve.notify_failed",
+                           {{"socket", path}, {"reason", std::string(sent.message())}});
+  }
+  return sent.ok();
+}
+
+std::string NotifySocket() {
+  const char* const variable = std::getenv("NOTIFY_SOCKET");
+  return variable == nullptr ? "" : variable;
+}
+
 void ReportWhenReady(const std::string& path, Fiber& fiber, const Group& group,
                      runtime::Environment& environment) {
   // The group may be on another shard, which answers nothing while it recovers.
@@ -47,12 +62,7 @@ void ReportWhenReady(const std::string& path, Fiber& fiber, const Group& group,
     fiber.SleepFor(kReadyShardPoll);
   const bool has_caught_up = group.AwaitLeader(fiber, fiber.now() + kReadyLeaderWait) &&
                              group.CatchUp(fiber, fiber.now() + kReadyCatchUpWait).ok();
-  absl::Status sent;
-  environment.offload.Run(fiber, runtime::Lane::kGeneral, [&] { sent = SendReadyBlocking(path); });
-  if (!sent.ok()) {
-    environment.trace.Emit(runtime::TraceLevel::kWarning, "serve.notify_failed",
-                           {{"socket", path}, {"reason", std::string(sent.message())}});
-  } else if (!has_caught_up) {
+  if (SendReady(fiber, environment, path) && !has_caught_up) {
     environment.trace.Emit(runtime::TraceLevel::kWarning, "serve.ready_without_cluster",
                            {{"advice", "see /readyz before you stop another member"}});
   }
@@ -61,9 +71,12 @@ void ReportWhenReady(const std::string& path, Fiber& fiber, const Group& group,
 }  // namespace
 
 void ReportReadiness(replica::NodeOptions& options) {
-  const char* const variable = std::getenv("NOTIFY_SOCKET");
-  if (variable == nullptr || *variable == '\0') return;
-  AddTask(options, std::bind_front(ReportWhenReady, std::string(variable)));
+  if (const std::string path = NotifySocket(); !path.empty())
+    AddTask(options, std::bind_front(ReportWhenReady, path));
+}
+
+void ReportReady(Fiber& fiber, runtime::Environment& environment) {
+  if (const std::string path = NotifySocket(); !path.empty()) SendReady(fiber, environment, path);
 }
 
 }  // namespace lockstep::server

@@ -12,6 +12,8 @@ namespace lockstep::server {
 // still behind after 60 s, reports ready too: a restart would not help it. A report that cannot be
 // sent is a warning in the log.
 void ReportReadiness(replica::NodeOptions& options);
+// Sends it at once, for a standby. Suspends.
+void ReportReady(Fiber& fiber, runtime::Environment& environment);
 
 }  // namespace lockstep::server
 

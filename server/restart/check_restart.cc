@@ -14,6 +14,7 @@
 #include "server/restart/host_rehearsal.h"
 #include "server/restart/peer_rehearsal.h"
 #include "server/serve_identity.h"
+#include "server/standby/run_standby.h"
 
 namespace lockstep::server {
 namespace {
@@ -108,6 +109,13 @@ RestartVerdict CheckRestartBlocking(ServePlan plan, const NodeService& service) 
   };
   NoteOtherUser(plan.data_dir, verdict);
   if (plan.prepare) note(plan.prepare());
+  if (plan.standby_of.empty()) {
+    note(CheckIsNoStandbyBlocking(plan.data_dir));
+  } else if (!plan.config.is_restart) {
+    verdict.notes.emplace_back(
+        "a standby loads a backup at each start, and its target, key and ports were not tried");
+    return verdict;
+  }
   // The machines may borrow from the options.
   const replica::NodeOptions options =
       verdict.obstacles.empty() ? NodeOptionsOf(plan, service) : replica::NodeOptions();

@@ -138,6 +138,7 @@ void ArchiveOracle::Observe(Fiber& fiber, backups::Scheduler& scheduler,
     const absl::StatusOr<State> read = ReadAnyState(fiber, main);
     if (!read.ok()) continue;
     states.push_back(*read);
+    hashes_[{read->group, read->applied.index}] = read->hash;
     // A deposed leader's report is out of date in every respect.
     const MonoTime deadline = fiber.now() + Seconds(1);
     if (!main.CatchUp(fiber, deadline).ok() ||

@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/functional/function_ref.h"
@@ -43,6 +44,12 @@ class ArchiveOracle final {
   // Ends the watching, and restores a few of the claims. Suspends.
   void Check(Fiber& fiber, runtime::Environment& environment);
 
+  // Of the service's rows, in the states that it has noted.
+  using Hashes = std::map<std::pair<GroupId, raft::Index>, uint64_t>;
+  const Hashes& hashes() const { return hashes_; }
+  // Those of the leader that made the last claim; null before the first.
+  const replica::NodeOptions* last_options() const { return last_ ? &last_->options : nullptr; }
+
  private:
   struct State final {
     GroupId group;
@@ -76,6 +83,7 @@ class ArchiveOracle final {
   std::optional<raft::Term> first_term_;  // in which a leader archived
   // From members that do not lead. The leader may have no replica of these groups.
   std::vector<State> placed_states_;
+  Hashes hashes_;
   uint64_t claims_seen_ = 0;
   std::optional<Claim> drawn_;  // each claim is as likely as the others
   std::optional<Claim> last_;

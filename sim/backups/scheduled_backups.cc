@@ -15,6 +15,7 @@
 #include "sim/backups/backup_bucket.h"
 #include "sim/backups/patience_oracle.h"
 #include "sim/backups/s3_server.h"
+#include "sim/backups/standby_oracle.h"
 #include "sim/cluster/companion.h"
 
 namespace lockstep::sim {
@@ -117,6 +118,7 @@ class ScheduledBackups final : public Companion {
       schedule_.schedules["often"] = absl::StrCat("every=", 3 + bucket_.random.Below(5),
                                                   "s:keep=", bucket_.keep, ":archive=on");
       archive_.emplace(bucket_, "often", schedule_.key);
+      if (bucket_.random.Below(2) == 0) standby_.emplace(bucket_, *archive_, schedule_.key);
     }
     schedule_.open = [this](Fiber& fiber, runtime::Environment& environment, const std::string&) {
       // The final checks need an idle cluster.
@@ -138,6 +140,7 @@ class ScheduledBackups final : public Companion {
   void BeforeClient(Fiber&, fiber::Scope& scope, runtime::Environment& environment,
                     const ClientPlan& plan) override {
     if (plan.index == 0) first_client_ = &environment;
+    if (standby_ && plan.index == 0) standby_->Start(scope, environment);
     if (uses_s3_ && plan.index == 0)
       scope.Spawn("backups.s3", [&](Fiber& own) { ServeS3(own, environment, bucket_); });
   }
@@ -155,6 +158,7 @@ class ScheduledBackups final : public Companion {
     if (archive_ && !is_finished_) fiber.SleepFor(Seconds(3));
     is_finished_ = true;
     if (archive_) archive_->Check(fiber, *first_client_);
+    if (standby_) standby_->Check(fiber, *first_client_);
   }
 
   std::optional<checkers::Violation> violation() const override {
@@ -168,6 +172,7 @@ class ScheduledBackups final : public Companion {
   const bool renews_keys_;
   backups::SchedulerOptions schedule_;
   std::optional<ArchiveOracle> archive_;
+  std::optional<StandbyOracle> standby_;
   runtime::Environment* first_client_ = nullptr;
   bool uses_s3_ = false;
   bool was_opened_ = false;

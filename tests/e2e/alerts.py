@@ -64,6 +64,7 @@ TROUBLES = {
     "BackupStale": {"lockstep_backup_last_success_timestamp_seconds": "0+0x60", "lockstep_backup_interval_seconds": "60+0x60"},
     "BackupsFail": {"lockstep_backup_failures_total": "0+1x60"},
     "ArchiveLags": {"lockstep_archive_lag_milliseconds": "0+60000x60"},
+    "StandbyNotCurrent": {"lockstep_standby_current": "0+0x60"},
     "ArchiveUnusable": {"lockstep_archive_restorable_until_timestamp_seconds": "0+0x60"},
     "AlarmRaised": {"etcd_debugging_server_alarms": "1+0x60"},
     "ReplicasDiverged": {"lockstep_diverged_groups": "1+0x60"},

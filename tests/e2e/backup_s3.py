@@ -54,7 +54,7 @@ def seaweedfs(tools, directory):
     ports = dict(zip(names, free_ports(len(names))))
     command = ["weed", "server", "-dir=.", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false", "-s3", "-s3.config=s3.json",
                "-s3.port.iceberg=0", "-s3.cert.file=s3.pem", "-s3.key.file=s3-key.pem", "-s3.localSocket=s3.sock",
-               "-filer.localSocket=filer.sock", "-master.volumeSizeLimitMB=256", "-volume.max=30", "-volume.minFreeSpace=100MiB"]
+               "-filer.localSocket=filer.sock", "-master.volumeSizeLimitMB=256", "-volume.max=100", "-volume.minFreeSpace=100MiB"]
     use_s3(AWS_ENDPOINT_URL="https://127.0.0.1:%d" % ports["s3.port.https"], AWS_CA_BUNDLE=str(root / "ca.pem"),
            AWS_SHARED_CREDENTIALS_FILE=str(root / "keys"))
 

@@ -19,11 +19,11 @@ import threading
 import time
 import uuid
 
+from archiving import archiving, await_all_writes, await_archived, instant
 from backup_schedules import make_target
 from console import Console
 from elastic_cluster import ElasticCluster, metric
 from hub_api import same
-from log_archive import archiving, await_all_writes, await_archived, instant
 from slot_layout import await_even_slots
 from support import FIXED_MEMORY, Failure, check, main, run, wait_until
 

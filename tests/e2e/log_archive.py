@@ -2,7 +2,6 @@
 """The log archive in a directory: restores to an instant and undoes, for the key-value store, a hub and typed services."""
 
 import contextlib
-import datetime
 import json
 import os
 import pathlib
@@ -16,6 +15,7 @@ import time
 import crashing_handlers
 import ledger
 from any_service import admin, admin_command, expect, joiner, start
+from archiving import SCHEDULE, archiving, await_all_writes, await_archived, instant
 from backup import member_flags
 from backup_schedules import await_schedule, make_key, make_target, put, schedules
 from hub_openapi import Api
@@ -27,37 +27,6 @@ from ports import free_base
 from scaled_backup import is_spread
 from support import Cluster, Node, check, free_ports, main, run, wait_until
 from wrong_clocks import set_clock
-
-SCHEDULE = ["--backup-schedule", "daily:every=300d:archive=on"]
-
-
-def instant():
-    """A time between two writes, as --at takes it."""
-    time.sleep(0.05)
-    now = datetime.datetime.now(datetime.timezone.utc).isoformat(timespec="milliseconds")
-    time.sleep(0.05)
-    return now.replace("+00:00", "Z")
-
-
-def archiving(target):
-    return ["--backup-target", str(target), "--backup-unencrypted", *SCHEDULE]
-
-
-def await_archived(tools, nodes, until=""):
-    """Returns the health of the archive once it can restore that time, or any."""
-    return await_schedule(tools, nodes, "the archive", lambda one: one["archive"].get("until", "") > until)["archive"]
-
-
-def await_all_writes(tools, nodes):
-    """Returns the health of the archive once it has every write so far."""
-    began = asked = time.monotonic()
-
-    def has_all(schedule):
-        nonlocal asked
-        waited, asked = asked - began, time.monotonic()
-        return schedule["archive"].get("lag_ms", float("inf")) < 1000 * waited
-
-    return await_schedule(tools, nodes, "all writes", has_all)["archive"]
 
 
 def segments(target):

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_split.h"
 #include "framework/backups/log/restore_plan.h"
+#include "framework/backups/standby/switch_files.h"
 #include "framework/base/check.h"
 
 namespace lockstep::backups {
@@ -45,6 +46,11 @@ void ReadNames(const std::string& input) {
     }
   }
   DescribeRanges(listing);
+  // The content of a switch's file begins with its name.
+  if (const auto name = SwitchFileName::Parse(input.substr(0, input.find(' ')))) {
+    DecodeSwitchFile(*name, input).IgnoreError();
+    CHECK(SwitchListing({name->ToString()}, name->id.history).Has(*name));
+  }
 }
 
 }  // namespace

@@ -321,11 +321,16 @@ absl::Status StateCheck::CheckDescribed(const GroupState& before,
     if (!id.first.empty() && before.alarms.contains(id) != state.alarms.contains(id))
       parts.push_back(TimerJson(state, id));
   }
+  const std::string_view method = service::SplitRequest(applied.command).method;
+  // After any other outcome, the message stays for a retry or as a dead letter.
+  const bool delivers = method == service::kOutcomesCommand || method == service::kDeliveredCommand;
   for (const uint64_t id : KeysOfBoth(before.messages, state.messages)) {
     if (!before.messages.contains(id))
       parts.push_back(MessageJson(slot, id, state.messages.at(id)));
-    if (!state.messages.contains(id))
-      parts.push_back(MessageJson(slot, id, before.messages.at(id)) + R"(,"has_left":true)");
+    if (!state.messages.contains(id)) {
+      parts.push_back(MessageJson(slot, id, before.messages.at(id)) + R"(,"has_left":true)" +
+                      (delivers ? R"(,"is_delivered":true)" : ""));
+    }
   }
   for (size_t to = 0; to < state.channels.size(); ++to) {
     const auto& sent = state.channels[to].sent;

@@ -9,131 +9,27 @@
 
 #include "absl/strings/str_cat.h"
 #include "framework/backups/archive.h"
+#include "framework/backups/log/group_replay.h"
 #include "framework/backups/log/segment_cursor.h"
 #include "framework/base/checksum.h"
 #include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
-#include "framework/base/tunable.h"
 #include "framework/members/envelope.h"
 #include "framework/replica/keyed_results.h"
 #include "framework/replica/replay_check.h"
-#include "framework/replica/skipped_entries.h"
 
 namespace lockstep::backups {
 namespace {
 
-// A restore loads the state machine anew for each chunk.
-constexpr limits::Tunable<size_t> kReplayChunkBytes{"archive.replay_chunk_bytes", size_t{12} << 20,
-                                                    1, 16'384};
-
-// One group's way from the backup to the restore point.
-class GroupReplay final {
- public:
-  GroupReplay(GroupId group, const replica::BackupGroupSummary& backup)
-      : group_(group), skips_(group), index_(backup.last_index), time_(backup.last_time) {}
-
-  // `linked`: the group's last entry before the first segment. Up to there, times prove nothing,
-  // because the clock may have been set back since. A restore can also cut a partition's rows.
-  bool IsBackupTooNew(raft::Index linked, const RestorePlan& plan) const {
-    raft::Entry last;
-    last.index = index_;
-    last.timestamp_ns = time_.ns;
-    return index_ > linked && !plan.partitions.contains(group_) && !plan.Includes(group_, last);
-  }
-
-  // With `may_extend`, it holds the entries after the restore point for Extend. DATA_LOSS: the part
-  // does not follow what has been taken.
-  absl::Status Take(const replica::ArchivePart& part, uint64_t build, const RestorePlan& plan,
-                    bool may_extend) {
-    // A slot can be ahead of the main group or behind it in a rollout.
-    if (part.build != 0 && part.build != build) build = replica::kUnknownBuild;
-    if ((cut_ && !may_extend) || part.last.index < index_) return absl::OkStatus();
-    std::optional<replica::ArchivedEntries> archived = part.Decode();
-    if (!archived || part.after.index > index_ ||
-        (index_ > raft::Index(0) && TimeAtIndex(part, *archived) != time_)) {
-      return absl::DataLossError(absl::StrCat("the entries of group ", group_.value(),
-                                              " do not follow its entry ", index_.value()));
-    }
-    if (part.last.index == index_) return absl::OkStatus();
-    for (raft::Entry& entry : archived->entries) {
-      skips_.Foresee(entry);
-      if (entry.index <= index_) continue;
-      if (!cut_ && !plan.Includes(group_, entry)) cut_ = index_;
-      if (cut_ && !may_extend) continue;
-      index_ = entry.index;
-      time_ = {entry.timestamp_ns};
-      bytes_ += entry.bytes();
-      pending_.push_back({std::move(entry), archived->outcomes.At(index_), build});
-    }
-    // Nobody was answered between a skipped entry and the decision to skip it. So if the restore
-    // ends between them, it ends before that entry.
-    settled_ = skips_.SafeToCommit(std::min(index_, part.settled), raft::Index(UINT64_MAX));
-    marks::Sometimes(settled_ < index_, {"archive.entry_awaits_skip"});
-    return absl::OkStatus();
-  }
-
-  // Call it after each segment that is complete up to a later time, while no group is cut. Its
-  // writer began to read it after the previous such segment, so it has the causes of that one's
-  // entries.
-  void OnCompleteSegment() { caused_ = std::exchange(completed_, index_); }
-
-  // Returns pending entries that can be applied; none if there are no more. Without
-  // `may_lack_causes`, only those whose causes in other groups are known to be restored.
-  replica::ArchivedEntries NextChunk(bool may_lack_causes) {
-    const raft::Index last = skips_.SafeToCommit(
-        std::min({settled_, cut_.value_or(settled_), may_lack_causes ? settled_ : caused_}),
-        raft::Index(UINT64_MAX));
-    replica::ArchivedEntries chunk{{}, {}, may_lack_causes};
-    size_t count = 0;
-    for (Pending& one : pending_) {
-      const raft::Index index = one.entry.index;
-      // A chunk has the outcomes of consecutive entries, and those that lack one are of one build.
-      const bool fits = one.outcome
-                            ? chunk.outcomes.outcomes.empty() || chunk.outcomes.end() == index
-                            : count == 0 || chunk.outcomes.run.build == one.build;
-      const bool may_end = skips_.SafeToCommit(index - 1, raft::Index(UINT64_MAX)) == index - 1;
-      if (index > last || (!fits && may_end)) break;
-      if (one.outcome) chunk.outcomes.ReplaceFrom(index, {&*one.outcome, 1});
-      if (count++ == 0 || !fits)
-        chunk.outcomes.run.build = fits ? one.build : replica::kUnknownBuild;
-      bytes_ -= one.entry.bytes();
-      chunk.entries.push_back(std::move(one.entry));
-    }
-    pending_.erase(pending_.begin(), pending_.begin() + static_cast<ptrdiff_t>(count));
-    return chunk;
-  }
-
-  size_t pending_bytes() const { return bytes_; }
-  bool is_cut() const { return cut_.has_value(); }
-  // Of the last entry that it has taken.
-  WallTime time() const { return time_; }
-  void Extend() { cut_.reset(); }
-
- private:
-  struct Pending final {
-    raft::Entry entry;
-    std::optional<replica::EntryOutcome> outcome;
-    uint64_t build = 0;
-  };
-
-  // REQUIRES: index_ is from part.after to part.last.
-  WallTime TimeAtIndex(const replica::ArchivePart& part,
-                       const replica::ArchivedEntries& archived) const {
-    if (index_ == part.after.index) return part.after.time;
-    return {archived.entries[index_ - part.after.index - 1].timestamp_ns};
-  }
-
-  const GroupId group_;
-  replica::SkippedEntries skips_;
-  raft::Index index_;  // of the last entry that is in the backup or was taken
-  WallTime time_;      // of that entry
-  raft::Index settled_;
-  raft::Index completed_;           // at the last call of OnCompleteSegment
-  raft::Index caused_;              // at the call before
-  std::optional<raft::Index> cut_;  // the last entry before the restore point, once that is reached
-  std::vector<Pending> pending_;
-  size_t bytes_ = 0;
-};
+// `linked`: the group's last entry before the first segment. Up to there, times prove nothing,
+// because the clock may have been set back since. A restore can also cut a partition's rows.
+bool IsBackupTooNew(GroupId group, const GroupReplay& replay, raft::Index linked,
+                    const RestorePlan& plan) {
+  raft::Entry last;
+  last.index = replay.index();
+  last.timestamp_ns = replay.time().ns;
+  return last.index > linked && !plan.partitions.contains(group) && !plan.Includes(group, last);
+}
 
 class ArchiveAsBackup final {
  public:
@@ -231,12 +127,15 @@ class ArchiveAsBackup final {
       if (IsLeftOut(group.part.group)) continue;
       const auto replay = groups_.find(group.part.group);
       if (replay == groups_.end()) return absl::DataLossError("a segment has an unknown group");
-      if (!until_ && replay->second.IsBackupTooNew(group.part.after.index, plan_)) {
+      if (!until_ && IsBackupTooNew(replay->first, replay->second, group.part.after.index, plan_)) {
         return absl::DataLossError(
             absl::StrCat(plan_.range.link.backup, " is newer than the archive says"));
       }
       const bool is_catalog = group.part.group == segment.catalog;
-      RETURN_IF_ERROR(replay->second.Take(group.part, build_, plan_, is_catalog));
+      const auto includes = [&](const raft::Entry& entry) {
+        return plan_.Includes(group.part.group, entry);
+      };
+      RETURN_IF_ERROR(replay->second.Take(group.part, build_, includes, is_catalog));
     }
     const auto replays = groups_ | std::views::values;
     const bool is_complete = std::exchange(until_, segment.until).value_or(segment.until) < until_;

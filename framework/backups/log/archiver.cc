@@ -24,7 +24,8 @@ constexpr Duration kRefusedPauseMax = Seconds(10);
 constexpr limits::Tunable<uint64_t> kSegmentBytes{"archive.segment_bytes", uint64_t{4} << 20, 4096,
                                                   65'536};
 constexpr limits::Tunable<size_t> kGroupsReadAtOnce{"archive.groups_read_at_once", 16, 1, 3};
-// A replica that is cut off looks idle, so an idle cluster is asked after this time too.
+// A replica that is cut off looks idle, so an idle cluster is asked after this time too. That
+// writes a segment, which tells a standby that the archive goes on.
 constexpr Duration kIdleCheckInterval = Seconds(30);
 constexpr limits::Tunable<int64_t> kUpkeepSeconds{"archive.upkeep_seconds", 60, 1, 4};
 // Listing a large archive takes many requests.
@@ -37,13 +38,15 @@ Archiver::Archiver(Parts parts)
     : parts_(std::move(parts)),
       environment_(parts_.logs.environment()),
       pause_(kSegmentInterval),
-      complete_at_(now()) {}
+      complete_at_(now()),
+      written_at_(now() + -kIdleCheckInterval) {}
 
 void Archiver::Run(Fiber& fiber) {
   fiber::Scope upkeep(fiber.scheduler());
   upkeep.Spawn("archive.upkeep", [this](Fiber& own) { RunUpkeep(own); });
   for (;;) {
     const MonoTime begun = now();
+    flush_due_.Reset();
     const absl::StatusOr<bool> has_more = Step(fiber);
     const std::string error(has_more.status().message());
     if (!error.empty() && error_.empty()) {
@@ -54,7 +57,9 @@ void Archiver::Run(Fiber& fiber) {
     stepped_.WakeAll();
     if (!has_more.ok()) goal_.reset();
     if (has_more.value_or(false)) continue;
-    fiber.SleepUntil(std::max(begun + pause_, now() + edge::RetryAfter(has_more.status())));
+    const MonoTime next = std::max(begun + pause_, now() + edge::RetryAfter(has_more.status()));
+    if (!has_more.ok()) fiber.SleepUntil(next);
+    flush_due_.Wait(fiber, next);
   }
 }
 
@@ -127,13 +132,14 @@ absl::StatusOr<bool> Archiver::Begin(Fiber& fiber,
 }
 
 bool Archiver::IsIdle(Fiber& fiber, const std::vector<replica::BackupGroup>& groups) {
-  return error_.empty() && head_->until >= wanted_until_ &&
+  return error_.empty() && head_->until >= wanted_until_ && flushes_done_ == flushes_asked_ &&
          now() - goal_set_at_ <= kIdleCheckInterval &&
          parts_.logs.AreIdleAt(fiber, groups, marks());
 }
 
 absl::Status Archiver::SetGoal(Fiber& fiber, const std::vector<replica::BackupGroup>& groups) {
   goal_set_at_ = now();
+  flushes_of_goal_ = flushes_asked_;
   ASSIGN_OR_RETURN(goal_, parts_.logs.CatchUp(fiber, groups, parts_.term));
   // File names have no negative times.
   goal_->time = std::max(goal_->time, WallTime());
@@ -235,9 +241,13 @@ absl::StatusOr<bool> Archiver::Continue(Fiber& fiber,
     parts_.logs.ReadClock(catalog->part, segment.clock);
   const bool has_entries = std::ranges::any_of(
       segment.groups, [](const Segment::Group& group) { return !group.part.is_empty(); });
-  if (has_entries || (head_->until < wanted_until_ && head_->until < segment.until))
+  const bool is_flush = reaches_goal && flushes_done_ < flushes_of_goal_;
+  const bool is_heartbeat = reaches_goal && now() - written_at_ >= kIdleCheckInterval;
+  if (has_entries || is_flush || is_heartbeat ||
+      (head_->until < wanted_until_ && head_->until < segment.until))
     RETURN_IF_ERROR(Write(fiber, std::move(segment)));
   if (reaches_goal) {
+    flushes_done_ = flushes_of_goal_;
     NoteComplete(goal_set_at_);
     goal_.reset();
   }
@@ -290,6 +300,7 @@ absl::Status Archiver::Write(Fiber& fiber, Segment segment) {
     return stored;
   }
   pause_ = kSegmentInterval;
+  written_at_ = goal_set_at_;
   SetHead(branch, std::move(segment));
   owns_branch_ = true;
   marks::Reach({"archive.segment_written"});
@@ -333,6 +344,17 @@ void Archiver::Abandon(const std::string& cause) {
   ++evidence_version_;
   marks::Reach({"archive.gap"});
   parts_.on_gap(cause);
+}
+
+absl::StatusOr<SegmentId> Archiver::Flush(Fiber& fiber, MonoTime deadline) {
+  const uint64_t number = ++flushes_asked_;
+  flush_due_.Set();
+  while (flushes_done_ < number) {
+    if (!stepped_.Wait(fiber, deadline))
+      return absl::UnavailableError(error_.empty() ? "the archive is still behind" : error_);
+  }
+  if (!head_ || !range_start_) return absl::UnavailableError("the archive waits for a backup");
+  return SegmentId{head_->branch.id, head_->sequence};
 }
 
 void Archiver::BeginBackup(Fiber& fiber) {

@@ -63,6 +63,10 @@ class Archiver final {
   // Has the target listed again soon, because files may be gone.
   void Examine();
 
+  // Writes a segment that completes all that was committed before this call, and returns it. An
+  // error says why that has not happened by the deadline.
+  absl::StatusOr<SegmentId> Flush(Fiber& fiber, MonoTime deadline);
+
   raft::Term term() const { return parts_.term; }
   bool lacks_backup() const { return head_ && !range_start_; }
   // A new build may apply the commands since the last backup differently, so it needs one too.
@@ -121,7 +125,12 @@ class Archiver final {
   std::optional<LogEnds> goal_;
   MonoTime goal_set_at_;
   MonoTime complete_at_;  // the target has every write from before
+  MonoTime written_at_;   // `goal_set_at_` of the last segment
   bool has_caught_up_ = false;
+  // Calls of Flush: all, those before `goal_` was set, and those that the head satisfies.
+  uint64_t flushes_asked_ = 0;
+  uint64_t flushes_of_goal_ = 0;
+  uint64_t flushes_done_ = 0;
   WallTime wanted_until_;  // even an idle cluster writes segments until one reaches this time
 
   // Of the oldest backup from which the head can be reached.
@@ -138,6 +147,7 @@ class Archiver final {
   std::string error_;
   std::string upkeep_error_;
   fiber::WaitQueue stepped_;
+  fiber::Event flush_due_;
   fiber::Event upkeep_due_;
 };
 

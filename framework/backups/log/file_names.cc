@@ -52,10 +52,14 @@ std::optional<SegmentFileName> SegmentFileName::Parse(const std::string& name) {
   return is_valid ? std::optional(std::move(file)) : std::nullopt;
 }
 
+std::string SegmentFileName::PrefixOfHundred(const Branch& branch, uint64_t first) {
+  return absl::StrFormat("%s_%d_%d_%08x_%d_%d_%07d", BranchIdText(branch.id), branch.generation,
+                         branch.term, branch.parent, branch.first, branch.begun.ns, first / 100);
+}
+
 std::string SegmentFileName::ToString() const {
-  return absl::StrFormat("%s_%d_%d_%08x_%d_%d_%09d_%09d_%d_%d_%08x", BranchIdText(branch.id),
-                         branch.generation, branch.term, branch.parent, branch.first,
-                         branch.begun.ns, first, last, until.ns, bytes, nonce);
+  return absl::StrFormat("%s%02d_%09d_%d_%d_%08x", PrefixOfHundred(branch, first), first % 100,
+                         last, until.ns, bytes, nonce);
 }
 
 std::optional<BackupLink> BackupLink::Parse(const std::string& name) {

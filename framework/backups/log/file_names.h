@@ -23,6 +23,11 @@ struct BranchId final {
   auto operator<=>(const BranchId&) const = default;
 };
 
+struct SegmentId final {
+  BranchId branch;
+  uint64_t sequence = 0;
+};
+
 // The consecutive segments of one writer. A leader begins a branch when it takes over, and after an
 // upload with an unknown outcome. So no file is ever written twice, and the target needs no lock.
 struct Branch final {
@@ -47,6 +52,9 @@ struct SegmentFileName final {
   // Accepts only what ToString returns.
   static std::optional<SegmentFileName> Parse(const std::string& name);
   std::string ToString() const;
+  // The common start of the names of the branch's files whose `first` differs from this one only in
+  // its last two digits.
+  static std::string PrefixOfHundred(const Branch& branch, uint64_t first);
   uint64_t count() const { return last - first + 1; }
   bool Has(uint64_t sequence) const { return first <= sequence && sequence <= last; }
   bool operator==(const SegmentFileName&) const = default;

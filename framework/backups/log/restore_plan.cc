@@ -373,6 +373,12 @@ absl::StatusOr<RestorePlan> RestorePlan::Make(Fiber& fiber, Target& target, cons
   return RestorePlanner(target, key, listing, backup).Plan(fiber, point);
 }
 
+absl::StatusOr<RestorePlan> RestorePlan::MakeFrom(Fiber& fiber, Target& target, const Key& key,
+                                                  const ArchiveListing& listing,
+                                                  const RestorePoint& point) {
+  return RestorePlanner(target, key, listing, "").Plan(fiber, point);
+}
+
 absl::Status RestorePlan::RefuseSegment(Fiber& fiber, Target& target, const Key& key,
                                         uint64_t sequence, const absl::Status& cause) const {
   if (!IsUnreadable(cause)) return cause;

@@ -23,6 +23,10 @@ struct RestorePlan final {
   // says what can be restored instead.
   static absl::StatusOr<RestorePlan> Make(Fiber& fiber, Target& target, const Key& key,
                                           const std::string& backup, const RestorePoint& point);
+  // The same among the files of that listing.
+  static absl::StatusOr<RestorePlan> MakeFrom(Fiber& fiber, Target& target, const Key& key,
+                                              const ArchiveListing& listing,
+                                              const RestorePoint& point);
 
   // Adds the last instant that can be restored without that segment. Suspends.
   absl::Status RefuseSegment(Fiber& fiber, Target& target, const Key& key, uint64_t sequence,

@@ -212,6 +212,8 @@ absl::Status ReadBackupRows(Fiber& fiber, GroupId group, const machine::StoreVie
 absl::Status WriteOnlineBackup(Fiber& fiber, runtime::Environment& environment,
                                ShardDirectory& directory, const NodeOptions& options,
                                const BackupOutput& output) {
+  if (options.mirror != nullptr)
+    return absl::FailedPreconditionError("this node is a standby: back up its primary");
   Shard* const shard = directory.slot(environment.shard).shard;
   if (shard == nullptr) return BackupUnavailable("this member is starting");
   BackupPins pins(environment, shard->calls());

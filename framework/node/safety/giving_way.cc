@@ -1,8 +1,11 @@
 #include "framework/node/safety/giving_way.h"
 
 #include "framework/node/group_client.h"
+#include "framework/node/modules/group_modules.h"
+#include "framework/node/public_id.h"
 #include "framework/node/safety/rival_watch.h"
 #include "framework/node/timeouts.h"
+#include "framework/replica/mirror.h"
 
 namespace lockstep::replica {
 namespace {
@@ -16,11 +19,18 @@ constexpr char kGivingWayText[] =
 
 absl::Status GivingWayError() { return absl::UnavailableError(kGivingWayText); }
 
-bool IsGivingWay(const absl::Status& status) { return status.message() == kGivingWayText; }
+absl::Status GivingWayError(const PublicId& id) {
+  return id.is_standby() ? StandbyError() : GivingWayError();
+}
+
+bool IsGivingWay(const absl::Status& status) {
+  return status.message() == kGivingWayText || (!status.ok() && status == StandbyError());
+}
 
 bool GivesWay(Fiber& fiber, GroupClient& group) {
   if (!group.is_on_shard())
     return IsGivingWay(group.Status(fiber, fiber.now() + kLocalTimeout).status());
+  if (GroupModules::DirectoryOf(group).public_id().is_standby()) return true;
   const RivalWatch* const rivals = group.local().rivals;
   return rivals != nullptr && rivals->finding().yields;
 }

@@ -9,9 +9,12 @@
 namespace lockstep::replica {
 
 class GroupClient;
+class PublicId;
 
 // UNAVAILABLE, so that clients try another member. The KV reports it as "no leader".
 absl::Status GivingWayError();
+// The same, but on a standby it says so.
+absl::Status GivingWayError(const PublicId& id);
 bool IsGivingWay(const absl::Status& status);
 
 // For work that neither proposes through GroupClient nor catches up, such as a watch. Call it on

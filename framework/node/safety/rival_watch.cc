@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "absl/cleanup/cleanup.h"
+#include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
 #include "framework/fiber/parallel.h"
 #include "framework/machine/machine_version.h"
@@ -248,15 +249,39 @@ void RivalWatch::SetFinding(Rivalry finding) {
 }
 
 // After a failure of the disk, the next round tries again.
-void RivalWatch::SyncWithFile(Fiber& fiber) {
+void RivalWatch::SyncWithFile(Fiber& fiber, absl::FunctionRef<void()> change) {
+  file_turn_.Acquire(fiber, kNoDeadline);
+  const absl::Cleanup release = [this] { file_turn_.Release(); };
   runtime::Disk& disk = environment_.disk;
   // An operator chooses this side by deleting the file. A rival that still runs renews the finding.
-  if (is_stored_ && !disk.Exists(fiber, kGaveWayPath).value_or(true))
+  if (is_stored_ && !disk.Exists(fiber, kGaveWayPath).value_or(true)) {
     finding_.is_superseded = false;
+    is_stored_ = !RemoveGaveWay(fiber, disk).ok();
+  }
+  change();
   if (is_stored_ == finding_.is_superseded) return;
+  const bool stores = finding_.is_superseded;
   const absl::Status changed =
-      is_stored_ ? RemoveGaveWay(fiber, disk) : WriteGaveWay(fiber, disk, finding_);
-  if (changed.ok()) is_stored_ = finding_.is_superseded;
+      stores ? WriteGaveWay(fiber, disk, finding_) : RemoveGaveWay(fiber, disk);
+  if (changed.ok()) is_stored_ = stores;
+}
+
+absl::Status RivalWatch::GiveWay(Fiber& fiber, Rivalry finding, MonoTime deadline) {
+  constexpr Duration kDrainPause = Milliseconds(5);
+  SyncWithFile(fiber, [&] {
+    if (!finding_.is_superseded) SetFinding(std::move(finding));
+  });
+  if (!is_stored_) return absl::UnavailableError(absl::StrCat("cannot write ", kGaveWayPath));
+  for (; public_id_.has_running_writes(); fiber.SleepFor(kDrainPause)) {
+    if (fiber.now() >= deadline) return absl::UnavailableError("clients' writes are still running");
+  }
+  return absl::OkStatus();
+}
+
+void RivalWatch::Resume(Fiber& fiber, uint64_t rival) {
+  SyncWithFile(fiber, [&] {
+    if (finding_.rival == rival) SetFinding({});
+  });
 }
 
 void RivalWatch::Publish(Fiber& fiber, Rivalry finding, const runtime::Address& address) {

@@ -8,6 +8,7 @@
 #include <map>
 #include <set>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "framework/node/node_options.h"
 #include "framework/node/safety/rivalry.h"
@@ -29,6 +30,13 @@ class RivalWatch final {
   // For /readyz. With `auto`, it waits for the first round. NOT_FOUND: nothing to list.
   absl::Status Check(Fiber& fiber);
 
+  // Makes this node give way until Resume, also after a restart; an earlier cause of that stays.
+  // After OK, it acknowledges no client's write any more. UNAVAILABLE: call it again. Suspends.
+  // REQUIRES: finding.is_superseded.
+  absl::Status GiveWay(Fiber& fiber, Rivalry finding, MonoTime deadline);
+  // Does nothing unless the finding is about that rival. Suspends.
+  void Resume(Fiber& fiber, uint64_t rival);
+
  private:
   using Addresses = std::set<runtime::Address>;
   using Reports = std::map<runtime::Address, HistoryReport>;
@@ -43,7 +51,9 @@ class RivalWatch final {
   RivalSide Survey(Fiber& fiber, HistoryReport known, Reports& answers);
   bool Overlap(const RivalSide& own, const RivalSide& other) const;
   void SetFinding(Rivalry finding);
-  void SyncWithFile(Fiber& fiber);
+  // `change` runs first, while no other fiber works on the file.
+  void SyncWithFile(
+      Fiber& fiber, absl::FunctionRef<void()> change = [] {});
   void Publish(Fiber& fiber, Rivalry finding, const runtime::Address& address);
 
   GroupClient& first_;
@@ -60,6 +70,7 @@ class RivalWatch final {
   bool is_stored_ = false;    // kGaveWayPath is durable
   bool has_yielded_ = false;  // then a restart of the rival does not establish this node
   fiber::Event has_looked_;
+  fiber::Semaphore file_turn_{1};
 };
 
 }  // namespace lockstep::replica

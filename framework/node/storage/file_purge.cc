@@ -12,6 +12,7 @@
 #include "framework/node/group_client.h"
 #include "framework/node/modules/group_modules.h"
 #include "framework/node/peers/node_methods.h"
+#include "framework/node/public_id.h"
 #include "lockstep/purge.h"
 
 namespace lockstep {
@@ -120,6 +121,8 @@ void ServeFilePurges(Fiber& fiber, const PurgedShard& parts) {
 
 absl::Status PurgeFiles(Fiber& fiber, const Group& group, MonoTime deadline) {
   replica::ShardDirectory& directory = replica::GroupModules::DirectoryOf(group.client());
+  // A standby purges the mirror's files by its own schedule.
+  if (directory.public_id().is_standby()) return absl::OkStatus();
   const ShardId id = directory.ShardOf(group.client().group());
   const auto purge = [&directory, id, deadline](Fiber& serving, replica::Replica&) {
     replica::Shard& shard = *directory.slot(id).shard;

@@ -34,7 +34,7 @@ lockstep_library(kv_models
 lockstep_library(kv_methods
   SOURCES methods/admin_commands.cc methods/any_flags.cc methods/any_method.cc methods/failing_calls.cc methods/faulty_machines.cc
     methods/hold_commands.cc methods/method_table.cc methods/layout_commands.cc methods/methods.cc methods/partial_restores.cc methods/repair_commands.cc
-    methods/served_cluster.cc methods/undo_commands.cc
+    methods/served_cluster.cc methods/standby_switch.cc methods/undo_commands.cc
   DEPS lockstep_conformance lockstep_client lockstep_diagnostics lockstep_kv_undo lockstep_restore_attempt lockstep_system lockstep_system_proto
-    lockstep_sim_backups lockstep_system_sim lockstep_telemetry
+    lockstep_health lockstep_server lockstep_sim_backups lockstep_system_sim lockstep_telemetry
   LIBS protobuf::libprotobuf)

@@ -31,6 +31,8 @@ class ApiScript final : public Script {
 
   // Starts a cluster on the next free hosts, and waits until it serves. `node` is then its first.
   void Start(size_t count = 1);
+  // Starts a node that is off.
+  void Boot(size_t id);
   // Starts a node again, and waits until it serves.
   void Restart(size_t id);
   void AwaitServing(size_t id);
@@ -112,7 +114,6 @@ class ApiScript final : public Script {
   std::map<size_t, machine::StateMachine*> machines;
 
  private:
-  void Boot(size_t id);
   replica::NodeOptions OptionsOf(size_t id);
   void JudgeHeader(const std::string& response, Where where = Where::current());
 

@@ -115,7 +115,11 @@ void Ledger::OnCommand(uint64_t index, std::string_view command, std::string_vie
   const Login login{std::string(actor.name), actor.revision, "",
                     actor.kind == kv::Actor::Kind::kNode};
   const Answer expected = state.model.Apply(login, state.command);
-  const Answer actual = FromOutcome(result);
+  Answer actual = FromOutcome(result);
+  // For the audit log, the result says whether a revocation has deleted keys.
+  if (kind == CommandKind::kLeaseRevoke && actual.body.ends_with(kv::kDeletedKeysField) &&
+      state.model.keys().revision() != revision)
+    actual.body.resize(actual.body.size() - kv::kDeletedKeysField.size());
   const bool is_dropped = sim::Exempts(expected.code == 0 && actual == Refuse(kv::kResponseNotKept),
                                        {"exemption.kv_response_not_kept"});
   if (!is_dropped && !Matches(expected, actual)) {

@@ -538,8 +538,11 @@ void Turn::JudgeWrite(const Reply& reply, const std::string& command,
   if (!reply.ok()) return Judge(reply, reply.fresh, expected);
   if (stage.audit) stage.audit->OnChanged(Address());
   for (size_t at = reply.during.first; at < reply.during.last; ++at) {
-    if (ledger.at(at + 1).command == command && Matches(expected(ledger.at(at)), reply.answer))
-      return;
+    // A node with an audit log adds this field to a revocation.
+    const std::string& logged = ledger.at(at + 1).command;
+    const bool is_same =
+        logged == command || logged == command + std::string(kv::kDeletedKeysField);
+    if (is_same && Matches(expected(ledger.at(at)), reply.answer)) return;
   }
   Require(false, reply,
           "succeeded without a log entry that gives this user this answer; it got " +

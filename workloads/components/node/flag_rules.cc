@@ -63,6 +63,7 @@ constexpr FlagRule kFlagRules[] = {
      "a|a:every=0s|a:every=1h:target=x|a:every=1h,a:every=2h",
      "backup-target=/b|backup-unencrypted=true"},
     {"backup-unencrypted", "0", "true>1", "false", "backup-target=/b"},
+    {"standby-of", "", "|/b>/b/|/a b/", "ftp://b"},
     {"force-new-cluster", "0", kSwitch, "yep"},
     {"skip-entry", "", "|9:1:00000000,9:2:00000000"},
     {"accept-replay", "", "|build:1,build:2"},
@@ -167,6 +168,7 @@ FlagEffects EffectsOfFlags(const ParsedFlags& flags, const replica::NodeOptions&
   effects["backup-target"] = WithCommas(backups.targets);
   effects["backup-schedule"] = WithCommas(backups.schedules);
   effects["backup-unencrypted"] = StrCat(!backups.targets.empty() && !backups.key);
+  effects["standby-of"] = plan.standby_of;
   effects["force-new-cluster"] = StrCat(plan.forces_new_cluster);
   effects["skip-entry"] = WithCommas(group.skip_entries);
   effects["accept-replay"] = WithCommas(group.replay.accepted);

@@ -260,7 +260,7 @@ class LogArchiveTrial final : public Trial {
     Sleep(Seconds(3));
     const size_t files = shared_.target.files.size();
     Sleep(Seconds(Pick({3, 35})));
-    Expect("an idle cluster writes nothing", shared_.target.files.size() <= files);
+    Expect("an idle cluster writes only its heartbeat", shared_.target.files.size() <= files + 1);
   }
 
   void FailOver() {

@@ -13,12 +13,13 @@ struct MethodScript final {
 };
 
 constexpr MethodScript kMethodScripts[] = {
-    {"any method", 20, 1, RunAnyMethod},       {"undo", 10, 3, RunUndoCommands},
-    {"layout", 7, 1, RunLayoutCommands},       {"any flags", 7, 5, RunAnyFlags},
-    {"admin", 11, 1, RunAdminCommands},        {"holds", 6, 1, RunHoldCommands},
-    {"repair", 16, 1, RunRepairCommands},      {"second loss", 4, 1, RunRepairAfterSecondLoss},
-    {"failing calls", 10, 1, RunFailingCalls}, {"no space", 4, 2, RunHoldsWithoutSpace},
-    {"garbled", 3, 1, RunGarbledAnswers},      {"divergence", 2, 1, RunDivergence}};
+    {"any method", 16, 1, RunAnyMethod},      {"undo", 10, 3, RunUndoCommands},
+    {"layout", 7, 1, RunLayoutCommands},      {"any flags", 7, 5, RunAnyFlags},
+    {"admin", 11, 1, RunAdminCommands},       {"holds", 6, 1, RunHoldCommands},
+    {"repair", 14, 1, RunRepairCommands},     {"second loss", 4, 1, RunRepairAfterSecondLoss},
+    {"failing calls", 8, 1, RunFailingCalls}, {"no space", 4, 2, RunHoldsWithoutSpace},
+    {"garbled", 3, 1, RunGarbledAnswers},     {"divergence", 2, 1, RunDivergence},
+    {"switch", 8, 1, RunStandbySwitch}};
 
 }  // namespace
 
