@@ -82,7 +82,7 @@ foreach(folder
     sim sim/shrink sim/report kv/proto kv/state kv/bbolt kv/backup kv/gateway kv/api kv sim/cluster
     kv/partitions/proto kv/partitions/state kv/partitions/client kv/partitions kv/cluster/proto framework/planner framework/placement kv/cluster
     docs-memory/bson docs-memory/query docs-memory/update docs-memory/aggregate docs-memory/index docs-memory/crypto docs-memory/store docs-memory/vector
-    framework/encryption server kv/migration kv/undo kv/partitions/backup
+    framework/encryption server kv/migration kv/standby kv/undo kv/partitions/backup
     docs-memory/embedding docs-memory/memory docs-memory/mcp
     framework/backups framework/calls framework/diagnostics framework/gateway framework/health framework/service client kv/cache
     docs-memory/sync docs-memory/share docs-memory/hub docs-memory/blocking docs-memory/command

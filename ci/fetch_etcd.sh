@@ -1,7 +1,9 @@
 #!/usr/bin/env bash
 # ci/fetch_etcd.sh BUILD: puts Debian's etcd into BUILD/etcd, without installing it, and prints the
 # path of its executable. Exit status 77: it cannot be had (no network, no apt).
+# LOCKSTEP_ETCD names another etcd.
 set -euo pipefail
+if [ -n "${LOCKSTEP_ETCD:-}" ]; then echo "$LOCKSTEP_ETCD"; exit 0; fi
 BUILD=$1
 binary=$BUILD/etcd/usr/bin/etcd
 mkdir -p "$BUILD"

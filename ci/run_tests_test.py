@@ -92,13 +92,13 @@ class SmallProject(WithFiles):
         self.write({"CMakeLists.txt": PROJECT["CMakeLists.txt"] + "target_link_libraries(unit absent)"})
         self.expect("--ci", 1, "1 NOT RUN.*\n1 passed, 1 failed, 1 skipped\nThe build FAILED")
 
-    def test_a_time_limit_names_what_it_skips_and_never_skips_the_slot(self) -> None:
+    def test_a_time_limit_names_what_it_skips_and_runs_the_slot_if_that_fits(self) -> None:
         self.environment["LOCKSTEP_MINUTES"] = "soon"
         self.expect("--ci", 1, "not a whole number")
         self.environment["LOCKSTEP_MINUTES"] = "0"
-        self.expect("--ci", 1,
-                    "SKIPPED 3 .*\n  served skips unit\nFAILED e2e_scale_out.*\n  Unable to find.*\n0 passed, 1 failed, 3 skipped",
-                    "operations")
+        self.expect("--ci", 0, "SKIPPED 4 .*\n  e2e_scale_out served skips unit\n0 passed, 0 failed, 4 skipped", "operations")
+        self.environment["LOCKSTEP_MINUTES"] = "24"
+        self.expect("--ci", 1, "FAILED e2e_scale_out.*\n  Unable to find", "operations")
         self.environment["LOCKSTEP_MINUTES"] = "20"
         self.assertIn("benchmark", self.expect("--ci", 0, "\n2 passed, 0 failed, 1 skipped$", slot="faults"))
 

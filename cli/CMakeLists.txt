@@ -5,7 +5,7 @@ lockstep_library(serve_command
   SOURCES command.cc printed_text.cc version_text.cc serve/serve_alone.cc
     serve/etcd_flags.cc serve/etcd_serve_flags.cc serve/serve_command.cc serve/token_keys.cc
   HEADERS command.h printed_text.h serve/serve_alone.h serve/etcd_flags.h serve/etcd_serve_flags.h serve/token_keys.h
-  DEPS lockstep_arguments lockstep_disk lockstep_kv lockstep_server lockstep_system
+  DEPS lockstep_arguments lockstep_client lockstep_disk lockstep_kv lockstep_kv_standby lockstep_server lockstep_system
   LIBS CLI11::CLI11)
 
 # The command as a library, so that tests can call its parts.
@@ -50,7 +50,7 @@ lockstep_library(application
   SOURCES application.cc clock_command.cc entry_command.cc log_level_command.cc new_command.cc service_command.cc ui_command.cc
     top_command.cc top_text.cc standby_command.cc undo_archive.cc undo_command.cc undo_text.cc
   HEADERS application.h entry_command.h service_command.h standby_command.h top_command.h top_text.h ui_command.h undo_archive.h undo_text.h
-  DEPS lockstep_cli lockstep_console lockstep_doctor lockstep_etcdctl lockstep_kv_undo lockstep_partition_commands LIBS absl::str_format CLI11::CLI11)
+  DEPS lockstep_cli lockstep_console lockstep_doctor lockstep_etcdctl lockstep_kv_standby lockstep_kv_undo lockstep_partition_commands LIBS absl::str_format CLI11::CLI11)
 
 # Half of glibc's CPU time per call, and it gives memory back.
 find_library(JEMALLOC jemalloc REQUIRED)

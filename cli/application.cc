@@ -63,7 +63,8 @@ void GroupCommandsInHelp(CLI::App& root) {
         "clock", "entry", "service", "outbox", "admin", "doctor", "top", "ui"}},
       {"Development and testing commands", {"sim", "check", "new"}},
       {"Security commands", {"cert", "audit", "auth", "user", "role"}},
-      {"Backup and migration commands", {"undo", "snapshot", "backup", "import", "make-mirror"}},
+      {"Backup and migration commands",
+       {"undo", "snapshot", "backup", "standby", "import", "make-mirror"}},
       {"Document memory commands", {"docs"}},
   };
   for (CLI::App* const command : root.get_subcommands([](CLI::App*) { return true; })) {

@@ -21,7 +21,7 @@ constexpr char kImportFooter[] = R"(
 Copies all keys from the cluster at URL, then follows its changes. Once the writers have stopped,
 press Ctrl-C or send SIGTERM: the command compares all keys again and exits. Keys copied by an
 earlier run are not rewritten. Revisions continue far above the source's, so a watch that resumes
-here gets "compacted". To keep revisions, use `lockstep snapshot restore` instead.
+here gets "compacted". To keep revisions and users, use `lockstep serve --standby-of`.
 
 Users are not copied: if the source requires credentials, the target must require them too. Keys
 that other clients change in the target meanwhile are kept, and make the command exit with 1.

@@ -19,8 +19,10 @@
 #include "framework/base/status_macros.h"
 #include "framework/fiber/parallel.h"
 #include "framework/health/standby_report.h"
+#include "kv/standby/etcd_promotion.h"
 #include "net/system_devices.h"
 #include "server/backups/located_archive.h"
+#include "server/config/serve_plan.h"
 
 namespace lockstep::cli {
 namespace {
@@ -33,14 +35,19 @@ constexpr char kPromoteFooter[] = R"(
 Examples:
   lockstep standby promote s3://backups/prod --endpoints 10.1.0.1:2379,10.1.0.2:2379,10.1.0.3:2379
   lockstep standby promote s3://backups/prod --force --endpoints ...
+  lockstep standby promote https://etcd1:2379 --endpoints ...
 
 Without --force, all members of the primary stop serving first, and nothing is lost. If they do not
 in 30 s, they serve again. With --force, the writes that the archive lacks are lost, and the outbox
-is held. The command can be repeated.)";
+is held. The command can be repeated.
+
+With etcd's URL, the command raises the alarm CORRUPT in etcd, which then refuses all writes.)";
 
 // The primary serves no client meanwhile.
 constexpr Duration kFenceTimeout = Seconds(30);
 constexpr Duration kTakeoverTimeout = Seconds(60);
+// It may begin with a comparison of all keys.
+constexpr Duration kEtcdSwitchTimeout = Seconds(600);
 constexpr Duration kTakeoverLookPause = Milliseconds(50);
 
 struct PromoteFlags final {
@@ -57,12 +64,14 @@ StandbyReports AskStandbys(Fiber& fiber, Client& client) {
     const absl::StatusOr<std::string> page = client.GetPage(own, at, health::kStandbyPath);
     reports[at] = page.ok() ? StandbyReport::Parse(*page) : page.status();
     if (absl::IsNotFound(page.status()))
-      reports[at] = absl::NotFoundError("it is no standby, or is promoted already");
+      reports[at] = absl::NotFoundError("it lacks --standby-of, or is promoted already");
   });
   return reports;
 }
 
 std::string FormatStandbys(const Client& client, const StandbyReports& reports) {
+  const bool has_hashes = std::ranges::any_of(
+      reports, [](const auto& one) { return one.ok() && one->hash_revision.has_value(); });
   std::vector<std::vector<std::string>> rows;
   for (const auto& [endpoint, one] : std::views::zip(client.endpoints(), reports)) {
     if (!one.ok()) {
@@ -73,7 +82,15 @@ std::string FormatStandbys(const Client& client, const StandbyReports& reports) 
                     one->until == WallTime() ? "" : backups::FormatInstant(one->until),
                     absl::StrCat(one->lag / Milliseconds(1), " ms"), one->problem});
   }
-  return FormatTable({"ENDPOINT", "NAME", "STATE", "HAS WRITES UNTIL", "LAG", "PROBLEM"}, rows);
+  std::vector<std::string> header{"ENDPOINT",         "NAME", "STATE",
+                                  "HAS WRITES UNTIL", "LAG",  "PROBLEM"};
+  if (!has_hashes) return FormatTable(header, rows);
+  header.insert(header.end() - 1, "HASH EQUAL AT");
+  for (auto&& [row, one] : std::views::zip(rows, reports)) {
+    const int64_t revision = one.ok() ? one->hash_revision.value_or(0) : 0;
+    row.insert(row.end() - 1, revision == 0 ? "" : absl::StrCat("revision ", revision));
+  }
+  return FormatTable(header, rows);
 }
 
 int PrintStandbys(Fiber& fiber, Client& client, const std::string& format) {
@@ -88,8 +105,9 @@ int PrintStandbys(Fiber& fiber, Client& client, const std::string& format) {
     WriteOutput("[" + absl::StrJoin(objects, ",") + "]\n");
   } else {
     WriteOutput(FormatStandbys(client, reports));
-    if (std::ranges::any_of(reports, [](const auto& one) { return one.ok() && !one->has_archive; }))
-      WriteOutput("A member logs the cause of a problem with the archive as standby.stalled.\n");
+    if (std::ranges::any_of(reports,
+                            [](const auto& one) { return one.ok() && !one->problem.empty(); }))
+      WriteOutput("A member logs the cause of a problem as standby.stalled.\n");
   }
   if (std::ranges::all_of(reports, [](const auto& one) { return one.ok() && one->is_current; }))
     return kExitOk;
@@ -201,7 +219,32 @@ absl::Status PromoteStandby(Fiber& fiber, Client& client, const PromoteFlags& fl
   return absl::OkStatus();
 }
 
+absl::Status SwitchFromEtcd(Fiber& fiber, Client& client, const PromoteFlags& flags) {
+  const MonoTime deadline = fiber.now() + kEtcdSwitchTimeout;
+  if (flags.cancels) {
+    RETURN_IF_ERROR(kv::CancelEtcdSwitch(fiber, client, deadline));
+    WriteOutput("This standby runs no switch, and has no fence in etcd.\n");
+    return absl::OkStatus();
+  }
+  ASSIGN_OR_RETURN(const kv::StandbyState state,
+                   kv::PromoteEtcdStandby(fiber, client, flags.target, flags.is_forced, deadline));
+  WriteOutput(
+      state.is_lossless()
+          ? "The standby serves, and has every write. Send clients there, and stop etcd now: it "
+            "still answers reads, renews leases, and lets anybody change its users.\n"
+            "etcd is fenced by its alarms. `etcdctl alarm disarm` lifts them, but etcd lacks all "
+            "writes from now on.\n"
+          : "The standby serves, with all that it had. Its revision has jumped, so watches "
+            "start over. Keep etcd stopped: it is not fenced.\n");
+  return absl::OkStatus();
+}
+
 int RunPromote(const PromoteFlags& flags) {
+  if (server::NamesEtcd(flags.target)) {
+    return RunClient(kPromoteName, flags.client, [&](Fiber& fiber, Client& client) {
+      return EndBackupCommand(kPromoteName, SwitchFromEtcd(fiber, client, flags));
+    });
+  }
   const auto key = server::ReadBackupKeyBlocking("--backup-key-file", flags.key_file);
   const absl::Status checked =
       key.ok() ? server::CheckLocationBlocking(flags.target) : key.status();
@@ -230,7 +273,7 @@ Command AddStandbyStatus(CLI::App& group) {
 Command AddStandbyPromote(CLI::App& group) {
   CLI::App* const app = group.add_subcommand("promote", "Let a standby take over from its primary");
   auto flags = std::make_shared<PromoteFlags>();
-  app->add_option("target", flags->target, "The directory or s3:// prefix of --standby-of")
+  app->add_option("target", flags->target, "The directory, s3:// prefix or URL of --standby-of")
       ->required();
   app->add_option("--backup-key-file", flags->key_file, "File with the key of the log archive");
   CLI::Option* const force =

@@ -53,6 +53,16 @@ void ExamineWatches(size_t bytes, size_t bytes_max, std::vector<Condition>& foun
         {"If they need so many, restart it with a higher --memory-limit.", "", true}}});
 }
 
+Condition StandbyCondition() {
+  return {Condition::Severity::kWarning,
+          "standby",
+          "this cluster is a standby of etcd, or was restored from a backup of one, so it refuses "
+          "writes",
+          {{"Examine it. Each member needs --standby-of for that.", "lockstep standby status"},
+           {"If etcd is gone for good, run `lockstep standby promote --force` with etcd's URL."}},
+          /*is_of_cluster=*/true};
+}
+
 class KvModule final : public Module {
  public:
   KvModule(const ModuleHost& host, KvNodeOptions kv)
@@ -60,7 +70,12 @@ class KvModule final : public Module {
 
   void AddHealthChecks(HealthChecks& checks) override {
     checks.AddAlarms([this](Fiber& fiber) { return NamesOfRaisedAlarms(fiber, caller_); });
+    checks.AddReadyCheck("standby", [this](Fiber& fiber) {
+      return caller_.IsStandby(fiber) ? absl::UnavailableError("this cluster is a standby of etcd")
+                                      : absl::NotFoundError("this cluster is no standby of etcd");
+    });
     checks.AddConditions([this](Fiber& fiber, std::vector<Condition>& found) {
+      if (caller_.IsStandby(fiber)) found.push_back(StandbyCondition());
       if (services_) examiner_.Examine(fiber, services_->space(), found);
       if (services_) services_->gate().ExamineAuditLog(found);
       ExamineWatches(watch_bytes_->value(), kv_.service.watch_limits.bytes_max, found);
@@ -135,8 +150,8 @@ ModuleSpec PrepareModule(replica::NodeOptions& options, const KvNodeOptions& kv)
   ModuleSpec spec{.predates_versions = true};
   spec.start = [kv](const ModuleHost& host) { StartKvModule(host, kv); };
   spec.make_machine = [limits = kv.responses, recent_bytes = kv.recent_keys_bytes,
-                       election = kv.service.election_timeout] {
-    return std::make_unique<KvMachine>(limits, recent_bytes, election);
+                       election = kv.service.election_timeout, awaits_etcd = kv.awaits_etcd] {
+    return std::make_unique<KvMachine>(limits, recent_bytes, election, awaits_etcd);
   };
   return spec;
 }

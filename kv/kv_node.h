@@ -30,6 +30,7 @@ struct KvNodeOptions final {
   // Of a read whose response is streamed, and so needs no memory.
   size_t streamed_bytes_max = kResponseBytesCeiling;
   size_t recent_keys_bytes = RecentKeys::kDefaultBytes;
+  bool awaits_etcd = false;  // kv/standby/standby_module.h
 };
 
 // The module with etcd's API, for one keyspace: services, alarms, upkeep, pages and gateway.

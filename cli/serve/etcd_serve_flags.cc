@@ -85,6 +85,40 @@ absl::StatusOr<server::ServePlan> EtcdServeFlags::Plan(const std::vector<std::st
   return plan;
 }
 
+KvServeFlags::KvServeFlags() {
+  node_.settings().may_follow_etcd = true;
+  node_.Add("Key-value store", kv::KvTable(kv_));
+  node_.Add("Standby of etcd",
+            {{"standby-user", &etcd_user_, "root:PASSWORD at etcd, if authentication is enabled"},
+             {"standby-cacert", &etcd_tls_.ca_file, "CA certificates for verifying etcd, PEM"},
+             {"standby-cert", &etcd_tls_.cert_file, "Client certificate for etcd, PEM"},
+             {"standby-key", &etcd_tls_.key_file, "Private key for --standby-cert, PEM"}});
+}
+
+absl::StatusOr<std::optional<client::Settings>> KvServeFlags::ResolveEtcdBlocking() {
+  const std::string& urls = node_.settings().standby_of;
+  if (!server::NamesEtcd(urls)) return std::nullopt;
+  const size_t colon = etcd_user_.find(':');
+  if (!etcd_user_.empty() && colon == std::string::npos)
+    return absl::InvalidArgumentError("--standby-user has no password: write root:PASSWORD");
+  if (etcd_tls_.cert_file.empty() != etcd_tls_.key_file.empty())
+    return absl::InvalidArgumentError("--standby-cert and --standby-key need each other");
+  if (!etcd_tls_.cert_file.empty() && node_.settings().node.client_tls.trusted_ca_file.empty()) {
+    return absl::InvalidArgumentError(
+        "--standby-cert: etcd serves only clients with a certificate, and this member would serve "
+        "its keys to anybody. Give it https URLs, --client-cert-auth and --trusted-ca-file too");
+  }
+  lockstep::Client::Options options;
+  options.endpoints = {urls};
+  options.tls = etcd_tls_;
+  options.discovers_members = false;
+  // Without a colon, both parts are empty.
+  absl::StatusOr<client::Settings> etcd =
+      client::ResolveKvSettings(options, etcd_user_.substr(0, colon), etcd_user_.substr(colon + 1));
+  if (etcd.ok()) return *std::move(etcd);
+  return absl::InvalidArgumentError(absl::StrCat("--standby-of: ", etcd.status().message()));
+}
+
 absl::Status KvServeFlags::ApplyFeatureGates(std::vector<std::string>& ignored) {
   std::map<std::string, bool> gates;
   for (const absl::string_view item :

@@ -5,10 +5,12 @@
 #ifndef LOCKSTEP_CLI_SERVE_ETCD_SERVE_FLAGS_H_
 #define LOCKSTEP_CLI_SERVE_ETCD_SERVE_FLAGS_H_
 
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "client/client_settings.h"
 #include "kv/kv_settings.h"
 #include "server/config/serve_flags.h"
 #include "server/serve.h"
@@ -32,6 +34,7 @@ class EtcdServeFlags final {
   absl::StatusOr<server::ServePlan> Plan(const std::vector<std::string>& environment,
                                          const std::string& ending);
   server::ServeFlags::Flag& flag(std::string_view name) { return *flags_.Find(name); }
+  server::ServeSettings& settings() { return flags_.settings(); }
 
  private:
   void AddEtcdFlags();
@@ -43,7 +46,7 @@ class EtcdServeFlags final {
 // The same with the table of the key-value store.
 class KvServeFlags final {
  public:
-  KvServeFlags() { node_.Add("Key-value store", kv::KvTable(kv_)); }
+  KvServeFlags();
 
   void AddTo(CLI::App& app) { node_.AddTo(app); }
   void Retype(const KvServeFlags& parsed, server::NextProgram next) {
@@ -51,11 +54,16 @@ class KvServeFlags final {
   }
   absl::StatusOr<server::ServePlan> Plan(const std::vector<std::string>& environment);
   const kv::KvSettings& kv() const { return kv_; }
+  // How to reach the etcd of --standby-of; nothing if it names none. Call it after Plan. Reads the
+  // certificates. INVALID_ARGUMENT names the flag.
+  absl::StatusOr<std::optional<client::Settings>> ResolveEtcdBlocking();
 
  private:
   absl::Status ApplyFeatureGates(std::vector<std::string>& ignored);
 
   kv::KvSettings kv_;
+  std::string etcd_user_;  // NAME:PASSWORD
+  lockstep::Client::Options::Tls etcd_tls_;
   EtcdServeFlags node_;
 };
 

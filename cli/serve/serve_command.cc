@@ -1,5 +1,7 @@
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include "absl/status/statusor.h"
@@ -11,6 +13,7 @@
 #include "kv/cluster/backup.h"
 #include "kv/cluster/system_node.h"
 #include "kv/kv_node.h"
+#include "kv/standby/standby_module.h"
 #include "server/process/serve_process.h"
 
 namespace lockstep::cli {
@@ -37,7 +40,14 @@ could not start; 2 usage error.)";
 class KvNodeService final : public NodeService {
  public:
   // `plan` must not outlive this object.
-  void Adopt(const kv::KvSettings& settings, server::ServePlan& plan) {
+  absl::Status Adopt(KvServeFlags& flags, server::ServePlan& plan) {
+    const kv::KvSettings& settings = flags.kv();
+    ASSIGN_OR_RETURN(etcd_, flags.ResolveEtcdBlocking());
+    // A parsed response of a watch takes several times its size.
+    if (etcd_ && plan.memory.limit > 0) {
+      etcd_->channel.limits.message_bytes_max = std::clamp<size_t>(
+          plan.memory.limit / 16, 2 * limits::kRequestBytesCeiling, size_t{1} << 30);
+    }
     settings_ = settings;
     config_ = plan.config;
     plan.usual_quota_bytes = kv::kDefaultQuotaBytes;
@@ -46,16 +56,21 @@ class KvNodeService final : public NodeService {
       ASSIGN_OR_RETURN(settings_.json_tokens, ReadJsonTokensBlocking(settings_));
       return absl::OkStatus();
     };
+    return absl::OkStatus();
   }
 
   std::string name() const override { return system::kServiceName; }
   void Configure(replica::NodeOptions& options) const override {
-    system::Configure(options, kv::Prepare(options, settings_, config_));
+    kv::KvNodeOptions kv = kv::Prepare(options, settings_, config_);
+    kv.awaits_etcd = etcd_.has_value();
+    system::Configure(options, std::move(kv));
+    if (etcd_) kv::AddEtcdStandby(options, *etcd_);
   }
 
  private:
   kv::KvSettings settings_;
   replica::NodeConfig config_;
+  std::optional<client::Settings> etcd_;  // of a standby of etcd
 };
 
 absl::StatusOr<server::ServePlan> PlanKvAgain(const KvServeFlags& running,
@@ -65,7 +80,7 @@ absl::StatusOr<server::ServePlan> PlanKvAgain(const KvServeFlags& running,
   flags.Retype(running, next);
   ASSIGN_OR_RETURN(server::ServePlan plan, flags.Plan(environment));
   KvNodeService service;
-  service.Adopt(flags.kv(), plan);
+  RETURN_IF_ERROR(service.Adopt(flags, plan));
   RETURN_IF_ERROR(std::exchange(plan.prepare, nullptr)());
   return plan;
 }
@@ -74,7 +89,9 @@ int RunServe(KvServeFlags& flags, const std::vector<std::string>& environment) {
   KvNodeService service;
   auto plan = flags.Plan(environment);
   if (plan.ok()) {
-    service.Adopt(flags.kv(), *plan);
+    if (const absl::Status adopted = service.Adopt(flags, *plan); !adopted.ok()) plan = adopted;
+  }
+  if (plan.ok()) {
     plan->plan_again = [&](server::NextProgram next) {
       return PlanKvAgain(flags, environment, next);
     };

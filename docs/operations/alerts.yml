@@ -201,7 +201,7 @@ groups:
           summary: "The log archive of the schedule {{ $labels.schedule }} lacks more than a minute of writes"
           description: "lockstep doctor names the cause. After an hour, the archive gets a gap."
       - alert: StandbyNotCurrent
-        expr: lockstep_standby_current == 0
+        expr: lockstep_standby_current{job="lockstep"} == 0
         for: 15m
         labels: {severity: warning}
         annotations:

@@ -10,21 +10,22 @@
 namespace lockstep::health {
 
 std::string StandbyReport::ToJson() const {
-  return boost::json::serialize(
-      boost::json::object{{"name", name},
-                          {"standby", absl::StrCat(absl::Hex(standby))},
-                          {"history", absl::StrCat(absl::Hex(history, absl::kZeroPad16))},
-                          {"members", members},
-                          {"phase", phase},
-                          {"has_archive", has_archive},
-                          {"current", is_current},
-                          {"until_ms", (until - WallTime()) / Milliseconds(1)},
-                          {"lag_ms", lag / Milliseconds(1)},
-                          {"problem", problem}});
+  boost::json::object object{{"name", name},
+                             {"standby", absl::StrCat(absl::Hex(standby))},
+                             {"history", absl::StrCat(absl::Hex(history, absl::kZeroPad16))},
+                             {"members", members},
+                             {"phase", phase},
+                             {"has_archive", has_archive},
+                             {"current", is_current},
+                             {"until_ms", (until - WallTime()) / Milliseconds(1)},
+                             {"lag_ms", lag / Milliseconds(1)},
+                             {"problem", problem}};
+  if (hash_revision) object["hash_revision"] = *hash_revision;
+  return boost::json::serialize(object);
 }
 
 absl::StatusOr<StandbyReport> StandbyReport::Parse(const std::string& json) {
-  const absl::Status malformed = absl::DataLossError("the answer is no standby's report");
+  absl::Status malformed = absl::DataLossError("the answer is no standby's report");
   try {
     const boost::json::value value = boost::json::parse(json);
     const auto text = [&](const char* field) { return std::string(value.at(field).as_string()); };
@@ -40,6 +41,8 @@ absl::StatusOr<StandbyReport> StandbyReport::Parse(const std::string& json) {
                          .until = WallTime() + span("until_ms"),
                          .lag = span("lag_ms"),
                          .problem = text("problem")};
+    if (const boost::json::value* const hashed = value.as_object().if_contains("hash_revision"))
+      report.hash_revision = hashed->as_int64();
     if (absl::SimpleHexAtoi(text("standby"), &report.standby) &&
         absl::SimpleHexAtoi(text("history"), &report.history))
       return report;
@@ -47,6 +50,22 @@ absl::StatusOr<StandbyReport> StandbyReport::Parse(const std::string& json) {
   } catch (const std::exception&) {
     return malformed;
   }
+}
+
+void WriteStandbyMetrics(const StandbyReport& report, edge::MetricText& text) {
+  text.Gauge("lockstep_standby_current",
+             "1 if this standby has all that a running primary has archived, or that etcd has.",
+             int{report.is_current});
+  text.Gauge("lockstep_standby_lag_milliseconds",
+             "Time since this standby last had all that the log archive or etcd has.",
+             report.lag / Milliseconds(1));
+  text.Gauge("lockstep_standby_until_timestamp_seconds",
+             "This standby has every write that was acknowledged by this time.",
+             (report.until - WallTime()) / Seconds(1));
+  if (!report.hash_revision) return;
+  text.Gauge("lockstep_standby_hash_revision",
+             "The revision at which this standby's hash last equalled etcd's.",
+             *report.hash_revision);
 }
 
 }  // namespace lockstep::health

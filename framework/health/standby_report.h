@@ -3,10 +3,12 @@
 #define LOCKSTEP_FRAMEWORK_HEALTH_STANDBY_REPORT_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "absl/status/statusor.h"
 #include "framework/base/time.h"
+#include "framework/edge/metric_text.h"
 
 namespace lockstep::health {
 
@@ -28,7 +30,11 @@ struct StandbyReport final {
   WallTime until;
   Duration lag{0};
   std::string problem;  // its kind; the log has the details
+  // Only from a standby of etcd: where its hash last equalled etcd's, or 0.
+  std::optional<int64_t> hash_revision{};
 };
+
+void WriteStandbyMetrics(const StandbyReport& report, edge::MetricText& text);
 
 }  // namespace lockstep::health
 

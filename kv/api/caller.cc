@@ -81,6 +81,7 @@ GrpcStatus Caller::Read(const Call& call, CommandKind kind, Consistency consiste
     GrpcStatus caught_up = CatchUp(call.fiber, deadline, *staleness);
     if (!caught_up.ok()) return caught_up;
   }
+  if (*staleness > Duration(0) && IsStandby(call.fiber)) return ToGrpcStatus(kIsStandby);
   const absl::Status has_state = replica::AwaitFirstState(call.fiber, group_, deadline);
   if (!has_state.ok()) return ToGrpcStatus(has_state);
   // Only now, as what waits for a leader takes no memory.
@@ -207,6 +208,12 @@ Reply Caller::Query(Fiber& fiber, std::string query, MonoTime deadline) {
 GrpcStatus Caller::CatchUp(Fiber& fiber, MonoTime deadline, Duration max_staleness) {
   const absl::Status caught_up = group_.CatchUp(fiber, deadline, max_staleness);
   return caught_up.ok() ? GrpcStatus() : ToGrpcStatus(caught_up);
+}
+
+bool Caller::IsStandby(Fiber& fiber) {
+  return Query(fiber, EncodeCommandFor(Actor::Node(), CommandKind::kServing, ""),
+               LocalDeadline(fiber))
+      .Is(kIsStandby);
 }
 
 void Caller::FillHeader(Fiber& fiber, etcdserverpb::ResponseHeader& header) {

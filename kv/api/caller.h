@@ -113,6 +113,8 @@ class Caller final {
   Reply Query(Fiber& fiber, std::string query, MonoTime deadline);
   // OK: this node's state is from now on no older than this call, or than so long before it.
   edge::GrpcStatus CatchUp(Fiber& fiber, MonoTime deadline, Duration max_staleness = Duration(0));
+  // Whether this node's state is that of a standby of etcd.
+  bool IsStandby(Fiber& fiber);
   // Answers with the state machine's response and a complete header, or with its refusal.
   edge::GrpcStatus Complete(const Call& call, Reply reply);
   // Fills in all but the revision.

@@ -9,6 +9,7 @@
 #include "framework/edge/tls/digest.h"
 #include "kv/backup/etcd_export.h"
 #include "kv/state/mvcc/proto_fields.h"
+#include "kv/state/standby/standby_row.h"
 
 namespace lockstep::kv {
 namespace {
@@ -69,6 +70,9 @@ class BlobWriter final {
 replica::StateReader SnapshotMessages(std::string peer_scheme) {
   return [peer_scheme = std::move(peer_scheme)](Fiber& fiber, const machine::StoreView& view,
                                                 const replica::GivePiece& give) -> absl::Status {
+    ASSIGN_OR_RETURN(const StandbyState standby, ReadStandbyState(fiber, view));
+    if (standby.phase() == StandbyState::LOADING)
+      return absl::UnavailableError("this standby has not loaded all of etcd's snapshot yet");
     EtcdExport state(view, peer_scheme);
     ASSIGN_OR_RETURN(const uint64_t bytes, state.Measure(fiber));
     BlobWriter blobs(fiber, give, bytes);

@@ -10,6 +10,7 @@ lockstep_library(kv_state
     mvcc/recent_keys.cc mvcc/record.cc mvcc/stored_bytes.cc mvcc/txn.cc mvcc/write.cc
     mvcc/planned_range.cc mvcc/planned_response.cc mvcc/response_bound.cc mvcc/value_layout.cc mvcc/value_reader.cc
     mvcc/changed_keys.cc mvcc/revision_times.cc
+    standby/etcd_copy.cc standby/standby_phases.cc standby/standby_row.cc
     watch/change_query.cc watch/recent_changes.cc
   HEADERS
     alarms.h command.h hash_checks.h invariants.h kv_counts.h kv_machine.h marks.h mutants.h request_checks.h response_meter.h
@@ -22,6 +23,7 @@ lockstep_library(kv_state
     mvcc/record.h mvcc/revision.h mvcc/revision_gap.h mvcc/scan_pacer.h mvcc/sweep_pace.h mvcc/stored_bytes.h mvcc/txn.h mvcc/write.h
     mvcc/planned_range.h mvcc/planned_response.h mvcc/response_bound.h mvcc/value_layout.h mvcc/value_reader.h
     mvcc/changed_keys.h mvcc/revision_times.h
+    standby/etcd_copy.h standby/standby_phases.h standby/standby_row.h
     watch/change_query.h watch/recent_changes.h
   DEPS lockstep_base lockstep_fiber lockstep_machine lockstep_kv_proto
   LIBS absl::status absl::statusor absl::strings absl::btree absl::function_ref)

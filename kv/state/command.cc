@@ -93,6 +93,14 @@ const char* NameOf(CommandKind kind) {
       return "Times";
     case CommandKind::kChangedKeys:
       return "ChangedKeys";
+    case CommandKind::kServing:
+      return "Serving";
+    case CommandKind::kStandbyStep:
+      return "StandbyStep";
+    case CommandKind::kStandbyState:
+      return "StandbyState";
+    case CommandKind::kStandbyDigest:
+      return "StandbyDigest";
   }
   return "Unknown";
 }

@@ -40,6 +40,7 @@ enum class CommandKind : uint8_t {
   // Needs protocol version 7. CompactionRequest: the revision and the compaction mark rise to at
   // least its revision, which may be in the future. No key changes.
   kAdvanceRevision = 40,
+  kStandbyStep = 41,  // needs protocol version 9; a StandbyStep (standby.proto)
   // Queries.
   kRange = 16,            // RangeRequest
   kHashKv = 17,           // HashKVRequest
@@ -58,11 +59,14 @@ enum class CommandKind : uint8_t {
   kHashPart = 29,     // HashPartRequest; answers a HashPartResponse
   // A kPut or kTxn that whoever asks wants to propose; answers a UserSpace (user_space.h).
   kUserSpace = 30,
-  kKeyCount = 32,     // nothing; answers a RangeResponse with the count of all keys
-  kStoredBytes = 33,  // stored_bytes.h, for the quota
-  kCapped = 34,       // capped_query.h: another query, with a lower limit for its response
-  kTimes = 35,        // TimesRequest
-  kChangedKeys = 36,  // ChangedKeysRequest
+  kKeyCount = 32,       // nothing; answers a RangeResponse with the count of all keys
+  kStoredBytes = 33,    // stored_bytes.h, for the quota
+  kCapped = 34,         // capped_query.h: another query, with a lower limit for its response
+  kTimes = 35,          // TimesRequest
+  kChangedKeys = 36,    // ChangedKeysRequest
+  kServing = 37,        // as kAlarms, but a standby of etcd refuses it
+  kStandbyState = 38,   // nothing; answers a StandbyState
+  kStandbyDigest = 39,  // StandbyDigestRequest (standby/etcd_copy.h)
 };
 
 // Field 1000 with the value 1, which etcd's messages lack. At the end of a kLeaseRevoke, it asks

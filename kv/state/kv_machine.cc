@@ -175,6 +175,9 @@ absl::StatusOr<std::string> KvMachine::Apply(Fiber& fiber, std::string_view comm
   ASSIGN_OR_RETURN(const Verdict verdict,
                    CheckCommand(fiber, auth_, actor, command, context.store()));
   if (verdict != nullptr) return EncodeRefusal(*verdict);
+  if (const Verdict refusal = standby_.RefusalOfCommand(command)) return EncodeRefusal(*refusal);
+  if (command.starts_with(static_cast<char>(CommandKind::kStandbyStep)))
+    return ApplyStandbyStep(fiber, command.substr(1), context);
   NotingTransaction noting(context.store(), changes_);
   WriteResponse answer(context, limits_);
   return ApplyPermitted(fiber, command, changes_.is_followed() ? noting : context.store(), context,
@@ -317,8 +320,6 @@ absl::Status KvMachine::MigrateToMachineVersion(Fiber& fiber, uint32_t version,
 
 absl::StatusOr<std::string> KvMachine::ApplyAdvance(Fiber& fiber, std::string_view body,
                                                     machine::StoreTransaction& store) {
-  // Leaves room for all later writes.
-  constexpr int64_t kRevisionMax = int64_t{1} << 62;
   Messages messages;
   const auto* request = messages.Parse<etcdserverpb::CompactionRequest>(body);
   if (request == nullptr) return EncodeRefusal(kUnknownCommand);
@@ -376,9 +377,22 @@ absl::StatusOr<std::string> KvMachine::ApplyLease(Fiber& fiber, CommandKind kind
   return EncodeRefusal(*verdict);
 }
 
+absl::StatusOr<std::string> KvMachine::ApplyStandbyStep(Fiber& fiber, std::string_view body,
+                                                        machine::ApplyContext& context) {
+  const int64_t compacted = head_.compacted;
+  const bool was_standby = standby_.is_standby();
+  // A standby has no watches, so `changes_` needs no notes.
+  auto outcome = standby_.Apply(fiber, body, context.store(), context);
+  if (was_standby) changes_.Clear();
+  if (head_.compacted > compacted) SetUnswept(true);
+  if (was_standby && !standby_.is_standby()) work_.WakeAll();  // leases need ticks now
+  return outcome;
+}
+
 std::optional<std::string> KvMachine::PredictResult(std::string_view command,
                                                     const machine::Backlog& backlog) {
-  if (alarms_.Refusal(CommandKind::kLeaseRenew, false) != nullptr) return std::nullopt;
+  if (standby_.is_standby() || alarms_.Refusal(CommandKind::kLeaseRenew, false) != nullptr)
+    return std::nullopt;
   return PredictRenewal(lessor_.leases(), auth_.is_on(), command, backlog);
 }
 
@@ -401,6 +415,8 @@ absl::StatusOr<std::string> KvMachine::Query(Fiber& fiber, std::string_view requ
   const size_t cap = TakeCap(request);
   Actor actor;
   if (!TakeActor(request, actor) || request.empty()) return EncodeRefusal(kUnknownCommand);
+  ASSIGN_OR_RETURN(const Verdict unserved, standby_.RefusalOfQuery(fiber, request, view));
+  if (unserved != nullptr) return EncodeRefusal(*unserved);
   ASSIGN_OR_RETURN(const Verdict refusal, CheckQuery(fiber, auth_, actor, request, view));
   if (refusal != nullptr) return EncodeRefusal(*refusal);
   const std::string_view body = request.substr(1);
@@ -427,7 +443,12 @@ absl::StatusOr<std::string> KvMachine::Query(Fiber& fiber, std::string_view requ
     case CommandKind::kState:
       return QueryState(fiber, view);
     case CommandKind::kAlarms:
+    case CommandKind::kServing:
       return QueryAlarms(body);
+    case CommandKind::kStandbyState:
+      return StandbyPhases::Query(fiber, view);
+    case CommandKind::kStandbyDigest:
+      return QueryStandbyDigest(fiber, view, body);
     case CommandKind::kLeaseTimeToLive:
     case CommandKind::kLeases:
       return lessor_.Query(fiber, kind, body, view, &meter);
@@ -466,6 +487,7 @@ absl::Status KvMachine::Load(Fiber& fiber, const machine::StoreView& view) {
   ASSIGN_OR_RETURN(hash_checks_, HashChecks::Read(fiber, view));
   RETURN_IF_ERROR(lessor_.Load(fiber, view));
   RETURN_IF_ERROR(auth_.Load(fiber, view));
+  RETURN_IF_ERROR(standby_.Load(fiber, view));
   ASSIGN_OR_RETURN(const Revision position, SweepPosition(fiber, view));
   SetUnswept(position.main < head_.compacted);
   return absl::OkStatus();
@@ -492,7 +514,7 @@ void KvMachine::LeaderDuty(Fiber& fiber, machine::Proposer& plain) {
   fiber::Scope sweeps(fiber.scheduler());
   fiber::Scope ticks(fiber.scheduler());
   while (true) {
-    if (lessor_.leases().size() > 0 && ticks.size() == 0) {
+    if (lessor_.leases().size() > 0 && ticks.size() == 0 && !standby_.is_standby()) {
       ticks.Spawn("kv.lease_ticks", [&](Fiber& one) { lessor_.RunTicks(one, proposer); });
     }
     if (!unswept_) {
@@ -523,7 +545,10 @@ std::string KvMachine::DescribeCommand(std::string_view command) const {
 }
 
 absl::Status KvMachine::CheckInvariants(Fiber& fiber, const machine::StoreView& view) {
-  RETURN_IF_ERROR(CheckAlarms(fiber, view));
+  ASSIGN_OR_RETURN(const StandbyState standby, ReadStandbyState(fiber, view));
+  if (standby.phase() == StandbyState::LOADING) return absl::OkStatus();
+  // A standby copies etcd's puts despite its own alarms.
+  if (standby.phase() == StandbyState::NONE) RETURN_IF_ERROR(CheckAlarms(fiber, view));
   return CheckKeySpace(fiber, view);
 }
 

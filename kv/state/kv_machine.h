@@ -24,23 +24,25 @@
 #include "kv/state/mvcc/key_sizes.h"
 #include "kv/state/mvcc/recent_keys.h"
 #include "kv/state/mvcc/value_layout.h"
+#include "kv/state/standby/standby_phases.h"
 #include "kv/state/watch/recent_changes.h"
 #include "kv/state/write_response.h"
 
 namespace lockstep::kv {
 
-// Invariant: head_, alarms_, auth_, hash_checks_, recent_ and lessor_ are what the store holds
-// after everything that was applied. Owned by a replica. Apply and Query suspend inside store
+// Invariant: head_, alarms_, auth_, hash_checks_, recent_, lessor_ and standby_ are what the store
+// holds after everything that was applied. Owned by a replica. Apply and Query suspend inside store
 // calls, and to let others run: when much is deleted, or a large range is read.
 class KvMachine final : public machine::StateMachine {
  public:
   KvMachine() = default;
   explicit KvMachine(const ResponseLimits& limits,
                      size_t recent_keys_bytes = RecentKeys::kDefaultBytes,
-                     Duration election_timeout = Seconds(1))
+                     Duration election_timeout = Seconds(1), bool awaits_etcd = false)
       : limits_(limits),
         recent_(recent_keys_bytes),
-        lessor_(head_, recent_, counts_, election_timeout) {}
+        lessor_(head_, recent_, counts_, election_timeout),
+        standby_({head_, recent_, layout_, lessor_, auth_}, alarms_, awaits_etcd) {}
 
   absl::StatusOr<std::string> Apply(Fiber& fiber, std::string_view command,
                                     machine::ApplyContext& context) override;
@@ -95,6 +97,8 @@ class KvMachine final : public machine::StateMachine {
   absl::StatusOr<std::string> ApplyLease(Fiber& fiber, CommandKind kind, std::string_view body,
                                          machine::StoreTransaction& store,
                                          const machine::ApplyContext& context);
+  absl::StatusOr<std::string> ApplyStandbyStep(Fiber& fiber, std::string_view body,
+                                               machine::ApplyContext& context);
   void SetUnswept(bool unswept);
 
   const ResponseLimits limits_{};
@@ -111,6 +115,7 @@ class KvMachine final : public machine::StateMachine {
   KvCounts counts_;
   RecentChanges changes_;
   Lessor lessor_{head_, recent_, counts_, Seconds(1)};
+  StandbyPhases standby_{{head_, recent_, layout_, lessor_, auth_}, alarms_, /*awaits_etcd=*/false};
   bool unswept_ = false;   // a sweep has something to do
   fiber::WaitQueue work_;  // for the leader's duty: there is some
 };

@@ -70,6 +70,11 @@ inline constexpr Refusal kResponseOverLimit{
 // applied.
 inline constexpr Refusal kResponseNotKept{GrpcCode::kUnavailable, "etcdserver: request timed out"};
 inline constexpr Refusal kCorrupt{GrpcCode::kDataLoss, "etcdserver: corrupt cluster"};
+inline constexpr Refusal kIsStandby{
+    GrpcCode::kUnavailable,
+    "etcdserver: this cluster is a standby of etcd: until `lockstep "
+    "standby promote`, it serves only serializable reads, once it "
+    "has loaded etcd's data"};
 // Ours: an entry of a kind that this version does not know, or whose content does not parse.
 inline constexpr Refusal kUnknownCommand{GrpcCode::kInternal, "etcdserver: unknown command"};
 

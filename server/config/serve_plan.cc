@@ -130,6 +130,10 @@ absl::Status PlanMachine(ServeSettings settings, ServePlan& plan) {
 absl::StatusOr<std::string> StandbyTargetOf(const ServeSettings& settings, const HostFacts& host) {
   std::string url = settings.standby_of;
   if (url.empty()) return url;
+  if (NamesEtcd(url)) {
+    if (settings.may_follow_etcd) return "";
+    return absl::InvalidArgumentError("--standby-of: only `lockstep serve` can follow etcd");
+  }
   // Each member builds the new cluster's first state by itself, so all must know the same members.
   const bool joins = !settings.join.empty() || settings.node.initial_cluster_state != "new";
   if (!host.identity && (joins || settings.force_new_cluster)) {

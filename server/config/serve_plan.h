@@ -31,6 +31,11 @@ absl::StatusOr<ServePlan> PlanOf(const ServeSettings& settings, const std::strin
 absl::StatusOr<ServePlan> PlanOf(const ServeSettings& settings, const std::string& ending,
                                  const HostFacts& host);
 
+// Whether the source of a standby is etcd, and not a log archive.
+inline bool NamesEtcd(const std::string& source) {
+  return source.starts_with("http://") || source.starts_with("https://");
+}
+
 // For --check-config: who this member is, and what has no effect.
 std::string Describe(const ServePlan& plan);
 

@@ -55,6 +55,7 @@ struct ServeSettings final {
   absl::Status bootstrap_error{};
   Node::Options::Encryption encryption{};
   std::string standby_of{};
+  bool may_follow_etcd = false;  // not typed: the service handles etcd's URLs in `standby_of`
 };
 
 std::vector<Setting> StartTable(ServeSettings& settings);

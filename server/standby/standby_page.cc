@@ -44,18 +44,6 @@ edge::HttpResponse JsonPage(int status, std::string body) {
   return response;
 }
 
-void WriteStandbyMetrics(const StandbyReport& report, edge::MetricText& text) {
-  text.Gauge("lockstep_standby_current",
-             "1 if this standby has all that a running primary has archived.",
-             int{report.is_current});
-  text.Gauge("lockstep_standby_lag_milliseconds",
-             "Time since this standby last had all that the log archive has.",
-             report.lag / Milliseconds(1));
-  text.Gauge("lockstep_standby_until_timestamp_seconds",
-             "This standby has every write that was acknowledged by this time.",
-             (report.until - WallTime()) / Seconds(1));
-}
-
 class StandbyPageHandler final : public edge::HttpHandler {
  public:
   StandbyPageHandler(StandbyReporter report, edge::HttpHandler& next)

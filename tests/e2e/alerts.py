@@ -28,8 +28,8 @@ DASHBOARD = os.path.join(SOURCES, "docs", "operations", "dashboard.json")
 WORDS = {"by", "on", "and", "or", "le", "sum", "max", "count", "rate", "increase", "histogram_quantile", "predict_linear",
          "instance", "job", "grpc_service", "grpc_method"}
 # A hub or a typed service without TLS and backups lacks these.
-OPTIONAL = ("lockstep_archive_", "etcd_mvcc_", "etcd_server_quota_", "etcd_debugging_", "lockstep_ranges_", "lockstep_backup_",
-            "lockstep_certificate_", "lockstep_health_condition")
+OPTIONAL = ("lockstep_archive_", "lockstep_standby_", "etcd_mvcc_", "etcd_server_quota_", "etcd_debugging_", "lockstep_ranges_",
+            "lockstep_backup_", "lockstep_certificate_", "lockstep_health_condition")
 
 
 def all_slow(histogram):
@@ -215,7 +215,7 @@ def every_alert_finds_its_series(tools, directory):
             done = run([tools.lockstep, "admin", "partitions", "create", "--count=1", "--command-timeout=30s",
                         "--endpoints", cluster.endpoints()])
             check(done.returncode == 0, done.stderr)
-            only_on_some = ("etcd_debugging_server_alarms", "lockstep_archive_",
+            only_on_some = ("etcd_debugging_server_alarms", "lockstep_archive_", "lockstep_standby_",
                             'lockstep_health_condition{job="lockstep",severity="critical"')
             rules = await_series(prometheus, 3, only_on_some)
             stale = rules["BackupStale"]

@@ -285,7 +285,7 @@ def going_back_lists_the_payouts_since(tools, directory):
         wait_until("the first payout", lambda: '"payout.settled"' in node.log())
         point = instant()
         for amount in 30, 7:
-            ledger.must("Payout", account="ann", amount=amount)
+            ledger.must("Payout", account="ann", amount=amount, memo=str(amount))
         wait_until("the dead letter", lambda: ledger.listed("outbox", "list", "--dead"), 60)
         await_all_writes(tools, [node])
     shutil.rmtree(node.data_dir)

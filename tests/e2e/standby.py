@@ -34,7 +34,7 @@ def region(command, count, directory, name, flags):
 
 
 def standby_command(tools, nodes, *words):
-    return [tools.lockstep, "standby", *words, "--endpoints", ",".join(node.client for node in nodes)]
+    return [tools.lockstep, "standby", *words, "--endpoints", ",".join(node.client for node in nodes), *tools.client_flags]
 
 
 def await_current(tools, nodes):
@@ -254,7 +254,8 @@ def only_one_of_two_standbys_takes_over(tools, directory):
     targets = [make_target(directory), pathlib.Path(directory, "other")]
     targets[1].mkdir()
     tools.client_flags = []
-    flags = [*archiving(targets[0]), "--backup-target", "other=%s" % targets[1], "--backup-schedule", "b:every=300d:target=other:archive=on"]
+    flags = [*archiving(targets[0]), "--backup-target", "other=%s" % targets[1],
+             "--backup-schedule", "b:every=300d:target=other:archive=on"]
     with region(tools.serve, 1, directory, "east", flags) as east, \
             region(tools.serve, 1, directory, "west", ["--standby-of", str(targets[0])]) as west, \
             region(tools.serve, 1, directory, "north", ["--standby-of", str(targets[1])]) as north:

@@ -260,7 +260,7 @@ absl::StatusOr<std::optional<replica::SequelEnd>> Standby::ReachGoal(Fiber& fibe
   if (!goal.promotion) return std::nullopt;
   if (!follower.is_at_segment()) {
     marks::Reach({"standby.ahead_of_cut"});
-    const absl::Status ahead = absl::DataLossError("it has entries from after the promotion's cut");
+    absl::Status ahead = absl::DataLossError("it has entries from after the promotion's cut");
     if (began_promoted_) unusable_[backup_] = ahead;
     starts_over_ = true;
     return ahead;

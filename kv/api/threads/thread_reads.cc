@@ -17,10 +17,11 @@ namespace {
 
 edge::GrpcStatus ForwardToShard() { return {edge::kForwardToShard, ""}; }
 
+// A standby refuses it, so its reads go to the shard too.
 std::string CorruptionQuery() {
   etcdserverpb::AlarmRequest request;
   request.set_alarm(etcdserverpb::CORRUPT);
-  return EncodeCommandFor(Actor::Node(), CommandKind::kAlarms, request.SerializeAsString());
+  return EncodeCommandFor(Actor::Node(), CommandKind::kServing, request.SerializeAsString());
 }
 
 bool IsFreeOfCorruption(const replica::BorrowedView& view) {

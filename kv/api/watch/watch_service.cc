@@ -26,6 +26,11 @@ edge::GrpcStatus WatchService::Watch(const Call& call, edge::GrpcServerStream& s
       replica::AwaitFirstState(call.fiber, caller_.group(), caller_.Deadline(call));
   if (!has_state.ok()) return ToGrpcStatus(has_state);
   if (replica::GivesWay(call.fiber, caller_.group())) return ToGrpcStatus(kStopped);
+  if (caller_.IsStandby(call.fiber)) {
+    // This member may not have applied the promotion yet.
+    const bool is_caught_up = caller_.CatchUp(call.fiber, caller_.Deadline(call)).ok();
+    if (!is_caught_up || caller_.IsStandby(call.fiber)) return ToGrpcStatus(kIsStandby);
+  }
   gate_->NoteUserOf(call);
   WatchStreamOptions options;
   options.needs_leader = NeedsLeader(call);

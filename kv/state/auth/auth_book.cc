@@ -146,6 +146,34 @@ void AuthBook::SetTokenKey(std::string_view key, machine::StoreTransaction& stor
   WriteTokenKey(token_key_, store);
 }
 
+void AuthBook::Replace(bool is_on, uint64_t revision,
+                       std::map<std::string, User, std::less<>> users,
+                       std::map<std::string, Role, std::less<>> roles,
+                       machine::StoreTransaction& store) {
+  for (const auto& [name, user] : users_) kv::DeleteUser(name, store);
+  for (const auto& [name, role] : roles_) kv::DeleteRole(name, store);
+  for (auto& [name, user] : users) {
+    const User* const known = FindUser(name);
+    const bool is_same = known != nullptr && known->password == user.password;
+    user.since = is_same ? std::min(known->since, revision) : revision;
+    WriteUser(name, user, store);
+  }
+  for (const auto& [name, role] : roles) WriteRole(name, role, store);
+  users_ = std::move(users);
+  roles_ = std::move(roles);
+  rights_.clear();
+  // A load that starts over may bring a lower revision.
+  if (is_on && (!head_.is_on || revision < head_.revision)) {
+    head_.era = revision;
+    token_key_.clear();
+    WriteTokenKey(token_key_, store);
+  }
+  head_.is_on = is_on;
+  head_.revision = revision;
+  WriteAuthHead(head_, store);
+  changed_.WakeAll();
+}
+
 Verdict AuthBook::AddUser(const std::string& name, std::string password, bool has_no_password,
                           machine::StoreTransaction& store) {
   if (name.empty()) return &kUserEmpty;

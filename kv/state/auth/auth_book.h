@@ -76,6 +76,10 @@ class AuthBook final {
                           machine::StoreTransaction& store);
   Verdict RevokePermission(const std::string& role, std::string_view key,
                            std::string_view range_end, machine::StoreTransaction& store);
+  // For a standby of etcd: takes etcd's users, roles and revision. A login stays valid while the
+  // user's password is the same.
+  void Replace(bool is_on, uint64_t revision, std::map<std::string, User, std::less<>> users,
+               std::map<std::string, Role, std::less<>> roles, machine::StoreTransaction& store);
 
  private:
   // Rights as of a revision.

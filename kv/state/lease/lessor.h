@@ -39,6 +39,8 @@ class Lessor final {
   Lessor& operator=(const Lessor&) = delete;
 
   const Leases& leases() const { return leases_; }
+  // For a standby of etcd, which has no ticks. Call Load before the first.
+  Leases& leases() { return leases_; }
 
   absl::Status Load(Fiber& fiber, const machine::StoreView& view);
   // kLeaseGrant, kLeaseRevoke, kLeaseRenew and kLeaseTick. May suspend.

@@ -3,6 +3,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "framework/base/crc32c.h"
 #include "framework/base/status_macros.h"
@@ -67,6 +68,7 @@ class Hasher final {
     crc_.Add(EtcdRowValue(change));
     return absl::OkStatus();
   }
+  void AddEmptyRow(int64_t revision) { crc_.Add(EtcdRowKey({revision, 0}, false)); }
   uint32_t value() const { return crc_.value(); }
 
  private:
@@ -81,7 +83,8 @@ class Hasher final {
 
 absl::StatusOr<Verdict> ExecuteHashKv(Fiber& fiber, const machine::StoreView& view,
                                       const Head& head, const etcdserverpb::HashKVRequest& request,
-                                      etcdserverpb::HashKVResponse& response) {
+                                      etcdserverpb::HashKVResponse& response,
+                                      int64_t bump_revision) {
   const int64_t revision = request.revision() == 0 ? head.revision : request.revision();
   if (revision > 0 && revision < head.compacted) return &kCompacted;
   if (revision > head.revision) return &kFutureRevision;
@@ -89,16 +92,19 @@ absl::StatusOr<Verdict> ExecuteHashKv(Fiber& fiber, const machine::StoreView& vi
   // etcd asks its index what a compaction at the hashed revision would keep, and counts whatever
   // the last one left if that is nothing.
   ASSIGN_OR_RETURN(const bool has_keys, HasKeysAt(fiber, view, revision));
-  Hasher hasher(view, head.compacted, has_keys ? revision : head.compacted);
+  Hasher hasher(view, head.compacted, has_keys || bump_revision > 0 ? revision : head.compacted);
   auto rows = view.NewIterator(Column::kIndex);
   for (rows->Seek(fiber, RevisionKey({})); rows->Valid() && rows->key() < kRevisionsEnd;
        rows->Next(fiber)) {
     ASSIGN_OR_RETURN(const Revision at, DecodeRevisionKey(rows->key()));
     if (at.main > revision) break;
+    if (bump_revision > 0 && at.main > bump_revision)
+      hasher.AddEmptyRow(std::exchange(bump_revision, 0));
     ASSIGN_OR_RETURN(const Change change, DecodeChange(rows->value(), at));
     RETURN_IF_ERROR(hasher.Add(fiber, at, change));
   }
   RETURN_IF_ERROR(rows->status());
+  if (bump_revision > 0) hasher.AddEmptyRow(bump_revision);
   response.mutable_header()->set_revision(head.revision);
   response.set_hash(hasher.value());
   response.set_compact_revision(head.compacted);

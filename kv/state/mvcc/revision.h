@@ -20,6 +20,8 @@ struct Revision final {
 inline constexpr int64_t kFirstRevision = 1;
 // The compacted revision of a store that was never compacted: Compact(0) is still news to it.
 inline constexpr int64_t kNeverCompacted = -1;
+// Leaves room for all later writes.
+inline constexpr int64_t kRevisionMax = int64_t{1} << 62;
 // Changes inside one revision are numbered in 32 bits.
 inline constexpr int64_t kSubRevisionMax = std::numeric_limits<uint32_t>::max();
 

@@ -1,6 +1,6 @@
 lockstep_library(conformance_machine
-  SOURCES machine_commands.cc machine_damage.cc machine_formats.cc machine_queries.cc machine_restore.cc machine_script.cc machine_storage.cc
-    machine_twins.cc machine_work.cc script.cc
+  SOURCES machine_commands.cc machine_damage.cc machine_formats.cc machine_queries.cc machine_restore.cc machine_script.cc
+    machine_standby.cc machine_storage.cc machine_twins.cc machine_work.cc script.cc
   HEADERS conformance.h machine_script.h machine_work.h memory_file.h requests.h script.h
   DEPS lockstep_mixed_sim lockstep_base lockstep_fiber lockstep_wire lockstep_edge lockstep_members lockstep_store lockstep_sim lockstep_sim_cluster lockstep_sim_scenario
     lockstep_backups lockstep_bbolt lockstep_kv_api lockstep_kv_backup lockstep_kv_state lockstep_kv_testing
@@ -32,9 +32,9 @@ lockstep_library(kv_models
   DEPS lockstep_partition_models lockstep_access lockstep_placement lockstep_planner lockstep_system)
 
 lockstep_library(kv_methods
-  SOURCES methods/admin_commands.cc methods/any_flags.cc methods/any_method.cc methods/failing_calls.cc methods/faulty_machines.cc
+  SOURCES methods/admin_commands.cc methods/any_flags.cc methods/any_method.cc methods/etcd_switch.cc methods/failing_calls.cc methods/faulty_machines.cc
     methods/hold_commands.cc methods/method_table.cc methods/layout_commands.cc methods/methods.cc methods/partial_restores.cc methods/repair_commands.cc
     methods/served_cluster.cc methods/standby_switch.cc methods/undo_commands.cc
   DEPS lockstep_conformance lockstep_client lockstep_diagnostics lockstep_kv_undo lockstep_restore_attempt lockstep_system lockstep_system_proto
-    lockstep_health lockstep_server lockstep_sim_backups lockstep_system_sim lockstep_telemetry
+    lockstep_health lockstep_kv_standby lockstep_kv_tools_sim lockstep_server lockstep_sim_backups lockstep_system_sim lockstep_telemetry
   LIBS protobuf::libprotobuf)

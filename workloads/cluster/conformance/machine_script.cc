@@ -102,7 +102,7 @@ void RunMachineSteps(MachineScript& script) {
     step.run(script);
   }
   uint64_t number = kSteps + 2;
-  for (const auto table : {MachineDamage, MachineFormats, MachineTwins}) {
+  for (const auto table : {MachineDamage, MachineFormats, MachineTwins, MachineStandby}) {
     for (const MachineStep& step : table()) {
       for (const uint64_t end = number + step.weight; number < end; ++number) {
         if (!script.TakesStep(number, end)) continue;

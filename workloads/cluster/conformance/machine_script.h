@@ -106,6 +106,7 @@ std::vector<MachineStep> MachineStorage();
 std::vector<MachineStep> MachineDamage();
 std::vector<MachineStep> MachineFormats();
 std::vector<MachineStep> MachineTwins();
+std::vector<MachineStep> MachineStandby();
 // Replaces the script's store with a restored one, so it must come last.
 void RestoreMachine(MachineScript& script);
 // Compares all users, roles, leases, alarms and keys with the model.

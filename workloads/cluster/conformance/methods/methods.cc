@@ -19,7 +19,7 @@ constexpr MethodScript kMethodScripts[] = {
     {"repair", 14, 1, RunRepairCommands},     {"second loss", 4, 1, RunRepairAfterSecondLoss},
     {"failing calls", 8, 1, RunFailingCalls}, {"no space", 4, 2, RunHoldsWithoutSpace},
     {"garbled", 3, 1, RunGarbledAnswers},     {"divergence", 2, 1, RunDivergence},
-    {"switch", 8, 1, RunStandbySwitch}};
+    {"switch", 4, 1, RunStandbySwitch},       {"etcd switch", 4, 1, RunEtcdSwitch}};
 
 }  // namespace
 

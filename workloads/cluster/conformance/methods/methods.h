@@ -17,6 +17,7 @@ void RunFailingCalls(ServedCluster& cluster);
 void RunHoldCommands(ServedCluster& cluster);
 void RunLayoutCommands(ServedCluster& cluster);
 void RunUndoCommands(ServedCluster& cluster);
+void RunEtcdSwitch(ServedCluster& cluster);
 void RunStandbySwitch(ServedCluster& cluster);
 void RunRepairCommands(ServedCluster& cluster);
 void RunRepairAfterSecondLoss(ServedCluster& cluster);  // in repair_commands.cc

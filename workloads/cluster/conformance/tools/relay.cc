@@ -12,9 +12,11 @@ Relay::Relay(ApiScript& api, size_t node)
       serving_(api.environment().scheduler),
       connection_({.targets = {{"relay", address()}}}) {
   const edge::StreamHandler forward = std::bind_front(&Relay::Forward, this);
-  for (const char* method : {"KV/Range", "KV/Txn", "Watch/Watch", "Lease/LeaseGrant",
-                             "Lease/LeaseRevoke", "Lease/LeaseKeepAlive", "Lease/LeaseTimeToLive",
-                             "Lease/LeaseLeases", "Maintenance/Status", "Auth/Authenticate"})
+  for (const char* method :
+       {"KV/Range", "KV/Txn", "Watch/Watch", "Lease/LeaseGrant", "Lease/LeaseRevoke",
+        "Lease/LeaseKeepAlive", "Lease/LeaseTimeToLive", "Lease/LeaseLeases", "Maintenance/Status",
+        "Auth/Authenticate", "Auth/AuthStatus", "Auth/UserList", "Auth/RoleList",
+        "Cluster/MemberList", "Maintenance/Alarm", "Maintenance/HashKV", "Maintenance/Snapshot"})
     methods_.AddStreaming(absl::StrCat("/etcdserverpb.", method), forward);
   methods_.AddStreaming("/lockstep.kv.Revisions/Advance", forward);
   serving_.Spawn("relay.serve", [this](Fiber& fiber) { server_.Serve(fiber, *listener_); });

@@ -13,7 +13,8 @@
 
 namespace lockstep::mixed {
 
-// Runs on the script's host, and knows the methods that key caches and live migrations call.
+// Runs on the script's host, and knows the methods that key caches, live migrations and standbys
+// call.
 class Relay final {
  public:
   Relay(ApiScript& api, size_t node);
