@@ -41,6 +41,18 @@ absl::StatusOr<backups::BackupGroups> ReadBase(Fiber& fiber, backups::Target& ta
   return groups;
 }
 
+// If the cluster's time has gone back a little, the archive may have an instant after `seen`. That
+// instant has passed, although the clock has not reached it again.
+WallTime LatestTimeNear(WallTime seen, const BackupBucket& bucket) {
+  WallTime latest = seen;
+  for (const std::string& file : bucket.files | std::views::keys) {
+    const auto name = backups::SegmentFileName::Parse(file);
+    if (name && name->until - seen <= backups::kLeaderClockTolerance)
+      latest = std::max(latest, name->until);
+  }
+  return Exempts(latest > seen, {"exemption.archived_by_earlier_clock"}) ? latest : seen;
+}
+
 }  // namespace
 
 absl::Status RestoreInMemory(Fiber& fiber, runtime::Environment& environment,
@@ -135,8 +147,9 @@ void ArchiveOracle::Observe(Fiber& fiber, backups::Scheduler& scheduler,
     }
     if (std::exchange(term, archiver->term()) != term) states.clear();
     first_term_ = std::min(first_term_.value_or(term), term);
-    const absl::StatusOr<State> read = ReadAnyState(fiber, main);
+    absl::StatusOr<State> read = ReadAnyState(fiber, main);
     if (!read.ok()) continue;
+    if (!read->is_stamped) read->seen = LatestTimeNear(read->seen, bucket_);
     states.push_back(*read);
     hashes_[{read->group, read->applied.index}] = read->hash;
     // A deposed leader's report is out of date in every respect.
@@ -188,7 +201,12 @@ absl::Status ArchiveOracle::CheckState(Fiber& fiber, replica::RestoredGroups& gr
       state.is_stamped ? applied.timestamp_ns < time_ns : applied.index < state.applied.index;
   if (is_due && !is_named && lacks_entry &&
       !Exempts(may_lack_cause, {"exemption.cause_after_restore_point"}))
-    return absl::InternalError(what + " was applied before that instant, and is missing");
+    return absl::InternalError(
+        absl::StrCat(what, " of term ", state.applied.term.value(), " and ",
+                     backups::FormatInstant(WallTime{time_ns}), " was applied by ",
+                     backups::FormatInstant(state.seen), ", but the restore ends at entry ",
+                     applied.index.value(), " of term ", applied.term.value(), " and ",
+                     backups::FormatInstant(WallTime{applied.timestamp_ns})));
   if (applied.index != state.applied.index) return absl::OkStatus();
   ASSIGN_OR_RETURN(const uint64_t hash, HashOfService(fiber, *groups.Rows(state.group).Snapshot()));
   if (hash != state.hash) return absl::InternalError(what + " has other rows than it had");
@@ -258,6 +276,15 @@ absl::Status ArchiveOracle::CheckClaim(Fiber& fiber, runtime::Environment& envir
         backups::RestorePoint{.before = {{state.group, state.applied.index + 1}}}}) {
     const absl::Status checked = CheckPoint(fiber, environment, claim, point);
     if (checked.ok()) continue;
+    const auto is_unclaimed_damage = [&](const auto& file) {
+      const auto name = backups::SegmentFileName::Parse(file.first);
+      return file.second.is_corrupt && name && name->until > claim.range.until &&
+             std::string(checked.message()).contains(file.first);
+    };
+    // The entry may be in a segment that is not read back yet, and so is not claimed.
+    if (Exempts(point.before && std::ranges::any_of(claim.files, is_unclaimed_damage),
+                {"exemption.entry_in_unclaimed_segment"}))
+      continue;
     return absl::InternalError(absl::StrCat(
         "the leader called ", backups::FormatInstant(claim.range.from), " to ",
         backups::FormatInstant(claim.range.until), " restorable, but the restore to ",

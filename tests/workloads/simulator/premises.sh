@@ -15,7 +15,7 @@ M02 kv default 1 read index
 M04 kv calm 1 read index
 M06 kv default 1 commit evidence
 M10 kv default 1 append check
-M14 kv storm 61 election restriction
+M14 kv storm 81 election restriction
 M15 kv default 1 commit evidence
 M140 kv lease 1 lease
 M142 kv lease 1 lease

@@ -63,7 +63,7 @@ constexpr FlagRule kFlagRules[] = {
      "a|a:every=0s|a:every=1h:target=x|a:every=1h,a:every=2h",
      "backup-target=/b|backup-unencrypted=true"},
     {"backup-unencrypted", "0", "true>1", "false", "backup-target=/b"},
-    {"standby-of", "", "|/b>/b/|/a b/", "ftp://b"},
+    {"standby-of", "", "|/b>/b/|/a b/", "ftp://b|http://b:1", "force-new-cluster=false"},
     {"force-new-cluster", "0", kSwitch, "yep"},
     {"skip-entry", "", "|9:1:00000000,9:2:00000000"},
     {"accept-replay", "", "|build:1,build:2"},

@@ -133,6 +133,8 @@ class FlagsTrial final : public Trial {
     };
     for (const FlagRule& rule : FlagRules()) {
       if (*rule.allowed == '\0' || OneIn(2)) continue;
+      // A standby founds its cluster.
+      if (rule.name == std::string_view("standby-of") && flags.contains("join")) continue;
       const std::vector<std::string> sides = absl::StrSplit(PickValue(rule.allowed), '>');
       Flags more = WithNeeds(rule, sides.front());
       if (!std::ranges::all_of(more, fits)) continue;
