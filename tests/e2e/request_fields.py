@@ -77,6 +77,7 @@ def transactions(api):
                             ("VALUE", {"value": D})]:
         same([holds(target=target, **operand), holds(target=target), holds(target=target, result="GREATER")], [True, False, True])
     same([holds(target="LEASE", lease=1), holds(version=2, range_end=D)], [False, False])
+    same([holds(version=2, unchanged_since=revision) for revision in (5, 4)], [True, False])
     for field in ("result", "target"):
         api("Txn", "unknown compare " + field, failure=[{"request_txn": {"compare": [{"key": A, field: 9}]}}])
     inner = {"compare": [{"key": A}], "failure": [{"request_range": {"key": D}}, {"request_delete_range": {"key": C}}]}
