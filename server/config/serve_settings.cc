@@ -104,8 +104,8 @@ std::vector<Setting> RecoveryTable(ServeSettings& settings) {
       {"backup-unencrypted", &settings.backups.unencrypted,
        "Write scheduled backups without encryption"},
       {"standby-of", &settings.standby_of,
-       "Follow the log archive in this directory or s3://BUCKET/PREFIX, or the etcd at these URLs, "
-       "until `lockstep standby promote`"},
+       "Follow the log archive in this directory or s3://BUCKET/PREFIX until `lockstep standby "
+       "promote`"},
       {"force-new-cluster", &settings.force_new_cluster,
        "After a lost quorum: keep this member's data and remove all other members"},
       {"skip-entry", &settings.machine.skip_entries,
