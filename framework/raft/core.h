@@ -58,6 +58,11 @@ struct Leader final {
   Ticks quorum_elapsed = 0;  // since the last check that a quorum is active
   NodeId transfer_target;    // 0: none
   Ticks transfer_elapsed = 0;
+  // A transfer refuses proposals, and its target may need one of them before it can campaign. So
+  // after a transfer has timed out, the next one to that peer waits until this pause is over.
+  NodeId failed_target;
+  Ticks failed_transfers = 0;  // to it, in a row
+  Ticks transfer_pause = 0;
   Index noop;  // the first entry of the own term
   // The last entry that may change the configuration; the next change waits until it is applied.
   Index pending_configuration;
@@ -67,6 +72,11 @@ struct Leader final {
   // For so long somebody with a higher priority has been fit to lead, and when that is enough.
   Ticks yield_elapsed = 0;
   Ticks yield_patience = 0;  // in election timeouts
+
+  bool is_transferring() const {
+    return transfer_target != NodeId(0) &&
+           (transfer_target != failed_target || transfer_pause == 0);
+  }
 };
 
 // What time makes of a node, whatever its role.
@@ -192,6 +202,7 @@ class Raft::Core final {
 
   // --- leadership.cc ----------------------------------------------------------------------------
   void OnTimeoutNow(Follower& follower, const Envelope& envelope);
+  void TickTransfer(Leader& leader);
   void ContinueTransfer(Leader& leader, NodeId peer);
   void CampaignIfAsked();
   // Leaves at once, naming its best heir.

@@ -103,9 +103,7 @@ void Raft::Core::TickLeader(Leader& leader, uint64_t number) {
     }
     for (auto& [id, progress] : leader.peers) progress.StartSpan();
   }
-  if (leader.transfer_target != NodeId(0) && ++leader.transfer_elapsed >= options_.election_ticks) {
-    leader.transfer_target = NodeId(0);
-  }
+  TickTransfer(leader);
   if (!HeartbeatDue(leader, number)) return;
   for (auto& [id, progress] : leader.peers) progress.set_retry_due(true);
   if (log_.state_lost()) {

@@ -20,6 +20,8 @@ constexpr Ticks kIdleTimeoutsPerProbe = 4;
 constexpr Ticks kTimeoutsOfHungDisk = 10;
 // For so many election timeouts, a caretaker waits for a voter that keeps up with applying.
 constexpr Ticks kTimeoutsForFitHeir = 4;
+// The pause after a failed transfer grows, so that it does not keep missing a periodic resend.
+constexpr Ticks kTransferPauseTimeoutsMax = 4;
 
 }  // namespace
 
@@ -41,8 +43,22 @@ void Raft::Core::TransferLeadership(NodeId target) {
   ContinueTransfer(*leader, target);
 }
 
+void Raft::Core::TickTransfer(Leader& leader) {
+  const bool was_transferring = leader.is_transferring();
+  if (leader.transfer_pause > 0) --leader.transfer_pause;
+  if (!leader.is_transferring()) return;
+  if (!was_transferring) return ContinueTransfer(leader, leader.transfer_target);
+  if (++leader.transfer_elapsed < options_.election_ticks) return;
+  const NodeId target = std::exchange(leader.transfer_target, NodeId(0));
+  // A caretaker takes no proposals anyway.
+  if (log_.state_lost()) return;
+  if (std::exchange(leader.failed_target, target) != target) leader.failed_transfers = 0;
+  leader.failed_transfers = std::min(leader.failed_transfers + 1, kTransferPauseTimeoutsMax);
+  leader.transfer_pause = leader.failed_transfers * options_.election_ticks;
+}
+
 void Raft::Core::ContinueTransfer(Leader& leader, NodeId peer) {
-  if (leader.transfer_target != peer) return;
+  if (leader.transfer_target != peer || !leader.is_transferring()) return;
   const auto progress = leader.peers.find(peer);
   CHECK(progress != leader.peers.end());
   if (progress->second.match() == log_.last_index()) SendNow(peer, TimeoutNow{});

@@ -71,7 +71,8 @@ void Raft::Core::OnHeartbeat(Follower& follower, const Envelope& envelope, Heart
   HeartbeatReply reply;
   reply.read = heartbeat.read;
   reply.priority = OwnPriority();
-  reply.lags = Lags();
+  // It was asked to campaign, and has not applied enough for that. The leader should ask another.
+  reply.lags = Lags() || follower.campaign_when_applied;
   if (heartbeat.read != 0) reply.commit_ceiling = CommitCeiling();
   Promise(heartbeat, reply);
   // A follower that quiesces does not reply, and only a reply tells the leader its priority.
@@ -111,7 +112,7 @@ void Raft::Core::EndAbstaining() {
 ProposeRefusal Raft::Core::RefusalToPropose(size_t bytes, bool is_upkeep) const {
   const auto* leader = std::get_if<Leader>(&role_);
   if (leader == nullptr) return ProposeRefusal::kNotLeader;
-  const bool leaves = leader->transfer_target != NodeId(0) || log_.state_lost();
+  const bool leaves = leader->is_transferring() || log_.state_lost();
   if (leaves) return ProposeRefusal::kTransferring;
   // A single large proposal is let through when nothing else is uncommitted.
   const bool full = leader->uncommitted_bytes + bytes > options_.uncommitted_bytes_max;

@@ -442,6 +442,38 @@ TEST(Thesis_3_10, TransferIsGivenUpAfterAnElectionTimeout) {
   EXPECT_EQ(cluster.Propose(1, "x").refusal, ProposeRefusal::kNone);
 }
 
+// A leader that is to be removed asks for the transfer again at every tick.
+TEST(Thesis_3_10, RepeatedTransferLeavesTimeForProposals) {
+  Cluster cluster(3);
+  MakeLeader(cluster, 1);
+  cluster.Isolate(3);
+  const Ticks timeout = cluster.node(1).options.election_ticks;
+  Ticks accepting = 0;
+  for (Ticks tick = 0; tick < 20 * timeout; ++tick) {
+    cluster.Handle(1, cluster.raft(1).TransferLeadership(N(3)));
+    if (cluster.Propose(1, "x").refusal == ProposeRefusal::kNone) ++accepting;
+    cluster.RunTicks(1);
+  }
+  EXPECT_GE(accepting, 10 * timeout);
+  cluster.Heal();
+  for (Ticks tick = 0; tick < 10 * timeout && cluster.leader() != 3; ++tick) {
+    cluster.Handle(1, cluster.raft(1).TransferLeadership(N(3)));
+    cluster.RunTicks(1);
+  }
+  EXPECT_EQ(cluster.leader(), 3U);
+}
+
+TEST(Thesis_3_10, FailedTransferDoesNotDelayOneToAnotherVoter) {
+  Cluster cluster(3);
+  MakeLeader(cluster, 1);
+  cluster.Isolate(3);
+  cluster.Handle(1, cluster.raft(1).TransferLeadership(N(3)));
+  cluster.RunTicks(cluster.node(1).options.election_ticks);
+  cluster.Handle(1, cluster.raft(1).TransferLeadership(N(2)));
+  cluster.Settle();
+  EXPECT_EQ(cluster.leader(), 2U);
+}
+
 // [Raft 8] A leader commits a no-op at the start of its term.
 TEST(Paper_8, LeaderCommitsANoopFirst) {
   Cluster cluster(3);

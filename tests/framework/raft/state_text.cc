@@ -19,7 +19,7 @@ namespace {
 // guarded by their structured bindings.
 #if defined(__x86_64__) && defined(__GLIBCXX__)
 static_assert(sizeof(Log) == 336 && sizeof(PendingWrites) == 104 && sizeof(Progress) == 184);
-static_assert(sizeof(ReadIndexQueue) == 104 && sizeof(Votes) == 144 && sizeof(Raft::Core) == 1616);
+static_assert(sizeof(ReadIndexQueue) == 104 && sizeof(Votes) == 144 && sizeof(Raft::Core) == 1632);
 #endif
 
 class StateWriter final {
@@ -125,8 +125,8 @@ class StateWriter final {
   }
   void Write(const Leader& leader) {
     const auto& [peers, reads, heartbeat_elapsed, quorum_elapsed, transfer_target, transfer_elapsed,
-                 noop, pending_configuration, uncommitted_bytes, lease_given_up, yield_elapsed,
-                 yield_patience] = leader;
+                 failed_target, failed_transfers, transfer_pause, noop, pending_configuration,
+                 uncommitted_bytes, lease_given_up, yield_elapsed, yield_patience] = leader;
     Put("leader", reads, transfer_target, noop);
     std::map<uint64_t, const Progress*> renamed;
     for (const auto& [id, progress] : peers) renamed[renaming_.at(id.value())] = &progress;
