@@ -47,6 +47,7 @@ class KvNodeService final : public NodeService {
     if (etcd_ && plan.memory.limit > 0) {
       etcd_->channel.limits.message_bytes_max = std::clamp<size_t>(
           plan.memory.limit / 16, 2 * limits::kRequestBytesCeiling, size_t{1} << 30);
+      revision_memory_max_ = plan.memory.limit / 2;
     }
     settings_ = settings;
     config_ = plan.config;
@@ -64,13 +65,14 @@ class KvNodeService final : public NodeService {
     kv::KvNodeOptions kv = kv::Prepare(options, settings_, config_);
     kv.awaits_etcd = etcd_.has_value();
     system::Configure(options, std::move(kv));
-    if (etcd_) kv::AddEtcdStandby(options, *etcd_);
+    if (etcd_) kv::AddEtcdStandby(options, *etcd_, revision_memory_max_);
   }
 
  private:
   kv::KvSettings settings_;
   replica::NodeConfig config_;
-  std::optional<client::Settings> etcd_;  // of a standby of etcd
+  size_t revision_memory_max_ = SIZE_MAX;  // of a standby of etcd
+  std::optional<client::Settings> etcd_;   // of a standby of etcd
 };
 
 absl::StatusOr<server::ServePlan> PlanKvAgain(const KvServeFlags& running,

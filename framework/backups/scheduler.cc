@@ -197,7 +197,7 @@ void Scheduler::Run(Fiber& fiber, runtime::Environment& environment,
   const replica::GroupClient node(environment, directory, options.group);
   if (options_.schedules.empty() &&
       !replica::GroupModules::OfNode(node).manager().StoredSchedules())
-    return;
+    return directory.public_id().EndFenceCheck();
   Archivers archivers(*this, node, {environment, directory, options});
   const auto serve = [&](Fiber& own, const std::set<std::string>& urls) {
     Host host{environment, directory, options, node, archivers};

@@ -70,6 +70,7 @@ class Scheduler final : public replica::BackupScheduler {
 
   void Run(Fiber& fiber, runtime::Environment& environment, replica::ShardDirectory& directory,
            const replica::NodeOptions& options) override;
+  bool ChecksForFence() const override { return !options_.targets.empty(); }
   absl::Status Check(const std::string& name, const std::string& settings) const override;
   void WriteMetrics(edge::MetricText& text) const override;
 

@@ -49,7 +49,7 @@ absl::StatusOr<std::string> ProposeWithKey(Fiber& fiber, GroupClient& client,
     return client.Propose(fiber, std::string(command), deadline);
   PublicId& id = GroupModules::DirectoryOf(client).public_id();
   const PublicId::RunningWrite write(id);
-  if (id.gives_way()) return GivingWayError(id);
+  RETURN_IF_ERROR(CheckServesClients(fiber, id, deadline));
   if (!key) {
     return client.Ask(
         fiber, deadline,

@@ -106,7 +106,7 @@ absl::StatusOr<std::string> GroupClient::Propose(Fiber& fiber, std::string comma
   std::optional<PublicId::RunningWrite> write;
   if (purpose != machine::Purpose::kUpkeep) {
     write.emplace(directory_.public_id());
-    if (directory_.public_id().gives_way()) return GivingWayError(directory_.public_id());
+    RETURN_IF_ERROR(CheckServesClients(fiber, directory_.public_id(), deadline));
   }
   return Ask(
       fiber, deadline,
@@ -117,8 +117,8 @@ absl::StatusOr<std::string> GroupClient::Propose(Fiber& fiber, std::string comma
 
 absl::StatusOr<std::string> GroupClient::Query(Fiber& fiber, std::string request,
                                                Consistency consistency, MonoTime deadline) {
-  if (consistency == Consistency::kLinearizable && directory_.public_id().gives_way())
-    return GivingWayError(directory_.public_id());
+  if (consistency == Consistency::kLinearizable)
+    RETURN_IF_ERROR(CheckServesClients(fiber, directory_.public_id(), deadline));
   return Ask(fiber, deadline,
              [request = std::move(request), consistency, deadline,
               &slot = directory_.slot(directory_.ShardOf(group_))](
@@ -131,7 +131,7 @@ absl::StatusOr<std::string> GroupClient::Query(Fiber& fiber, std::string request
 }
 
 absl::Status GroupClient::CatchUp(Fiber& fiber, MonoTime deadline, Duration max_staleness) {
-  if (directory_.public_id().gives_way()) return GivingWayError(directory_.public_id());
+  RETURN_IF_ERROR(CheckServesClients(fiber, directory_.public_id(), deadline));
   return Ask(fiber, deadline, [deadline, max_staleness](Fiber& serving, Replica& replica) {
     return replica.CatchUp(serving, deadline, max_staleness);
   });
@@ -390,7 +390,7 @@ absl::StatusOr<uint64_t> GroupClient::AskLeader(Fiber& fiber, uint64_t count, Mo
 }
 
 absl::Status GroupClient::CatchUpWithAccepted(Fiber& fiber, WallTime stamp, MonoTime deadline) {
-  if (directory_.public_id().gives_way()) return GivingWayError(directory_.public_id());
+  RETURN_IF_ERROR(CheckServesClients(fiber, directory_.public_id(), deadline));
   return Ask(fiber, deadline, [stamp, deadline](Fiber& serving, Replica& replica) {
     return replica.CatchUpWithAccepted(serving, stamp, deadline);
   });

@@ -83,7 +83,9 @@ std::shared_ptr<const FoundingOptions> FurtherGroupFounding(runtime::Environment
 
 void FollowRivalWatch(const PublicId& id, ReplicaOptions& replica) {
   replica.gives_way = [&id] { return id.gives_way(); };
-  replica.looks_for_rivals = [&id] { return !id.has_looked_for_rivals(); };
+  replica.looks_for_rivals = [&id] {
+    return !id.has_looked_for_rivals() || id.awaits_fence_check();
+  };
 }
 
 void InitializeMainVersions(const NodeOptions& options, ShardDirectory::Slot& slot) {

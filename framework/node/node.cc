@@ -621,6 +621,8 @@ absl::Status RunShard(Fiber& fiber, runtime::Environment& given, const NodeOptio
 absl::Status RunNode(Fiber& fiber, runtime::Environment& environment, const NodeOptions& options,
                      NodeShared& shared, fiber::Event& stop) {
   if (options.mirror != nullptr) shared.directory.public_id().SetIsStandby();
+  if (options.backup.scheduler && options.backup.scheduler->ChecksForFence())
+    shared.directory.public_id().AwaitFenceCheck();
   absl::Status ended = RunShard(fiber, environment, options, shared, stop);
   if (environment.shard != ShardId(0)) return ended;
   for (uint32_t i = 1; i < shared.directory.shard_count(); ++i) {

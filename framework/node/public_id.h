@@ -28,6 +28,14 @@ class PublicId final {
   // Until then, gives_way() may be false only because this node has just started.
   void SetLookedForRivals() { has_looked_for_rivals_.store(true); }
   bool has_looked_for_rivals() const { return has_looked_for_rivals_.load(); }
+  // A standby may have taken over while this node was down, and only a backup target can tell.
+  // Clients wait from the first call until the second, which also ends later ones.
+  void AwaitFenceCheck() {
+    FenceCheck expected = FenceCheck::kNotNeeded;
+    fence_check_.compare_exchange_strong(expected, FenceCheck::kAwaited);
+  }
+  void EndFenceCheck() { fence_check_.store(FenceCheck::kEnded); }
+  bool awaits_fence_check() const { return fence_check_.load() == FenceCheck::kAwaited; }
 
   // Counts a client's write while it lives. Create it before asking gives_way(). Then whoever sets
   // that and sees no write afterwards knows that none will be acknowledged any more.
@@ -44,6 +52,9 @@ class PublicId final {
   bool has_running_writes() const { return running_writes_.load() > 0; }
 
  private:
+  enum class FenceCheck : uint8_t { kNotNeeded, kAwaited, kEnded };
+
+  std::atomic<FenceCheck> fence_check_{FenceCheck::kNotNeeded};
   std::atomic<bool> has_looked_for_rivals_{false};
   std::atomic<bool> gives_way_{false};
   std::atomic<bool> is_standby_{false};

@@ -86,6 +86,7 @@ ServiceGroups::ServiceGroups(const ModuleHost& host, Handlers handlers, GroupQuo
       environment_(host.environment),
       large_response_bytes_(host.large_response_bytes),
       handlers_(handlers),
+      is_standby_(replica::IsOnStandby(host.group.client())),
       edge_handlers_(host.group.client(), /*is_pure=*/true) {
   locals_.emplace_back(host.group, quota, handlers);
   for (uint32_t slot = 1; slot <= slots(); ++slot) {
@@ -138,6 +139,10 @@ absl::Status ServiceGroups::ReadMap(Fiber& fiber, bool is_linearizable, MonoTime
   if (read->version <= map_.version) return absl::OkStatus();
   map_ = *std::move(read);
   map_bytes_ = std::move(bytes);
+  if (is_standby_) {
+    const std::vector<NodeId> self = {environment_.node};
+    for (SlotPlace& place : map_.slots) place = {self, place.version, self, {}, self};
+  }
   places_ = map_.ToMap();
   std::set<NodeId> leaders;
   for (const auto& [group, place] : places_.placements) {

@@ -31,6 +31,8 @@ class ServiceGroups final : private placement::Router {
   ~ServiceGroups() override;
 
   uint32_t slots() const { return handlers_.slots().count; }
+  // A standby has a copy of every slot, whatever the map says.
+  bool is_standby() const { return is_standby_; }
   Handlers handlers() const { return handlers_; }
   runtime::Environment& environment() { return environment_; }
   size_t large_response_bytes() const { return large_response_bytes_; }
@@ -76,6 +78,7 @@ class ServiceGroups final : private placement::Router {
   runtime::Environment& environment_;
   const size_t large_response_bytes_;
   const Handlers handlers_;
+  const bool is_standby_;
   std::deque<GroupQuota> slot_quotas_;
   std::deque<LocalGroup> locals_;
   std::vector<std::unique_ptr<RoutedSlot>> routed_;

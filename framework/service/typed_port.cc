@@ -203,7 +203,7 @@ class TypedPort final {
     }
     const MonoTime deadline = replica::QuorumDeadline(fiber, request);
     // A stale credential must not open a slot that is fresh.
-    const bool is_as_stale = is_query && groups_.slots() == 0;
+    const bool is_as_stale = is_query && (groups_.slots() == 0 || groups_.is_standby());
     ASSIGN_OR_RETURN(const Authenticator::Answer who,
                      authenticator_.Identify(fiber, gate_.CallerOf(request, parts.method, is_query),
                                              is_as_stale ? call.staleness_ns : 0, deadline));
@@ -240,9 +240,10 @@ class TypedPort final {
   // For a second look. The replica here does not go back, but that of a slot may be another one.
   Result ReadAgain(Fiber& fiber, const edge::GrpcRequest& request, uint32_t slot,
                    std::string bytes) {
+    const bool has_one_replica = slot == 0 || groups_.is_standby();
     return Run(fiber, request, slot,
                {.bytes = std::move(bytes),
-                .staleness_ns = slot == 0 ? std::nullopt : std::optional<int64_t>(0)});
+                .staleness_ns = has_one_replica ? std::nullopt : std::optional<int64_t>(0)});
   }
 
   Result Read(Fiber& fiber, const edge::GrpcRequest& request, const Admitted& admitted) {

@@ -128,7 +128,7 @@ absl::Status CatalogFollower::Change(Fiber& fiber, MonoTime deadline, Plan plan)
   // It is proposed as upkeep, so that a full queue does not keep it out.
   replica::PublicId& id = replica::GroupModules::DirectoryOf(main_).public_id();
   const replica::PublicId::RunningWrite write(id);
-  if (id.gives_way()) return replica::GivingWayError(id);
+  RETURN_IF_ERROR(replica::CheckServesClients(fiber, id, deadline));
   RETURN_IF_ERROR(Found(fiber, deadline));
   // One at a time: only one of those that overlap could succeed, and all would fill the log.
   if (!changing_.Acquire(fiber, deadline)) {

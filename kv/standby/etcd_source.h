@@ -53,6 +53,7 @@ class EtcdSource final {
   absl::StatusOr<Stream> OpenWatch(Fiber& fiber, int64_t first);
   // Includes every change that was acknowledged before the call.
   absl::StatusOr<Stream> OpenSnapshot(Fiber& fiber);
+  bool uses_fragments() const { return uses_fragments_; }
   // How long a healthy watch may be silent although it has changes to send.
   Duration watch_patience() const { return Seconds(uses_fragments_ ? 900 : 70); }
   // Why Read has returned false. ABORTED: a response was too large.

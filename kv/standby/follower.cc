@@ -40,6 +40,7 @@ absl::Status EtcdFollower::Run(Fiber& fiber) {
   if (state().phase() == StandbyState::STOPPED)
     return {static_cast<absl::StatusCode>(state().problem_code()), state().problem()};
   if (state().phase() == StandbyState::LOADING) {
+    memory_.has_begun_load = true;
     RETURN_IF_ERROR(LoadKeyspace(fiber, etcd_, group_, environment_.disk));
     environment_.trace.Emit(runtime::TraceLevel::kInfo, "standby.loaded",
                             {{"revision", state().revision()}});
@@ -89,6 +90,9 @@ absl::Status EtcdFollower::Follow(Fiber& fiber) {
   }
   // So the watch repeats the last revision. At the compacted one, etcd may leave out deletions.
   const int64_t last = state().revision();
+  // Sending that revision again would only cost etcd.
+  if (const int64_t large = memory_.revision_limit.exceeded_by; large == last || large == last + 1)
+    return memory_.revision_limit.Refusal();
   ASSIGN_OR_RETURN(const int64_t compacted, etcd_.ReadCompaction(fiber, state().compacted()));
   if (compacted == last + 1) RETURN_IF_ERROR(CheckIsWatchable(fiber, compacted));
   const bool repeats_last = last > std::max(compacted, kFirstRevision);
@@ -151,7 +155,8 @@ absl::Status EtcdFollower::AwaitRevision(Fiber& fiber, int64_t revision) {
 
 absl::StatusOr<RevisionReader> EtcdFollower::OpenReader(Fiber& fiber, int64_t first) {
   ASSIGN_OR_RETURN(EtcdSource::Stream watch, etcd_.OpenWatch(fiber, first));
-  return RevisionReader(std::move(watch), state().source_cluster(), first);
+  return RevisionReader(std::move(watch), etcd_.uses_fragments(), state().source_cluster(), first,
+                        memory_.revision_limit);
 }
 
 absl::Status EtcdFollower::CopyChanges(Fiber& fiber, RevisionReader& reader) {
@@ -160,8 +165,10 @@ absl::Status EtcdFollower::CopyChanges(Fiber& fiber, RevisionReader& reader) {
     StandbyStep::Versions& batch = *step.mutable_versions();
     std::set<int64_t> leases;
     for (size_t bytes = 0; bytes < kStandbyStepBytes();) {
-      ASSIGN_OR_RETURN(std::vector<StandbyVersion> versions,
-                       reader.Next(fiber, bytes == 0 ? kNoDeadline : fiber.now()));
+      auto next = reader.Next(fiber, bytes == 0 ? kNoDeadline : fiber.now());
+      // The revisions before one that is too large still go in, and the next round fails.
+      if (bytes > 0 && absl::IsResourceExhausted(next.status())) break;
+      ASSIGN_OR_RETURN(std::vector<StandbyVersion> versions, std::move(next));
       if (versions.empty()) break;
       for (StandbyVersion& version : versions) {
         bytes += version.ByteSizeLong();
@@ -249,11 +256,18 @@ absl::StatusOr<int64_t> EtcdFollower::VerifyHashes(Fiber& fiber, int64_t revisio
     internal::StandbyDigestRequest request;
     request.set_last(hashed);
     request.set_is_etcds_hash(true);
-    ASSIGN_OR_RETURN(const std::string bytes,
-                     group_.Query(fiber, CommandKind::kStandbyDigest, request));
     etcdserverpb::HashKVResponse own;
-    CHECK(own.ParseFromString(bytes));
-    if (own.hash() == theirs.hash()) return hashed;
+    // etcd 3.5 overlooks a key that the hashed revision has deleted and put again. If it sees no
+    // other key, it hashes more versions. Equal hashes of either kind prove equal data.
+    for (const bool keeps_compacted : {false, true}) {
+      request.set_keeps_compacted(keeps_compacted);
+      ASSIGN_OR_RETURN(const std::string bytes,
+                       group_.Query(fiber, CommandKind::kStandbyDigest, request));
+      etcdserverpb::HashKVResponse one;
+      CHECK(one.ParseFromString(bytes));
+      if (one.hash() == theirs.hash()) return hashed;
+      if (!keeps_compacted) own = one;
+    }
     if (attempt < kHashAttemptsMax) continue;
     return absl::DataLossError(absl::StrCat(
         "the hashes differ at revision ", hashed, ": etcd's member ",

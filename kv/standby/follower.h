@@ -20,6 +20,8 @@ namespace lockstep::kv {
 // What a member remembers from one epoch to the next, so that a recurring failure neither
 // overloads etcd nor passes for health.
 struct FollowerMemory final {
+  RevisionLimit revision_limit;
+  bool has_begun_load = false;  // in the last epoch
   MonoTime hashes_due;
   MonoTime users_due;            // for the next snapshot
   bool are_hashes_open = false;  // the last comparison has not succeeded

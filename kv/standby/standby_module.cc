@@ -58,7 +58,8 @@ const char* KindOfEtcdProblem(const StandbyState& state) {
     case absl::StatusCode::kPermissionDenied:
       return "etcd refuses the standby's user";
     case absl::StatusCode::kResourceExhausted:
-      return "the disk has no room for etcd's snapshot";
+      return "the disk has no room for etcd's snapshot, or a revision needs a higher "
+             "--memory-limit";
     case absl::StatusCode::kInvalidArgument:
       return "etcd has data that the standby cannot store";
     default:
@@ -83,11 +84,29 @@ const char* NameOfPhase(StandbyState::Phase phase) {
 
 class EtcdStandbyModule final : public Module {
  public:
-  EtcdStandbyModule(const ModuleHost& host, client::Settings etcd, health::StandbyReport member)
+  EtcdStandbyModule(const ModuleHost& host, client::Settings etcd, health::StandbyReport member,
+                    size_t revision_memory_max)
       : group_(host.group),
         environment_(host.environment),
         etcd_(std::move(etcd)),
-        member_(std::move(member)) {}
+        member_(std::move(member)) {
+    memory_.revision_limit.memory_bytes_max = revision_memory_max;
+  }
+
+  void AddHealthChecks(HealthChecks& checks) override {
+    checks.AddConditions([this](Fiber& fiber, std::vector<Condition>& found) {
+      if (Serves(fiber)) return;
+      const std::string kind = Report(fiber).problem;
+      if (kind.empty()) return;
+      const std::string cause = ReadState(fiber).problem();
+      found.push_back({Condition::Severity::kCritical,
+                       "standby_stalled",
+                       "the standby does not follow etcd: " + (cause.empty() ? kind : cause),
+                       {{"Remove the cause, as docs/operations/from-etcd.md says, and look again.",
+                         "lockstep standby status"}},
+                       /*is_of_cluster=*/true});
+    });
+  }
 
   void AddPages(edge::HttpRegistry& pages) override {
     pages.AddGet(health::kStandbyPath, [this](Fiber& fiber, const edge::HttpRequest&) {
@@ -162,6 +181,7 @@ class EtcdStandbyModule final : public Module {
   void Run(Fiber& fiber) {
     RemoveDownloadedSnapshot(fiber, environment_.disk);
     absl::Status problem;
+    bool has_paused = true;
     while (!Serves(fiber)) {
       if (!Leads(fiber)) {
         problem = absl::OkStatus();
@@ -176,8 +196,11 @@ class EtcdStandbyModule final : public Module {
         environment_.trace.Emit(runtime::TraceLevel::kWarning, "standby.stalled",
                                 {{"problem", std::string(ended.message())}});
       }
-      // The first claim after a failure comes at once: it reports it, and etcd may be fenced.
-      if (ended.code() == problem.code()) fiber.SleepFor(PauseAfterFailure(ReadState(fiber)));
+      // The first claim after a new failure comes at once: it reports it, and etcd may be fenced.
+      // Failures that alternate still pause every second time.
+      has_paused = ended.code() == problem.code() || (!has_paused && !problem.ok());
+      if (has_paused) fiber.SleepFor(PauseAfterFailure(ReadState(fiber)));
+      memory_.has_begun_load = false;
       problem = ended;
     }
     if (ReadState(fiber).phase() != StandbyState::NONE) return;
@@ -186,10 +209,11 @@ class EtcdStandbyModule final : public Module {
         {{"problem", "--standby-of has no effect, because this cluster has data of its own"}});
   }
 
-  static Duration PauseAfterFailure(const StandbyState& state) {
+  Duration PauseAfterFailure(const StandbyState& state) const {
     if (state.fenced_ms() != 0 || state.phase() == StandbyState::SWITCHING)
       return kStandbyLeaderPause;
-    const bool has_snapshot_failed = state.phase() == StandbyState::LOADING && state.revision() > 1;
+    const bool has_snapshot_failed =
+        state.phase() == StandbyState::LOADING && memory_.has_begun_load;
     return has_snapshot_failed ? kStandbyLoadPause : kStandbyRetryPause;
   }
 
@@ -256,15 +280,18 @@ class EtcdStandbyModule final : public Module {
 
 }  // namespace
 
-void AddEtcdStandby(replica::NodeOptions& options, client::Settings etcd) {
+void AddEtcdStandby(replica::NodeOptions& options, client::Settings etcd,
+                    size_t revision_memory_max) {
   // etcd closes a connection that pings as often as Lockstep's own clients do.
   etcd.channel = {.limits = etcd.channel.limits};
   health::StandbyReport member;
   member.name = options.name;
   member.standby = options.cluster.value();
   member.members = options.members.size();
-  AddModule(options, {.start = [etcd = std::move(etcd), member](const ModuleHost& host) {
-              if (host.is_first_group) host.Start<EtcdStandbyModule>(etcd, member);
+  AddModule(options, {.start = [etcd = std::move(etcd), member,
+                                revision_memory_max](const ModuleHost& host) {
+              if (host.is_first_group)
+                host.Start<EtcdStandbyModule>(etcd, member, revision_memory_max);
             }});
 }
 

@@ -256,6 +256,42 @@ def backlogs_of_small_and_large_changes_pass(tools, directory):
 
 
 @with_etcd
+def a_revision_beyond_the_memory_limit_waits_for_a_higher_one(tools, directory):
+    with etcd_and_standby(tools, directory, flags=["--memory-limit=256MiB"]) as (etcd, standby):
+        source, member = etcd.nodes[0], standby.nodes[0]
+        for batch in range(110):
+            must(source, "kv/txn", success=[put("many/%02000d" % (128 * batch + number), "") for number in range(128)])
+        standby.start()
+        await_current(tools, [member])
+        write(source, "k", "before")
+        must(source, "kv/deleterange", **prefix("many"))
+        write(source, "k", "after")
+        wait_until("the refusal", lambda: "--memory-limit" in report(tools, member)["problem"], 60)
+        await_stale(member, "k", "before")
+        said = run([tools.lockstep, "doctor", "--endpoints", member.client]).stdout
+        check("critical [standby_stalled]" in said and "Restart all members with a higher limit" in said, said)
+        promote(tools, urls_of(etcd), [member], code=1, error="not current")
+        check(member.resident_bytes("VmHWM") < 256 << 20, "the standby has exceeded its memory limit")
+        member.kill()
+        member.command[-1] = "--memory-limit=512MiB"
+        member.start()
+        await_stale(member, "k", "after")
+        await_current(tools, [member])
+
+
+@with_etcd
+def a_key_that_is_deleted_and_put_at_once_stops_nothing(tools, directory):
+    with etcd_and_standby(tools, directory) as (etcd, standby):
+        source, member, zero = etcd.nodes[0], standby.nodes[0], encode("\0")
+        write(source, "k")
+        must(source, "kv/compaction", revision=write(source, "other"), physical=True)
+        standby.start()
+        await_current(tools, [member])
+        both = must(source, "kv/txn", success=[{"request_delete_range": {"key": zero, "range_end": zero}}, put("k")])
+        wait_until("equal hashes", lambda: report(tools, member)["hash_revision"] == int(both["header"]["revision"]), 30)
+
+
+@with_etcd
 def a_standby_that_is_only_behind_cannot_be_forced(tools, directory):
     with etcd_and_standby(tools, directory) as (etcd, standby):
         member = standby.nodes[0]
@@ -374,6 +410,7 @@ if __name__ == "__main__":
     main([a_switch_under_load_keeps_revisions_and_leases, users_are_etcds_up_to_the_last_moment,
           large_revisions_pass_and_compactions_keep_it_small, a_restored_etcd_leaves_the_copy_alone,
           a_restore_before_a_compaction_is_noticed, backlogs_of_small_and_large_changes_pass, only_one_standby_takes_over_from_a_full_etcd,
+          a_revision_beyond_the_memory_limit_waits_for_a_higher_one, a_key_that_is_deleted_and_put_at_once_stops_nothing,
           a_standby_that_is_only_behind_cannot_be_forced,
           a_compaction_that_overtakes_it_stops_it, an_absent_etcd_is_neither_replaced_nor_left_fenced,
           it_follows_over_tls_and_leaves_other_data_alone])

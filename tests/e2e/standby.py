@@ -175,9 +175,12 @@ def a_lost_region_is_replaced(tools, directory):
         tools.await_leader(west.nodes)
         check(not holders(secret, *(node.data_dir for node in west.nodes)), "the standby's files are not encrypted")
 
-        primary.start()
-        wait_until("the old primary's fence", lambda: "fenced for a switch" in primary.log())
-        check(tools.put(primary, "late", "v", "1s").returncode != 0, "the old primary takes a write")
+        answers = []
+        with repeating(lambda: answers.append(try_call(primary, "kv/put", key=encode("late")))):
+            primary.start()
+            wait_until("the old primary's fence", lambda: "fenced for a switch" in primary.log())
+            check(tools.put(primary, "late", "v", "1s").returncode != 0, "the old primary takes a write")
+        check(not any("header" in answer for answer in answers), "the old primary takes a write before it has seen the promotion")
         # With the old promotion, it would come back without what it has acknowledged since.
         late.kill()
         shutil.rmtree(late.data_dir)
@@ -308,10 +311,19 @@ def slots_switch_with_their_messages(tools, directory):
     def gain(node, accounts):
         return sum(int(crashing_handlers.call(node, "Last", to=one).get("amount", 0)) - 1 for one in accounts)
 
+    def stale_amount(node, account):
+        _, body = crashing_handlers.request(node, "POST", "/ledger.Ledger/Last", json.dumps({"to": account}),
+                                            {"Grpc-Metadata-Consistency": "serializable"})
+        return json.loads(body).get("amount")
+
     with bank.cluster, region(bank.program, 1, directory, "west", ["--standby-of", str(target)]) as west:
         bank.open()
         west.start()
+        wait_until("stale reads of the slots", lambda: all(stale_amount(west.nodes[0], one) == "1" for one in crashing_handlers.ACCOUNTS), 60)
+        check("is a standby" in crashing_handlers.call(west.nodes[0], "Last", to=1)["message"], "a linearizable read of a slot")
+        check("is a standby" in crashing_handlers.call(west.nodes[0], "Transfer", to=1, amount=1)["message"], "a write to a slot")
         with repeating(pay):
+            wait_until("a payment on the standby", lambda: any(stale_amount(west.nodes[0], one) not in (None, "1") for one in payees), 60)
             await_current(tools, west.nodes)
             promote(tools, target, west.nodes)
         node = west.nodes[0]

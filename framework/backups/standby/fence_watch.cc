@@ -11,6 +11,8 @@
 #include "framework/base/status_macros.h"
 #include "framework/node/backup/history_calls.h"
 #include "framework/node/main_group_news.h"
+#include "framework/node/modules/group_modules.h"
+#include "framework/node/public_id.h"
 #include "framework/node/safety/rival_watch.h"
 #include "framework/node/timeouts.h"
 
@@ -25,6 +27,9 @@ constexpr Duration kOpenRequestPause = Milliseconds(100);
 // An operator who has walked away must not cause ten listings a second.
 constexpr Duration kHurriedLookTime = Seconds(60);
 constexpr Duration kFenceStepTimeout = Seconds(5);
+// Less than clients' usual timeouts, because no write may fail for a target that is away.
+constexpr Duration kFirstLookTimeout = Seconds(2);
+constexpr Duration kHistoryLookPause = Milliseconds(20);
 
 replica::Rivalry FindingOf(const SwitchId& request) {
   replica::Rivalry finding;
@@ -42,13 +47,30 @@ replica::Rivalry FindingOf(const SwitchId& request) {
 }  // namespace
 
 void FenceWatch::Run(Fiber& fiber) {
+  AwaitHistory(fiber);
   fiber::Scope scope(fiber.scheduler());
   // A target that is away must not delay the others.
   for (const std::string& url : scheduler_.options().targets | std::views::values) {
     if (urls_.insert(url).second)
       scope.Spawn("standby.fence", [this, &url](Fiber& own) { Watch(own, url); });
   }
+  const bool has_looked = has_looked_.Wait(fiber, fiber.now() + kFirstLookTimeout);
+  marks::Sometimes(!has_looked, {"standby.serves_without_look"});
+  replica::GroupModules::DirectoryOf(node_).public_id().EndFenceCheck();
   for (fiber::Event never;;) never.Wait(fiber);
+}
+
+// The history names the files of a switch. A store that was never flushed lacks it until a leader
+// has committed the log again.
+void FenceWatch::AwaitHistory(Fiber& fiber) {
+  if (node_.local().shard->admission().members().history() == 0) return;
+  for (;; fiber.SleepFor(kHistoryLookPause)) {
+    const MonoTime deadline = fiber.now() + replica::kLocalTimeout;
+    const auto status = node_.Status(fiber, deadline);
+    const auto history = replica::HistoryOf(fiber, node_, deadline);
+    if (history.ok() && history->has_begun()) return;
+    if (status.ok() && status->applied >= status->last_index) return;
+  }
 }
 
 std::shared_ptr<ScheduleState> FenceWatch::ArchivingTo(const std::string& url) {
@@ -63,9 +85,12 @@ replica::RivalWatch& FenceWatch::rivals() const { return *node_.local().news->ri
 void FenceWatch::Watch(Fiber& fiber, const std::string& url) {
   std::unique_ptr<Target> target;
   std::string logged;
-  Seen seen = Seen::kNoRequest;
+  Seen seen = Seen::kNothingYet;
+  bool is_first = true;
   for (MonoTime hurried_until = fiber.now() + kHurriedLookTime;;) {
     const absl::Status looked = Look(fiber, url, target, seen);
+    if (std::exchange(is_first, false) && ++first_looks_ == urls_.size()) has_looked_.Set();
+    if (seen == Seen::kNothingYet) seen = Seen::kNoRequest;
     // The next attempt reads the credentials again.
     if (!looked.ok()) target.reset();
     const bool is_open = seen == Seen::kRequest;
@@ -85,7 +110,10 @@ absl::Status FenceWatch::Look(Fiber& fiber, const std::string& url, std::unique_
   if (node_.local().news->rivals == nullptr) return absl::OkStatus();
   const bool is_fenced = rivals().finding().is_superseded;
   // A restart may have removed the schedule, and the cancellation must still arrive.
-  if (is_fenced ? seen == Seen::kPromotion : ArchivingTo(url) == nullptr) return absl::OkStatus();
+  if (is_fenced && seen == Seen::kPromotion) return absl::OkStatus();
+  // At the first look, the stored schedules may not have been read yet.
+  if (!is_fenced && seen != Seen::kNothingYet && ArchivingTo(url) == nullptr)
+    return absl::OkStatus();
   ASSIGN_OR_RETURN(const machine::History history,
                    replica::HistoryOf(fiber, node_, fiber.now() + replica::kLocalTimeout));
   if (!history.has_begun()) return absl::OkStatus();

@@ -3,6 +3,9 @@
 //
 // A member is fenced for one request at a time, and confirms no other. So no two standbys get an
 // end, even in different targets.
+//
+// After a start, clients wait for the first look at each target. A target that is away holds them
+// for 2 s at most, and the member then serves until it sees a request.
 #ifndef LOCKSTEP_FRAMEWORK_BACKUPS_STANDBY_FENCE_WATCH_H_
 #define LOCKSTEP_FRAMEWORK_BACKUPS_STANDBY_FENCE_WATCH_H_
 
@@ -12,6 +15,7 @@
 
 #include "framework/backups/scheduler.h"
 #include "framework/backups/standby/switch_files.h"
+#include "framework/fiber/sync.h"
 #include "framework/node/group_client.h"
 
 namespace lockstep::backups {
@@ -27,8 +31,10 @@ class FenceWatch final {
   [[noreturn]] void Run(Fiber& fiber);
 
  private:
-  enum class Seen : uint8_t { kNoRequest, kRequest, kPromotion };
+  enum class Seen : uint8_t { kNothingYet, kNoRequest, kRequest, kPromotion };
 
+  // Waits until the state has the history again that this member had before its restart.
+  void AwaitHistory(Fiber& fiber);
   [[noreturn]] void Watch(Fiber& fiber, const std::string& url);
   absl::Status Look(Fiber& fiber, const std::string& url, std::unique_ptr<Target>& target,
                     Seen& seen);
@@ -47,6 +53,8 @@ class FenceWatch final {
   runtime::Environment& environment_;
   replica::GroupClient node_;
   std::set<std::string> urls_;  // of the targets
+  size_t first_looks_ = 0;      // that have ended, one for each target
+  fiber::Event has_looked_;     // at all targets
 };
 
 }  // namespace lockstep::backups

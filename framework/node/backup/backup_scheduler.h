@@ -16,6 +16,8 @@ class BackupScheduler {
   // Suspends until it is unwound. A shard that reopens its store calls it again.
   virtual void Run(Fiber& fiber, runtime::Environment& environment, ShardDirectory& directory,
                    const NodeOptions& options) = 0;
+  // If so, Run must call PublicId::EndFenceCheck. Any thread may ask.
+  virtual bool ChecksForFence() const { return false; }
   // Whether this node could run a schedule that a client wants to store.
   virtual absl::Status Check(const std::string& name, const std::string& settings) const = 0;
   virtual void WriteMetrics(edge::MetricText& text) const = 0;

@@ -1,5 +1,7 @@
 #include "framework/node/safety/giving_way.h"
 
+#include <algorithm>
+
 #include "framework/node/group_client.h"
 #include "framework/node/modules/group_modules.h"
 #include "framework/node/public_id.h"
@@ -27,10 +29,27 @@ bool IsGivingWay(const absl::Status& status) {
   return status.message() == kGivingWayText || (!status.ok() && status == StandbyError());
 }
 
+absl::Status CheckServesClients(Fiber& fiber, const PublicId& id, MonoTime deadline) {
+  constexpr Duration kFenceCheckPause = Milliseconds(5);
+  // A fence waits for the running writes, so they must end as soon as it is set.
+  while (id.awaits_fence_check() && !id.gives_way()) {
+    if (fiber.now() >= deadline) {
+      return absl::UnavailableError(
+          "this member has just started, and is checking whether a standby has taken over");
+    }
+    fiber.SleepUntil(std::min(deadline, fiber.now() + kFenceCheckPause));
+  }
+  return id.gives_way() ? GivingWayError(id) : absl::OkStatus();
+}
+
+bool IsOnStandby(const GroupClient& group) {
+  return GroupModules::DirectoryOf(group).public_id().is_standby();
+}
+
 bool GivesWay(Fiber& fiber, GroupClient& group) {
   if (!group.is_on_shard())
     return IsGivingWay(group.Status(fiber, fiber.now() + kLocalTimeout).status());
-  if (GroupModules::DirectoryOf(group).public_id().is_standby()) return true;
+  if (IsOnStandby(group)) return true;
   const RivalWatch* const rivals = group.local().rivals;
   return rivals != nullptr && rivals->finding().yields;
 }

@@ -17,6 +17,12 @@ absl::Status GivingWayError();
 absl::Status GivingWayError(const PublicId& id);
 bool IsGivingWay(const absl::Status& status);
 
+// Whether a client's write or linearizable read may begin. Every error is UNAVAILABLE. It suspends
+// only right after a start (PublicId::AwaitFenceCheck).
+absl::Status CheckServesClients(Fiber& fiber, const PublicId& id, MonoTime deadline);
+// Whether this node serves a standby's stale reads (framework/replica/mirror.h).
+bool IsOnStandby(const GroupClient& group);
+
 // For work that neither proposes through GroupClient nor catches up, such as a watch. Call it on
 // shard 0, or on a client thread, where it suspends.
 bool GivesWay(Fiber& fiber, GroupClient& group);

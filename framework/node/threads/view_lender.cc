@@ -49,13 +49,13 @@ void ViewLender::Lend(Request request) {
 }
 
 absl::StatusOr<BorrowedView> ViewLender::Pin(Fiber& fiber, const Request& request) {
+  const ViewOptions& options = request.options;
+  if (options.catches_up) RETURN_IF_ERROR(CheckServesClients(fiber, public_id_, request.deadline));
   Replica* const replica = slot_.shard->group(request.group);
   if (replica == nullptr) return absl::UnavailableError("the group is not up on this node");
-  const ViewOptions& options = request.options;
   if (options.needs_leader && replica->leader() == NodeId(0))
     return absl::FailedPreconditionError("this node knows no leader");
-  if ((options.catches_up || options.needs_leader) && public_id_.gives_way())
-    return GivingWayError();
+  if (options.needs_leader && public_id_.gives_way()) return GivingWayError();
   if (options.catches_up)
     RETURN_IF_ERROR(replica->CatchUp(fiber, request.deadline, options.max_staleness));
   if (slot_.news->protocol_version == 0 && replica->CheckReadable().ok())

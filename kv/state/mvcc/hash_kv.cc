@@ -84,7 +84,8 @@ class Hasher final {
 absl::StatusOr<Verdict> ExecuteHashKv(Fiber& fiber, const machine::StoreView& view,
                                       const Head& head, const etcdserverpb::HashKVRequest& request,
                                       etcdserverpb::HashKVResponse& response,
-                                      int64_t bump_revision) {
+                                      EtcdHashQuirks quirks) {
+  int64_t bump_revision = quirks.bump_revision;
   const int64_t revision = request.revision() == 0 ? head.revision : request.revision();
   if (revision > 0 && revision < head.compacted) return &kCompacted;
   if (revision > head.revision) return &kFutureRevision;
@@ -92,7 +93,8 @@ absl::StatusOr<Verdict> ExecuteHashKv(Fiber& fiber, const machine::StoreView& vi
   // etcd asks its index what a compaction at the hashed revision would keep, and counts whatever
   // the last one left if that is nothing.
   ASSIGN_OR_RETURN(const bool has_keys, HasKeysAt(fiber, view, revision));
-  Hasher hasher(view, head.compacted, has_keys || bump_revision > 0 ? revision : head.compacted);
+  const bool keeps_current = (has_keys || bump_revision > 0) && !quirks.keeps_compacted;
+  Hasher hasher(view, head.compacted, keeps_current ? revision : head.compacted);
   auto rows = view.NewIterator(Column::kIndex);
   for (rows->Seek(fiber, RevisionKey({})); rows->Valid() && rows->key() < kRevisionsEnd;
        rows->Next(fiber)) {

@@ -74,13 +74,15 @@ void AddChangeToDigest(Revision place, const Change& change, base::Crc32c& diges
 }
 
 absl::StatusOr<std::string> QueryEtcdsHash(Fiber& fiber, const machine::StoreView& view,
-                                           const Head& head, int64_t revision) {
+                                           const Head& head,
+                                           const internal::StandbyDigestRequest& asked) {
   ASSIGN_OR_RETURN(const StandbyState state, ReadStandbyState(fiber, view));
   etcdserverpb::HashKVRequest request;
-  request.set_revision(revision);
+  request.set_revision(asked.last());
   etcdserverpb::HashKVResponse response;
   ASSIGN_OR_RETURN(const Verdict refusal,
-                   ExecuteHashKv(fiber, view, head, request, response, state.bump_revision()));
+                   ExecuteHashKv(fiber, view, head, request, response,
+                                 {state.bump_revision(), asked.keeps_compacted()}));
   return refusal != nullptr ? EncodeRefusal(*refusal) : EncodeResponse(response);
 }
 
@@ -203,7 +205,7 @@ absl::StatusOr<std::string> QueryStandbyDigest(Fiber& fiber, const machine::Stor
   if (!request.ParseFromArray(body.data(), static_cast<int>(body.size())))
     return EncodeRefusal(kUnknownCommand);
   ASSIGN_OR_RETURN(const Head head, ReadHead(fiber, view));
-  if (request.is_etcds_hash()) return QueryEtcdsHash(fiber, view, head, request.last());
+  if (request.is_etcds_hash()) return QueryEtcdsHash(fiber, view, head, request);
   if (request.first() <= 0) return EncodeRefusal(kUnknownCommand);
   if (request.first() < head.compacted) return EncodeRefusal(kCompacted);
   if (request.last() > head.revision) return EncodeRefusal(kFutureRevision);

@@ -26,6 +26,8 @@ using kv::StandbyState;
 
 constexpr Duration kEtcdSwitchPatience = Seconds(150);
 constexpr size_t kEtcdResponseBytesMax = 40'000;
+// Enough for what ChangeEtcd writes without large responses.
+constexpr size_t kSmallRevisionMemory = 40'000;
 constexpr int64_t kLongLeaseSeconds = 1000;
 
 // Treats the alarm CORRUPT as etcd does: it stops writes and expiry, but not reads or renewals.
@@ -85,6 +87,7 @@ class EtcdSwitch final {
 
   void Run() {
     api_.client_threads = api_.OneOf<uint32_t>({0, 0, 1});
+    if (!has_large_responses_ && api_.Chance(25)) revision_memory_max_ = kSmallRevisionMemory;
     api_.configure = std::bind_front(&EtcdSwitch::Configure, this);
     api_.Start(sources_);
     relay_.emplace(api_, 1);
@@ -100,6 +103,7 @@ class EtcdSwitch final {
       api_.Start(nodes_ - sources_);
       Disturbed([this] { api_.Sleep(Milliseconds(api_.Between(0, 6000))); });
       if (!has_auth_ && api_.Chance(20)) EnableAuth();
+      if (revision_memory_max_ != SIZE_MAX) ExceedMemory();
       if (api_.Chance(12)) BreakHistory();
       if (api_.Chance(10)) RaiseForeignFence();
       if (AwaitCurrent()) {
@@ -141,7 +145,7 @@ class EtcdSwitch final {
       client::Settings etcd = SettingsOf(2, sources_);
       etcd.targets.insert(etcd.targets.begin(), {"http://etcd", relay_->address()});
       if (has_large_responses_) etcd.channel.limits.message_bytes_max = kEtcdResponseBytesMax;
-      kv::AddEtcdStandby(options, std::move(etcd));
+      kv::AddEtcdStandby(options, std::move(etcd), revision_memory_max_);
       return;
     }
     options.make_machine = [make = options.make_machine] {
@@ -331,6 +335,27 @@ class EtcdSwitch final {
     api_.AwaitServing(api_.node);
   }
 
+  void ExceedMemory() {
+    if (!AwaitCurrent()) return;
+    const int64_t large =
+        Insist<pb::TxnResponse>(source_, "KV/Txn",
+                                PutsOf(api_.OneOf({20, 100}), std::string(500, 'v')))
+            .header()
+            .revision();
+    api_.Sleep(Seconds(15));
+    const StandbyState stalled = ReadState();
+    api_.Require(
+        stalled.revision() < large && stalled.problem().contains(absl::StrCat(
+                                          "revision ", stalled.revision() + 1, " changes so many")),
+        absl::StrCat("a standby waits right before revision ", large, ", not at ",
+                     stalled.revision(), ": ", stalled.problem()));
+    Promote(/*is_forced=*/api_.Chance(50));
+    api_.Require(absl::IsFailedPrecondition(failure_), "a standby that waits refuses the switch");
+    revision_memory_max_ = SIZE_MAX;
+    for (size_t id = sources_ + 1; id <= nodes_; ++id) api_.host(id).PowerLoss();
+    Disturbed([] {});
+  }
+
   // etcd is restored, or compacts what the standby has not seen.
   void BreakHistory() {
     if (sources_ > 1 || !AwaitCurrent()) return;
@@ -504,6 +529,7 @@ class EtcdSwitch final {
   client::Connection source_{SettingsOf(1, sources_)};
   client::Connection standby_{SettingsOf(sources_ + 1, nodes_)};
 
+  size_t revision_memory_max_ = SIZE_MAX;
   uint64_t fault_percent_ = 0;  // of the calls and responses in the relay
   bool is_cut_off_ = false;
   bool is_restored_ = false;

@@ -64,8 +64,8 @@ class StandbySwitch final : public std::enable_shared_from_this<StandbySwitch> {
     }
     AwaitCurrent();
     fiber::Scope restarts(api_.environment().scheduler);
-    const bool is_forced = api_.Chance(30);
-    if (is_forced && api_.Chance(20)) LosePrimary();
+    const bool is_forced = api_.Chance(35);
+    if (is_forced && api_.Chance(50)) LosePrimary();
     {
       fiber::Scope faults(api_.environment().scheduler);
       bucket_->fault_percent = api_.OneOf<uint64_t>({0, 0, 2, 10});
@@ -260,6 +260,12 @@ class StandbySwitch final : public std::enable_shared_from_this<StandbySwitch> {
 
   void Judge() {
     const MonoTime healed = Now();
+    // Its members come back one by one, and must see the promotion before they serve.
+    for (size_t id = 1; is_primary_lost_ && id <= primaries_; ++id) {
+      api_.Boot(id);
+      api_.Sleep(Milliseconds(api_.OneOf({0, 100, 5000})));
+      marks::Reach({"standby.lost_primary_returns"});
+    }
     AwaitWrite(/*is_of_standby=*/true, "the standby serves after its promotion");
     api_.Sleep(Seconds(15));
     const std::map<std::string, Write> writes = writes_;
@@ -277,8 +283,9 @@ class StandbySwitch final : public std::enable_shared_from_this<StandbySwitch> {
         const bool may_be_lost = !cut_->is_lossless && !write.is_of_standby;
         api_.Require(revisions[key] == write.revision || (may_be_lost && revisions[key] == 0),
                      "the standby has the acknowledged write " + key);
-        api_.Require(write.is_of_standby || write.acknowledged < healed + Seconds(12),
-                     "the old primary stops serving");
+        api_.Require(
+            write.is_of_standby || write.acknowledged < healed + Seconds(is_primary_lost_ ? 0 : 12),
+            "the old primary stops serving");
       }
     }
     api_.Require(missed_.empty() || !cut_->is_lossless, "a linearizable read sees " + missed_);
