@@ -29,7 +29,7 @@ class PublicId final {
   void SetLookedForRivals() { has_looked_for_rivals_.store(true); }
   bool has_looked_for_rivals() const { return has_looked_for_rivals_.load(); }
   // A standby may have taken over while this node was down, and only a backup target can tell.
-  // Clients wait from the first call until the second, which also ends later ones.
+  // Clients wait from AwaitFenceCheck until EndFenceCheck. After that, the former does nothing.
   void AwaitFenceCheck() {
     FenceCheck expected = FenceCheck::kNotNeeded;
     fence_check_.compare_exchange_strong(expected, FenceCheck::kAwaited);

@@ -58,11 +58,6 @@ struct Leader final {
   Ticks quorum_elapsed = 0;  // since the last check that a quorum is active
   NodeId transfer_target;    // 0: none
   Ticks transfer_elapsed = 0;
-  // A transfer refuses proposals, and its target may need one of them before it can campaign. So
-  // after a transfer has timed out, the next one to that peer waits until this pause is over.
-  NodeId failed_target;
-  Ticks failed_transfers = 0;  // to it, in a row
-  Ticks transfer_pause = 0;
   Index noop;  // the first entry of the own term
   // The last entry that may change the configuration; the next change waits until it is applied.
   Index pending_configuration;
@@ -72,11 +67,6 @@ struct Leader final {
   // For so long somebody with a higher priority has been fit to lead, and when that is enough.
   Ticks yield_elapsed = 0;
   Ticks yield_patience = 0;  // in election timeouts
-
-  bool is_transferring() const {
-    return transfer_target != NodeId(0) &&
-           (transfer_target != failed_target || transfer_pause == 0);
-  }
 };
 
 // What time makes of a node, whatever its role.
@@ -202,6 +192,8 @@ class Raft::Core final {
 
   // --- leadership.cc ----------------------------------------------------------------------------
   void OnTimeoutNow(Follower& follower, const Envelope& envelope);
+  // Not while the transfer waits for the pause after a failed one.
+  bool IsTransferring(const Leader& leader) const;
   void TickTransfer(Leader& leader);
   void ContinueTransfer(Leader& leader, NodeId peer);
   void CampaignIfAsked();
@@ -334,6 +326,13 @@ class Raft::Core final {
   Ticks election_timeout_ = 0;
   // Election timeouts that passed in AwaitsConfiguration since an entry was last applied.
   uint64_t stuck_timeouts_ = 0;
+  // A transfer refuses proposals, and its target may need one of them before it can campaign. So
+  // after a transfer has timed out, the next one to that peer waits. Only a leader uses this.
+  struct FailedTransfers final {
+    NodeId target;
+    Ticks count = 0;  // in a row
+    Ticks pause = 0;  // that is left
+  } failed_transfers_;
   // Whoever asks first may campaign first, once: set when the leader was lost.
   bool gives_way_ = false;
   base::SequentialRandom random_;

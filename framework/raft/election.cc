@@ -297,6 +297,7 @@ void Raft::Core::CountVotes() {
 }
 
 void Raft::Core::BecomeLeader() {
+  failed_transfers_ = {};
   CHECK(role() == Role::kCandidate);
   CHECK_EQ(hard_.vote, options_.self);
   marks::Sometimes(log_.state_lost(), kMarkCaretaker);

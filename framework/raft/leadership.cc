@@ -43,22 +43,28 @@ void Raft::Core::TransferLeadership(NodeId target) {
   ContinueTransfer(*leader, target);
 }
 
+bool Raft::Core::IsTransferring(const Leader& leader) const {
+  return leader.transfer_target != NodeId(0) &&
+         (leader.transfer_target != failed_transfers_.target || failed_transfers_.pause == 0);
+}
+
 void Raft::Core::TickTransfer(Leader& leader) {
-  const bool was_transferring = leader.is_transferring();
-  if (leader.transfer_pause > 0) --leader.transfer_pause;
-  if (!leader.is_transferring()) return;
+  FailedTransfers& failed = failed_transfers_;
+  const bool was_transferring = IsTransferring(leader);
+  if (failed.pause > 0) --failed.pause;
+  if (!IsTransferring(leader)) return;
   if (!was_transferring) return ContinueTransfer(leader, leader.transfer_target);
   if (++leader.transfer_elapsed < options_.election_ticks) return;
   const NodeId target = std::exchange(leader.transfer_target, NodeId(0));
   // A caretaker takes no proposals anyway.
   if (log_.state_lost()) return;
-  if (std::exchange(leader.failed_target, target) != target) leader.failed_transfers = 0;
-  leader.failed_transfers = std::min(leader.failed_transfers + 1, kTransferPauseTimeoutsMax);
-  leader.transfer_pause = leader.failed_transfers * options_.election_ticks;
+  if (failed.target != target) failed = {target};
+  failed.count = std::min(failed.count + 1, kTransferPauseTimeoutsMax);
+  failed.pause = failed.count * options_.election_ticks;
 }
 
 void Raft::Core::ContinueTransfer(Leader& leader, NodeId peer) {
-  if (leader.transfer_target != peer || !leader.is_transferring()) return;
+  if (leader.transfer_target != peer || !IsTransferring(leader)) return;
   const auto progress = leader.peers.find(peer);
   CHECK(progress != leader.peers.end());
   if (progress->second.match() == log_.last_index()) SendNow(peer, TimeoutNow{});

@@ -112,7 +112,7 @@ void Raft::Core::EndAbstaining() {
 ProposeRefusal Raft::Core::RefusalToPropose(size_t bytes, bool is_upkeep) const {
   const auto* leader = std::get_if<Leader>(&role_);
   if (leader == nullptr) return ProposeRefusal::kNotLeader;
-  const bool leaves = leader->is_transferring() || log_.state_lost();
+  const bool leaves = IsTransferring(*leader) || log_.state_lost();
   if (leaves) return ProposeRefusal::kTransferring;
   // A single large proposal is let through when nothing else is uncommitted.
   const bool full = leader->uncommitted_bytes + bytes > options_.uncommitted_bytes_max;

@@ -76,6 +76,28 @@ absl::Status EtcdFollower::CheckIsWatchable(Fiber& fiber, int64_t compacted) {
       absl::StrCat("etcd has compacted the deletions of revision ", compacted));
 }
 
+absl::StatusOr<RevisionReader> EtcdFollower::ResumeWatch(Fiber& fiber) {
+  const int64_t last = state().revision();
+  ASSIGN_OR_RETURN(const int64_t compacted, etcd_.ReadCompaction(fiber, state().compacted()));
+  // Sending that revision again would only cost etcd.
+  const RevisionLimit& limit = memory_.revision_limit;
+  if (limit.exceeded_by == last + 1 && compacted <= last + 1) return limit.Refusal();
+  // At the compacted revision, etcd may leave out deletions.
+  if (compacted == last + 1) RETURN_IF_ERROR(CheckIsWatchable(fiber, compacted));
+  if (last <= std::max(compacted, kFirstRevision)) return OpenReader(fiber, last + 1);
+  // A restored etcd may have passed the standby's revision again, so the watch repeats that.
+  if (limit.exceeded_by != last) {
+    ASSIGN_OR_RETURN(RevisionReader reader, OpenReader(fiber, last));
+    const absl::StatusOr<bool> is_same = HasSameRevisions(fiber, reader, last, last);
+    if (is_same.value_or(false)) return reader;
+    if (!absl::IsResourceExhausted(is_same.status())) RETURN_IF_ERROR(is_same.status());
+  }
+  // The hashes decide, because one watch may be wrong, or the revision is too large for it.
+  RETURN_IF_ERROR(VerifyHashes(fiber, last).status());
+  if (limit.exceeded_by == last) return OpenReader(fiber, last + 1);
+  return absl::UnavailableError(absl::StrCat("etcd: its watch has garbled revision ", last));
+}
+
 absl::Status EtcdFollower::Follow(Fiber& fiber) {
   fiber::Scope probe(fiber.scheduler());
   probe.Spawn("standby.probe", [this](Fiber& own) { NoteAnswers(own); });
@@ -88,23 +110,7 @@ absl::Status EtcdFollower::Follow(Fiber& fiber) {
                                               state().compacted(), ", so it was restored"));
     }
   }
-  // So the watch repeats the last revision. At the compacted one, etcd may leave out deletions.
-  const int64_t last = state().revision();
-  // Sending that revision again would only cost etcd.
-  if (const int64_t large = memory_.revision_limit.exceeded_by; large == last || large == last + 1)
-    return memory_.revision_limit.Refusal();
-  ASSIGN_OR_RETURN(const int64_t compacted, etcd_.ReadCompaction(fiber, state().compacted()));
-  if (compacted == last + 1) RETURN_IF_ERROR(CheckIsWatchable(fiber, compacted));
-  const bool repeats_last = last > std::max(compacted, kFirstRevision);
-  ASSIGN_OR_RETURN(RevisionReader reader, OpenReader(fiber, repeats_last ? last : last + 1));
-  if (repeats_last) {
-    ASSIGN_OR_RETURN(const bool is_same, HasSameRevisions(fiber, reader, last, last));
-    // One watch may be wrong, so the hashes decide.
-    if (!is_same) {
-      RETURN_IF_ERROR(VerifyHashes(fiber, last).status());
-      return absl::UnavailableError(absl::StrCat("etcd: its watch has garbled revision ", last));
-    }
-  }
+  ASSIGN_OR_RETURN(RevisionReader reader, ResumeWatch(fiber));
   absl::Status ended;
   fiber::Event has_ended;
   fiber::Scope scope(fiber.scheduler());

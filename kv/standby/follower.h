@@ -49,6 +49,8 @@ class EtcdFollower final {
   const StandbyState& state() const { return group_.state(); }
 
   absl::Status Follow(Fiber& fiber);
+  // Returns a reader at the revision after the standby's.
+  absl::StatusOr<RevisionReader> ResumeWatch(Fiber& fiber);
   // Returns etcd's revision, having checked that it is the same cluster and has not gone back.
   absl::StatusOr<int64_t> ReadSourceRevision(Fiber& fiber);
   // Keeps --force from being accepted while etcd answers, however far behind the standby is.

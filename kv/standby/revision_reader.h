@@ -52,7 +52,7 @@ class RevisionReader final {
   int64_t next_;
   RevisionLimit& limit_;
   std::deque<mvccpb::Event> events_;
-  size_t last_memory_bytes_ = 0;     // that the events of the last one's revision will need
+  size_t last_memory_bytes_ = 0;     // what the newest revision in `events_` will need
   bool has_exceeded_limit_ = false;  // after `events_`
   bool is_in_fragment_ = false;      // the last event's revision may go on in the next response
 };

@@ -255,12 +255,17 @@ def backlogs_of_small_and_large_changes_pass(tools, directory):
             await_stale(member, "last", str(keys))
 
 
+def put_long_keys(source):
+    """Deleting them at once needs more than half of 256 MiB."""
+    for batch in range(110):
+        must(source, "kv/txn", success=[put("many/%02000d" % (128 * batch + number), "") for number in range(128)])
+
+
 @with_etcd
 def a_revision_beyond_the_memory_limit_waits_for_a_higher_one(tools, directory):
     with etcd_and_standby(tools, directory, flags=["--memory-limit=256MiB"]) as (etcd, standby):
         source, member = etcd.nodes[0], standby.nodes[0]
-        for batch in range(110):
-            must(source, "kv/txn", success=[put("many/%02000d" % (128 * batch + number), "") for number in range(128)])
+        put_long_keys(source)
         standby.start()
         await_current(tools, [member])
         write(source, "k", "before")
@@ -277,6 +282,18 @@ def a_revision_beyond_the_memory_limit_waits_for_a_higher_one(tools, directory):
         member.start()
         await_stale(member, "k", "after")
         await_current(tools, [member])
+
+
+@with_etcd
+def a_large_revision_in_the_snapshot_needs_no_memory(tools, directory):
+    with etcd_and_standby(tools, directory, flags=["--memory-limit=256MiB"]) as (etcd, standby):
+        source = etcd.nodes[0]
+        put_long_keys(source)
+        must(source, "kv/deleterange", **prefix("many"))
+        standby.start()
+        await_current(tools, standby.nodes)
+        write(source, "k", "after")
+        await_stale(standby.nodes[0], "k", "after")
 
 
 @with_etcd
@@ -411,6 +428,6 @@ if __name__ == "__main__":
           large_revisions_pass_and_compactions_keep_it_small, a_restored_etcd_leaves_the_copy_alone,
           a_restore_before_a_compaction_is_noticed, backlogs_of_small_and_large_changes_pass, only_one_standby_takes_over_from_a_full_etcd,
           a_revision_beyond_the_memory_limit_waits_for_a_higher_one, a_key_that_is_deleted_and_put_at_once_stops_nothing,
-          a_standby_that_is_only_behind_cannot_be_forced,
+          a_large_revision_in_the_snapshot_needs_no_memory, a_standby_that_is_only_behind_cannot_be_forced,
           a_compaction_that_overtakes_it_stops_it, an_absent_etcd_is_neither_replaced_nor_left_fenced,
           it_follows_over_tls_and_leaves_other_data_alone])

@@ -188,6 +188,32 @@ def a_lost_region_is_replaced(tools, directory):
         wait_until("the refusal", lambda: "was handed over to a standby" in late.log())
 
 
+def a_new_member_of_the_old_primary_takes_no_write(tools, directory):
+    target = make_target(directory)
+    tools.client_flags = []
+    with region(tools.serve, 3, directory, "east", archiving(target)) as east, \
+            region(tools.serve, 1, directory, "west", ["--standby-of", str(target)]) as west:
+        primary = start(tools, east)
+        put(primary, "key", "v")
+        west.start()
+        await_current(tools, west.nodes)
+        client, peer = free_ports(2)
+        url = "http://127.0.0.1:%d" % peer
+        wait_until("the addition", lambda: "member" in try_call(primary, "cluster/member/add", peerURLs=[url]), 30)
+        for node in east.nodes:
+            node.kill()
+        promote(tools, target, west.nodes, "--force")
+        east.start()
+        added = Node(tools.serve, "n4", directory + "/east", client, peer, f"{east.initial},n4={url}", "east",
+                     [*archiving(target), "--initial-cluster-state", "existing"])
+        east.nodes.append(added)
+        answers = []
+        with repeating(lambda: answers.append(try_call(added, "kv/put", key=encode("late")))):
+            added.start()
+            wait_until("the new member's fence", lambda: "fenced for a switch" in added.log(), 30)
+        check(not any("header" in answer for answer in answers), "a new member takes a write before it has seen the promotion")
+
+
 def a_switch_that_cannot_end_is_cancelled(tools, directory):
     target, key = make_target(directory), ["--backup-key-file", make_key(directory)]
     tools.client_flags = []
@@ -390,7 +416,7 @@ def a_hub_keeps_its_tokens_and_its_erasures(tools, directory):
 
 
 if __name__ == "__main__":
-    main([a_planned_switch_and_back_loses_nothing, a_lost_region_is_replaced, a_switch_that_cannot_end_is_cancelled,
-          a_gap_is_reported_and_bridged, only_one_of_two_standbys_takes_over, keyspaces_are_read_with_the_primarys_users,
-          slots_switch_with_their_messages, a_changed_program_is_no_standby,
+    main([a_planned_switch_and_back_loses_nothing, a_lost_region_is_replaced, a_new_member_of_the_old_primary_takes_no_write,
+          a_switch_that_cannot_end_is_cancelled, a_gap_is_reported_and_bridged, only_one_of_two_standbys_takes_over,
+          keyspaces_are_read_with_the_primarys_users, slots_switch_with_their_messages, a_changed_program_is_no_standby,
           a_hub_keeps_its_tokens_and_its_erasures])

@@ -15,6 +15,7 @@
 #include "framework/node/public_id.h"
 #include "framework/node/safety/rival_watch.h"
 #include "framework/node/timeouts.h"
+#include "framework/raft/configuration.h"
 
 namespace lockstep::backups {
 namespace {
@@ -60,16 +61,22 @@ void FenceWatch::Run(Fiber& fiber) {
   for (fiber::Event never;;) never.Wait(fiber);
 }
 
-// The history names the files of a switch. A store that was never flushed lacks it until a leader
-// has committed the log again.
+// The history names the files of a switch. A new member lacks it, and so does a store that was
+// never flushed, until a leader has committed the log. A new or restored cluster has none even
+// then.
 void FenceWatch::AwaitHistory(Fiber& fiber) {
-  if (node_.local().shard->admission().members().history() == 0) return;
+  bool is_behind = node_.local().shard->admission().members().history() != 0;
   for (;; fiber.SleepFor(kHistoryLookPause)) {
     const MonoTime deadline = fiber.now() + replica::kLocalTimeout;
     const auto status = node_.Status(fiber, deadline);
     const auto history = replica::HistoryOf(fiber, node_, deadline);
     if (history.ok() && history->has_begun()) return;
-    if (status.ok() && status->applied >= status->last_index) return;
+    if (!status.ok()) continue;
+    const bool is_new =
+        status->last_index == raft::Index(0) ||
+        !std::ranges::contains(raft::Members(status->configuration), environment_.node);
+    is_behind |= is_new;
+    if (!is_behind || (!is_new && status->applied >= status->last_index)) return;
   }
 }
 

@@ -4,8 +4,9 @@
 // A member is fenced for one request at a time, and confirms no other. So no two standbys get an
 // end, even in different targets.
 //
-// After a start, clients wait for the first look at each target. A target that is away holds them
-// for 2 s at most, and the member then serves until it sees a request.
+// After a start, clients wait until the member knows its history and has looked at each target. A
+// target that is away holds them for 2 s at most, and the member then serves until it sees a
+// request.
 #ifndef LOCKSTEP_FRAMEWORK_BACKUPS_STANDBY_FENCE_WATCH_H_
 #define LOCKSTEP_FRAMEWORK_BACKUPS_STANDBY_FENCE_WATCH_H_
 
@@ -33,7 +34,7 @@ class FenceWatch final {
  private:
   enum class Seen : uint8_t { kNothingYet, kNoRequest, kRequest, kPromotion };
 
-  // Waits until the state has the history again that this member had before its restart.
+  // Waits until this member has applied the beginning of the cluster's history, if there is one.
   void AwaitHistory(Fiber& fiber);
   [[noreturn]] void Watch(Fiber& fiber, const std::string& url);
   absl::Status Look(Fiber& fiber, const std::string& url, std::unique_ptr<Target>& target,

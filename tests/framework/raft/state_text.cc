@@ -125,8 +125,8 @@ class StateWriter final {
   }
   void Write(const Leader& leader) {
     const auto& [peers, reads, heartbeat_elapsed, quorum_elapsed, transfer_target, transfer_elapsed,
-                 failed_target, failed_transfers, transfer_pause, noop, pending_configuration,
-                 uncommitted_bytes, lease_given_up, yield_elapsed, yield_patience] = leader;
+                 noop, pending_configuration, uncommitted_bytes, lease_given_up, yield_elapsed,
+                 yield_patience] = leader;
     Put("leader", reads, transfer_target, noop);
     std::map<uint64_t, const Progress*> renamed;
     for (const auto& [id, progress] : peers) renamed[renaming_.at(id.value())] = &progress;

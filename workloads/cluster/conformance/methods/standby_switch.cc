@@ -71,8 +71,14 @@ class StandbySwitch final : public std::enable_shared_from_this<StandbySwitch> {
       bucket_->fault_percent = api_.OneOf<uint64_t>({0, 0, 2, 10});
       if (api_.Chance(70))
         faults.Spawn("switch.faults", [&](Fiber& fiber) { Disturb(fiber, restarts); });
-      if (api_.Chance(40)) faults.Spawn("switch.cancel", [this](Fiber& fiber) { Cancel(fiber); });
+      if (api_.Chance(50)) faults.Spawn("switch.cancel", [this](Fiber& fiber) { Cancel(fiber); });
       api_.Sleep(Milliseconds(api_.Between(0, 3000)));
+      // That member still reaches the target, and its client's write is open until the link is
+      // back.
+      if (primaries_ == 3 && !is_forced && api_.Chance(30)) {
+        api_.Isolate(static_cast<size_t>(api_.Between(1, 3)));
+        api_.Sleep(Milliseconds(500));
+      }
       Operate(is_forced, /*may_give_up=*/true);
       api_.Sleep(Milliseconds(api_.Between(0, 2000)));
     }
@@ -213,7 +219,10 @@ class StandbySwitch final : public std::enable_shared_from_this<StandbySwitch> {
   }
 
   void Cancel(Fiber& fiber) {
-    fiber.SleepFor(Milliseconds(static_cast<int64_t>(random_.Below(5000))));
+    // The two commands can only contest each other within a few calls of the target.
+    const bool meets_decision = random_.Below(3) > 0;
+    if (meets_decision) is_deciding_.Wait(fiber);
+    fiber.SleepFor(Milliseconds(static_cast<int64_t>(random_.Below(meets_decision ? 20 : 5000))));
     backups::CancelSwitches(fiber, *bucket_->Connect(0), key_, api_.environment().random)
         .IgnoreError();
   }
@@ -230,6 +239,8 @@ class StandbySwitch final : public std::enable_shared_from_this<StandbySwitch> {
                   : handover.AwaitEnd(api_.fiber(), *id, Now() + Seconds(api_.Between(1, 30)));
     failure_ = end.status();
     if (!end.ok() || (may_give_up && api_.Chance(10))) return;
+    is_deciding_.Set();
+    api_.Sleep(Milliseconds(api_.Between(0, 150)));
     const absl::StatusOr<backups::Cut> promoted = handover.Promote(api_.fiber(), *id, *end);
     failure_ = promoted.status();
     if (promoted.ok()) cut_ = *promoted;
@@ -302,6 +313,7 @@ class StandbySwitch final : public std::enable_shared_from_this<StandbySwitch> {
   backups::Key key_;
   uint64_t history_ = 0;
   bool is_primary_lost_ = false;
+  fiber::Event is_deciding_;         // an operator is about to promote the standby
   std::optional<backups::Cut> cut_;  // of the promotion
   absl::Status failure_;             // of the last Operate
   absl::Status ended_;               // why a member of the standby has ended by itself
