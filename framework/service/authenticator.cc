@@ -29,7 +29,9 @@ absl::StatusOr<Authenticator::Answer> Authenticator::Identify(Fiber& fiber, cons
 }
 
 absl::Status Authenticator::Screen(Fiber& fiber, const Caller& caller, MonoTime deadline) {
-  if (Identify(fiber, caller, std::nullopt, deadline).ok()) return absl::OkStatus();
+  absl::Status stale = Identify(fiber, caller, std::nullopt, deadline).status();
+  // A standby has nothing newer.
+  if (stale.ok() || groups_.is_standby()) return stale;
   return Identify(fiber, caller, 0, deadline).status();
 }
 

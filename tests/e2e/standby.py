@@ -381,6 +381,9 @@ def a_changed_program_is_no_standby(tools, directory):
                                {"Authorization": "Bearer secret", "Grpc-Metadata-Consistency": "serializable"})
             answer = json.load(connection.getresponse())
             check(answer.get("balance") == "10100", answer)
+            connection.request("POST", "/ledger.Ledger/Get", '{"id":2}',
+                               {"Authorization": "Bearer wrong", "Grpc-Metadata-Consistency": "serializable"})
+            check(connection.getresponse().status == 401, "a wrong token on a standby")
         primary.kill()
         promote(tools, target, [standby], "--force")
         check(ledger.balance(standby, 2) == 10100, "the transfer is lost")

@@ -9,7 +9,7 @@
 #include "framework/backups/log/archiver.h"
 #include "framework/base/marks.h"
 #include "framework/base/status_macros.h"
-#include "framework/node/backup/history_calls.h"
+#include "framework/machine/history.h"
 #include "framework/node/main_group_news.h"
 #include "framework/node/modules/group_modules.h"
 #include "framework/node/public_id.h"
@@ -45,6 +45,14 @@ replica::Rivalry FindingOf(const SwitchId& request) {
   return finding;
 }
 
+// Also from a state that has diverged. That member still passes clients' writes to other groups.
+absl::StatusOr<machine::History> ReadOwnHistory(Fiber& fiber, replica::GroupClient& node) {
+  return node.Ask(fiber, fiber.now() + replica::kLocalTimeout,
+                  [](Fiber& own, replica::Replica& replica) {
+                    return machine::ReadHistory(own, *replica.Snapshot());
+                  });
+}
+
 }  // namespace
 
 void FenceWatch::Run(Fiber& fiber) {
@@ -67,9 +75,8 @@ void FenceWatch::Run(Fiber& fiber) {
 void FenceWatch::AwaitHistory(Fiber& fiber) {
   bool is_behind = node_.local().shard->admission().members().history() != 0;
   for (;; fiber.SleepFor(kHistoryLookPause)) {
-    const MonoTime deadline = fiber.now() + replica::kLocalTimeout;
-    const auto status = node_.Status(fiber, deadline);
-    const auto history = replica::HistoryOf(fiber, node_, deadline);
+    const auto status = node_.Status(fiber, fiber.now() + replica::kLocalTimeout);
+    const auto history = ReadOwnHistory(fiber, node_);
     if (history.ok() && history->has_begun()) return;
     if (!status.ok()) continue;
     const bool is_new =
@@ -121,8 +128,7 @@ absl::Status FenceWatch::Look(Fiber& fiber, const std::string& url, std::unique_
   // At the first look, the stored schedules may not have been read yet.
   if (!is_fenced && seen != Seen::kNothingYet && ArchivingTo(url) == nullptr)
     return absl::OkStatus();
-  ASSIGN_OR_RETURN(const machine::History history,
-                   replica::HistoryOf(fiber, node_, fiber.now() + replica::kLocalTimeout));
+  ASSIGN_OR_RETURN(const machine::History history, ReadOwnHistory(fiber, node_));
   if (!history.has_begun()) return absl::OkStatus();
   if (target == nullptr) {
     ASSIGN_OR_RETURN(target, scheduler_.options().open(fiber, environment_, url));

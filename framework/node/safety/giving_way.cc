@@ -34,8 +34,9 @@ absl::Status CheckServesClients(Fiber& fiber, const PublicId& id, MonoTime deadl
   // A fence waits for the running writes, so they must end as soon as it is set.
   while (id.awaits_fence_check() && !id.gives_way()) {
     if (fiber.now() >= deadline) {
-      return absl::UnavailableError(
-          "this member has just started, and is checking whether a standby has taken over");
+      return absl::DeadlineExceededError(
+          "since its start, this member has not caught up with a leader, or its backup target has "
+          "not answered");
     }
     fiber.SleepUntil(std::min(deadline, fiber.now() + kFenceCheckPause));
   }

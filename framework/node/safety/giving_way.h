@@ -17,8 +17,8 @@ absl::Status GivingWayError();
 absl::Status GivingWayError(const PublicId& id);
 bool IsGivingWay(const absl::Status& status);
 
-// Whether a client's write or linearizable read may begin. Every error is UNAVAILABLE. It suspends
-// only right after a start (PublicId::AwaitFenceCheck).
+// Whether a client's write or linearizable read may begin. It suspends only after a start
+// (PublicId::AwaitFenceCheck), and gives DEADLINE_EXCEEDED if that lasts too long.
 absl::Status CheckServesClients(Fiber& fiber, const PublicId& id, MonoTime deadline);
 // Whether this node serves a standby's stale reads (framework/replica/mirror.h).
 bool IsOnStandby(const GroupClient& group);
