@@ -5,6 +5,7 @@
 
 #include "framework/base/status_macros.h"
 #include "framework/recovery/restore.h"
+#include "kv/cluster/backup.h"
 #include "server/backups/located_archive.h"
 #include "server/directory/restore_target.h"
 #include "server/directory/scratch_directory.h"
@@ -19,6 +20,7 @@ absl::StatusOr<undo::ArchivedChanges> ReplayArchiveBlocking(const std::string& l
   const server::RestoreTarget copy{
       .data_dir = scratch->path(), .wal_dir = "", .node = {}, .is_scratch = true};
   ASSIGN_OR_RETURN(replica::NodeConfig config, replica::ParseMembership(copy.node));
+  if (live.group == undo::kAllPartitions) system::ConfigureRestore(config.node);
   std::optional<undo::ArchivedChanges> archived;
   const auto replay = [&](Fiber& fiber, runtime::Environment& environment) -> absl::Status {
     ASSIGN_OR_RETURN(

@@ -127,11 +127,6 @@ absl::StatusOr<undo::Request> UndoRequestOf(const UndoFlags& flags) {
       request.since.value < kFirstLikelyStamp)
     return absl::InvalidArgumentError(
         "--since is too small for a stamp, which counts nanoseconds since 1970");
-  if (flags.archive && flags.keyspace == kPartitionsKeyspace) {
-    return absl::InvalidArgumentError(
-        "--archive applies to etcd keyspaces. For partitions beyond their history, use `lockstep "
-        "backup restore --at` for a second cluster, and copy the keys from there");
-  }
   if (!flags.archive) return request;
   if (flags.archive->empty() || flags.archive->ends_with(".backup"))
     return absl::InvalidArgumentError("--archive needs the directory or S3 prefix of a schedule");
@@ -180,10 +175,12 @@ int RunUndoOn(Fiber& fiber, undo::History& history, const UndoFlags& flags,
   return FailUndo(absl::UnknownError("some keys were refused"), ". Remove the cause, and " + again);
 }
 
-// Only the archive knows the changes if the history cannot even be read for one key.
+// Only the archive knows the changes if the history cannot be read. One key tells for an etcd
+// keyspace, but each partition is swept at its own time.
 absl::StatusOr<bool> IsCompacted(Fiber& fiber, undo::History& history, undo::Request request,
-                                 const fiber::Event& stop) {
-  request.span = undo::Span::OfKey(std::max(request.span.begin, std::string(1, '\0')));
+                                 bool has_partitions, const fiber::Event& stop) {
+  if (!has_partitions)
+    request.span = undo::Span::OfKey(std::max(request.span.begin, std::string(1, '\0')));
   absl::Status planned =
       undo::Undo(history, request, stop)
           .MakePlan(fiber, /*will_apply=*/false, [](const auto&, undo::Action) {});
@@ -232,27 +229,35 @@ class UndoRun final {
       return ExitCodeOf(answer);
     }
     const fiber::Event& stop = client.loop().interrupted();
-    if (!has_partitions) {
-      kv::SteadyClient steady(client, "the cluster");
-      undo::KeyspaceHistory history(steady);
-      return RunOnKeyspace(fiber, history, stop);
-    }
+    kv::SteadyClient steady(client, "the cluster");
+    undo::KeyspaceHistory keyspace(steady);
+    if (!has_partitions) return RunOn(fiber, keyspace, keyspace, stop);
     net::SystemRandom random;
     ranges::Client partitions(ranges::EndpointsOver(client), random);
     undo::PartitionHistory history(partitions);
-    return RunUndoOn(fiber, history, flags_, request_, stop);
+    return RunOn(fiber, history, keyspace, stop);
   }
 
-  int RunOnKeyspace(Fiber& fiber, undo::KeyspaceHistory& live, const fiber::Event& stop) {
+  // `keyspace` is the etcd keyspace that the endpoints serve.
+  template <typename LiveHistory>
+  int RunOn(Fiber& fiber, LiveHistory& live, undo::KeyspaceHistory& keyspace,
+            const fiber::Event& stop) {
     if (archived_) {
       undo::ArchivedHistory history(live, *std::move(archived_));
       return RunUndoOn(fiber, history, flags_, history.request(), stop);
     }
-    const auto is_compacted = flags_.archive ? IsCompacted(fiber, live, request_, stop) : false;
+    const bool has_partitions = flags_.keyspace == kPartitionsKeyspace;
+    const auto is_compacted =
+        flags_.archive ? IsCompacted(fiber, live, request_, has_partitions, stop) : false;
     if (!is_compacted.ok()) return FailUndo(is_compacted.status());
     if (!*is_compacted) return RunUndoOn(fiber, live, flags_, request_, stop);
-    const absl::StatusOr<undo::KeyspaceState> state = live.ReadState(fiber);
+    absl::StatusOr<undo::KeyspaceState> state = keyspace.ReadState(fiber);
     if (!state.ok()) return FailUndo(state.status());
+    if (has_partitions) {
+      const absl::StatusOr<undo::Present> present = live.ReadPresent(fiber);
+      if (!present.ok()) return FailUndo(present.status());
+      *state = {state->cluster, undo::kAllPartitions, *present};
+    }
     // An empty window checks the permission, and the replay may take long.
     const int64_t newest = state->present.revision;
     const absl::Status may_read =

@@ -17,26 +17,39 @@ constexpr size_t kValuesComparedAtOnce = 32;
 
 }  // namespace
 
-absl::Status ArchivedHistory::AddLiveChanges(Fiber& fiber, int64_t until) {
-  CollectedChanges& changes = archived_.changes;
-  ASSIGN_OR_RETURN(const KeyspaceState live, live_.ReadState(fiber, changes.end()));
-  if (live.present.revision < changes.end() ||
-      (live.asked_time_ms != 0 && live.asked_time_ms != archived_.end_time_ms)) {
-    return absl::FailedPreconditionError(
-        absl::StrCat("the log archive has another revision ", changes.end(),
-                     " than this cluster, so a copy of the cluster has written it. Name the target "
-                     "of this cluster's schedule"));
+absl::StatusOr<int64_t> ArchivedHistory::CheckIsSameCluster(Fiber& fiber) {
+  const int64_t end = archived_.changes.end();
+  if (partitions_ != nullptr) {
+    ASSIGN_OR_RETURN(const bool is_same,
+                     partitions_->HadNewest(fiber, archived_.changes.keys(), end));
+    // A scan reads up to its own present, and later writes are checked from there on.
+    if (is_same) return ranges::kNewest;
+  } else {
+    ASSIGN_OR_RETURN(const KeyspaceState live, keyspace_->ReadState(fiber, end));
+    if (live.present.revision >= end &&
+        (live.asked_time_ms == 0 || live.asked_time_ms == archived_.end_time_ms))
+      return live.present.revision;
   }
+  return absl::FailedPreconditionError(
+      absl::StrCat("the log archive differs from this cluster at ", live_.Describe({end}),
+                   ", so a copy of the cluster has written it. Name the target of this cluster's "
+                   "schedule"));
+}
+
+absl::Status ArchivedHistory::AddLiveChanges(Fiber& fiber, int64_t until) {
   const auto scan = [&](Window window, Visitor visit) {
     return live_.Scan(fiber, archived_.request.span, window, visit);
   };
-  const int64_t end = changes.end();
-  absl::Status extended = changes.Extend(scan, until, live.present.revision);
+  const int64_t end = archived_.changes.end();
+  const absl::StatusOr<int64_t> newest = CheckIsSameCluster(fiber);
+  absl::Status extended =
+      newest.ok() ? archived_.changes.Extend(scan, until, *newest) : newest.status();
   if (!absl::IsOutOfRange(extended)) return extended;
   return absl::OutOfRangeError(absl::StrCat(
-      "the history is compacted beyond revision ", end,
-      ", where the log archive ended when it was read. Run the command again. If this repeats, "
-      "pause the compactions, and check the archive with `lockstep doctor`"));
+      "the history is compacted beyond ", live_.Describe({end}),
+      ", where the log archive ended when it was read. Run the command again. If this repeats, ",
+      partitions_ != nullptr ? "raise partitions/history-seconds" : "pause the compactions",
+      ", and check the archive with `lockstep doctor`"));
 }
 
 absl::Status ArchivedHistory::FindEndedLeases(Fiber& fiber) {
@@ -44,7 +57,7 @@ absl::Status ArchivedHistory::FindEndedLeases(Fiber& fiber) {
   for (ChangedKey& key : archived_.changes.keys() | std::views::values) {
     if (!key.old || key.old->lease == 0) continue;
     if (!is_alive.contains(key.old->lease)) {
-      ASSIGN_OR_RETURN(is_alive[key.old->lease], live_.HasLease(fiber, key.old->lease));
+      ASSIGN_OR_RETURN(is_alive[key.old->lease], keyspace_->HasLease(fiber, key.old->lease));
     }
     key.old->lease_has_ended = !is_alive.at(key.old->lease);
   }
@@ -72,7 +85,7 @@ absl::Status ArchivedHistory::CompareValues(Fiber& fiber) {
 absl::Status ArchivedHistory::Scan(Fiber& fiber, const Span& span, Window window, Visitor visit) {
   if (!is_current_) {
     RETURN_IF_ERROR(AddLiveChanges(fiber, window.until));
-    RETURN_IF_ERROR(FindEndedLeases(fiber));
+    if (keyspace_ != nullptr) RETURN_IF_ERROR(FindEndedLeases(fiber));
     RETURN_IF_ERROR(CompareValues(fiber));
     is_current_ = true;
     marks::Reach({"undo.archive_used"});

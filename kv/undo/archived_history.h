@@ -1,4 +1,4 @@
-// ArchivedHistory: the History of an etcd keyspace whose earlier part comes from the log archive.
+// ArchivedHistory: the History of a keyspace whose earlier part comes from the log archive.
 #ifndef LOCKSTEP_KV_UNDO_ARCHIVED_HISTORY_H_
 #define LOCKSTEP_KV_UNDO_ARCHIVED_HISTORY_H_
 
@@ -6,6 +6,7 @@
 
 #include "kv/undo/archive_replay.h"
 #include "kv/undo/keyspace_history.h"
+#include "kv/undo/partition_history.h"
 
 namespace lockstep::undo {
 
@@ -13,7 +14,9 @@ namespace lockstep::undo {
 class ArchivedHistory final : public History {
  public:
   ArchivedHistory(KeyspaceHistory& live, ArchivedChanges archived)
-      : live_(live), archived_(std::move(archived)) {}
+      : live_(live), keyspace_(&live), archived_(std::move(archived)) {}
+  ArchivedHistory(PartitionHistory& live, ArchivedChanges archived)
+      : live_(live), partitions_(&live), archived_(std::move(archived)) {}
 
   const Request& request() const { return archived_.request; }
 
@@ -38,11 +41,16 @@ class ArchivedHistory final : public History {
   std::string Describe(const Change& change) const override { return live_.Describe(change); }
 
  private:
+  // Returns the revision up to which the live history is to be read.
+  absl::StatusOr<int64_t> CheckIsSameCluster(Fiber& fiber);
   absl::Status AddLiveChanges(Fiber& fiber, int64_t until);
   absl::Status FindEndedLeases(Fiber& fiber);
   absl::Status CompareValues(Fiber& fiber);
 
-  KeyspaceHistory& live_;
+  History& live_;
+  // One of these is `live_`, and the other is null.
+  KeyspaceHistory* keyspace_ = nullptr;
+  PartitionHistory* partitions_ = nullptr;
   ArchivedChanges archived_;
   bool is_current_ = false;
 };

@@ -13,6 +13,13 @@ constexpr size_t kCollectedBytesMax = size_t{256} << 20;
 
 }  // namespace
 
+absl::Status CheckCollectedBytes(size_t bytes) {
+  if (bytes <= kCollectedBytesMax) return absl::OkStatus();
+  return absl::InvalidArgumentError(absl::StrCat("the changed keys and their old values exceed ",
+                                                 kCollectedBytesMax >> 20,
+                                                 " MiB: undo a part of the range at a time"));
+}
+
 absl::Status CollectedChanges::AddChanged(ChangedKey key) {
   if (const auto found = keys_.find(key.key); found != keys_.end()) {
     ChangedKey& known = found->second;
@@ -24,11 +31,7 @@ absl::Status CollectedChanges::AddChanged(ChangedKey key) {
     return absl::OkStatus();
   }
   bytes_ += sizeof(key) + 2 * key.key.size() + (key.old ? key.old->value.size() : 0);
-  if (bytes_ > kCollectedBytesMax) {
-    return absl::InvalidArgumentError(absl::StrCat("the changed keys and their old values exceed ",
-                                                   kCollectedBytesMax >> 20,
-                                                   " MiB: undo a part of the range at a time"));
-  }
+  RETURN_IF_ERROR(CheckCollectedBytes(bytes_));
   keys_.emplace(std::string(key.key), std::move(key));
   return absl::OkStatus();
 }

@@ -12,6 +12,9 @@
 
 namespace lockstep::undo {
 
+// For the memory of keys and their old values. INVALID_ARGUMENT: it exceeds 256 MiB.
+absl::Status CheckCollectedBytes(size_t bytes);
+
 class CollectedChanges final {
  public:
   // As History::Scan, for the range of the undo.

@@ -1,6 +1,7 @@
 #include "kv/undo/partition_history.h"
 
 #include <algorithm>
+#include <ranges>
 #include <set>
 #include <utility>
 
@@ -13,16 +14,12 @@ namespace {
 constexpr int64_t kStampsPerMillisecond = 1'000'000;
 constexpr size_t kKeysOfOneRead = 512;
 
-Change ChangeOf(const ranges::Change& change) {
-  return {change.stamp, change.stamp / kStampsPerMillisecond, !change.value.has_value()};
-}
-
 absl::Status ExplainOldHistory(const absl::Status& status) {
   if (!absl::IsOutOfRange(status)) return status;
   return absl::OutOfRangeError(
       "the partitions' history does not reach back that far. It lasts partitions/history-seconds, "
-      "and begins anew with a restore or a repair. Try a later --since. Anything earlier needs a "
-      "backup");
+      "and begins anew with a restore or a repair. Try a later --since, or name the log archive "
+      "with --archive");
 }
 
 // The keys of the feed that are not visited yet. The feed may have more changes of the last one.
@@ -33,7 +30,7 @@ struct FedKeys final {
       values.emplace_back();
     }
     ChangedKey& key = keys.back();
-    key.newest = ChangeOf(change);
+    key.newest = ChangeAtStamp(change.stamp, !change.value.has_value());
     if (change.stamp <= until) {
       if (key.changed.revision != 0) key.earlier.insert(key.earlier.begin(), key.changed);
       if (key.earlier.size() > kEarlierChangesListed) key.earlier.pop_back();
@@ -48,13 +45,21 @@ struct FedKeys final {
 
 }  // namespace
 
+ranges::Stamp StampBefore(int64_t time_ms) {
+  return std::min(time_ms, ranges::kNewest / kStampsPerMillisecond) * kStampsPerMillisecond - 1;
+}
+
+Change ChangeAtStamp(ranges::Stamp stamp, bool is_deletion) {
+  return {stamp, stamp / kStampsPerMillisecond, is_deletion};
+}
+
 absl::StatusOr<Present> PartitionHistory::ReadPresent(Fiber& fiber) {
   ASSIGN_OR_RETURN(const ranges::Transaction begun, client_.Begin(fiber));
   return Present{begun.read_stamp(), begun.read_stamp() / kStampsPerMillisecond};
 }
 
 absl::StatusOr<int64_t> PartitionHistory::RevisionBefore(Fiber& /*fiber*/, int64_t time_ms) {
-  return std::min(time_ms, ranges::kNewest / kStampsPerMillisecond) * kStampsPerMillisecond - 1;
+  return StampBefore(time_ms);
 }
 
 absl::Status PartitionHistory::Scan(Fiber& fiber, const Span& span, Window window, Visitor visit) {
@@ -107,6 +112,21 @@ absl::Status PartitionHistory::ReadKeys(Fiber& fiber, const std::vector<std::str
     }
   }
   return absl::OkStatus();
+}
+
+absl::StatusOr<bool> PartitionHistory::HadNewest(Fiber& fiber,
+                                                 const std::map<std::string, ChangedKey>& keys,
+                                                 ranges::Stamp stamp) {
+  bool is_same = true;
+  for (const auto some : keys | std::views::keys | std::views::chunk(kKeysOfOneRead)) {
+    const auto names = std::ranges::to<std::vector<std::string>>(some);
+    RETURN_IF_ERROR(ReadKeys(fiber, names, stamp, [&](size_t index, const ranges::Row* row) {
+      const Change& newest = keys.at(names[index]).newest;
+      is_same &= (row == nullptr ? 0 : row->stamp) == (newest.is_deletion ? 0 : newest.revision);
+      return absl::OkStatus();
+    }));
+  }
+  return is_same;
 }
 
 absl::StatusOr<bool> PartitionHistory::Apply(Fiber& fiber, std::span<const Write> writes) {

@@ -2,6 +2,7 @@
 #ifndef LOCKSTEP_KV_UNDO_PARTITION_HISTORY_H_
 #define LOCKSTEP_KV_UNDO_PARTITION_HISTORY_H_
 
+#include <map>
 #include <set>
 #include <string>
 #include <vector>
@@ -10,6 +11,10 @@
 #include "kv/undo/history.h"
 
 namespace lockstep::undo {
+
+// The last stamp before that time.
+ranges::Stamp StampBefore(int64_t time_ms);
+Change ChangeAtStamp(ranges::Stamp stamp, bool is_deletion);
 
 // Borrows the client.
 class PartitionHistory final : public History {
@@ -24,6 +29,10 @@ class PartitionHistory final : public History {
                                                 std::span<const Write> writes) override;
   absl::StatusOr<std::optional<int64_t>> ReadRoom(Fiber& fiber) override;
   std::string Describe(const Change& change) const override;
+
+  // Whether each key had its `newest` version at the stamp. OUT_OF_RANGE as for Scan. Suspends.
+  absl::StatusOr<bool> HadNewest(Fiber& fiber, const std::map<std::string, ChangedKey>& keys,
+                                 ranges::Stamp stamp);
 
  private:
   using RowVisitor = absl::FunctionRef<absl::Status(size_t index, ranges::Row* row)>;

@@ -466,8 +466,38 @@ def a_compacted_mistake_is_undone(tools, directory):
             check(lockstep("get", "--prefix", "app/").split() == ["app/a", name, "app/b", "later", "app/d", name], "other keys in " + name)
 
 
+def a_swept_mistake_in_the_partitions_is_undone(tools, directory):
+    """It takes three minutes, because no setting makes the history shorter."""
+    target = make_target(directory)
+    tools.client_flags = []
+    with Cluster(tools.serve, 1, directory, extra=archiving(target)) as cluster:
+        node = start(tools, cluster)
+
+        def command(*words):
+            return [tools.lockstep, *words, "--keyspace", "partitions", "--endpoints", node.client]
+
+        admin(tools, [node], "admin", "config", "set", "partitions/history-seconds", "120")
+        admin(tools, [node], "admin", "partitions", "create", "--split-at", "app/c")
+        for letter in "abcd":
+            expect(command("put", "app/" + letter, "old"))
+        await_archived(tools, [node])
+        undo = command("undo", "--prefix", "app/", "--since", instant())
+        expect(command("delete", "--prefix", "app/"))
+        expect(command("put", "app/b", "later"))
+        admin(tools, [node], "admin", "partitions", "split", "app/d")
+        time.sleep(120)
+        wait_until("the sweep", lambda: time.sleep(2) or run(undo).returncode != 0, 180)
+        expect(undo, 1, "--archive")
+        preview = expect([*undo, "--archive", str(target)], 0, "the log archive is replayed")
+        check(re.findall(r'^restore "app/(.)"', preview, re.M) == ["a", "c", "d"], preview)
+        expect([*undo, "--archive", str(target), "--yes"])
+        found = expect(command("range", "--prefix", "app/")).split()
+        check(found == ["app/a", "old", "app/b", "later", "app/c", "old", "app/d", "old"], found)
+
+
 if __name__ == "__main__":
     main([a_lost_cluster_returns_to_any_instant, new_keyspaces_and_members_are_archived, bad_input_is_refused_with_the_last_good_instant,
           writes_go_on_while_the_target_is_away, an_erased_user_stays_erased, a_service_checks_a_deploy_and_goes_back_before_a_command,
           a_skipped_entry_stays_skipped, partitions_return_to_one_timestamp, slots_lose_no_message_when_all_members_die,
-          a_time_stays_exact_while_timestamps_run_ahead, an_idle_group_does_not_keep_a_wrong_clock, a_compacted_mistake_is_undone])
+          a_time_stays_exact_while_timestamps_run_ahead, an_idle_group_does_not_keep_a_wrong_clock, a_compacted_mistake_is_undone,
+          a_swept_mistake_in_the_partitions_is_undone])

@@ -4,12 +4,16 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <vector>
 
 #include "absl/strings/match.h"
+#include "framework/backups/archive.h"
 #include "framework/backups/scheduler.h"
+#include "framework/base/marks.h"
 #include "framework/wire/frames.h"
+#include "kv/cluster/backup.h"
 #include "kv/partitions/client/connected.h"
 #include "kv/undo/archived_history.h"
 #include "kv/undo/keyspace_history.h"
@@ -24,6 +28,8 @@ namespace lockstep::mixed {
 namespace {
 
 constexpr size_t kUndoneKeys = 14;
+// Each takes minutes of simulated time.
+constexpr int kSweepsOfUndoneHistory = 3;
 constexpr char kMarkedJson[] = R"({"apiVersion":"v1","metadata":{"deletionTimestamp":"t"}})";
 constexpr std::string_view kMarkedProtobuf{"k8s\0\x12\x04\x0a\x02\x4a\0", 10};
 
@@ -78,9 +84,19 @@ class UndoCommands final {
     api_.Succeed("KV/Compact", Numbers(compacted_ = revision));
   }
 
+  // The versions of a key go to another partition, also between two sweeps.
+  void SplitOrMerge() {
+    if (!has_partitions_ || archive_ == nullptr) return;
+    const std::string key = DrawKey();
+    const bool splits = bounds_.insert(key).second;
+    if (!splits) bounds_.erase(key);
+    cluster_.AwaitRest();
+    cluster_.Expect(splits ? "Split" : "Merge", Strings(key));
+  }
+
   // As an import does.
   void Advance() {
-    if (archive_ == nullptr) return;
+    if (archive_ == nullptr || has_partitions_) return;
     api_.Succeed("/lockstep.kv.Revisions/Advance",
                  Numbers(compacted_ = states_.back().revision + 5));
     Put();
@@ -93,6 +109,15 @@ class UndoCommands final {
     undo::Undo preview(history(), request, never);
     const absl::Status planned =
         preview.MakePlan(api_.fiber(), false, [](const auto&, undo::Action) {});
+    // A sweep leaves a partition's history alone if nothing has changed there.
+    if (has_partitions_ && states_[choice.first].revision < compacted_) {
+      if (!planned.ok()) {
+        return api_.Require(
+            absl::IsOutOfRange(planned) && absl::StrContains(planned.message(), "--archive"),
+            "a refusal that names the archive, not " + planned.ToString());
+      }
+      return api_.Expect(CountWrites(preview.plan()), std::ssize(Wanted(choice)));
+    }
     if (states_[choice.first].revision < compacted_) {
       return api_.Require(
           absl::IsOutOfRange(planned) && (absl::StrContains(planned.message(), "compacted") ||
@@ -107,35 +132,30 @@ class UndoCommands final {
     Record();
   }
 
-  // Clients go on writing while the archive is replayed.
-  void UndoFromArchive() {
-    if (archive_ == nullptr) return;
-    Choice choice = DrawChoice();
-    const undo::KeyspaceState live = CompactAndArchive();
-    if (undo::Moment& since = choice.request.since; since.kind == undo::Moment::Kind::kTime)
-      since = api_.OneOf({since, {undo::Moment::Kind::kAgo, live.present.time_ms - since.value}});
-    auto archived = Replay(choice.request, live, *archive_);
-    // A time after the last command needs no archive.
-    if (states_[choice.first].revision == states_.back().revision && !archived.ok())
-      return api_.Require(absl::StrContains(archived.status().message(), "ends before --since"),
-                          "no other refusal than " + archived.status().ToString());
-    api_.ExpectOk(archived.status());
-    for (int64_t steps = api_.Between(0, 4); steps > 0; --steps)
-      (this->*api_.OneOf(
-                  {&UndoCommands::Put, &UndoCommands::Delete, &UndoCommands::ChangeLease}))();
-    if (!choice.request.until) choice.last = states_.size() - 1;
-    const Writes wanted = Wanted(choice);
-    undo::Outcome outcome;
-    api_.ExpectOk(RunArchived(*archived, outcome));
-    const Rows rows = CheckRows(wanted);
-    api_.Expect(static_cast<int64_t>(outcome.written), std::ssize(wanted));
-    api_.ExpectOk(RunArchived(*archived, outcome));
-    api_.Require(outcome.written == 0 && ReadRows() == rows, "a repeated undo writes nothing");
+  // A sweep with a small budget takes the deletion before the older versions.
+  void UndoRecreatedKey() {
+    if (archive_ == nullptr || !has_partitions_) return;
+    const std::string key = DrawKey();
+    for (int i = 0; i < 10; ++i) {
+      PutKey(key, absl::StrCat("deleted", i), 0);
+      Record();
+    }
+    DeleteKeys(ranges::Span::OfKey(key));
     Record();
+    const size_t first = states_.size() - 1;
+    PutKey(key, "new", 0);
+    Record();
+    UndoArchived(
+        {first, first + 1, {{}, MomentAfter(states_[first], 1), MomentAfter(states_.back(), 0)}});
+  }
+
+  void UndoFromArchive() {
+    if (archive_ != nullptr) UndoArchived(DrawChoice());
   }
 
   void UndoFromBadArchive() {
     if (archive_ == nullptr) return;
+    if (has_partitions_) return UndoPartitionsFromCopy();
     const undo::Request request{{}, {undo::Moment::Kind::kRevision, states_.back().revision + 1}};
     PutAll();
     const undo::KeyspaceState live = CompactAndArchive();
@@ -335,6 +355,54 @@ class UndoCommands final {
   };
   using Writes = std::map<std::string, std::optional<Row>>;
 
+  // Clients go on writing while the archive is replayed.
+  void UndoArchived(Choice choice) {
+    const undo::KeyspaceState live = CompactAndArchive();
+    if (undo::Moment& since = choice.request.since; since.kind == undo::Moment::Kind::kTime)
+      since = api_.OneOf({since, {undo::Moment::Kind::kAgo, live.present.time_ms - since.value}});
+    const bool is_pruned = api_.Chance(25);
+    auto archived = Replay(choice.request, live, is_pruned ? WithNewestBackupOnly() : *archive_);
+    if (is_pruned && absl::StrContains(archived.status().message(), "does not reach back"))
+      return marks::Reach({"undo.archive_too_short"});
+    // A time after the last command needs no archive.
+    const auto is_last = [&](const State& state) {
+      return state.rows == states_[choice.first].rows;
+    };
+    // Stamps advance without a change too.
+    const bool is_after_last_change =
+        has_partitions_ ? std::ranges::all_of(std::span(states_).subspan(choice.first), is_last)
+                        : states_[choice.first].revision == states_.back().revision;
+    if (is_after_last_change && !archived.ok())
+      return api_.Require(absl::StrContains(archived.status().message(), "ends before --since"),
+                          "no other refusal than " + archived.status().ToString());
+    api_.ExpectOk(archived.status());
+    for (int64_t steps = api_.Between(0, 4); steps > 0; --steps)
+      (this->*api_.OneOf(
+                  {&UndoCommands::Put, &UndoCommands::Delete, &UndoCommands::ChangeLease}))();
+    if (!choice.request.until) choice.last = states_.size() - 1;
+    const Writes wanted = Wanted(choice);
+    undo::Outcome outcome;
+    api_.ExpectOk(RunArchived(*archived, outcome));
+    const Rows rows = CheckRows(wanted);
+    api_.Expect(static_cast<int64_t>(outcome.written), std::ssize(wanted));
+    api_.ExpectOk(RunArchived(*archived, outcome));
+    api_.Require(outcome.written == 0 && ReadRows() == rows, "a repeated undo writes nothing");
+    Record();
+  }
+
+  void UndoPartitionsFromCopy() {
+    const undo::Request request{{}, {undo::Moment::Kind::kRevision, states_.back().revision + 1}};
+    PutAll();
+    const undo::KeyspaceState live = CompactAndArchive();
+    undo::ArchivedChanges archived = api_.ValueOf(Replay(request, live, *archive_));
+    api_.Expect(std::ssize(archived.changes.keys()), kUndoneKeys);
+    --archived.changes.keys().begin()->second.newest.revision;
+    undo::Outcome outcome;
+    const absl::Status undone = RunArchived(archived, outcome);
+    api_.Require(absl::StrContains(undone.message(), "a copy of the cluster"),
+                 "a refusal of another cluster's archive, not " + undone.ToString());
+  }
+
   undo::History& history() {
     return has_partitions_ ? static_cast<undo::History&>(partition_history_) : keyspace_history_;
   }
@@ -382,19 +450,45 @@ class UndoCommands final {
       return sim::RestoreInMemory(api_.fiber(), api_.environment(), options, backup,
                                   [](const std::string&) {});
     };
-    return undo::ReplayArchive(api_.fiber(), *archive.Connect(0), key, live, request, {}, restore);
+    replica::NodeOptions options;
+    if (has_partitions_) system::ConfigureRestore(options);
+    return undo::ReplayArchive(api_.fiber(), *archive.Connect(0), key, live, request, options,
+                               restore);
+  }
+
+  // As the retention leaves the archive. Only a verified backup counts.
+  sim::BackupBucket WithNewestBackupOnly() const {
+    sim::BackupBucket pruned = *archive_;
+    std::vector<std::string> verified;
+    for (const auto& [name, file] : pruned.files) {
+      if (name.ends_with(backups::kVerifiedSuffix)) verified.push_back(name);
+    }
+    for (size_t i = 0; i + 1 < verified.size(); ++i) pruned.files.erase(verified[i]);
+    return pruned;
   }
 
   // Compacts all of the history, and waits until the archive has that.
   undo::KeyspaceState CompactAndArchive() {
+    if (has_partitions_) return SweepAndArchive();
     if (states_.back().revision > compacted_)
       api_.Succeed("KV/Compact", Numbers(compacted_ = states_.back().revision));
     api_.Sleep(Milliseconds(2200));
     return api_.ValueOf(keyspace_history_.ReadState(api_.fiber()));
   }
 
+  // Time passes until the sweeps have taken none, some or all of the history.
+  undo::KeyspaceState SweepAndArchive() {
+    api_.Sleep(Seconds(sweeps_++ < kSweepsOfUndoneHistory ? api_.OneOf({3, 100, 200}) : 3));
+    const undo::Present present = api_.ValueOf(partition_history_.ReadPresent(api_.fiber()));
+    compacted_ = present.revision - Duration(Seconds(30)).count();
+    return {api_.ValueOf(keyspace_history_.ReadState(api_.fiber())).cluster, undo::kAllPartitions,
+            present};
+  }
+
   absl::Status RunArchived(undo::ArchivedChanges archived, undo::Outcome& outcome) {
-    undo::ArchivedHistory history(keyspace_history_, std::move(archived));
+    undo::ArchivedHistory history =
+        has_partitions_ ? undo::ArchivedHistory(partition_history_, std::move(archived))
+                        : undo::ArchivedHistory(keyspace_history_, std::move(archived));
     const fiber::Event never;
     undo::Undo undo(history, history.request(), never);
     absl::Status status = undo.MakePlan(api_.fiber(), true, [](const auto&, undo::Action) {});
@@ -641,7 +735,7 @@ class UndoCommands final {
   ServedCluster& cluster_;
   ApiScript& api_ = cluster_.api;
   const sim::BackupBucket* const archive_;
-  const bool has_partitions_ = archive_ == nullptr && api_.Chance(35);
+  const bool has_partitions_ = api_.Chance(35);
   CopyEndpoints endpoints_{api_, 1};
   kv::SteadyClient steady_{endpoints_, "the cluster"};
   ranges::Client partitions_{ranges::EndpointsOver(endpoints_), api_.environment().random};
@@ -654,7 +748,9 @@ class UndoCommands final {
   std::set<std::string> passing_;  // for the next state
   std::set<int64_t> leases_;       // that run
   int64_t last_lease_ = 0;
-  int64_t compacted_ = 0;
+  int64_t compacted_ = 0;         // of the partitions: no sweep has gone further
+  std::set<std::string> bounds_;  // that the script has split at
+  int sweeps_ = 0;
 };
 
 // Changes have times only once an upgrade is finished.
@@ -690,7 +786,7 @@ std::shared_ptr<sim::BackupBucket> ArchiveLog(ServedCluster& cluster) {
   backups::SchedulerOptions options;
   options.targets[backups::kDefaultTarget] = "bucket/";
   options.schedules["all"] =
-      absl::StrCat("every=", cluster.api.OneOf({"4s", "8000h"}), ":keep=100:archive=on");
+      absl::StrCat("every=", cluster.api.OneOf({"4s", "40s", "8000h"}), ":keep=1000:archive=on");
   options.open = [bucket](Fiber&, runtime::Environment&, const std::string&) {
     return absl::StatusOr<std::unique_ptr<backups::Target>>(bucket->Connect(0));
   };
@@ -709,6 +805,7 @@ void RunUndoCommands(ServedCluster& cluster) {
   const bool has_many_keys = cluster.api.Chance(30);
   if (!has_many_keys && cluster.api.Chance(30)) cluster.api.settings.max_txn_ops = 3;
   const auto archive = cluster.api.Chance(30) ? ArchiveLog(cluster) : nullptr;
+  if (archive != nullptr) cluster.system_options.history = Seconds(120);
   cluster.api.Start();
   if (archive != nullptr) {
     // The archive begins with the first command, and its backup may follow one without a link.
@@ -724,10 +821,12 @@ void RunUndoCommands(ServedCluster& cluster) {
             {"lease", 8, &Self::ChangeLease},
             {"compact", 2, &Self::Compact},
             {"advance", 1, &Self::Advance},
+            {"split or merge", 3, &Self::SplitOrMerge},
             {"bad window", 1, &Self::UndoBadWindow},
             {"undo beside a compaction", 1, &Self::UndoBesideCompaction},
             {"undo with a failing write", 1, &Self::UndoWithFailingWrite},
             {"undo from the archive", 5, &Self::UndoFromArchive},
+            {"undo a recreated key", 2, &Self::UndoRecreatedKey},
             {"undo from a bad archive", 1, &Self::UndoFromBadArchive},
             {"undo", 12, &Self::Undo}});
   if (has_many_keys) return script.UndoManyKeys();
