@@ -11,6 +11,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "framework/fiber/sync.h"
+#include "kv/migration/compaction_copy.h"
 #include "kv/migration/lease_copy.h"
 #include "kv/migration/source_history.h"
 #include "kv/migration/steady_client.h"
@@ -90,6 +91,7 @@ class LiveCopy final {
   LeaseCopy leases_;
   SourceHistory history_{source_};
   TargetKeys keys_{leases_, say_};
+  CompactionCopy compactions_{source_, target_, say_};
   uint64_t changes_ = 0;
   MonoTime said_;
 };

@@ -89,6 +89,23 @@ def writes_of_a_client_that_moved_early_are_kept(tools, directory):
         check(holds(target, changed="v", deleted="v", later="v"), "--replace left a difference")
 
 
+def the_target_is_compacted_along_with_the_source(tools, directory):
+    limited = [*tools.serve, "--quota-backend-bytes=%d" % (16 << 20)]
+    with serving(limited, directory, "source") as source, serving(limited, directory, "target") as target:
+        write(source, "a")
+        with importing(tools, source, target) as process:
+            await_copy(process)
+            for number in range(300):
+                value = os.urandom(50_000).hex()
+                revision = must(source, "kv/put", key=encode("k/a"), value=encode(value))["header"]["revision"]
+                wait_until("the copy", lambda: holds(target, a=value))
+                if number % 10 == 0:
+                    must(source, "kv/compaction", revision=revision, physical=True)
+            process.send_signal(signal.SIGINT)
+            check_end(process, 0, "keys are equal")
+        check(not must(target, "maintenance/alarm").get("alarms"), "the target has reached its quota")
+
+
 def lease_key(node, name, lease, ttl):
     must(node, "lease/grant", ID=lease, TTL=ttl)
     must(node, "kv/put", key=encode("k/" + name), value=encode("v"), lease=lease)
@@ -299,7 +316,8 @@ def a_proxy_that_would_hide_a_restore_is_refused(tools, directory):
 
 
 if __name__ == "__main__":
-    main([writes_of_a_client_that_moved_early_are_kept, keys_behind_a_login_are_not_copied_into_the_open,
+    main([the_target_is_compacted_along_with_the_source,
+          writes_of_a_client_that_moved_early_are_kept, keys_behind_a_login_are_not_copied_into_the_open,
           keys_behind_a_certificate_are_not_copied_into_the_open, the_copy_outlives_a_source_that_returns_without_its_data,
           the_lock_of_a_holder_that_moved_is_kept, a_restore_is_told_from_a_compaction, leases_without_keys_are_copied_even_after_an_expiry,
           an_equal_write_and_a_revoke_are_kept_but_an_expiry_is_repaired, a_reused_lease_id_does_not_shorten_the_life_of_keys,

@@ -345,7 +345,7 @@ def slots_switch_with_their_messages(tools, directory):
     with bank.cluster, region(bank.program, 1, directory, "west", ["--standby-of", str(target)]) as west:
         bank.open()
         west.start()
-        wait_until("stale reads of the slots", lambda: all(stale_amount(west.nodes[0], one) == "1" for one in crashing_handlers.ACCOUNTS), 60)
+        wait_until("stale reads of the slots", lambda: all(stale_amount(west.nodes[0], one) == "1" for one in bank.balances), 60)
         check("is a standby" in crashing_handlers.call(west.nodes[0], "Last", to=1)["message"], "a linearizable read of a slot")
         check("is a standby" in crashing_handlers.call(west.nodes[0], "Transfer", to=1, amount=1)["message"], "a write to a slot")
         with repeating(pay):

@@ -61,6 +61,14 @@ void LiveMigration(ApiScript& api) {
   }
   api.node = kCopyTarget;
   api.Refused("Lease/LeaseRevoke", Numbers(3), kv::kLeaseNotFound);
+  const int64_t dropped = api.AllKeys().header().revision();
+  api.node = kCopySource;
+  api.Put("checkpoint");
+  WaitAndRenew(api, 3);
+  api.Succeed("KV/Compact", Numbers(api.Put("compacted")));
+  WaitAndRenew(api, 3);
+  api.node = kCopyTarget;
+  api.Refused("KV/Range", AllKeysAt(dropped), kv::kCompacted);
   api.node = kCopySource;
   ChangeSource(api);
   stopped.Set();
