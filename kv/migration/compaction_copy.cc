@@ -1,7 +1,5 @@
 #include "kv/migration/compaction_copy.h"
 
-#include <utility>
-
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "framework/base/status_macros.h"
@@ -31,15 +29,12 @@ absl::StatusOr<int64_t> ProbeRevision(Fiber& fiber, SteadyClient& client, int64_
 
 }  // namespace
 
-void CompactionCopy::NoteCopied(Fiber& fiber, int64_t revision, size_t bytes) {
+absl::Status CompactionCopy::NoteCopied(Fiber& fiber, int64_t revision, size_t bytes) {
   bytes_ += bytes;
-  if (bytes_ < kCheckpointBytes && fiber.now() < due_) return;
-  const absl::Status updated = Update(fiber, revision);
+  if (is_refused_ || (bytes_ < kCheckpointBytes && fiber.now() < due_)) return absl::OkStatus();
   bytes_ = 0;
   due_ = fiber.now() + kCheckpointPause;
-  if (updated.ok() || std::exchange(has_warned_, true)) return;
-  say_(absl::StrCat("warning: cannot compact ", target_.name(), " along with the source (",
-                    updated.message(), "). If that lasts, compact it before it reaches its quota"));
+  return Update(fiber, revision);
 }
 
 absl::Status CompactionCopy::Update(Fiber& fiber, int64_t revision) {
@@ -64,7 +59,13 @@ absl::Status CompactionCopy::Update(Fiber& fiber, int64_t revision) {
   request.set_revision(checkpoints_[passed - 1].target);
   etcdserverpb::CompactionResponse response;
   absl::Status compacted = target_.Call(fiber, "/etcdserverpb.KV/Compact", request, response);
-  if (!compacted.ok() && !SaysCompacted(compacted)) return compacted;
+  is_refused_ = absl::IsPermissionDenied(compacted) || absl::IsUnimplemented(compacted);
+  if (is_refused_) {
+    say_(absl::StrCat("warning: ", compacted.message(),
+                      ": the import cannot compact it, so do that before it reaches its quota"));
+  } else if (!compacted.ok() && !SaysCompacted(compacted)) {
+    return compacted;
+  }
   checkpoints_.erase(checkpoints_.begin(), checkpoints_.begin() + static_cast<ptrdiff_t>(passed));
   return absl::OkStatus();
 }

@@ -22,8 +22,9 @@ class CompactionCopy final {
       : source_(source), target_(target), say_(say) {}
 
   // Call it often. The target has the source's `revision`, and `bytes` were copied since the last
-  // call. A failure is said once, and does not end the import. Suspends every 2 s or 1 MiB.
-  void NoteCopied(Fiber& fiber, int64_t revision, size_t bytes);
+  // call. If the target does not let this user compact, that is only said. Suspends every 2 s or
+  // 1 MiB.
+  absl::Status NoteCopied(Fiber& fiber, int64_t revision, size_t bytes);
 
  private:
   // The two clusters count their revisions differently.
@@ -40,7 +41,7 @@ class CompactionCopy final {
   std::deque<Checkpoint> checkpoints_;  // that the source still has, oldest first
   size_t bytes_ = 0;                    // since the last Update
   MonoTime due_;
-  bool has_warned_ = false;
+  bool is_refused_ = false;  // by the target
 };
 
 }  // namespace lockstep::kv

@@ -230,7 +230,7 @@ absl::Status LiveCopy::Follow(Fiber& fiber, fiber::Event& stopped, int64_t& revi
     RETURN_IF_ERROR(Apply(fiber, changes));
     if (changes.events_size() > 0) revision = changes.events().rbegin()->kv().mod_revision();
     if (leases_.IsDue(fiber.now())) RETURN_IF_ERROR(leases_.Renew(fiber));
-    compactions_.NoteCopied(fiber, revision, message.size());
+    RETURN_IF_ERROR(compactions_.NoteCopied(fiber, revision, message.size()));
     // No event tells of a lease without keys.
     if (fiber.now() - listed >= kLeaseListPause) {
       RETURN_IF_ERROR(leases_.EnsureAll(fiber));
