@@ -2,6 +2,7 @@
 """Standbys on real processes: stale reads, planned and forced switches, and what must be refused."""
 
 import contextlib
+import hashlib
 import http.client
 import json
 import os
@@ -25,7 +26,7 @@ from hub_users_support import users_hub
 from large_results import call, encode, must
 from log_archive import repeating
 from ports import free_base, free_ports
-from support import Cluster, Node, check, main, run, wait_until
+from support import FIXED_MEMORY, Cluster, Node, check, main, run, wait_until
 
 
 def region(command, count, directory, name, flags):
@@ -357,6 +358,27 @@ def slots_switch_with_their_messages(tools, directory):
         check("outbox release" not in run(admin_command(tools, [node], "doctor")).stdout, "a planned switch holds the outbox")
 
 
+def slots_are_read_with_the_primarys_tokens(tools, directory):
+    def digest(token):
+        return hashlib.sha256(token.encode()).hexdigest()
+
+    def status_of(node, method, token, **body):
+        headers = {"Authorization": "Bearer " + token, "Grpc-Metadata-Consistency": "serializable"}
+        return crashing_handlers.request(node, "POST", "/ledger.Ledger/" + method, json.dumps(body), headers)[0]
+
+    target = make_target(directory)
+    program = [os.path.join(tools.build, "bin", "ledger-example"), FIXED_MEMORY, "--operator-token-sha256", digest("root"),
+               "--provider-url", "http://127.0.0.1:%d/" % free_ports(1)[0]]
+    with region(program, 1, directory, "east", archiving(target)) as east, \
+            region(program, 1, directory, "west", ["--standby-of", str(target)]) as west:
+        east.start()
+        wait_until("a tenant", lambda: status_of(east.nodes[0], "AddTenant", "root", name="acme", token_sha256=digest("secret")) == 200)
+        wait_until("an account", lambda: status_of(east.nodes[0], "Open", "secret", id="ann", history=[100]) == 200)
+        west.start()
+        wait_until("a stale read", lambda: status_of(west.nodes[0], "Get", "secret", id="ann") == 200, 30)
+        check(status_of(west.nodes[0], "Get", "wrong", id="ann") == 401, "a wrong token on a standby")
+
+
 def a_changed_program_is_no_standby(tools, directory):
     target = make_target(directory)
     tools.client_flags = []
@@ -381,9 +403,6 @@ def a_changed_program_is_no_standby(tools, directory):
                                {"Authorization": "Bearer secret", "Grpc-Metadata-Consistency": "serializable"})
             answer = json.load(connection.getresponse())
             check(answer.get("balance") == "10100", answer)
-            connection.request("POST", "/ledger.Ledger/Get", '{"id":2}',
-                               {"Authorization": "Bearer wrong", "Grpc-Metadata-Consistency": "serializable"})
-            check(connection.getresponse().status == 401, "a wrong token on a standby")
         primary.kill()
         promote(tools, target, [standby], "--force")
         check(ledger.balance(standby, 2) == 10100, "the transfer is lost")
@@ -422,4 +441,4 @@ if __name__ == "__main__":
     main([a_planned_switch_and_back_loses_nothing, a_lost_region_is_replaced, a_new_member_of_the_old_primary_takes_no_write,
           a_switch_that_cannot_end_is_cancelled, a_gap_is_reported_and_bridged, only_one_of_two_standbys_takes_over,
           keyspaces_are_read_with_the_primarys_users, slots_switch_with_their_messages, a_changed_program_is_no_standby,
-          a_hub_keeps_its_tokens_and_its_erasures])
+          slots_are_read_with_the_primarys_tokens, a_hub_keeps_its_tokens_and_its_erasures])
